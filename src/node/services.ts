@@ -2,7 +2,7 @@
  * Starts everything of a node above the store: API, actors, agents, joining, the control socket.
  */
 
-import type { PodsAgent } from '../../agents/node/pods/agent.ts';
+import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
 import { createActorSystem } from '../actors/system.ts';
 import { serveControl } from '../control/server.ts';
 import type { Clock } from '../lib/clock.ts';

@@ -5,26 +5,23 @@
  */
 
 import { unreachable } from '../../../src/lib/invariant.ts';
-import type { ContainerRestartRule } from './kinds.ts';
-import { type ContainerLimits, limitsOf, restartsFor, sameLimits } from './limits.ts';
+import { type AnyContainer, containerSpec, graceSecondsOf, hashOf } from './common/pod-spec.ts';
+import { type ContainerLimits, limitsOf, restartsFor, sameLimits } from './common/resources.ts';
 import {
-  type AnyContainer,
+  decideRestart,
+  RESTART_BACKOFF_DEFAULTS,
+  type RestartBackoffOptions,
+} from './containers/restart-backoff.ts';
+import type { ContainerRestartRule } from './kinds.ts';
+import {
   type ContainerExit,
   type ContainerRecord,
-  containerSpec,
-  graceSecondsOf,
-  hashOf,
   type Lifecycle,
   type PodRecord,
   type RestartBackoff,
   type StopCause,
   terminalPhase,
 } from './record.ts';
-import {
-  decideRestart,
-  RESTART_BACKOFF_DEFAULTS,
-  type RestartBackoffOptions,
-} from './restart-backoff.ts';
 
 export type StopReason =
   | 'pod-ends'

@@ -3,9 +3,11 @@
 import type { Client } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { Checkpoints } from './checkpoint.ts';
-import type { EventRecorder } from './events.ts';
-import type { FieldContext } from './fields.ts';
+import type { Checkpoints } from './checkpoints/checkpoints.ts';
+import type { FieldContext } from './common/downward-api.ts';
+import type { EventRecorder } from './common/events.ts';
+import type { Slots } from './common/slots.ts';
+import type { RestartBackoffOptions } from './containers/restart-backoff.ts';
 import type { Freed } from './images/collector.ts';
 import type { Images } from './images/images.ts';
 import type { Pod } from './kinds.ts';
@@ -19,9 +21,7 @@ import type {
   RuntimeClasses,
   TrustSource,
 } from './ports.ts';
-import type { NodeSettings } from './requests.ts';
-import type { RestartBackoffOptions } from './restart-backoff.ts';
-import type { Slots } from './slots.ts';
+import type { NodeSettings } from './sandbox/sandbox-request.ts';
 import type { PodVolumes } from './volumes/volumes.ts';
 
 export type PodServices = {

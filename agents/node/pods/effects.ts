@@ -4,27 +4,21 @@ import type { ActorContext } from '../../../src/actors/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { bounded } from './deadlines.ts';
+import { withTimeout } from './common/deadlines.ts';
+import { type EventText, podSubject } from './common/events.ts';
+import { LABEL } from './common/labels.ts';
+import { containerSpec, podLabel, targetOf } from './common/pod-spec.ts';
+import { exitOf, lostExit } from './containers/exits.ts';
+import { startContainer } from './containers/start-container.ts';
+import { runPreStop, stopContainer } from './containers/stop-container.ts';
 import { type Action, type StopReason, shouldRestart } from './decide.ts';
 import { fieldsOf, type PodServices } from './deps.ts';
-import { type EventText, podSubject } from './events.ts';
-import { exitOf, lostExit } from './exits.ts';
-import { LABEL } from './labels.ts';
 import { containerWithRun } from './observation.ts';
 import type { PodMessage } from './protocol.ts';
-import {
-  type ContainerExit,
-  type ContainerRecord,
-  containerSpec,
-  type PodRecord,
-  podLabel,
-} from './record.ts';
-import { targetOf } from './requests.ts';
-import { makeSandbox, removeSandbox } from './sandbox.ts';
-import { startContainer } from './start-container.ts';
-import { phaseOf } from './status.ts';
-import type { StatusSync } from './status-sync.ts';
-import { runPreStop, stopContainer } from './stop-container.ts';
+import type { ContainerExit, ContainerRecord, PodRecord } from './record.ts';
+import { makeSandbox, removeSandbox } from './sandbox/run-sandbox.ts';
+import { phaseOf } from './status/pod-status.ts';
+import type { StatusManager } from './status/status-manager.ts';
 
 const DELETE_RETRY = { initialMs: 500, maxMs: 10_000 };
 const FORGET_RETRY = { initialMs: 500, maxMs: 30_000 };
@@ -34,11 +28,11 @@ type Of<K extends Action['kind']> = Extract<Action, { kind: K }>;
 export class Effects {
   readonly #services: PodServices;
   readonly #context: ActorContext<PodMessage>;
-  readonly #status: StatusSync;
+  readonly #status: StatusManager;
   /** Preparations and starts under way, to be withdrawn when the pod ends. */
   readonly #underWay = new Map<string, AbortController>();
 
-  constructor(services: PodServices, context: ActorContext<PodMessage>, status: StatusSync) {
+  constructor(services: PodServices, context: ActorContext<PodMessage>, status: StatusManager) {
     this.#services = services;
     this.#context = context;
     this.#status = status;
@@ -112,7 +106,7 @@ export class Effects {
   /** Brings files in volumes up to date. */
   refreshVolumes(record: PodRecord): void {
     const { volumes, clock } = this.#services;
-    void bounded('volumes', { clock, signal: this.#context.signal }, (signal) =>
+    void withTimeout('volumes', { clock, signal: this.#context.signal }, (signal) =>
       volumes.refresh(this.#fields(record), signal),
     ).catch(() => {});
   }
@@ -121,7 +115,7 @@ export class Effects {
   removeStray(id: string): void {
     const { runtime, clock } = this.#services;
     const call = { clock, signal: this.#context.signal };
-    void bounded('remove', call, (signal) => runtime.remove(id, signal)).catch(() => {});
+    void withTimeout('remove', call, (signal) => runtime.remove(id, signal)).catch(() => {});
   }
 
   /** Lets a container go on that somebody froze: its pod is to run. */
@@ -134,7 +128,7 @@ export class Effects {
       message: `${name ? `Container ${name}` : 'Pod sandbox'} was paused outside of the cluster, it is resumed`,
     });
     const call = { clock, signal: this.#context.signal };
-    void bounded('kill', call, (signal) => runtime.unpause(id, signal)).catch(() => {});
+    void withTimeout('kill', call, (signal) => runtime.unpause(id, signal)).catch(() => {});
   }
 
   /** Gives up what is being prepared or started: the pod ends. */
@@ -163,7 +157,7 @@ export class Effects {
     this.#context.pipe(
       (stopped) => {
         const signal = AbortSignal.any([stopped, withdrawn]);
-        return bounded('volumes', { clock, signal }, (inner) => volumes.setUp(fields, inner));
+        return withTimeout('volumes', { clock, signal }, (inner) => volumes.setUp(fields, inner));
       },
       (result) => ({ kind: 'volumes-set-up', result }),
       (error) => ({
@@ -247,7 +241,7 @@ export class Effects {
     };
     this.#context.pipe(
       (signal) =>
-        bounded('resize', { clock, signal }, async (inner) => {
+        withTimeout('resize', { clock, signal }, async (inner) => {
           // The pod's group is never smaller than what is in it.
           await groups.ensure(pod, { widen: true });
           await runtime.resize(id, limits, inner);
@@ -303,7 +297,7 @@ export class Effects {
     const { runtime, clock } = this.#services;
     this.#context.pipe(
       async (signal) => {
-        await bounded('kill', { clock, signal }, (inner) => runtime.kill(id, inner));
+        await withTimeout('kill', { clock, signal }, (inner) => runtime.kill(id, inner));
         return this.#exit(record, name, id, signal);
       },
       (exit) => (exit ? { kind: 'exited', name, exit } : { kind: 'not-exited' }),
@@ -350,9 +344,9 @@ export class Effects {
           try {
             const filter = `${LABEL.podUid}=${uid}`;
             await removalSlots.run(async () => {
-              const left = await bounded('list', call, (inner) => runtime.list(filter, inner));
+              const left = await withTimeout('list', call, (inner) => runtime.list(filter, inner));
               for (const { id } of left) {
-                await bounded('remove', call, (inner) => runtime.remove(id, inner));
+                await withTimeout('remove', call, (inner) => runtime.remove(id, inner));
               }
             }, signal);
             await volumes.tearDown(uid);
@@ -379,7 +373,9 @@ export class Effects {
     signal: AbortSignal,
   ): Promise<ContainerExit | undefined> {
     const { runtime, clock } = this.#services;
-    const info = await bounded('inspect', { clock, signal }, (inner) => runtime.inspect(id, inner));
+    const info = await withTimeout('inspect', { clock, signal }, (inner) =>
+      runtime.inspect(id, inner),
+    );
     const phase = record.containers.get(name)?.phase;
     if (info === undefined) {
       const startedAtMs = phase && 'startedAtMs' in phase ? phase.startedAtMs : 0;

@@ -1,6 +1,6 @@
 /** What a list of the runtime says about a pod, beside what its record holds. Pure. */
 
-import { ownedBy } from './labels.ts';
+import { ownedBy } from './common/labels.ts';
 import type { ContainerSummary } from './ports.ts';
 import type { ContainerRecord, PodRecord } from './record.ts';
 

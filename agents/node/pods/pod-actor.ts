@@ -5,24 +5,25 @@
 
 import type { ActorContext, Behaviour } from '../../../src/actors/types.ts';
 import { invariant, unreachable } from '../../../src/lib/invariant.ts';
-import type { Refusal, Verdict } from './admission/gate.ts';
-import { refusalOf } from './admission/refusal.ts';
-import { adopt } from './adopt.ts';
+import type { Refusal, Verdict } from './admission/pod-admitter.ts';
+import { refusalOf } from './admission/pod-admitter.ts';
 import { afterClockStep, ClockSteps } from './clock-step.ts';
+import { containerSpec, graceSecondsOf } from './common/pod-spec.ts';
+import type { StartOutcome } from './containers/start-container.ts';
 import { type Action, decide } from './decide.ts';
 import type { PodServices } from './deps.ts';
-import { describePod } from './describe.ts';
 import { Effects } from './effects.ts';
 import type { Pod } from './kinds.ts';
+import { adopt } from './lifecycle/adopt.ts';
 import { anyStarting, compareWithRuntime, containerWithRun } from './observation.ts';
 import type { ContainerEvent, ContainerSummary } from './ports.ts';
-import { Probing } from './probing.ts';
+import { Prober } from './probes/prober.ts';
 import type { PodMessage, PodOutcome } from './protocol.ts';
-import { containerSpec, graceSecondsOf, type PodRecord, withContainer } from './record.ts';
+import { type PodRecord, withContainer } from './record.ts';
 import { doubled, RETRY_MS } from './retries.ts';
 import { retryWaiting } from './retry-waiting.ts';
-import type { StartOutcome } from './start-container.ts';
-import { StatusSync } from './status-sync.ts';
+import { describePod } from './status/describe.ts';
+import { StatusManager } from './status/status-manager.ts';
 import {
   begin,
   containerExited,
@@ -91,8 +92,8 @@ class PodShell {
   readonly #services: PodServices;
   readonly #context: ActorContext<PodMessage>;
   readonly #effects: Effects;
-  readonly #status: StatusSync;
-  readonly #probing: Probing;
+  readonly #status: StatusManager;
+  readonly #probing: Prober;
   /** Runs that ended before their start was reported. */
   readonly #earlyExits = new Set<string>();
   /** Who waits for the end of the pod. */
@@ -112,9 +113,9 @@ class PodShell {
     this.#services = services;
     this.#context = context;
     this.#record = record;
-    this.#status = new StatusSync(services, context, record.pod);
+    this.#status = new StatusManager(services, context, record.pod);
     this.#effects = new Effects(services, context, this.#status);
-    this.#probing = new Probing(services, context);
+    this.#probing = new Prober(services, context);
     this.#clockSteps = new ClockSteps(services.clock);
   }
 
@@ -150,7 +151,7 @@ class PodShell {
         this.#effects.withdraw();
         this.#record = podVanished(this.#record, nowMs);
         break;
-      case 'pod-withdrawn':
+      case 'manifest-removed':
         this.#effects.withdraw();
         this.#record = podWithdrawn(this.#record, nowMs);
         break;

@@ -9,6 +9,7 @@ import type {
   ExecSession,
   LogOptions,
 } from '../../../src/lib/container-streams.ts';
+import type { ContainerLimits } from './common/resources.ts';
 import type {
   ClusterTrustBundle,
   ConfigMap,
@@ -20,7 +21,6 @@ import type {
   Secret,
   Service,
 } from './kinds.ts';
-import type { ContainerLimits } from './limits.ts';
 
 /** A port that a pod publishes on its node. */
 export type HostPort = {

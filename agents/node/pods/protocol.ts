@@ -1,14 +1,14 @@
 /** The messages of a pod actor. */
 
 import type { ReplyRef } from '../../../src/actors/types.ts';
+import type { ContainerLimits } from './common/resources.ts';
+import type { StartOutcome } from './containers/start-container.ts';
 import type { EvictionOrder } from './eviction/eviction.ts';
 import type { Pod, PodStatus } from './kinds.ts';
-import type { ContainerLimits } from './limits.ts';
 import type { ContainerEvent, ContainerSummary } from './ports.ts';
 import type { CheckResult, ProbeKind } from './probes/thresholds.ts';
 import type { ContainerExit } from './record.ts';
-import type { MadeSandbox } from './sandbox.ts';
-import type { StartOutcome } from './start-container.ts';
+import type { MadeSandbox } from './sandbox/run-sandbox.ts';
 import type { SetUpResult } from './volumes/volumes.ts';
 
 export type PodMessage =
@@ -17,7 +17,7 @@ export type PodMessage =
   /** The object is gone from the API, confirmed. */
   | { readonly kind: 'pod-vanished' }
   /** The manifest of a static pod is gone, or another one by now. */
-  | { readonly kind: 'pod-withdrawn' }
+  | { readonly kind: 'manifest-removed' }
   /** The API shows a static pod by this object; undefined when by none. */
   | { readonly kind: 'mirror-seen'; readonly mirror: Pod | undefined }
   /** The node ends the pod; answered once nothing of it runs. */

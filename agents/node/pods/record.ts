@@ -3,9 +3,9 @@
  * containers, each as one tagged union. Values are never modified; transitions answer a new record.
  */
 
-import { createHash } from 'node:crypto';
-import type { Container, EphemeralContainer, Pod } from './kinds.ts';
-import type { ContainerLimits } from './limits.ts';
+import { type AnyContainer, type ContainerRole, containersOf, hashOf } from './common/pod-spec.ts';
+import type { ContainerLimits } from './common/resources.ts';
+import type { Pod } from './kinds.ts';
 import { isStatic } from './static/identity.ts';
 
 /** How a container's run ended. Times in milliseconds since the epoch, 0 when unknown. */
@@ -53,8 +53,6 @@ export type ContainerPhase =
       readonly killed: boolean;
     }
   | { readonly kind: 'exited'; readonly exit: ContainerExit };
-
-export type ContainerRole = 'init' | 'sidecar' | 'main' | 'ephemeral';
 
 /** Crash-loop delay: how long from the last exit, and when it was set. */
 export type RestartBackoff = { readonly delayMs: number; readonly setAtMs: number };
@@ -169,33 +167,6 @@ export type PodRecord = {
   readonly frozen: boolean;
 };
 
-/** A container of any role, seen through what all of them have. */
-export type AnyContainer = Container | EphemeralContainer;
-
-/** Every container of the pod with its role: init and sidecars in order, then main, then ephemeral. */
-export function containersOf(pod: Pod): { spec: AnyContainer; role: ContainerRole }[] {
-  const { initContainers = [], containers, ephemeralContainers = [] } = pod.spec;
-  return [
-    ...initContainers.map((spec) => ({
-      spec,
-      role: spec.restartPolicy === 'Always' ? ('sidecar' as const) : ('init' as const),
-    })),
-    ...containers.map((spec) => ({ spec, role: 'main' as const })),
-    ...ephemeralContainers.map((spec) => ({ spec, role: 'ephemeral' as const })),
-  ];
-}
-
-/** The definition of the container with this name. */
-export function containerSpec(pod: Pod, name: string): AnyContainer | undefined {
-  return containersOf(pod).find(({ spec }) => spec.name === name)?.spec;
-}
-
-/** Hash of what a change of makes a running container out of date: its name and image. */
-export function hashOf(spec: AnyContainer): string {
-  const text = JSON.stringify([spec.name, spec.image ?? '']);
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
-}
-
 /** A record of a pod that nothing was done for yet. */
 export function newRecord(pod: Pod, nowMs: number): PodRecord {
   const startTime = pod.status?.startTime;
@@ -235,21 +206,10 @@ export function withContainer(
   return { ...record, containers };
 }
 
-/** Grace period in seconds for ending the pod: what the deletion says, else what the spec says. */
-export function graceSecondsOf(pod: Pod): number {
-  return pod.metadata.deletionGracePeriodSeconds ?? pod.spec.terminationGracePeriodSeconds ?? 30;
-}
-
 /** The phase from which no pod comes back, if the API shows the pod in one; what it shows for a static pod does not bind it. */
 export function terminalPhase(pod: Pod): 'Succeeded' | 'Failed' | undefined {
   const phase = pod.status?.phase;
   return (phase === 'Succeeded' || phase === 'Failed') && !isStatic(pod) ? phase : undefined;
-}
-
-/** `name_namespace(uid)`, as messages name a pod. */
-export function podLabel(pod: Pod): string {
-  const { name, namespace = 'default', uid = '' } = pod.metadata;
-  return `${name}_${namespace}(${uid})`;
 }
 
 /** True while the container serves: running, started, and ready by its probe. */

@@ -1,7 +1,8 @@
 /** What volumes or a container waited for has come: they need not wait for the end of a delay. Pure. */
 
+import { containerSpec } from './common/pod-spec.ts';
 import { canonicalName } from './images/names.ts';
-import { containerSpec, type PodRecord, type Volumes, withContainer } from './record.ts';
+import { type PodRecord, type Volumes, withContainer } from './record.ts';
 
 const IMAGE_REASONS: readonly string[] = ['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull'];
 

@@ -1,24 +1,21 @@
 /** How a pod's record changes: when a decided action begins, and when the world answers. Pure. */
 
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { containerSpec, graceSecondsOf, hashOf, podLabel } from './common/pod-spec.ts';
+import { type ContainerLimits, limitsOf } from './common/resources.ts';
+import { goDuration } from './containers/restart-backoff.ts';
 import type { Action } from './decide.ts';
 import type { EvictionOrder } from './eviction/eviction.ts';
 import { EVICTED } from './eviction/messages.ts';
 import type { Pod } from './kinds.ts';
-import { type ContainerLimits, limitsOf } from './limits.ts';
 import {
   type ContainerExit,
   type ContainerPhase,
   type ContainerRecord,
-  containerSpec,
-  graceSecondsOf,
-  hashOf,
   type PodRecord,
-  podLabel,
   withContainer,
   withPod,
 } from './record.ts';
-import { goDuration } from './restart-backoff.ts';
 
 /** First and longest delay between pulls of an image that fails. */
 const PULL_BACKOFF_INITIAL_MS = 10_000;

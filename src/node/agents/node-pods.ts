@@ -4,11 +4,11 @@
 
 import { mkdir } from 'node:fs/promises';
 import type { PodNetworkAgent } from '../../../agents/node/network/pod-network.ts';
-import { createPodsAgent, type PodsAgent } from '../../../agents/node/pods/agent.ts';
+import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/common/labels.ts';
+import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-backoff.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
-import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/labels.ts';
+import { createPodsAgent, type PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
 import type { ContainerRuntime, PodNetwork } from '../../../agents/node/pods/ports.ts';
-import { restartBackoffUpTo } from '../../../agents/node/pods/restart-backoff.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { gitVersion } from '../../api/discovery/version.ts';

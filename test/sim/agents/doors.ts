@@ -1,7 +1,7 @@
 /** The product's modules that the simulation of agents uses, all from one copy. */
 
 import type * as clusterAgents from '../../../agents/cluster/index.ts';
-import type * as podsAgent from '../../../agents/node/pods/agent.ts';
+import type * as podsAgent from '../../../agents/node/pods/pods-agent.ts';
 import type * as proxy from '../../../agents/node/proxy/proxy.ts';
 import type * as singleton from '../../../src/actors/singleton.ts';
 import type * as actors from '../../../src/actors/system.ts';
@@ -35,7 +35,7 @@ export type AgentDoors = Pick<typeof clusterAgents, 'clusterAgents' | 'CLUSTER_F
 
 const DOORS = [
   'agents/cluster/index.ts',
-  'agents/node/pods/agent.ts',
+  'agents/node/pods/pods-agent.ts',
   'test/agents/node/pods/memory-runtime.ts',
   'test/agents/node/proxy/memory-nftables.ts',
   'agents/node/proxy/proxy.ts',

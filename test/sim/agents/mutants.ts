@@ -70,7 +70,7 @@ export const clusterMutants: readonly Mutant[] = [
     'slices.subscribe((event) => { if (event) return;',
   ]),
   agent('the pod agent does not remove pods that were deleted', [
-    'node/pods/supervisor.ts',
+    'node/pods/supervisor/supervisor.ts',
     'if (!this.#children.has(uid)) return;\n    const { client',
     'if (uid !== "") return;\n    const { client',
   ]),

@@ -1,6 +1,6 @@
 /** How limits are written down for the kernel: files of control groups, versions 1 and 2. Pure. */
 
-import { CPU_PERIOD_US } from '../limits.ts';
+import { CPU_PERIOD_US } from '../common/resources.ts';
 import type { GroupLimits } from './limits.ts';
 
 /** One write; the file is relative to the group's directory in the hierarchy of `controller`. */

@@ -7,8 +7,8 @@ import {
   readAmounts,
 } from '../../../../src/resources/common/amounts.ts';
 import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import { cpuQuotaOf, cpuSharesOf } from '../common/resources.ts';
 import type { Pod, PodSpec } from '../kinds.ts';
-import { cpuQuotaOf, cpuSharesOf } from '../limits.ts';
 
 /** Absent: left as it is. 0: no limit, except for `hugePages`, where it is none at all. */
 export type GroupLimits = {

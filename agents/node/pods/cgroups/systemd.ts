@@ -4,7 +4,7 @@
  */
 
 import { runCommand } from '../../../../src/lib/command.ts';
-import { CPU_PERIOD_US } from '../limits.ts';
+import { CPU_PERIOD_US } from '../common/resources.ts';
 import { weightOf } from './files.ts';
 import type { GroupLimits } from './limits.ts';
 

@@ -3,9 +3,9 @@
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import { bounded } from '../deadlines.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { nodeFilter, ownedBy } from '../common/labels.ts';
 import type { Pod } from '../kinds.ts';
-import { nodeFilter, ownedBy } from '../labels.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 
 type Latest = Pick<ContainerSummary, 'createdAtMs'> & { readonly restartCount: number };
@@ -74,10 +74,12 @@ export async function removeDeadContainers(
   { signal, endedByMs }: { readonly signal: AbortSignal; readonly endedByMs?: number },
 ): Promise<void> {
   const call = { clock, signal };
-  const found = await bounded('list', call, (inner) => runtime.list(nodeFilter(nodeName), inner));
+  const found = await withTimeout('list', call, (inner) =>
+    runtime.list(nodeFilter(nodeName), inner),
+  );
   for (const id of deadContainers(found, pods, endedByMs)) {
     try {
-      await bounded('remove', call, (inner) => runtime.remove(id, inner));
+      await withTimeout('remove', call, (inner) => runtime.remove(id, inner));
     } catch (error) {
       signal.throwIfAborted();
       log.warn({ container: id, error: messageOf(error) }, 'an ended container stays');

@@ -6,7 +6,7 @@
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import type { EventText } from '../events.ts';
+import type { EventText } from '../common/events.ts';
 import type { Pod } from '../kinds.ts';
 import {
   assess,

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ActorRef, Behaviour } from '../../../../src/actors/types.ts';
 import type { NodeDetails } from '../../../../src/lib/node-details.ts';
-import { bounded } from '../deadlines.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { nodeSubject } from '../common/events.ts';
 import type { PodServices } from '../deps.ts';
-import { nodeSubject } from '../events.ts';
 import type { Pod } from '../kinds.ts';
 import type { PodMessage } from '../protocol.ts';
 import { pressureRefusal } from './admission.ts';
@@ -72,7 +72,7 @@ export class PressureKeeper {
     let known: string | undefined;
     const imageRoot = async (signal: AbortSignal) => {
       const call = { clock, signal };
-      known ??= (await bounded('inspect', call, (inner) => runtime.info(inner))).rootDir;
+      known ??= (await withTimeout('inspect', call, (inner) => runtime.info(inner))).rootDir;
       return known;
     };
     return {

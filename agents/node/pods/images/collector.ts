@@ -7,7 +7,7 @@ import { sleep, withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import type { EventText } from '../events.ts';
+import type { EventText } from '../common/events.ts';
 import {
   bytesToFree,
   COLLECTION_DEFAULTS,

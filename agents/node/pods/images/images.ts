@@ -12,6 +12,7 @@ import {
   defaultPullPolicy,
   parseImageName,
 } from '../../../../src/resources/core/pod/image-name.ts';
+import { Slots } from '../common/slots.ts';
 import type { Pod } from '../kinds.ts';
 import type {
   ContainerRuntime,
@@ -20,7 +21,6 @@ import type {
   PullProgress,
   RegistryAuth,
 } from '../ports.ts';
-import { Slots } from '../slots.ts';
 import { withoutSecrets } from './credentials.ts';
 import type { Keyring } from './keyring.ts';
 import { digestTag, pullName } from './names.ts';

@@ -11,7 +11,7 @@ import {
   ZERO,
 } from '../../../../src/resources/common/quantity.ts';
 import type { GroupLimits } from '../cgroups/limits.ts';
-import { cpuSharesOf } from '../limits.ts';
+import { cpuSharesOf } from '../common/resources.ts';
 import type { NodeFacts } from './facts.ts';
 
 /** Quantities by resource: cpu, memory, ephemeral-storage, pid. */

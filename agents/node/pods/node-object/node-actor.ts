@@ -5,7 +5,7 @@ import { isNotFound } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { bounded } from '../deadlines.ts';
+import { withTimeout } from '../common/deadlines.ts';
 import type { Pressure } from '../eviction/decide.ts';
 import type { Node } from '../kinds.ts';
 import type { ContainerRuntime } from '../ports.ts';
@@ -99,8 +99,8 @@ async function see(deps: NodeActorDeps, signal: AbortSignal): Promise<NodeSight>
   const { runtime, clock, facts } = deps;
   const call = { clock, signal };
   const [info, images] = await Promise.all([
-    bounded('inspect', call, (inner) => runtime.info(inner)),
-    bounded('list', call, (inner) => runtime.images(inner)),
+    withTimeout('inspect', call, (inner) => runtime.info(inner)),
+    withTimeout('list', call, (inner) => runtime.images(inner)),
   ]);
   return { facts, runtimeVersion: info.version, images, pressures: deps.pressures() };
 }
@@ -115,25 +115,27 @@ async function show(
   const call = { clock, signal };
   const key = { name: options.nodeName };
   const nowMs = clock.nowMs();
-  const node = await bounded('api', call, () => client.get('Node', key)).catch((error: unknown) => {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  });
+  const node = await withTimeout('api', call, () => client.get('Node', key)).catch(
+    (error: unknown) => {
+      if (isNotFound(error)) return undefined;
+      throw error;
+    },
+  );
   if (node === undefined) {
-    await bounded('api', call, () => client.create('Node', newNode(options, sight, nowMs)));
+    await withTimeout('api', call, () => client.create('Node', newNode(options, sight, nowMs)));
   }
-  const shown = node ?? (await bounded('api', call, () => client.get('Node', key)));
+  const shown = node ?? (await withTimeout('api', call, () => client.get('Node', key)));
   const labels = missingLabels(shown, nodeLabels(options, facts));
   if (labels !== undefined) {
     const body = { metadata: { labels } };
-    await bounded('api', call, () => client.patch('Node', key, { type: 'merge', body }));
+    await withTimeout('api', call, () => client.patch('Node', key, { type: 'merge', body }));
   }
   const reported = (shown.status?.conditions ?? []).some(({ type }) => type === 'Ready');
   const previous = reported ? shown.status : undefined;
   const wanted = nodeStatus(options, sight, { shown: shown.status, previous, nowMs });
   const body = nodeStatusPatch(shown.status, wanted);
   if (body === undefined) return;
-  await bounded('api', call, () =>
+  await withTimeout('api', call, () =>
     client.patch('Node', key, { type: 'strategic', body }, { subresource: 'status' }),
   );
 }

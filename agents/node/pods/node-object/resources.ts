@@ -5,7 +5,9 @@ import type { Logger } from '../../../../src/lib/logger.ts';
 import { milliOf, unitsOf, ZERO } from '../../../../src/resources/common/quantity.ts';
 import { createControlGroups } from '../cgroups/groups.ts';
 import { NO_CONTROL_GROUPS } from '../cgroups/no-groups.ts';
-import { bounded } from '../deadlines.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import type { FieldContext } from '../common/downward-api.ts';
+import type { OomSettings } from '../common/resources.ts';
 import type { EvictionOptions } from '../eviction/eviction.ts';
 import {
   HARD_DEFAULTS,
@@ -13,9 +15,7 @@ import {
   readThresholds,
   type Threshold,
 } from '../eviction/thresholds.ts';
-import type { FieldContext } from '../fields.ts';
 import type { ContainerRuntime, ControlGroups } from '../ports.ts';
-import type { OomSettings } from '../qos.ts';
 import {
   allocatableOf,
   capacityOf,
@@ -76,7 +76,7 @@ export function nodeResources(
   const reserved = reservations(options, eviction.thresholds, facts);
   const allocatable = allocatableOf(capacityOf(facts), reserved);
   const driver = async () =>
-    (await bounded('inspect', { clock, signal }, (inner) => runtime.info(inner))).groupDriver;
+    (await withTimeout('inspect', { clock, signal }, (inner) => runtime.info(inner))).groupDriver;
   const groupOptions = {
     node: nodeGroupLimits(facts, reserved),
     podPidsMax,

@@ -2,9 +2,9 @@
 
 import { withDeadline } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { type HookTarget, podIPOf, portNumber } from '../containers/hooks.ts';
+import { type HttpTarget, httpGet, httpTarget, urlOf } from '../containers/http-get.ts';
 import type { PodServices } from '../deps.ts';
-import { type HookTarget, podIPOf, portNumber } from '../hooks.ts';
-import { type HttpTarget, httpGet, httpTarget, urlOf } from '../http-get.ts';
 import type { HttpGetAction, Probe } from '../kinds.ts';
 import { checkGrpc } from './grpc.ts';
 import { type CheckResult, timeoutMs } from './thresholds.ts';

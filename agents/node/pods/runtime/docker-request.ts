@@ -1,7 +1,7 @@
 /** Translates a container request into the body of Docker's create call. Pure. */
 
 import type Docker from 'dockerode';
-import { type ContainerLimits, CPU_PERIOD_US } from '../limits.ts';
+import { type ContainerLimits, CPU_PERIOD_US } from '../common/resources.ts';
 import type { ContainerRequest, NamespaceMode, RuntimeMount, RuntimeSecurity } from '../ports.ts';
 
 /** How a container's log is rotated. */

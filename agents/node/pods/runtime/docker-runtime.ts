@@ -13,8 +13,8 @@ import type {
 } from '../../../../src/lib/container-streams.ts';
 import { dockerAt } from '../../../../src/lib/docker-client.ts';
 import { entropyRandom, type Random } from '../../../../src/lib/random.ts';
+import type { ContainerLimits } from '../common/resources.ts';
 import { digestOfTag } from '../images/names.ts';
-import type { ContainerLimits } from '../limits.ts';
 import type {
   ContainerEvent,
   ContainerInspection,

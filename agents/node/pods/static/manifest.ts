@@ -8,7 +8,7 @@ import { checkStructure } from '../../../../src/resources/common/decode.ts';
 import { fieldErrorsMessage } from '../../../../src/resources/common/field-errors.ts';
 import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/apparmor-annotations.ts';
 import { podKind } from '../../../../src/resources/core/pod/pod.ts';
-import { referencesOf } from '../checkpoint.ts';
+import { referencesOf } from '../checkpoints/checkpoints.ts';
 import type { Pod } from '../kinds.ts';
 import { HASH_ANNOTATION, SEEN_ANNOTATION, SOURCE_ANNOTATION } from './identity.ts';
 

@@ -10,13 +10,7 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type { Pod } from '../kinds.ts';
-import { MIRROR_ANNOTATION, mirroredUid, nameKey } from './identity.ts';
-
-/** What this node has of a name: a pod that is to run, one that ends or may be found yet, or none. */
-export type StaticState =
-  | { readonly kind: 'wanted'; readonly pod: Pod }
-  | { readonly kind: 'unsettled' }
-  | { readonly kind: 'none' };
+import { MIRROR_ANNOTATION, mirroredUid, nameKey, type StaticState } from './identity.ts';
 
 export type MirrorStep = 'create' | 'delete' | 'name-taken' | 'none';
 

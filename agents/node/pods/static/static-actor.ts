@@ -6,9 +6,9 @@
 import type { FSWatcher } from 'node:fs';
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import type { EventRecorder } from '../events.ts';
+import { isoSeconds } from '../../../cluster/common/times.ts';
+import type { EventRecorder } from '../common/events.ts';
 import type { Pod } from '../kinds.ts';
-import { isoSeconds } from '../times.ts';
 import { type ManifestFile, readManifests, watchManifests } from './directory.ts';
 import { nameKey } from './identity.ts';
 import { readManifest } from './manifest.ts';

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { NodeUsage } from '../../../../src/lib/usage.ts';
-import { nodeFilter, ownedBy } from '../labels.ts';
+import { nodeFilter, ownedBy } from '../common/labels.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 import { type ContainerReading, type Sample, usageBetween } from './decide.ts';
 import { kernelText } from './kernel-files.ts';

@@ -14,7 +14,7 @@ import type {
   NodeDetails,
   PodDetails,
 } from '../../../../src/lib/node-details.ts';
-import { nodeFilter, type Owned, ownedBy } from '../labels.ts';
+import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
 import type { ContainerInspection, ContainerRuntime } from '../ports.ts';
 import { type GroupFiles, groupFiles, readGroup } from './cgroup.ts';
 import { DiskUsage } from './disk-usage.ts';

@@ -1,8 +1,8 @@
 /** From a pod's claim to the persistent volume behind it, or why there is none yet, in upstream's words. Pure. */
 
+import { containersOf } from '../common/pod-spec.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from '../kinds.ts';
 import type { ClaimSource } from '../ports.ts';
-import { usesOf } from './uses.ts';
 
 /** The volume that a claim is bound to. */
 export type Claimed =
@@ -19,6 +19,13 @@ type Found =
   | { readonly refused: string };
 
 const PROTECTION = 'kubernetes.io/pvc-protection';
+
+export type Uses = {
+  /** Names in volumeMounts: file systems. */
+  readonly mounted: ReadonlySet<string>;
+  /** Names in volumeDevices: block devices. */
+  readonly mapped: ReadonlySet<string>;
+};
 
 /** The name of the claim that a volume of the pod refers to; undefined for other volumes. */
 export function claimNameOf(pod: Pod, volume: Volume): string | undefined {
@@ -111,4 +118,21 @@ function wrongMode(pod: Pod, name: string, volume: PersistentVolume): string | u
 /** The options of a persistent volume, one by one: an item may hold several. */
 export function mountOptionsOf({ spec }: PersistentVolume): string[] {
   return (spec?.mountOptions ?? []).flatMap((text) => text.split(',')).map((one) => one.trim());
+}
+
+/** The names that containers of any role refer to. */
+function usesOf(pod: Pod): Uses {
+  const mounted = new Set<string>();
+  const mapped = new Set<string>();
+  for (const { spec } of containersOf(pod)) {
+    for (const { name } of spec.volumeMounts ?? []) mounted.add(name);
+    for (const { name } of spec.volumeDevices ?? []) mapped.add(name);
+  }
+  return { mounted, mapped };
+}
+
+/** The volumes to set up: one that nobody uses may lack its source, and delays nothing. */
+export function usedVolumes(pod: Pod): readonly Volume[] {
+  const { mounted, mapped } = usesOf(pod);
+  return (pod.spec.volumes ?? []).filter(({ name }) => mounted.has(name) || mapped.has(name));
 }

@@ -2,10 +2,10 @@
 
 import { chmod, chown, mkdir } from 'node:fs/promises';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
-import type { FieldContext } from '../fields.ts';
+import type { FieldContext } from '../common/downward-api.ts';
+import { memoryBytes } from '../common/resources.ts';
 import type { Pod, Volume } from '../kinds.ts';
 import type { Mounter } from '../ports.ts';
-import { memoryBytes } from '../qos.ts';
 
 type EmptyDir = NonNullable<Volume['emptyDir']>;
 

@@ -5,7 +5,7 @@
 
 import { mkdir, readlink, symlink, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { namesIn } from './mount-points.ts';
+import { namesIn } from './mounter.ts';
 
 export class Holders {
   readonly #root: string;

@@ -1,7 +1,8 @@
 /** Mounts on the node through mount(8), and the twin that mounts nothing. */
 
-import { access, realpath, rm, symlink } from 'node:fs/promises';
+import { access, readdir, realpath, rm, rmdir, symlink, unlink } from 'node:fs/promises';
 import { release } from 'node:os';
+import { join } from 'node:path';
 import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { pointsWithin, readMounts } from '../../../../src/lib/mounts.ts';
@@ -91,4 +92,31 @@ function exists(path: string): Promise<boolean> {
 
 async function isMounted(path: string): Promise<boolean> {
   return (await readMounts()).some(({ point }) => point === path);
+}
+
+/**
+ * Removes `path` and what lies up to `depth` levels below it: empty directories and mount points that were files. Deeper than
+ * that it never goes: were something still mounted, a recursive removal would delete what users keep there. Like this the
+ * kernel refuses, and the removal rejects. Nothing at `path` is fine.
+ */
+export async function removeMountPoints(path: string, depth: number): Promise<void> {
+  if (depth > 0) {
+    for (const name of await namesIn(path)) await removeMountPoints(join(path, name), depth - 1);
+  }
+  try {
+    await rmdir(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return;
+    if (code !== 'ENOTDIR') throw error;
+    await unlink(path);
+  }
+}
+
+/** Names in a directory; none if there is no such directory. */
+export function namesIn(path: string): Promise<string[]> {
+  return readdir(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
 }

@@ -3,10 +3,10 @@
 import { realpath } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
 import { pointsWithin, readMounts } from '../../../../src/lib/mounts.ts';
-import { expand } from '../expand.ts';
+import { expand } from '../common/downward-api.ts';
+import type { AnyContainer } from '../common/pod-spec.ts';
 import type { Pod, VolumeMount } from '../kinds.ts';
 import type { RuntimeMount } from '../ports.ts';
-import type { AnyContainer } from '../record.ts';
 import type { PodVolumes } from './volumes.ts';
 
 export type MountsResult =

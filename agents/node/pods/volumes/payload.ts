@@ -1,10 +1,17 @@
 /** The files of configMap, secret, downwardAPI and projected volumes. Pure, but for the token given in. */
 
-import { type FieldContext, fieldValue, resourceFieldValue } from '../fields.ts';
-import type { DownwardItem, KeyToPath, Pod, ProjectedSource, Volume } from '../kinds.ts';
+import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
+import { type FieldContext, fieldValue, resourceFieldValue } from '../common/downward-api.ts';
+import type {
+  ClusterTrustBundle,
+  DownwardItem,
+  KeyToPath,
+  Pod,
+  ProjectedSource,
+  Volume,
+} from '../kinds.ts';
 import type { ObjectSource, TrustSource } from '../ports.ts';
 import type { Payload, VolumeFile } from './atomic-writer.ts';
-import { trustAnchors } from './trust-anchors.ts';
 
 /** The files, or why the volume cannot be had yet, in upstream's words. */
 export type PayloadResult =
@@ -25,6 +32,14 @@ type Files = Map<string, VolumeFile>;
 
 const MODE_DEFAULT = 0o644;
 const TOKEN_MODE = 0o600;
+
+type Source = NonNullable<ProjectedSource['clusterTrustBundle']>;
+
+export type Anchors =
+  | { readonly kind: 'found'; readonly pem: string }
+  | { readonly kind: 'missing'; readonly message: string };
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** True for the volumes that this file builds. */
 export function hasPayload(volume: Volume): boolean {
@@ -212,4 +227,25 @@ function badPath(path: string): string | undefined {
 
 function namespaceOf(context: PayloadContext): string {
   return context.fields.pod.metadata.namespace ?? 'default';
+}
+
+/** The file's contents: each certificate once, in an order that depends on nothing else, without the text between them. */
+export function trustAnchors(source: Source, bundles: readonly ClusterTrustBundle[]): Anchors {
+  const { name, signerName, labelSelector, optional = false } = source;
+  const chosen = bundles.filter(({ metadata, spec }) =>
+    name
+      ? metadata.name === name
+      : spec.signerName === signerName &&
+        // Without a selector nothing is chosen, with an empty one everything.
+        matchesLabelSelector(labelSelector, metadata.labels),
+  );
+  if (chosen.length === 0 && !optional) {
+    const message = name
+      ? `clustertrustbundles.certificates.k8s.io "${name}" not found`
+      : 'combination of signerName and labelSelector matched zero ClusterTrustBundles';
+    return { kind: 'missing', message };
+  }
+  const certificates = chosen.flatMap(({ spec }) => spec.trustBundle.match(CERTIFICATE) ?? []);
+  const pem = [...new Set(certificates)].sort().map((certificate) => `${certificate}\n`);
+  return { kind: 'found', pem: pem.join('') };
 }

@@ -5,13 +5,13 @@ import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { VOLUME_SETTINGS } from '../../../../src/resources/core/volumes/storage.ts';
 import { matchesNodeSelector } from '../../../cluster/common/node-selectors.ts';
-import type { FieldContext } from '../fields.ts';
+import type { FieldContext } from '../common/downward-api.ts';
 import type { PersistentVolume, Pod, Volume } from '../kinds.ts';
 import type { ClaimSource, Mounter } from '../ports.ts';
 import { claimedVolume, isForOnePod, mountOptionsOf } from './claims.ts';
 import type { FileWork, NewGroup, UserFiles } from './file-work.ts';
 import type { Holders } from './holders.ts';
-import { removeMountPoints } from './mount-points.ts';
+import { removeMountPoints } from './mounter.ts';
 import { notProcessed, type Outcome, placed, setUpFailed } from './outcome.ts';
 
 export type PersistentDeps = {

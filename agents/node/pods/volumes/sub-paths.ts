@@ -7,7 +7,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Mounter } from '../ports.ts';
 import type { UserFiles } from './file-work.ts';
-import { namesIn, removeMountPoints } from './mount-points.ts';
+import { namesIn, removeMountPoints } from './mounter.ts';
 
 /** One mount of one container: each has a place of its own. */
 export type SubPathUse = {

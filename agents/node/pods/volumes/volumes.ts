@@ -5,23 +5,22 @@ import { join } from 'node:path';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import type { FieldContext } from '../fields.ts';
+import type { FieldContext } from '../common/downward-api.ts';
+import type { AnyContainer } from '../common/pod-spec.ts';
 import type { Pod, Volume } from '../kinds.ts';
 import type { ClaimSource, Mounter, ObjectSource, TrustSource } from '../ports.ts';
-import type { AnyContainer } from '../record.ts';
 import { writeAtomically } from './atomic-writer.ts';
-import { claimNameOf } from './claims.ts';
+import { claimNameOf, usedVolumes } from './claims.ts';
 import { MODE_IN_MEMORY, setUpEmptyDir } from './empty-dir.ts';
 import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
 import { Holders } from './holders.ts';
-import { namesIn } from './mount-points.ts';
+import { namesIn } from './mounter.ts';
 import { type Outcome, type Place, placed, setUpFailed } from './outcome.ts';
 import { hasPayload, isImmutable, payloadOf } from './payload.ts';
 import { PersistentVolumes } from './persistent.ts';
 import { SubPaths, type SubPathUse } from './sub-paths.ts';
 import type { TokenKeeper } from './tokens.ts';
-import { usedVolumes } from './uses.ts';
 
 export type VolumesDeps = {
   readonly mounter: Mounter;

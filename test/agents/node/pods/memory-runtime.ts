@@ -3,7 +3,7 @@
  * few shell words that `memory-program.ts` knows; calls can be made to fail or to hang.
  */
 
-import type { ContainerLimits } from '../../../../agents/node/pods/limits.ts';
+import type { ContainerLimits } from '../../../../agents/node/pods/common/resources.ts';
 import type {
   ContainerEvent,
   ContainerInspection,

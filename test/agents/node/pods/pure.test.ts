@@ -1,24 +1,30 @@
 /** Tables for the small pure parts: expansion, environment, probes, files under /etc, images, QoS. */
 
 import t from 'tap';
-import { bandwidthOf } from '../../../../agents/node/pods/bandwidth.ts';
-import { buildEnv } from '../../../../agents/node/pods/env.ts';
-import { hostsFile, resolvConf } from '../../../../agents/node/pods/etc-files.ts';
-import { expand } from '../../../../agents/node/pods/expand.ts';
-import { fieldValue, resourceFieldValue } from '../../../../agents/node/pods/fields.ts';
-import { kernelNameOf } from '../../../../agents/node/pods/hostname.ts';
-import type { Container, Pod, Service } from '../../../../agents/node/pods/kinds.ts';
-import { countResult, FRESH } from '../../../../agents/node/pods/probes/thresholds.ts';
-import { oomScoreAdj } from '../../../../agents/node/pods/qos.ts';
-import { containerRequest, hostPortsOf } from '../../../../agents/node/pods/requests.ts';
+import {
+  expand,
+  fieldValue,
+  resourceFieldValue,
+} from '../../../../agents/node/pods/common/downward-api.ts';
+import { oomScoreAdj } from '../../../../agents/node/pods/common/resources.ts';
+import { containerRequest } from '../../../../agents/node/pods/containers/container-request.ts';
+import { buildEnv } from '../../../../agents/node/pods/containers/env.ts';
 import {
   goDuration,
   RESTART_BACKOFF_DEFAULTS,
   restartBackoffUpTo,
-} from '../../../../agents/node/pods/restart-backoff.ts';
+} from '../../../../agents/node/pods/containers/restart-backoff.ts';
+import { serviceEnv } from '../../../../agents/node/pods/containers/service-env.ts';
+import type { Container, Pod, Service } from '../../../../agents/node/pods/kinds.ts';
+import { countResult, FRESH } from '../../../../agents/node/pods/probes/thresholds.ts';
 import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/docker-errors.ts';
-import { podRefusal, rootRefusal } from '../../../../agents/node/pods/security.ts';
-import { serviceEnv } from '../../../../agents/node/pods/service-env.ts';
+import {
+  hostsFile,
+  kernelNameOf,
+  resolvConf,
+} from '../../../../agents/node/pods/sandbox/etc-files.ts';
+import { bandwidthOf, hostPortsOf } from '../../../../agents/node/pods/sandbox/sandbox-request.ts';
+import { podRefusal, rootRefusal } from '../../../../agents/node/pods/security/security-context.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { pod } from './support/records.ts';
 

@@ -1,6 +1,7 @@
 /** When a node is short of something, who goes for it, and what is said. */
 
 import t from 'tap';
+import { LABEL, TYPE_CONTAINER } from '../../../../../agents/node/pods/common/labels.ts';
 import { pressureRefusal } from '../../../../../agents/node/pods/eviction/admission.ts';
 import { deadContainers } from '../../../../../agents/node/pods/eviction/dead-containers.ts';
 import {
@@ -26,7 +27,6 @@ import {
   type Signal,
 } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
-import { LABEL, TYPE_CONTAINER } from '../../../../../agents/node/pods/labels.ts';
 import type { ContainerSummary } from '../../../../../agents/node/pods/ports.ts';
 
 const MIB = 2 ** 20;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import type { EventText } from '../../../../../agents/node/pods/events.ts';
+import type { EventText } from '../../../../../agents/node/pods/common/events.ts';
 import {
   bytesToFree,
   COLLECTION_DEFAULTS,

@@ -2,14 +2,15 @@
 
 import t from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
-import { isStatic, MIRROR_ANNOTATION } from '../../../../../agents/node/pods/static/identity.ts';
-import { readManifest } from '../../../../../agents/node/pods/static/manifest.ts';
 import {
-  decideMirror,
-  mirrorOf,
+  compareStatic,
+  isStatic,
+  MIRROR_ANNOTATION,
   type StaticState,
-} from '../../../../../agents/node/pods/static/mirrors.ts';
-import { compareStatic, staticState } from '../../../../../agents/node/pods/static/static-set.ts';
+  staticState,
+} from '../../../../../agents/node/pods/static/identity.ts';
+import { readManifest } from '../../../../../agents/node/pods/static/manifest.ts';
+import { decideMirror, mirrorOf } from '../../../../../agents/node/pods/static/mirrors.ts';
 
 const source = { path: '/m/web.yaml', nodeName: 'node-a', seenAt: '2026-01-01T00:00:00Z' };
 const YAML = `

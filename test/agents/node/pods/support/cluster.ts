@@ -3,13 +3,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import {
   createPodsAgent,
   type PodsAgent,
   type PodsAgentDeps,
   type PodsAgentOptions,
-} from '../../../../../agents/node/pods/agent.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+} from '../../../../../agents/node/pods/pods-agent.ts';
 import type {
   ContainerRuntime,
   Mounter,

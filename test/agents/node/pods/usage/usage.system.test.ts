@@ -2,7 +2,7 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/labels.ts';
+import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/common/labels.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { UsageCollector } from '../../../../../agents/node/pods/usage/collector.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';

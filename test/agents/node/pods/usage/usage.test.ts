@@ -1,7 +1,7 @@
 /** Figures from the kernel's texts, and who asks for them how often. */
 
 import t from 'tap';
-import { LABEL } from '../../../../../agents/node/pods/labels.ts';
+import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
 import { UsageCollector } from '../../../../../agents/node/pods/usage/collector.ts';
 import {

@@ -1,0 +1,172 @@
+/** How a container's run ended, from the runtime's facts and its termination message. */
+
+import { chmod, mkdir, open, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { sleep } from '../../../../src/lib/async.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { LABEL } from '../common/labels.ts';
+import type { AnyContainer } from '../common/pod-spec.ts';
+import { containerSpec } from '../common/pod-spec.ts';
+import type { PodServices, PodSettings } from '../deps.ts';
+import type { Pod } from '../kinds.ts';
+import type { ContainerInspection, RuntimeMount } from '../ports.ts';
+import type { ContainerExit } from '../record.ts';
+
+const MESSAGE_BYTES_MAX = 4096;
+const LOG_LINES_MAX = 80;
+const LOG_BYTES_MAX = 2048;
+
+/** A run that the runtime reports as ended. */
+export type EndedRun = {
+  readonly name: string;
+  readonly info: ContainerInspection;
+  /** This node ended it. Default false. */
+  readonly stopped?: boolean;
+};
+
+/** The exit code of a process that got SIGKILL. */
+const KILLED = 137;
+/** How long after the end the runtime may still change its mind. */
+const LATE_MS = 1_000;
+const LOOK_MS = 50;
+
+const TERMINATION_LOG = '/dev/termination-log';
+
+/** How it ended. */
+export async function exitOf(
+  services: PodServices,
+  pod: Pod,
+  { name, info, stopped = false }: EndedRun,
+  signal: AbortSignal,
+): Promise<ContainerExit> {
+  const { clock } = services;
+  const { id, exitCode, startedAtMs, finishedAtMs } = info;
+  if (startedAtMs === 0) {
+    // Created, but its process never came up.
+    return {
+      containerId: id,
+      exitCode: exitCode || 128,
+      reason: 'ContainerCannotRun',
+      ...(info.error ? { message: info.error } : {}),
+      startedAtMs: 0,
+      finishedAtMs: finishedAtMs || clock.nowMs(),
+    };
+  }
+  const { uid = '' } = pod.metadata;
+  const starved = await ranOutOfMemory(services, uid, { info, stopped }, signal);
+  const reason = starved ? 'OOMKilled' : exitCode === 0 ? 'Completed' : 'Error';
+  const message = await terminationMessage(services, pod, name, info, signal).catch(() => '');
+  return {
+    containerId: id,
+    exitCode,
+    reason,
+    ...(message ? { message } : {}),
+    startedAtMs,
+    finishedAtMs: finishedAtMs || clock.nowMs(),
+  };
+}
+
+/** The exit of a run that nothing is known of any more. */
+export function lostExit(containerId: string, startedAtMs: number, nowMs: number): ContainerExit {
+  return {
+    containerId,
+    exitCode: 137,
+    reason: 'ContainerStatusUnknown',
+    message: 'The container could not be located when the pod was terminated',
+    startedAtMs,
+    finishedAtMs: nowMs,
+  };
+}
+
+async function terminationMessage(
+  services: PodServices,
+  pod: Pod,
+  name: string,
+  info: ContainerInspection,
+  signal: AbortSignal,
+): Promise<string> {
+  const restartCount = Number(info.labels[LABEL.restartCount] ?? 0);
+  const path = terminationLogPath(services.settings, pod, name, restartCount);
+  const text = await head(path);
+  if (text !== '') return text;
+  const policy = containerSpec(pod, name)?.terminationMessagePolicy;
+  if (policy !== 'FallbackToLogsOnError' || info.exitCode === 0) return '';
+  return withTimeout('logsTail', { clock: services.clock, signal }, async (inner) => {
+    const logs = await services.runtime.logs(info.id, { tailLines: LOG_LINES_MAX }, inner);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of logs) chunks.push(chunk);
+    return Buffer.concat(chunks).subarray(-LOG_BYTES_MAX).toString('utf8');
+  });
+}
+
+async function head(path: string): Promise<string> {
+  const file = await open(path, 'r').catch(() => undefined);
+  if (file === undefined) return '';
+  try {
+    const { buffer, bytesRead } = await file.read(
+      Buffer.alloc(MESSAGE_BYTES_MAX),
+      0,
+      MESSAGE_BYTES_MAX,
+      0,
+    );
+    return buffer.subarray(0, bytesRead).toString('utf8');
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * True if the container ran out of memory. `stopped`: this node ended it, which nobody has to explain. The pod's group counts kills
+ * where it outlasts its containers' (version 2); elsewhere the count went with the container, and the runtime is asked again.
+ */
+export async function ranOutOfMemory(
+  services: Pick<PodServices, 'groups' | 'runtime' | 'clock'>,
+  podUid: string,
+  end: { readonly info: ContainerInspection; readonly stopped: boolean },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { groups, runtime, clock } = services;
+  const { info, stopped } = end;
+  // Also asked when it is known: what explains this end must not explain the next.
+  const kills = await groups.oomKills(podUid, info.id);
+  if (info.oomKilled) return true;
+  if (info.exitCode !== KILLED || stopped) return false;
+  if (kills !== undefined) return kills > 0;
+  if (info.limits.memoryBytes === 0 || clock.nowMs() - info.finishedAtMs > LATE_MS) return false;
+  const untilMs = clock.monotonicMs() + LATE_MS;
+  while (clock.monotonicMs() < untilMs) {
+    await sleep(LOOK_MS, clock, signal);
+    const now = await withTimeout('inspect', { clock, signal }, (inner) =>
+      runtime.inspect(info.id, inner),
+    );
+    if (now === undefined) return false;
+    if (now.oomKilled) return true;
+  }
+  return false;
+}
+
+/** Makes an empty termination log that every user may write, and mounts it. */
+export async function terminationMount(
+  settings: PodSettings,
+  pod: Pod,
+  spec: AnyContainer,
+  restartCount: number,
+): Promise<RuntimeMount> {
+  const path = terminationLogPath(settings, pod, spec.name, restartCount);
+  await mkdir(join(path, '..'), { recursive: true, mode: 0o755 });
+  await writeFile(path, '');
+  await chmod(path, 0o666);
+  const containerPath = spec.terminationMessagePath || TERMINATION_LOG;
+  return { hostPath: path, containerPath, readOnly: false };
+}
+
+/** Where the termination message of one run lies on the node. */
+function terminationLogPath(
+  settings: PodSettings,
+  pod: Pod,
+  container: string,
+  restartCount: number,
+): string {
+  const uid = pod.metadata.uid ?? '';
+  return join(settings.root, 'pods', uid, 'containers', container, `${restartCount}.log`);
+}

@@ -1,0 +1,441 @@
+/** The pod agent of one node: wires its parts and starts and stops them. */
+
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ActorRef, ActorSystem } from '../../../src/actors/types.ts';
+import { createEventRecorder, type EventRecorder } from '../../../src/client/events.ts';
+import type { Client } from '../../../src/client/types.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
+import type { ContainerStreams } from '../../../src/lib/container-streams.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import type { Logger } from '../../../src/lib/logger.ts';
+import type { NodeDetails } from '../../../src/lib/node-details.ts';
+import { entropyRandom, type Random } from '../../../src/lib/random.ts';
+import { Checkpoints } from './checkpoints/checkpoints.ts';
+import { Objects } from './checkpoints/object-source.ts';
+import { tcpDialer } from './common/dialer.ts';
+import { nodeSubject, recorderOn } from './common/events.ts';
+import { nodeFilter } from './common/labels.ts';
+import { Slots } from './common/slots.ts';
+import { LogLinks } from './containers/log-links.ts';
+import {
+  RESTART_BACKOFF_DEFAULTS,
+  type RestartBackoffOptions,
+} from './containers/restart-backoff.ts';
+import type { PodServices, PodSettings } from './deps.ts';
+import { removeDeadContainers } from './eviction/dead-containers.ts';
+import { PressureKeeper } from './eviction/keeper.ts';
+import type { CollectionPolicy } from './images/choose.ts';
+import { ImageCollector } from './images/collector.ts';
+import { imageDisk } from './images/disk.ts';
+import { type ImagePullFallback, Images } from './images/images.ts';
+import { Keyring } from './images/keyring.ts';
+import { imagesOf } from './images/names.ts';
+import type { NodesImages } from './images/nodes-images.ts';
+import type { ImageStore } from './images/store.ts';
+import type { Pod } from './kinds.ts';
+import { type NodeFacts, readNodeFacts } from './node-object/facts.ts';
+import { type NodeMessage, nodeBehaviour } from './node-object/node-actor.ts';
+import {
+  type NodeResources,
+  nodeResources,
+  type ResourceOptions,
+} from './node-object/resources.ts';
+import type {
+  ContainerRuntime,
+  Dialer,
+  Mounter,
+  PodNetwork,
+  ServiceAccountTokens,
+  Vault,
+} from './ports.ts';
+import type { ClusterDns } from './sandbox/etc-files.ts';
+import { mirroredUid } from './static/identity.ts';
+import { keepMirrors } from './static/mirrors.ts';
+import { staticPodsBehaviour } from './static/static-actor.ts';
+import { createStreams } from './streams/streams.ts';
+import type { SupervisorMessage } from './supervisor/supervisor.ts';
+import { type Supervisor, supervisorBehaviour } from './supervisor/supervisor.ts';
+import { systemMounter } from './volumes/mounter.ts';
+import { TokenKeeper } from './volumes/tokens.ts';
+import { PodVolumes } from './volumes/volumes.ts';
+
+export type PodsAgentDeps = {
+  readonly client: Client;
+  readonly actors: ActorSystem;
+  readonly runtime: ContainerRuntime;
+  readonly network: PodNetwork;
+  readonly tokens: ServiceAccountTokens;
+  readonly vault: Vault;
+  /** The runtime's images. Default none: they are left alone. */
+  readonly imageStore?: ImageStore;
+  /** Images of other nodes. Default none: registries only. */
+  readonly nodesImages?: NodesImages;
+  /** What the node and its pods use (usage/details.ts). */
+  readonly details: () => Promise<NodeDetails>;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Default: the machine's. */
+  readonly random?: Random;
+  /** Default: TCP from this process's network namespace. */
+  readonly dialer?: Dialer;
+  /** Default: mount(8). */
+  readonly mounter?: Mounter;
+};
+
+export type PodsAgentOptions = ResourceOptions & {
+  readonly nodeName: string;
+  /** The node's addresses, the primary one first. */
+  readonly hostIPs: readonly string[];
+  /** The agent's own directory. */
+  readonly root: string;
+  /** As nodeInfo.kubeletVersion: v1.32.0-skein.1. */
+  readonly version: string;
+  /** Further labels of the node object. Default none. */
+  readonly nodeLabels?: Readonly<Record<string, string>>;
+  /** Most pods on this node. Default 110. */
+  readonly podsMax?: number;
+  /** Default local: an image that is present is used when no registry answers. */
+  readonly imagePullFallback?: ImagePullFallback;
+  /** Most pulls at once; 1: one after another. Default 3. */
+  readonly imagePullsMax?: number;
+  /** The node's own credentials for registries. Default /root/.docker/config.json. */
+  readonly registryConfigPath?: string;
+  /** When unused images go. Default upstream's: above 85 % of the disk, down to 80 %, after 2 min. */
+  readonly imageCollection?: Partial<CollectionPolicy>;
+  /** Ended containers that only their logs are kept of go after this long. Default: not for their age. */
+  readonly deadContainerMsMax?: number;
+  /** Crash-loop delays. Default upstream's: 10 s doubling to 300 s. */
+  readonly restartBackoff?: RestartBackoffOptions;
+  /** Most containers starting at once. Default 8. */
+  readonly startsMax?: number;
+  /** Default skein/pause:1. */
+  readonly sandboxImage?: string;
+  /** Default none: pods use the node's name servers. */
+  readonly clusterDns?: ClusterDns;
+  /** Directory of manifests of static pods, or one such file. Default: `manifests` below `root`. */
+  readonly manifestPath?: string;
+  /** The machine's logs, where those of containers get names for log shippers. Default: they get none. */
+  readonly logDirectory?: string;
+  /** Directory of seccomp profiles that pods may ask for (type Localhost). Default: `seccomp` below `root`. */
+  readonly seccompRoot?: string;
+  /** The node's own files. Defaults /etc/resolv.conf and /etc/hosts. */
+  readonly resolvConfPath?: string;
+  readonly hostsPath?: string;
+};
+
+export interface PodsAgent {
+  /** Resolves when the agent runs; pods follow on their own. */
+  start(): Promise<void>;
+  /** Ends the agent; containers go on running. */
+  stop(): Promise<void>;
+  readonly streams: ContainerStreams;
+  /** Images came into the cluster: pods that wait for them try again at once. */
+  imagesArrived(images: readonly string[]): void;
+  /** Why the container runtime cannot be used now; undefined when well. */
+  runtimeProblem(): string | undefined;
+}
+
+const POD_NODE_INDEX = 'node-pods/spec.nodeName';
+const DESCRIBE_DEADLINE_MS = 5_000;
+
+/** Makes the agent. Nothing happens before `start`. */
+export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions): PodsAgent {
+  return new Agent(deps, options);
+}
+
+class Agent implements PodsAgent {
+  readonly streams: ContainerStreams;
+  readonly #deps: PodsAgentDeps;
+  readonly #options: PodsAgentOptions;
+  readonly #stopping = new AbortController();
+  readonly #refs: ActorRef<never>[] = [];
+  #events: EventRecorder | undefined;
+  #supervisor: Supervisor | undefined;
+  #problem: string | undefined = 'the container runtime has not answered yet';
+
+  constructor(deps: PodsAgentDeps, options: PodsAgentOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.streams = createStreams({
+      runtime: deps.runtime,
+      dialer: deps.dialer ?? tcpDialer,
+      describe: (uid) => {
+        const child = this.#supervisor?.child(uid);
+        return child?.ask((replyTo) => ({ kind: 'describe', replyTo }), {
+          deadlineMs: DESCRIBE_DEADLINE_MS,
+        });
+      },
+    });
+  }
+
+  async start(): Promise<void> {
+    const { client, actors, clock, log, runtime } = this.#deps;
+    const { nodeName, root } = this.#options;
+    const { signal } = this.#stopping;
+    await mkdir(root, { recursive: true, mode: 0o700 });
+    const events = createEventRecorder({
+      client,
+      clock,
+      logger: log,
+      component: 'kubelet',
+      host: nodeName,
+    });
+    this.#events = events;
+    const objects = new Objects(client);
+    const facts = await readNodeFacts(root);
+    const resources = nodeResources({ runtime, clock, log, signal }, this.#options, facts);
+    const settings = this.#settings(resources, facts);
+    const collector = this.#imageCollector(events, settings);
+    void collector?.run(signal);
+    // Told of pressure, the node's object shows it at once.
+    const pressure = new PressureKeeper(() => node.tell({ kind: 'look' }));
+    const services: PodServices = {
+      ...this.#services(objects, events, settings),
+      groups: resources.groups,
+      refusal: (pod) => pressure.refusal(pod),
+      collectImages: async (inner) => {
+        const keptBytes = (await this.#deps.nodesImages?.free()) ?? 0;
+        const { bytes, images } = (await collector?.collectNow(inner)) ?? { bytes: 0, images: 0 };
+        return { bytes: bytes + keptBytes, images };
+      },
+    };
+    await services.volumes.init();
+    const supervisor = actors.spawn(this.#supervisorBehaviour(services, objects), { name: 'pods' });
+    this.#refs.push(supervisor);
+    this.#refs.push(
+      actors.spawn(
+        staticPodsBehaviour({
+          path: this.#options.manifestPath ?? join(root, 'manifests'),
+          nodeName,
+          events: services.events,
+          tell: (pods) => supervisor.tell({ kind: 'static-pods', pods }),
+        }),
+        { name: 'static-pods' },
+      ),
+    );
+    const node = actors.spawn(
+      nodeBehaviour(
+        { client, runtime, clock, facts, pressures: () => pressure.pressures() },
+        { ...this.#options, reserved: resources.reserved },
+      ),
+      { name: 'node-object' },
+    );
+    this.#refs.push(node);
+    const keeper = pressure.behaviour(
+      {
+        services,
+        pods: () => this.#supervisor?.pods(),
+        actorOf: (uid) => this.#supervisor?.child(uid),
+        pidsMax: facts.pidsMax,
+        details: this.#deps.details,
+      },
+      resources.eviction,
+    );
+    this.#refs.push(actors.spawn(keeper, { name: 'eviction' }));
+    void this.#watchRuntime(supervisor, node, signal);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    for (const ref of this.#refs.splice(0).reverse()) await this.#deps.actors.stop(ref);
+    this.#events?.stop();
+  }
+
+  imagesArrived(images: readonly string[]): void {
+    for (const { metadata } of this.#supervisor?.pods() ?? []) {
+      this.#supervisor?.child(metadata.uid ?? '')?.tell({ kind: 'objects-changed', images });
+    }
+  }
+
+  runtimeProblem(): string | undefined {
+    return this.#problem;
+  }
+
+  #supervisorBehaviour(services: PodServices, objects: Objects) {
+    const { client, clock, log, random = entropyRandom() } = this.#deps;
+    const { nodeName } = this.#options;
+    const { signal } = this.#stopping;
+    const pods = client.informer('Pod');
+    pods.addIndex(POD_NODE_INDEX, podNode);
+    const ofNode = () => (indexed ? pods.byIndex(POD_NODE_INDEX, nodeName) : []);
+    const mirrors = keepMirrors({
+      ...{ client, clock, log, random, nodeName, signal },
+      stateOf: (key) => this.#supervisor?.staticState(key) ?? { kind: 'unsettled' },
+    });
+    mirrors.stopped.catch((error) => log.error({ error: messageOf(error) }, 'mirrors not kept'));
+    // Asked before it is complete, the index would be completed at once, with the pods of the whole cluster.
+    let indexed = false;
+    const base = supervisorBehaviour(services, {
+      objects,
+      podsNow: () => ofNode().filter((pod) => mirroredUid(pod) === undefined),
+      mirrorsNow: () => ofNode().filter((pod) => mirroredUid(pod) !== undefined),
+      onStatic: (key) => mirrors.add(key),
+      whenSynced: async (signal) => {
+        await Promise.all([pods.whenSynced(signal), objects.whenSynced(signal)]);
+        indexed = true;
+      },
+      subscribe: (tell) => {
+        const ends = [
+          pods.subscribe((event) => {
+            for (const message of podMessages(event, nodeName)) tell(message);
+          }),
+          objects.subscribe((object) => tell({ kind: 'object-changed', object })),
+        ];
+        return () => {
+          for (const end of ends) end();
+        };
+      },
+      onRuntime: (problem) => {
+        this.#problem = problem;
+      },
+    });
+    return {
+      ...base,
+      init: async (context: Parameters<typeof base.init>[0]) => {
+        const state = await base.init(context);
+        this.#supervisor = state;
+        return state;
+      },
+    };
+  }
+
+  /** Events of the runtime reach the supervisor at once; after a gap it lists. */
+  async #watchRuntime(
+    supervisor: ActorRef<SupervisorMessage>,
+    node: ActorRef<NodeMessage>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { nodeName, logDirectory } = this.#options;
+    const links = logDirectory === undefined ? undefined : new LogLinks(this.#deps, logDirectory);
+    const label = nodeFilter(nodeName);
+    await this.#deps.runtime.watch(
+      label,
+      {
+        onConnected: () => {
+          links?.compare(label, signal);
+          supervisor.tell({ kind: 'relist', renewed: true });
+          node.tell({ kind: 'look' });
+        },
+        onEvent: (event) => {
+          supervisor.tell({ kind: 'container-event', event });
+          links?.heard(event, signal);
+        },
+      },
+      signal,
+    );
+  }
+
+  #settings(resources: NodeResources, { appArmor }: NodeFacts): PodSettings {
+    const { nodeName, hostIPs, root, clusterDns } = this.#options;
+    return {
+      ...resources.settings,
+      nodeName,
+      hostIPs,
+      root,
+      sandboxImage: this.#options.sandboxImage ?? 'skein/pause:1',
+      backoff: this.#options.restartBackoff ?? RESTART_BACKOFF_DEFAULTS,
+      clusterDns,
+      resolvConfPath: this.#options.resolvConfPath ?? '/etc/resolv.conf',
+      hostsPath: this.#options.hostsPath ?? '/etc/hosts',
+      seccompRoot: this.#options.seccompRoot ?? `${root}/seccomp`,
+      appArmor,
+    };
+  }
+
+  #imageCollector(events: EventRecorder, settings: PodSettings): ImageCollector | undefined {
+    const { imageStore: store, runtime, clock, log } = this.#deps;
+    const { nodeName, imageCollection } = this.#options;
+    const { deadContainerMsMax = Number.POSITIVE_INFINITY } = this.#options;
+    if (store === undefined) return undefined;
+    const deps = { runtime, clock, log, nodeName };
+    return new ImageCollector(
+      {
+        store,
+        clock,
+        log,
+        disk: (signal) => imageDisk(runtime, signal),
+        wanted: () => {
+          const pods = this.#supervisor?.pods();
+          return pods && [settings.sandboxImage, ...pods.flatMap(imagesOf)];
+        },
+        tell: (event) => recorderOn(events).record(nodeSubject(nodeName), event),
+        removeOldContainers: async (signal) => {
+          const pods = this.#supervisor?.pods();
+          if (pods === undefined || !Number.isFinite(deadContainerMsMax)) return;
+          const endedByMs = clock.nowMs() - deadContainerMsMax;
+          await removeDeadContainers(deps, pods, { signal, endedByMs });
+        },
+      },
+      imageCollection,
+    );
+  }
+
+  #services(
+    objects: Objects,
+    events: EventRecorder,
+    settings: PodSettings,
+  ): Omit<PodServices, 'collectImages' | 'groups' | 'refusal'> {
+    const { client, runtime, network, tokens, vault, clock, log } = this.#deps;
+    const { dialer = tcpDialer, mounter = systemMounter } = this.#deps;
+    const { root, startsMax, imagePullFallback, imagePullsMax } = this.#options;
+    const { nodesImages: nodes } = this.#deps;
+    const { registryConfigPath: configPath = '/root/.docker/config.json' } = this.#options;
+    const keeper = new TokenKeeper(tokens, clock);
+    return {
+      runtime,
+      network,
+      client,
+      clock,
+      log,
+      objects,
+      runtimeClasses: objects,
+      dialer,
+      settings,
+      events: recorderOn(events),
+      volumes: new PodVolumes({ mounter, objects, tokens: keeper, log }, root),
+      images: new Images(
+        {
+          runtime,
+          clock,
+          keyring: new Keyring({ objects, log }, { configPath }),
+          ...(nodes ? { nodes } : {}),
+        },
+        {
+          ...(imagePullFallback ? { imagePullFallback } : {}),
+          ...(imagePullsMax ? { pullsMax: imagePullsMax } : {}),
+        },
+      ),
+      checkpoints: new Checkpoints({ root, vault, log }),
+      slots: new Slots(clock, startsMax ? { slotsMax: startsMax } : {}),
+      removalSlots: new Slots(clock),
+    };
+  }
+}
+
+function podNode(pod: Pod): readonly string[] {
+  return pod.spec.nodeName ? [pod.spec.nodeName] : [];
+}
+
+/** What an informer's event means for this node. */
+function podMessages(
+  event: {
+    readonly type: 'added' | 'modified' | 'deleted';
+    readonly object: Pod;
+    readonly previous?: Pod;
+  },
+  nodeName: string,
+): SupervisorMessage[] {
+  const { type, object, previous } = event;
+  const messages: SupervisorMessage[] = [];
+  const replaced = previous && previous.metadata.uid !== object.metadata.uid;
+  if (replaced && previous.spec.nodeName === nodeName) {
+    messages.push({ kind: 'pod-missing', pod: previous });
+  }
+  if (object.spec.nodeName !== nodeName) return messages;
+  if (mirroredUid(object) !== undefined) {
+    return [...messages, { kind: 'mirror-changed', mirror: object, gone: type === 'deleted' }];
+  }
+  messages.push({ kind: type === 'deleted' ? 'pod-missing' : 'pod-seen', pod: object });
+  return messages;
+}

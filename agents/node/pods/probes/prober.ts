@@ -1,0 +1,166 @@
+/** Runs the probes of a pod's containers on the actor's timers and draws the conclusions. */
+
+import type { ActorContext } from '../../../../src/actors/types.ts';
+import { messageOf } from '../../../../src/lib/errors.ts';
+import { podSubject } from '../common/events.ts';
+import { type AnyContainer, containerSpec } from '../common/pod-spec.ts';
+import type { PodServices } from '../deps.ts';
+import type { Probe } from '../kinds.ts';
+import type { PodMessage } from '../protocol.ts';
+import type { PodRecord } from '../record.ts';
+import { check } from './check.ts';
+import {
+  type CheckResult,
+  countResult,
+  FRESH,
+  firstDelayMs,
+  nextDelayMs,
+  PROBE_KINDS,
+  type ProbeKind,
+  type ProbeState,
+} from './thresholds.ts';
+
+/** What a result means for the container; undefined when nothing changes. */
+export type Conclusion =
+  | { readonly kind: 'started' }
+  | { readonly kind: 'ready'; readonly ready: boolean }
+  | { readonly kind: 'unhealthy'; readonly graceSeconds: number | undefined };
+
+type Tracked = {
+  readonly id: string;
+  readonly states: Map<ProbeKind, ProbeState>;
+  /** When the latest check began, by the monotonic clock. */
+  readonly begunMs: Map<ProbeKind, number>;
+};
+
+const HEALTH_KINDS: readonly ProbeKind[] = ['startup', 'liveness'];
+const TITLES = { startup: 'Startup', liveness: 'Liveness', readiness: 'Readiness' } as const;
+
+export class Prober {
+  readonly #services: PodServices;
+  readonly #context: ActorContext<PodMessage>;
+  readonly #tracked = new Map<string, Tracked>();
+
+  constructor(services: PodServices, context: ActorContext<PodMessage>) {
+    this.#services = services;
+    this.#context = context;
+  }
+
+  /** Begins probing containers that came up and ends it for those that did not stay. */
+  sync(record: PodRecord): void {
+    for (const { name, phase } of record.containers.values()) {
+      const tracked = this.#tracked.get(name);
+      if (phase.kind === 'stopping' && tracked?.id === phase.id) {
+        // Whether it still serves matters until it has ended; whether it is well does not.
+        for (const kind of HEALTH_KINDS) this.#context.cancelTimer(`probe/${name}/${kind}`);
+        continue;
+      }
+      if (phase.kind !== 'running' || phase.retryStopAtMs !== undefined) {
+        if (tracked) this.#end(name);
+        continue;
+      }
+      if (tracked?.id === phase.id) continue;
+      const spec = containerSpec(record.pod, name);
+      if (spec === undefined) continue;
+      this.#end(name);
+      this.#tracked.set(name, { id: phase.id, states: new Map(), begunMs: new Map() });
+      this.#begin(spec, phase);
+    }
+  }
+
+  /** Performs a probe that fell due. */
+  due(record: PodRecord, message: Extract<PodMessage, { kind: 'probe-due' }>): void {
+    const { name, id, probe: kind } = message;
+    const spec = containerSpec(record.pod, name);
+    const probe = spec && probeOf(spec, kind);
+    if (spec === undefined || probe === undefined) return;
+    const tracked = this.#tracked.get(name);
+    if (tracked?.id !== id || record.sandbox.kind !== 'ready') return;
+    tracked.begunMs.set(kind, this.#services.clock.monotonicMs());
+    const target = { pod: record.pod, spec, id, podIPs: record.sandbox.ips };
+    this.#context.pipe(
+      (signal) => check(this.#services, target, probe, signal),
+      (result) => ({ kind: 'probed', name, id, probe: kind, result }),
+      (error) => {
+        const result = { kind: 'failure' as const, message: messageOf(error) };
+        return { kind: 'probed', name, id, probe: kind, result };
+      },
+    );
+  }
+
+  /** Counts a result, plans the next probe, and answers what follows from it. */
+  conclude(
+    record: PodRecord,
+    message: Extract<PodMessage, { kind: 'probed' }>,
+  ): Conclusion | undefined {
+    const { name, id, probe: kind, result } = message;
+    const spec = containerSpec(record.pod, name);
+    const probe = spec && probeOf(spec, kind);
+    const tracked = this.#tracked.get(name);
+    const phase = record.containers.get(name)?.phase;
+    if (spec === undefined || probe === undefined) return undefined;
+    if (tracked?.id !== id || phase === undefined || !('ready' in phase)) return undefined;
+    const ends = phase.kind === 'stopping' || record.lifecycle.kind !== 'active';
+    if (ends && kind !== 'readiness') return undefined;
+    const { state, verdict } = countResult(tracked.states.get(kind) ?? FRESH, result.kind, probe);
+    tracked.states.set(kind, state);
+    if (result.kind === 'failure' || result.warns) this.#complain(record, spec, kind, result);
+    if (kind === 'startup' && verdict === 'success') {
+      this.#begin(spec, { ...phase, started: true });
+      return { kind: 'started' };
+    }
+    const nowMs = this.#services.clock.monotonicMs();
+    const tookMs = nowMs - (tracked.begunMs.get(kind) ?? nowMs);
+    this.#plan({ name, id, kind, delayMs: nextDelayMs(probe, tookMs) });
+    if (verdict === undefined) return undefined;
+    if (kind === 'readiness') {
+      const ready = verdict === 'success';
+      return ready === phase.ready ? undefined : { kind: 'ready', ready };
+    }
+    if (verdict === 'success') return undefined;
+    return { kind: 'unhealthy', graceSeconds: probe.terminationGracePeriodSeconds };
+  }
+
+  #begin(
+    spec: AnyContainer,
+    phase: { readonly id: string; readonly started: boolean; readonly startedAtMs: number },
+  ): void {
+    const nowMs = this.#services.clock.nowMs();
+    for (const kind of PROBE_KINDS) {
+      const probe = probeOf(spec, kind);
+      // Until the startup probe has passed it is the only one.
+      if (probe === undefined || (kind === 'startup') === phase.started) continue;
+      const delayMs = Math.max(0, Math.min(phase.startedAtMs, nowMs) + firstDelayMs(probe) - nowMs);
+      this.#plan({ name: spec.name, id: phase.id, kind, delayMs });
+    }
+  }
+
+  #plan(next: { name: string; id: string; kind: ProbeKind; delayMs: number }): void {
+    const { name, id, kind, delayMs } = next;
+    const message = { kind: 'probe-due', name, id, probe: kind } as const;
+    this.#context.startTimer(`probe/${name}/${kind}`, delayMs, message);
+  }
+
+  #end(name: string): void {
+    this.#tracked.delete(name);
+    for (const kind of PROBE_KINDS) this.#context.cancelTimer(`probe/${name}/${kind}`);
+  }
+
+  #complain(record: PodRecord, spec: AnyContainer, kind: ProbeKind, result: CheckResult): void {
+    const [reason, what] = result.warns ? ['ProbeWarning', 'warning'] : ['Unhealthy', 'failed'];
+    const message = `${TITLES[kind]} probe ${what}: ${result.message}`;
+    const subject = podSubject(record.pod, spec.name);
+    this.#services.events.record(subject, { type: 'Warning', reason, message });
+  }
+}
+
+function probeOf(spec: AnyContainer, kind: ProbeKind): Probe | undefined {
+  switch (kind) {
+    case 'startup':
+      return spec.startupProbe;
+    case 'liveness':
+      return spec.livenessProbe;
+    case 'readiness':
+      return spec.readinessProbe;
+  }
+}

@@ -1,0 +1,175 @@
+/** Makes and unmakes a pod's sandbox: the container that holds its namespaces, and its network. */
+
+import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { type CallContext, withTimeout } from '../common/deadlines.ts';
+import { type EventText, podSubject } from '../common/events.ts';
+import type { PodServices } from '../deps.ts';
+import type { Pod } from '../kinds.ts';
+import type { ContainerRequest, PodNetworkTarget } from '../ports.ts';
+import { sandboxRefusal } from '../security/security-context.ts';
+import { writeEtcFiles } from './etc-writer.ts';
+import { bandwidthOf, hostPortsOf, runtimeHandlerOf, sandboxRequest } from './sandbox-request.ts';
+
+export type MadeSandbox = { readonly id: string; readonly ips: readonly string[] };
+
+const UNDEFINED_SHAPER: EventText = {
+  type: 'Warning',
+  reason: 'UndefinedShaper',
+  message:
+    'Pod requests bandwidth shaping, but the shaper is undefined: this node lacks the CNI plugin "bandwidth"',
+};
+
+/** Creates and starts the sandbox and connects it. Leaves nothing behind when it rejects. */
+export async function makeSandbox(
+  services: PodServices,
+  pod: Pod,
+  attempt: number,
+  signal: AbortSignal,
+): Promise<MadeSandbox> {
+  const { runtime, settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
+  const { sandboxImage } = settings;
+  const refusal = sandboxRefusal(pod);
+  if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
+  const call = { clock, signal };
+  const handler = runtimeHandlerOf(pod, runtimeClasses);
+  const parentGroup = await withTimeout('groups', call, () => groups.ensure(pod));
+  const id = await slots.run(async () => {
+    const request = sandboxRequest(pod, settings, {
+      image: sandboxImage,
+      attempt,
+      parentGroup,
+      ...(handler ? { runtime: handler } : {}),
+    });
+    const made = await create(services, request, call);
+    try {
+      await withTimeout('start', call, (inner) => runtime.start(made, inner));
+    } catch (error) {
+      await discard(services, made);
+      throw error;
+    }
+    return made;
+  }, signal);
+  try {
+    const ips = await connect(services, pod, id, signal);
+    await writeEtcFiles(services, pod, ips);
+    await checkpoints.saveSandbox(pod.metadata.uid ?? '', { id, ips });
+    return { id, ips };
+  } catch (error) {
+    await removeSandbox(services, pod, id, new AbortController().signal).catch(() => {});
+    throw error;
+  }
+}
+
+/** The addresses of a sandbox found running: as saved, or asked of the network again. */
+export async function adoptSandbox(
+  services: PodServices,
+  pod: Pod,
+  id: string,
+  signal: AbortSignal,
+): Promise<MadeSandbox> {
+  const { checkpoints, groups, clock, log } = services;
+  const uid = pod.metadata.uid ?? '';
+  // What runs need not wait for it; whatever starts next asks again.
+  await withTimeout('groups', { clock, signal }, () => groups.ensure(pod)).catch(
+    (error: unknown) => {
+      log.warn(
+        { uid, error: messageOf(error) },
+        'the control group of a running pod is not fitted',
+      );
+    },
+  );
+  const saved = await checkpoints.sandbox(uid);
+  if (saved?.id === id && (saved.ips.length > 0 || pod.spec.hostNetwork)) return saved;
+  const ips = await connect(services, pod, id, signal);
+  await writeEtcFiles(services, pod, ips);
+  await checkpoints.saveSandbox(uid, { id, ips });
+  return { id, ips };
+}
+
+/** Disconnects the sandbox and removes it, running or not. Idempotent. */
+export async function removeSandbox(
+  services: PodServices,
+  pod: Pod,
+  id: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { runtime, network, clock, removalSlots } = services;
+  const call = { clock, signal };
+  await removalSlots.run(async () => {
+    if (!pod.spec.hostNetwork) {
+      const info = await withTimeout('inspect', call, (inner) => runtime.inspect(id, inner));
+      const target = networkTarget(pod, id, netnsPath(info?.pid ?? 0));
+      await withTimeout('detach', call, (inner) => network.detach(target, inner));
+    }
+    await withTimeout('remove', call, (inner) => runtime.remove(id, inner));
+  }, signal);
+}
+
+async function connect(
+  services: PodServices,
+  pod: Pod,
+  id: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { runtime, network, clock, events } = services;
+  if (pod.spec.hostNetwork) return [];
+  const call = { clock, signal };
+  const info = await withTimeout('inspect', call, (inner) => runtime.inspect(id, inner));
+  if (info?.state !== 'running') {
+    throw new SkeinError('runtime-failed', 'the sandbox ended right after its start', {
+      retryable: true,
+    });
+  }
+  const bandwidth = bandwidthOf(pod);
+  const target = {
+    ...networkTarget(pod, id, netnsPath(info.pid)),
+    ...(bandwidth ? { bandwidth } : {}),
+  };
+  const made = await withTimeout('attach', call, (inner) => network.attach(target, inner));
+  if (made.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);
+  return made.ips;
+}
+
+/** Creates the container. Its image may have been pruned: then it is made again for the next try. */
+async function create(
+  { runtime }: PodServices,
+  request: ContainerRequest,
+  call: CallContext,
+): Promise<string> {
+  try {
+    return await withTimeout('create', call, (inner) => runtime.create(request, inner));
+  } catch (error) {
+    if (hasCode(error, 'runtime-failed')) {
+      await withTimeout('create', call, (inner) =>
+        runtime.ensureSandboxImage(request.image, inner),
+      );
+    }
+    throw error;
+  }
+}
+
+async function discard(services: PodServices, id: string): Promise<void> {
+  const { runtime, clock, log } = services;
+  const call = { clock, signal: new AbortController().signal };
+  await withTimeout('remove', call, (inner) => runtime.remove(id, inner)).catch(
+    (error: unknown) => {
+      log.warn({ id, error: messageOf(error) }, 'a sandbox that did not start is left behind');
+    },
+  );
+}
+
+function netnsPath(pid: number): string {
+  return pid > 0 ? `/proc/${pid}/ns/net` : '';
+}
+
+function networkTarget(pod: Pod, containerId: string, netns: string): PodNetworkTarget {
+  const { metadata } = pod;
+  return {
+    podUid: metadata.uid ?? '',
+    namespace: metadata.namespace ?? 'default',
+    name: metadata.name,
+    containerId,
+    netnsPath: netns,
+    hostPorts: hostPortsOf(pod),
+  };
+}

@@ -1,0 +1,139 @@
+/** Builds the runtime and CNI requests for a pod sandbox (the kubelet's PodSandboxConfig). Pure. */
+
+import { SkeinError } from '../../../../src/lib/errors.ts';
+import { parseQuantity, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import { LABEL, TYPE_SANDBOX } from '../common/labels.ts';
+import type { OomSettings } from '../common/resources.ts';
+import type { Pod } from '../kinds.ts';
+import type {
+  ContainerRequest,
+  HostPort,
+  PodNetworkTarget,
+  RuntimeClasses,
+  RuntimeResources,
+} from '../ports.ts';
+import { PAUSE_COMMAND, PAUSE_REAPING_COMMAND } from '../runtime/sandbox-image.ts';
+import { sysctlsOf } from '../security/security-context.ts';
+import type { ClusterDns } from './etc-files.ts';
+import { CLUSTER_DOMAIN, kernelNameOf } from './etc-files.ts';
+
+export type NodeSettings = OomSettings & {
+  readonly nodeName: string;
+  readonly clusterDns?: ClusterDns | undefined;
+};
+
+/** The sandbox does nothing. */
+const SANDBOX_CPU_SHARES = 2;
+
+const BITS_MIN = 1_000;
+const BITS_MAX = 1e15;
+
+/** The sandbox: a process that does nothing and holds the pod's namespaces. Throws config-invalid. */
+export function sandboxRequest(
+  pod: Pod,
+  settings: NodeSettings,
+  how: {
+    readonly image: string;
+    readonly attempt: number;
+    readonly runtime?: string;
+    readonly parentGroup?: string | undefined;
+  },
+): ContainerRequest {
+  const { hostNetwork, hostIPC, hostPID, shareProcessNamespace } = pod.spec;
+  const sysctls = sysctlsOf(pod);
+  const clusterDomain = settings.clusterDns?.domain ?? CLUSTER_DOMAIN;
+  return {
+    name: runtimeName(pod, 'POD', how.attempt),
+    image: how.image,
+    labels: {
+      ...podLabels(pod, settings),
+      [LABEL.type]: TYPE_SANDBOX,
+      [LABEL.restartCount]: String(how.attempt),
+    },
+    command: shareProcessNamespace ? PAUSE_REAPING_COMMAND : PAUSE_COMMAND,
+    // Process 1 ignores SIGTERM: without this a stopping daemon waits ten seconds for each pod.
+    stopSignal: 'SIGKILL',
+    ...(hostNetwork ? {} : { hostname: kernelNameOf(pod, clusterDomain) }),
+    network: hostNetwork ? 'host' : 'private',
+    ipc: hostIPC ? 'host' : 'shareable',
+    pid: hostPID ? 'host' : 'private',
+    resources: { cpuShares: SANDBOX_CPU_SHARES, ...inGroup(how.parentGroup) },
+    ...(Object.keys(sysctls).length > 0 ? { sysctls } : {}),
+    ...(how.runtime ? { runtime: how.runtime } : {}),
+  };
+}
+
+/** Ports that the pod publishes on the node. */
+export function hostPortsOf(pod: Pod): HostPort[] {
+  if (pod.spec.hostNetwork) return [];
+  const all = [...(pod.spec.initContainers ?? []), ...pod.spec.containers];
+  return all.flatMap(({ ports = [] }) =>
+    ports.flatMap(({ containerPort, hostPort, hostIP, protocol }) =>
+      hostPort
+        ? [
+            {
+              containerPort,
+              hostPort,
+              protocol: protocol === 'UDP' || protocol === 'SCTP' ? protocol : 'TCP',
+              ...(hostIP ? { hostIP } : {}),
+            },
+          ]
+        : [],
+    ),
+  );
+}
+
+/** Docker-style name, unique per attempt. */
+export function runtimeName(pod: Pod, container: string, attempt: number): string {
+  const { name, namespace = 'default', uid = '' } = pod.metadata;
+  return `skein_${container}_${name}_${namespace}_${uid}_${attempt}`;
+}
+
+export function podLabels(pod: Pod, settings: NodeSettings): Record<string, string> {
+  return {
+    [LABEL.node]: settings.nodeName,
+    [LABEL.podUid]: pod.metadata.uid ?? '',
+    [LABEL.podName]: pod.metadata.name,
+    [LABEL.podNamespace]: pod.metadata.namespace ?? 'default',
+  };
+}
+
+export function inGroup(parentGroup: string | undefined): RuntimeResources {
+  return parentGroup === undefined ? {} : { parentGroup };
+}
+
+/**
+ * The handler of the pod's RuntimeClass, which is the name of a runtime of the daemon; undefined for the default one.
+ * Throws config-invalid for a class that does not exist.
+ */
+export function runtimeHandlerOf({ spec }: Pod, classes: RuntimeClasses): string | undefined {
+  const name = spec.runtimeClassName;
+  if (!name) return undefined;
+  const found = classes.runtimeClass(name);
+  if (found !== undefined) return found.handler;
+  throw new SkeinError('config-invalid', `runtimeclass.node.k8s.io "${name}" not found`);
+}
+
+/** Undefined when there is none. Throws an Error in upstream's words for an amount that makes no sense. */
+export function bandwidthOf({ metadata }: Pod): PodNetworkTarget['bandwidth'] {
+  const ingressBits = bitsOf(metadata.annotations?.['kubernetes.io/ingress-bandwidth']);
+  const egressBits = bitsOf(metadata.annotations?.['kubernetes.io/egress-bandwidth']);
+  if (ingressBits === undefined && egressBits === undefined) return undefined;
+  return {
+    ...(ingressBits === undefined ? {} : { ingressBits }),
+    ...(egressBits === undefined ? {} : { egressBits }),
+  };
+}
+
+function bitsOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const quantity = parseQuantity(text);
+  const refuse = (why: string) => {
+    throw new Error(`failed to get pod bandwidth from annotations: ${why}`);
+  };
+  if (quantity === undefined) return refuse(`"${text}" is no quantity like 10M`);
+  const bits = unitsOf(quantity);
+  if (bits < BITS_MIN) return refuse('resource is unreasonably small (< 1kbit)');
+  if (bits > BITS_MAX) return refuse('resource is unreasonably large (> 1Pbit)');
+  return bits;
+}

@@ -1,0 +1,209 @@
+/** The pod's status as the API shows it, computed from its record. Pure. */
+
+import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
+import { isoSeconds } from '../../../cluster/common/times.ts';
+import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
+import { limitsOf, sameLimits } from '../common/resources.ts';
+import { shouldRestart } from '../decide.ts';
+import { taggedName } from '../images/names.ts';
+import type { ContainerStatus, PodStatus, VolumeMount, VolumeMountStatus } from '../kinds.ts';
+import {
+  type ContainerExit,
+  type ContainerRecord,
+  isReady,
+  type PodRecord,
+  terminalPhase,
+} from '../record.ts';
+import { conditionsOf } from './conditions.ts';
+
+export type NodeAddresses = {
+  /** The node's addresses, the primary one first. */
+  readonly hostIPs: readonly string[];
+};
+
+export type PodPhaseName = 'Pending' | 'Running' | 'Succeeded' | 'Failed';
+
+type ContainerState = NonNullable<ContainerStatus['state']>;
+
+/** The whole status that this node is responsible for; `previous` is what was shown last. */
+export function statusOf(
+  record: PodRecord,
+  context: { readonly node: NodeAddresses; readonly previous: PodStatus | undefined },
+  nowMs: number,
+): PodStatus {
+  const { node, previous } = context;
+  const { pod, lifecycle, sandbox } = record;
+  const phase = phaseOf(record);
+  const ended = lifecycle.kind === 'finished' || lifecycle.kind === 'deleting';
+  const says =
+    lifecycle.kind === 'stopping' || lifecycle.kind === 'finished' ? lifecycle : undefined;
+  const ips = podIPsOf(record, node);
+  const hostIP = node.hostIPs[0];
+  const told = ended || terminalPhase(pod) !== undefined;
+  const shown = says?.cause !== 'vanished' && told ? says : undefined;
+  return {
+    phase,
+    ...(shown?.reason === undefined ? {} : { reason: shown.reason }),
+    ...(shown?.message === undefined ? {} : { message: saidOf(shown) }),
+    ...(hostIP === undefined ? {} : { hostIP, hostIPs: node.hostIPs.map((ip) => ({ ip })) }),
+    ...(ips[0] === undefined ? {} : { podIP: ips[0], podIPs: ips.map((ip) => ({ ip })) }),
+    startTime: isoSeconds(record.startedAtMs),
+    qosClass: pod.status?.qosClass ?? qosClassOf(pod),
+    conditions: conditionsOf(
+      record,
+      { phase, sandboxReady: sandbox.kind === 'ready', previous: previous?.conditions ?? [] },
+      nowMs,
+    ),
+    ...(shown?.rejected ? {} : containerStatuses(record)),
+  };
+}
+
+function saidOf({ message = '', rejected }: { message?: string; rejected?: boolean }): string {
+  return rejected ? `Pod was rejected: ${message}` : message;
+}
+
+/** The addresses of the pod: its own, or the node's for a pod on the host's network. */
+function podIPsOf(record: PodRecord, node: NodeAddresses): readonly string[] {
+  const { sandbox } = record;
+  if (sandbox.kind === 'absent' || sandbox.kind === 'creating') return [];
+  return record.pod.spec.hostNetwork ? node.hostIPs : sandbox.ips;
+}
+
+/** The pod's phase, by the rules of upstream. */
+export function phaseOf(record: PodRecord): PodPhaseName {
+  const { lifecycle } = record;
+  const mains = [...record.containers.values()].filter(({ role }) => role === 'main');
+  const ended = lifecycle.kind === 'finished' || lifecycle.kind === 'deleting';
+  const final = terminalPhase(record.pod);
+  if (final !== undefined) return final;
+  if (ended) {
+    const cause = lifecycle.kind === 'finished' ? lifecycle.cause : 'deleted';
+    const allWell = [...record.containers.values()].every(
+      ({ phase, role }) => role === 'sidecar' || role === 'ephemeral' || exitCodeOf(phase) === 0,
+    );
+    return cause !== 'failed' && allWell ? 'Succeeded' : 'Failed';
+  }
+  if (!record.initialized) return 'Pending';
+  // A container that ran once and waits for its next run leaves the pod Running.
+  const waiting = mains.some(
+    ({ phase, everCreated }) =>
+      (phase.kind === 'waiting' || phase.kind === 'starting') && !everCreated,
+  );
+  return waiting ? 'Pending' : 'Running';
+}
+
+function exitCodeOf(phase: ContainerRecord['phase']): number | undefined {
+  return phase.kind === 'exited' ? phase.exit.exitCode : undefined;
+}
+
+function containerStatuses(record: PodRecord): Partial<PodStatus> {
+  const main: ContainerStatus[] = [];
+  const init: ContainerStatus[] = [];
+  const ephemeral: ContainerStatus[] = [];
+  for (const { spec, role } of containersOf(record.pod)) {
+    const container = record.containers.get(spec.name);
+    if (container === undefined) continue;
+    const list = role === 'main' ? main : role === 'ephemeral' ? ephemeral : init;
+    list.push(containerStatus(record, container, spec));
+  }
+  return {
+    containerStatuses: main,
+    ...(init.length > 0 ? { initContainerStatuses: init } : {}),
+    ...(ephemeral.length > 0 ? { ephemeralContainerStatuses: ephemeral } : {}),
+  };
+}
+
+function containerStatus(
+  record: PodRecord,
+  container: ContainerRecord,
+  spec: AnyContainer,
+): ContainerStatus {
+  const { phase, last, role, imageId } = container;
+  const current = phase.kind === 'running' || phase.kind === 'stopping' ? phase.id : undefined;
+  const id = current ?? (phase.kind === 'exited' ? phase.exit : last)?.containerId;
+  const initWell = role === 'init' && phase.kind === 'exited' && phase.exit.exitCode === 0;
+  const started = phase.kind === 'stopping' || (phase.kind === 'running' && phase.started);
+  const mounts = (spec.volumeMounts ?? []).map(mountStatus);
+  return {
+    name: container.name,
+    image: id ? taggedName(spec.image ?? '') : (spec.image ?? ''),
+    imageID: imageId,
+    ...(id ? { containerID: `docker://${id}` } : {}),
+    state: stateOf(record, container),
+    lastState: lastStateOf(container),
+    ready: role === 'init' ? initWell : isReady(container),
+    restartCount: container.restartCount,
+    started,
+    ...(id ? resourcesOf(container, spec) : {}),
+    ...(mounts.length > 0 ? { volumeMounts: mounts } : {}),
+  };
+}
+
+/** What is mounted below a read-only volume stays writable: Docker makes the mount itself read-only. */
+function mountStatus({ name, mountPath, readOnly }: VolumeMount): VolumeMountStatus {
+  const mount = { name, mountPath };
+  return readOnly ? { ...mount, readOnly, recursiveReadOnly: 'Disabled' } : mount;
+}
+
+/** Shown while they are what the definition says; a change that is under way is a condition of the pod. */
+function resourcesOf({ limits }: ContainerRecord, spec: AnyContainer): Partial<ContainerStatus> {
+  const { resources = {} } = spec;
+  if (Object.keys(resources).length === 0) return { resources };
+  if (limits === undefined || !sameLimits(limits, limitsOf(spec))) return {};
+  const { requests } = resources;
+  return { resources, ...(requests === undefined ? {} : { allocatedResources: requests }) };
+}
+
+/** Whether a container waits (and for what), runs or has ended. */
+export function stateOf(record: PodRecord, container: ContainerRecord): ContainerState {
+  const { phase } = container;
+  switch (phase.kind) {
+    case 'running':
+    case 'stopping':
+      return { running: { startedAt: isoSeconds(phase.startedAtMs) } };
+    case 'exited': {
+      const { exit } = phase;
+      const again =
+        record.lifecycle.kind === 'active' && shouldRestart(record, container, exit.exitCode);
+      if (exit.reason === 'ContainerCannotRun' && again) {
+        const message = exit.message ? { message: exit.message } : {};
+        return { waiting: { reason: 'RunContainerError', ...message } };
+      }
+      return { terminated: terminated(exit) };
+    }
+    case 'starting':
+      return { waiting: { reason: waitingReason(record, container) } };
+    case 'waiting': {
+      const first = phase.reason === 'ContainerCreating';
+      const reason = first ? waitingReason(record, container) : phase.reason;
+      return { waiting: { reason, ...(phase.message ? { message: phase.message } : {}) } };
+    }
+  }
+}
+
+/** Main containers of a pod whose init containers are not through show PodInitializing. */
+function waitingReason(record: PodRecord, container: ContainerRecord): string {
+  const hasInit = (record.pod.spec.initContainers?.length ?? 0) > 0;
+  const mainLike = container.role === 'main' || container.role === 'ephemeral';
+  return hasInit && (mainLike ? !container.everCreated : true)
+    ? 'PodInitializing'
+    : 'ContainerCreating';
+}
+
+function lastStateOf({ phase, last }: ContainerRecord): ContainerState {
+  if (last === undefined) return {};
+  if (phase.kind === 'exited' && phase.exit.containerId === last.containerId) return {};
+  return { terminated: terminated(last) };
+}
+
+function terminated(exit: ContainerExit): NonNullable<ContainerState['terminated']> {
+  const { exitCode, reason, message, containerId, startedAtMs, finishedAtMs } = exit;
+  return {
+    exitCode,
+    reason,
+    ...(message ? { message } : {}),
+    ...(startedAtMs > 0 ? { startedAt: isoSeconds(startedAtMs) } : {}),
+    ...(finishedAtMs > 0 ? { finishedAt: isoSeconds(finishedAtMs) } : {}),
+    ...(containerId ? { containerID: `docker://${containerId}` } : {}),
+  };
+}

@@ -1,0 +1,70 @@
+import t from 'tap';
+import { NO_CONTROL_GROUPS } from '../../../../../agents/node/pods/cgroups/no-groups.ts';
+import { ranOutOfMemory } from '../../../../../agents/node/pods/containers/exits.ts';
+import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
+import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { MemoryRuntime } from '../memory-runtime.ts';
+
+const { signal } = new AbortController();
+
+/** A container that got SIGKILL; the runtime says why at the `flaggedAt`-th look, if ever. */
+function killed({ flaggedAt = Infinity, kills }: { flaggedAt?: number; kills?: number }) {
+  const clock = new VirtualClock();
+  let looks = 0;
+  const info: ContainerInspection = {
+    id: 'c1',
+    labels: {},
+    state: 'exited',
+    pid: 0,
+    exitCode: 137,
+    oomKilled: flaggedAt === 0,
+    error: '',
+    imageId: 'sha256:0',
+    tty: false,
+    limits: { cpuShares: 0, cpuQuotaUs: 0, memoryBytes: 2 ** 24 },
+    createdAtMs: clock.nowMs() - 100,
+    startedAtMs: clock.nowMs() - 100,
+    finishedAtMs: clock.nowMs(),
+  };
+  const runtime = new MemoryRuntime(clock);
+  runtime.inspect = async () => ({ ...info, oomKilled: ++looks >= flaggedAt });
+  const groups = { ...NO_CONTROL_GROUPS, oomKills: async () => kills };
+  const ask = async (change: Partial<ContainerInspection> = {}, stopped = false) => {
+    const end = { info: { ...info, ...change }, stopped };
+    const answer = ranOutOfMemory({ clock, runtime, groups }, 'pod', end, signal);
+    let over = false;
+    void answer.finally(() => {
+      over = true;
+    });
+    while (!over) {
+      await new Promise((resolve) => setImmediate(resolve));
+      clock.advance(10);
+    }
+    return answer;
+  };
+  return { ask, looks: () => looks };
+}
+
+t.test('out of memory: the flag of the runtime is believed, at once or late', async (t) => {
+  t.equal(await killed({ flaggedAt: 0 }).ask(), true);
+  t.equal(await killed({ flaggedAt: 3 }).ask(), true, 'told a moment after the end');
+  const never = killed({});
+  t.equal(await never.ask(), false);
+  t.ok(never.looks() < 25, 'it is not waited for for ever');
+});
+
+t.test("out of memory: the group's count decides where there is one", async (t) => {
+  const counted = killed({ kills: 1 });
+  t.equal(await counted.ask(), true);
+  const other = killed({ kills: 0, flaggedAt: 1 });
+  t.equal(await other.ask(), false, 'somebody else killed it');
+  t.equal(counted.looks() + other.looks(), 0, 'nobody waits');
+});
+
+t.test('out of memory: other ends are not looked into', async (t) => {
+  const container = killed({ flaggedAt: 1 });
+  t.equal(await container.ask({}, true), false, 'this node ended it');
+  t.equal(await container.ask({ exitCode: 1 }), false);
+  t.equal(await container.ask({ finishedAtMs: 1 }), false, 'the runtime has long made up its mind');
+  t.equal(container.looks(), 0);
+});

@@ -1,0 +1,160 @@
+/** Security contexts as the runtime gets them, and what a node cannot enforce. */
+
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t from 'tap';
+import type { AnyContainer } from '../../../../../agents/node/pods/common/pod-spec.ts';
+import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
+import {
+  appArmorOf,
+  seccompOf,
+  seccompText,
+} from '../../../../../agents/node/pods/security/profiles.ts';
+import {
+  groupsRefusal,
+  podRefusal,
+  sandboxRefusal,
+  securityOf,
+} from '../../../../../agents/node/pods/security/security-context.ts';
+import { pod } from '../support/records.ts';
+import { directory } from '../support/volumes.ts';
+
+type Context = AnyContainer['securityContext'];
+
+const main = (securityContext: Context = {}): AnyContainer => ({ name: 'main', securityContext });
+const image = { imageUser: '' };
+
+t.test('security: what the container says wins over what its pod says', async (t) => {
+  const of = pod({ securityContext: { runAsUser: 1, runAsGroup: 2, supplementalGroups: [3] } });
+  t.same(securityOf(of, main(), image), { user: '1:2', groups: ['3'] });
+  t.same(securityOf(of, main({ runAsUser: 9 }), image), { user: '9:2', groups: ['3'] });
+  t.same(securityOf(pod(), main({ runAsGroup: 5 }), { imageUser: 'www:www' }), { user: 'www:5' });
+});
+
+t.test(
+  'security: groups are those of the pod, its fsGroup and its volumes, once each',
+  async (t) => {
+    const of = pod({ securityContext: { fsGroup: 7, supplementalGroups: [7, 8] } });
+    const { groups } = securityOf(of, main(), { ...image, volumeGroups: [8, 9] });
+    t.strictSame(groups, ['7', '8', '9']);
+  },
+);
+
+t.test('security: strict groups are refused where the image would add its own', async (t) => {
+  const strict = (runAsGroup?: number): Pod =>
+    pod({ securityContext: { supplementalGroupsPolicy: 'Strict', runAsUser: 1, runAsGroup } });
+  t.match(groupsRefusal(strict(), main(), ''), /needs runAsGroup/);
+  t.equal(groupsRefusal(strict(2), main(), ''), undefined);
+  t.equal(groupsRefusal(pod(), main(), ''), undefined);
+});
+
+t.test('security: profiles come from fields, then from the annotations before them', async (t) => {
+  const localhostProfile = 'audit.json';
+  const cases: [of: Pod, spec: AnyContainer, seccomp: unknown, appArmor: unknown][] = [
+    [pod(), main(), undefined, undefined],
+    [
+      pod({ securityContext: { seccompProfile: { type: 'Unconfined' } } }),
+      main({ appArmorProfile: { type: 'RuntimeDefault' } }),
+      { kind: 'unconfined' },
+      { kind: 'default' },
+    ],
+    [
+      pod({ securityContext: { seccompProfile: { type: 'Unconfined' } } }),
+      main({ seccompProfile: { type: 'Localhost', localhostProfile } }),
+      { kind: 'localhost', name: localhostProfile },
+      undefined,
+    ],
+    [
+      pod(
+        {},
+        {
+          annotations: {
+            'seccomp.security.alpha.kubernetes.io/pod': 'docker/default',
+            'container.apparmor.security.beta.kubernetes.io/main': 'localhost/mine',
+          },
+        },
+      ),
+      main(),
+      { kind: 'default' },
+      { kind: 'localhost', name: 'mine' },
+    ],
+  ];
+  for (const [of, spec, seccomp, appArmor] of cases) {
+    t.same(seccompOf(of, spec), seccomp);
+    t.same(appArmorOf(of, spec), appArmor);
+  }
+});
+
+t.test('security: no annotation sets free what Pod Security cannot see', async (t) => {
+  const annotations = {
+    'seccomp.security.alpha.kubernetes.io/pod': 'unconfined',
+    'container.apparmor.security.beta.kubernetes.io/main': 'unconfined',
+  };
+  t.equal(seccompOf(pod({}, { annotations }), main()), undefined);
+  t.equal(appArmorOf(pod({}, { annotations }), main()), undefined);
+  const of = pod();
+  of.spec.containers = [
+    main({ appArmorProfile: { type: 'Localhost', localhostProfile: 'unconfined' } }),
+  ];
+  t.match(podRefusal(of, { appArmor: true }), { reason: 'AppArmor', message: /names no profile/ });
+});
+
+t.test('security: a pod that wants users of its own gets no sandbox with the host’s', async (t) => {
+  t.match(sandboxRefusal(pod({ hostUsers: false })), /^spec\.hostUsers: false is not supported/);
+  t.equal(sandboxRefusal(pod({ hostUsers: true })), undefined);
+  t.equal(sandboxRefusal(pod()), undefined);
+  const unmasked = securityOf(pod({ hostUsers: false }), main({ procMount: 'Unmasked' }), image);
+  t.strictSame(unmasked, {}, 'one that has its sandbox from before sees no more of /proc');
+});
+
+t.test('security: seccomp profiles are read from the node’s directory alone', async (t) => {
+  const root = await directory();
+  await mkdir(join(root, 'seccomp/more'), { recursive: true });
+  const at = join(root, 'seccomp');
+  await writeFile(join(at, 'more/a.json'), '{ "defaultAction": "SCMP_ACT_ALLOW" }');
+  await writeFile(join(root, 'outside.json'), '{}');
+  const text = (name: string) => seccompText({ kind: 'localhost', name }, at);
+  t.equal(await text('more/a.json'), '{"defaultAction":"SCMP_ACT_ALLOW"}');
+  await t.rejects(text('none.json'), {
+    message: /^cannot load seccomp profile ".*none.json": ENOENT/,
+  });
+  await t.rejects(text('../outside.json'), { message: /outside the directory$/ });
+  t.equal(await seccompText({ kind: 'default' }, at), undefined);
+  t.equal(await seccompText({ kind: 'unconfined' }, at), 'unconfined');
+});
+
+t.test('security: AppArmor is refused where the host has none, for new pods', async (t) => {
+  const containers = [main({ appArmorProfile: { type: 'RuntimeDefault' } })] as never;
+  const refusal = {
+    reason: 'AppArmor',
+    message: 'Cannot enforce AppArmor: AppArmor is not enabled on the host',
+  };
+  t.same(podRefusal(pod({ containers }), { appArmor: false }), refusal);
+  t.equal(podRefusal(pod({ containers }), { appArmor: true }), undefined);
+  const running = { ...pod({ containers }), status: { phase: 'Running' } };
+  t.equal(podRefusal(running, { appArmor: false }), undefined);
+});
+
+t.test('security: Docker is told of every setting', async (t) => {
+  const context = {
+    allowPrivilegeEscalation: false,
+    capabilities: { add: ['NET_ADMIN'], drop: ['ALL'] },
+    readOnlyRootFilesystem: true,
+    seLinuxOptions: { level: 's0:c1,c2' },
+  };
+  const security = securityOf(pod(), main(context), { ...image, seccomp: 'unconfined' });
+  const body = createBody(
+    {
+      ...{ name: 'n', image: 'i', labels: {}, security },
+      ...{ network: 'private', ipc: 'private', pid: 'private' },
+    },
+    { fileMib: 10, files: 2 },
+  );
+  t.match(body.HostConfig, {
+    CapAdd: ['NET_ADMIN'],
+    CapDrop: ['ALL'],
+    ReadonlyRootfs: true,
+    SecurityOpt: ['no-new-privileges', 'seccomp=unconfined', 'label=level:s0:c1,c2'],
+  });
+});

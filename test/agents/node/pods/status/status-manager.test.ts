@@ -1,0 +1,66 @@
+/** What the API shows of a pod follows what the node knows, whoever wrote last. */
+
+import t from 'tap';
+import type { Pod, PodStatus } from '../../../../../agents/node/pods/kinds.ts';
+import { isReady } from '../support/cluster.ts';
+import {
+  containerId,
+  containersOf,
+  restarts,
+  sleeper,
+  type World,
+  world,
+} from '../support/world.ts';
+
+t.jobs = 4;
+// Timers of the clock do not keep the process alive, and here nothing else does.
+const alive = setInterval(() => {}, 1_000);
+t.teardown(() => clearInterval(alive));
+
+const overwrite = ({ node }: World, name: string, status: Partial<PodStatus>) =>
+  node.client.patch(
+    'Pod',
+    { namespace: 'default', name },
+    { type: 'merge', body: { status } },
+    { subresource: 'status' },
+  );
+
+t.test('pods: an address is shown again after the sandbox died and was made anew', async (t) => {
+  const w = await world(t);
+  // Another sandbox on the host's network has the same address as the one before.
+  await w.node.run('edge', { containers: [sleeper], hostNetwork: true });
+  const before = await w.node.podUntil('edge', 'is ready', isReady);
+  const main = containerId(before);
+  const sandbox = (await containersOf(w, 'edge')).find(({ id }) => id !== main);
+  w.runtime.crash(sandbox?.id ?? '');
+  const back = (pod: Pod | undefined) => restarts(pod) === 1 && isReady(pod);
+  const after = await w.node.podUntil(
+    'edge',
+    'is back',
+    (pod) => back(pod) && !!pod?.status?.podIP,
+  );
+  t.equal(after?.status?.podIP, '192.0.2.1');
+  t.same(after?.status?.podIPs, before?.status?.podIPs);
+});
+
+t.test('pods: the node corrects what others wrote into its part of a status', async (t) => {
+  const w = await world(t);
+  await w.node.run('web', { containers: [sleeper] });
+  const before = await w.node.podUntil('web', 'is ready', isReady);
+  await overwrite(w, 'web', { podIP: '10.9.9.9', podIPs: [{ ip: '10.9.9.9' }], phase: 'Pending' });
+  const right = (pod: Pod | undefined) => pod?.status?.podIP === before?.status?.podIP;
+  const after = await w.node.podUntil('web', 'has its address', right);
+  t.same(after?.status, before?.status);
+});
+
+t.test('pods: one that the API shows as Failed is ended and stays Failed', async (t) => {
+  const w = await world(t);
+  await w.node.run('orphan', { containers: [sleeper] });
+  await w.node.podUntil('orphan', 'is ready', isReady);
+  await overwrite(w, 'orphan', { phase: 'Failed', reason: 'NodeLost', message: 'gone' });
+  const ended = (pod: Pod | undefined) =>
+    pod?.status?.containerStatuses?.[0]?.state?.terminated !== undefined;
+  const after = await w.node.podUntil('orphan', 'has ended', ended);
+  t.match(after?.status, { phase: 'Failed', reason: 'NodeLost', message: 'gone' });
+  t.equal(w.node.network.attached.size, 0);
+});
