@@ -158,8 +158,8 @@ export type WatchEvent =
 
 /**
  * A running watch. Iterating yields batches in order and ends when the watch does (timeout, close,
- * the context's signal, or after an ERROR event). A reader that falls behind by more than the
- * buffer gets an ERROR with code 410.
+ * the context's signal, or after an ERROR event). A reader that falls behind the store's window of
+ * recent events gets an ERROR with code 410.
  */
 export interface WatchHandle extends AsyncIterable<readonly WatchEvent[]> {
   close(): void;

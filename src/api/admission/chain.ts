@@ -6,7 +6,6 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
-import type { RequestContext, Target } from '../types.ts';
 import {
   certificateApproval,
   certificateSigning,
@@ -37,7 +36,7 @@ import { runtimeClass } from './runtime-class.ts';
 import { serviceAddresses } from './service-addresses.ts';
 import { serviceAllocation } from './service-allocation.ts';
 import { storageProtection } from './storage-protection.ts';
-import type { AdmissionContext, AdmissionPlugin, AdmissionRequest, OwnKind } from './types.ts';
+import type { AdmissionPlugin, AdmissionRequest, OwnKind, VerbRequest } from './types.ts';
 import { mutatingWebhooks, validatingWebhooks } from './webhooks/plugins.ts';
 
 /** The plugins, and whether each is enabled by default. */
@@ -165,9 +164,7 @@ export type OwnWrite = Pick<AdmissionRequest, 'operation' | 'object' | 'old'> & 
 
 /** Calls webhooks and policies for it, under the subresource's name. May modify `object`. */
 export async function admitOwn(
-  verbs: AdmissionContext,
-  context: RequestContext,
-  target: Target,
+  { verbs, context, target }: VerbRequest,
   write: OwnWrite,
 ): Promise<void> {
   const request = { verbs, context, target, ...write, checks: [], operations: [] };

@@ -23,12 +23,13 @@ export function rulesOf(
 
 /** The object at `key`, even if it was created through another node a moment ago. */
 export async function findCurrent(
-  { verbs, context }: AdmissionRequest,
+  request: AdmissionRequest,
   key: Key,
 ): Promise<StoredObject | undefined> {
+  const { verbs } = request;
   const found = verbs.store.get(key);
   if (found !== undefined) return found;
-  await barrier(verbs, context);
+  await barrier(request);
   return verbs.store.get(key);
 }
 

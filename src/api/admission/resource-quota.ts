@@ -40,9 +40,9 @@ export const resourceQuota: AdmissionPlugin = {
  * losers retry.
  */
 async function chargeInTurn(request: AdmissionRequest): Promise<void> {
-  const { verbs, context, object, settled } = request;
-  if (settled !== undefined && context.dryRun !== true) {
-    settled.push(await verbs.quotaMutex.take(object.metadata.namespace ?? '', context.signal));
+  const { verbs, context, object, onSettled } = request;
+  if (onSettled !== undefined && context.dryRun !== true) {
+    onSettled.push(await verbs.quotaMutex.take(object.metadata.namespace ?? '', context.signal));
   }
   for (const stored of rulesOf(verbs, PLURAL, object)) charge(request, stored);
 }

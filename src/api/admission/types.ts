@@ -2,8 +2,8 @@
 
 import type { KubeObject } from '../../resources/types.ts';
 import type { Check, Operation } from '../../store/types.ts';
-import type { ApiContext } from '../objects/context.ts';
-import type { RequestContext, Target } from '../types.ts';
+import type { ApiContext, ApiRequest } from '../objects/context.ts';
+import type { Target } from '../types.ts';
 
 /**
  * The kind of a write to a subresource that has one of its own: Scale, Binding, Eviction,
@@ -22,11 +22,11 @@ export type AdmissionContext = ApiContext & {
   readonly plugins: readonly AdmissionPlugin[];
 };
 
+/** One call of a verb, with the admission plugins that its writes pass. */
+export type VerbRequest = ApiRequest<AdmissionContext>;
+
 /** One write during admission. Plugins modify `object` and add to the transaction. */
-export type AdmissionRequest = {
-  readonly verbs: AdmissionContext;
-  readonly context: RequestContext;
-  readonly target: Target;
+export type AdmissionRequest = VerbRequest & {
   readonly operation: 'create' | 'update' | 'delete';
   /** In the storage version. For a delete: the object to be deleted. */
   readonly object: KubeObject;
@@ -52,7 +52,7 @@ export type AdmissionRequest = {
    */
   readonly reinvocation?: boolean;
   /** Callbacks for when the outcome of the write is known; absent if nothing will call them. */
-  readonly settled?: (() => void)[];
+  readonly onSettled?: (() => void)[];
 };
 
 export type AdmissionPlugin = {

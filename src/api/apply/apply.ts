@@ -46,7 +46,7 @@ const BEFORE_FIRST_APPLY = 'before-first-apply';
 /** Creates an object from an apply configuration. */
 export function applyToNothing(application: Application): Applied {
   const { context, target, configuration, manager, nowIso } = application;
-  const object = decodeObject(context, target, cloneJson(configuration));
+  const object = decodeObject({ context, target }, cloneJson(configuration));
   return { object, managedFields: arrange([entryOf(manager, nowIso, fieldsApplied(application))]) };
 }
 
@@ -70,7 +70,7 @@ export async function applyTo(
   const type = mergeTypeOf(target.served ?? target.kind);
   const merged = mergeConfiguration(type, servedObject(target, live), configuration);
   if (slices.isOver) await slices.rest();
-  let object = decodeObject(context, target, merged);
+  let object = decodeObject({ context, target }, merged);
   if (slices.isOver) await slices.rest();
   if (last !== undefined) object = withoutUnwanted(application, object, last, [...others, mine]);
   if (slices.isOver) await slices.rest();
@@ -147,7 +147,7 @@ function withoutUnwanted(
     const rest = prune(mergeTypeOf(version), shown, unwanted, union(kept, UNOWNED));
     const { served: _spoken, ...place } = target;
     const where = 'toStorage' in version ? { ...place, served: version } : place;
-    return decodeObject({ ...context, warnings: [] }, where, rest);
+    return decodeObject({ context: { ...context, warnings: [] }, target: where }, rest);
   };
   let result = pruneIn(last.apiVersion, last.fieldsV1, held.get(last.apiVersion) ?? {});
   for (const [apiVersion, fields] of held) {

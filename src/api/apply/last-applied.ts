@@ -33,7 +33,10 @@ export function fieldsAppliedByClient(
   const fields = fieldsOf(mergeTypeOf(served), applied);
   let asStored: KubeObject;
   try {
-    asStored = decodeObject({ ...context, fieldValidation: 'Ignore' }, target, applied);
+    asStored = decodeObject(
+      { context: { ...context, fieldValidation: 'Ignore' }, target },
+      applied,
+    );
   } catch {
     // A malformed annotation, edited by hand, says nothing about ownership.
     return NOTHING;

@@ -8,13 +8,13 @@ import { randomUUID } from 'node:crypto';
 import { messageOf } from '../../lib/errors.ts';
 import { REVIEW_VERSIONS } from '../../resources/apiextensions/conversion.ts';
 import type { WebhookConversion } from '../../resources/generated/kinds.ts';
-import type { KubeObject, ResourceKind } from '../../resources/types.ts';
+import type { KubeObject } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
-import type { ApiContext } from '../objects/context.ts';
+import type { ApiRequest } from '../objects/context.ts';
 import { convertedForm, keepConvertedForm } from '../objects/converted-forms.ts';
 import { apiVersionOf, storedApiVersion } from '../objects/encode.ts';
 import { internalError } from '../status.ts';
-import type { RequestContext, WatchEvent, WatchHandle } from '../types.ts';
+import type { WatchEvent, WatchHandle } from '../types.ts';
 import { callWebhook } from '../webhooks/client.ts';
 
 const TIMEOUT_MS = 30_000;
@@ -23,11 +23,10 @@ const BATCH_MAX = 500;
 
 /** Converts stored objects that need a webhook. Rejects with ApiError. */
 export async function convertAhead(
-  verbs: ApiContext,
-  context: RequestContext,
-  kind: ResourceKind,
+  request: ApiRequest,
   items: readonly StoredObject[],
 ): Promise<void> {
+  const { kind } = request.target;
   if (kind.custom?.conversion === undefined) return;
   const wanted = apiVersionOf(kind);
   const waiting = items.filter((item) => {
@@ -38,7 +37,7 @@ export async function convertAhead(
   for (let at = 0; at < waiting.length; at += BATCH_MAX) {
     const batch = waiting.slice(at, at + BATCH_MAX);
     const objects = batch.map((item) => item.glance() as KubeObject);
-    const converted = await convert(verbs, context, { kind, objects, wanted });
+    const converted = await convert(request, { objects, wanted });
     batch.forEach((item, index) => {
       const object = converted[index];
       if (object !== undefined) keepConvertedForm(kind, item, object);
@@ -50,29 +49,21 @@ export async function convertAhead(
  * Converts an object of the kind's version to the storage version. May return the same object,
  * modified. Rejects with ApiError.
  */
-export async function toStoredForm(
-  verbs: ApiContext,
-  context: RequestContext,
-  kind: ResourceKind,
-  object: KubeObject,
-): Promise<KubeObject> {
+export async function toStoredForm(request: ApiRequest, object: KubeObject): Promise<KubeObject> {
+  const { kind } = request.target;
   const { custom } = kind;
   if (custom?.conversion === undefined || custom.storedAs === apiVersionOf(kind)) {
     object.apiVersion = storedApiVersion(kind);
     return object;
   }
-  const asked = { kind, objects: [object], wanted: custom.storedAs };
-  const [stored = object] = await convert(verbs, context, asked);
+  const asked = { objects: [object], wanted: custom.storedAs };
+  const [stored = object] = await convert(request, asked);
   return stored;
 }
 
 /** A watch that converts its events before delivering them. */
-export function convertingWatch(
-  verbs: ApiContext,
-  context: RequestContext,
-  kind: ResourceKind,
-  watch: WatchHandle,
-): WatchHandle {
+export function convertingWatch(request: ApiRequest, watch: WatchHandle): WatchHandle {
+  const { kind } = request.target;
   if (kind.custom?.conversion === undefined) return watch;
   const itemsOf = (events: readonly WatchEvent[]) =>
     events.flatMap((event) => ('item' in event ? [event.item] : []));
@@ -80,7 +71,7 @@ export function convertingWatch(
     close: () => watch.close(),
     async *[Symbol.asyncIterator]() {
       for await (const events of watch) {
-        await convertAhead(verbs, context, kind, itemsOf(events));
+        await convertAhead(request, itemsOf(events));
         yield events;
       }
     },
@@ -88,15 +79,13 @@ export function convertingWatch(
 }
 
 type Conversion = {
-  readonly kind: ResourceKind;
   readonly objects: readonly KubeObject[];
   readonly wanted: string;
 };
 
 async function convert(
-  verbs: ApiContext,
-  { signal }: RequestContext,
-  { kind, objects, wanted }: Conversion,
+  { verbs, context: { signal }, target: { kind } }: ApiRequest,
+  { objects, wanted }: Conversion,
 ): Promise<readonly KubeObject[]> {
   const webhook = kind.custom?.conversion;
   const [first] = objects;

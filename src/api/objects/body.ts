@@ -16,7 +16,8 @@ import { repeats } from '../../resources/common/repeats.ts';
 import { isPublishedKind, type TypeMeta } from '../../resources/common/schema.ts';
 import type { CustomForm, KubeObject, ObjectMeta, OwnerReference } from '../../resources/types.ts';
 import { badRequest, invalid, packageOf, unknownKind } from '../status.ts';
-import type { RequestContext, Target } from '../types.ts';
+import type { RequestContext } from '../types.ts';
+import type { ApiRequest } from './context.ts';
 import { apiVersionOf } from './encode.ts';
 import { isRecord } from './json.ts';
 import { warnOnce } from './warn-once.ts';
@@ -35,8 +36,7 @@ type Refuse = (why: string, given?: TypeMeta) => Error;
  * Decodes a body in the target's version into an object of the storage version. Modifies the body.
  */
 export function decodeObject(
-  context: RequestContext,
-  target: Target,
+  { context, target }: Pick<ApiRequest, 'context' | 'target'>,
   body: unknown,
   { look, refuse }: DecodeOptions = {},
 ): KubeObject {

@@ -8,7 +8,7 @@ import type { Random } from '../../lib/random.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { Store } from '../../store/types.ts';
 import type { Permissions } from '../auth/authorization-modes.ts';
-import type { TokenIssuer } from '../types.ts';
+import type { RequestContext, Target, TokenIssuer } from '../types.ts';
 
 export type VerbsComponents = {
   readonly store: Store;
@@ -83,6 +83,13 @@ export type ApiContext = VerbsComponents & {
   readonly quotaMutex: KeyedMutex;
   /** By kind: `Pod`. */
   kindNamed(name: string): ResourceKind | undefined;
+};
+
+/** One call of a verb: the server's components, the caller's context, and the resource. */
+export type ApiRequest<Context extends ApiContext = ApiContext> = {
+  readonly verbs: Context;
+  readonly context: RequestContext;
+  readonly target: Target;
 };
 
 /** The last formatted second: thousands of objects may be created in one. */

@@ -6,8 +6,7 @@
 import { SkeinError } from '../../lib/errors.ts';
 import type { Revision } from '../../store/types.ts';
 import { badRequest, failure, notUnsigned } from '../status.ts';
-import type { RequestContext } from '../types.ts';
-import type { ApiContext } from './context.ts';
+import type { ApiRequest } from './context.ts';
 
 /** Maximum wait for a revision that the local replica has not applied yet. */
 const FUTURE_WAIT_MS = 3_000;
@@ -29,7 +28,7 @@ export function parseRevision(text: string | undefined, what = ''): Revision | 0
 }
 
 /** Resolves when the local replica reflects every acknowledged write (linearizable read). */
-export function barrier(verbs: ApiContext, context: RequestContext): Promise<void> {
+export function barrier({ verbs, context }: ApiRequest): Promise<void> {
   const { signal } = context;
   const deadlineMs = READ_DEADLINE_MS;
   return verbs.store.readBarrier(signal === undefined ? { deadlineMs } : { deadlineMs, signal });
@@ -39,8 +38,7 @@ export function barrier(verbs: ApiContext, context: RequestContext): Promise<voi
  * Resolves when the local replica has applied `revision`; 504 with upstream's message on timeout.
  */
 export async function notOlderThan(
-  verbs: ApiContext,
-  context: RequestContext,
+  { verbs, context }: ApiRequest,
   revision: Revision,
 ): Promise<void> {
   const { store } = verbs;
@@ -68,11 +66,10 @@ export async function notOlderThan(
  * Waits as a read's resourceVersion demands: absent: for all acknowledged writes; 0: not at all.
  */
 export async function freshEnough(
-  verbs: ApiContext,
-  context: RequestContext,
+  request: ApiRequest,
   resourceVersion: string | undefined,
 ): Promise<void> {
   const revision = parseRevision(resourceVersion);
-  if (revision === undefined) return barrier(verbs, context);
-  if (revision !== 0) return notOlderThan(verbs, context, revision);
+  if (revision === undefined) return barrier(request);
+  if (revision !== 0) return notOlderThan(request, revision);
 }

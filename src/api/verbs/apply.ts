@@ -5,15 +5,15 @@
 
 import { Slices } from '../../lib/slices.ts';
 import { required } from '../../resources/common/field-errors.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { type Application, applyTo, applyToNothing } from '../apply/apply.ts';
 import { readConfiguration } from '../apply/configuration.ts';
 import { managerOf } from '../apply/track.ts';
 import { nowIso } from '../objects/context.ts';
 import { requiredName } from '../objects/keys.ts';
 import { ApiError, conflict, invalid, notFound, subjectOf } from '../status.ts';
-import type { Configuration, ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { Configuration, ObjectAnswer, RequestContext } from '../types.ts';
 import { changeOrAbsent } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { agreeOnNamespace, createDecoded, requireName, tooManyRaces } from './create.ts';
 import { answerOf, plannerFor, requireSameUid } from './update.ts';
 
@@ -24,11 +24,10 @@ const OPTIONS_SUBJECT = { group: 'meta.k8s.io', plural: 'patchoptions', kind: 'P
 
 /** Applies a configuration to an object or to its status. */
 export async function applyObject(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   patch: Configuration,
 ): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   requireManager(context);
   const name = requiredName(target);
   const configuration = readConfiguration(target, patch.body);
@@ -44,16 +43,16 @@ export async function applyObject(
     force: patch.force ?? false,
     nowIso: nowIso(verbs.clock),
   };
-  const planner = plannerFor(verbs, context, target, (old) => {
+  const planner = plannerFor(request, (old) => {
     requireSameUid(target, configuration, old);
     return applyTo(old, application, new Slices(verbs.clock));
   });
   for (let race = 0; race < RACES_MAX; race++) {
-    const changed = await changeOrAbsent(verbs, context, target, planner);
+    const changed = await changeOrAbsent(request, planner);
     if (changed !== 'absent') return answerOf(target, changed);
     if (target.subresource !== undefined) throw notFound(subjectOf(target), name);
     try {
-      return await createApplied(verbs, application);
+      return await createApplied(request, application);
     } catch (error) {
       if (!(error instanceof ApiError) || error.reason !== 'AlreadyExists') throw error;
     }
@@ -67,7 +66,10 @@ export function requireManager({ fieldManager = '' }: RequestContext): void {
   throw invalid(OPTIONS_SUBJECT, '', [required('fieldManager', 'is required for apply patch')]);
 }
 
-async function createApplied(verbs: VerbsContext, application: Application): Promise<ObjectAnswer> {
+async function createApplied(
+  request: VerbRequest,
+  application: Application,
+): Promise<ObjectAnswer> {
   const { context, target, configuration } = application;
   const { name, uid = '' } = configuration.metadata;
   if (uid !== '') {
@@ -78,5 +80,5 @@ async function createApplied(verbs: VerbsContext, application: Application): Pro
   delete configuration.metadata.resourceVersion;
   await context.requireCreate?.();
   const { object, managedFields } = applyToNothing(application);
-  return createDecoded(verbs, context, target, object, managedFields);
+  return createDecoded(request, object, managedFields);
 }

@@ -4,13 +4,14 @@ import { fieldErrorText, notSupported, required } from '../../resources/common/f
 import type { Binding, Pod, PodCondition } from '../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { admitOwn } from '../admission/chain.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { decodeTyped } from '../objects/body.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { cloneJson } from '../objects/json.ts';
 import { badRequest, conflict, preconditionFailed } from '../status.ts';
-import type { ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { ObjectAnswer, Target } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';
-import type { VerbsContext } from './context.ts';
 
 const EXPECTED = {
   kind: 'Binding',
@@ -21,23 +22,21 @@ const EXPECTED = {
 const SUBJECT = { group: '', plural: 'pods/binding' };
 
 /** Assigns the pod to the node that the body's Binding names. */
-export async function createBinding(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
+export async function createBinding(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   const binding = decodeTyped(context, EXPECTED, body) as Binding;
   const name = target.name ?? binding.metadata.name;
   if ((binding.metadata.name ?? '') !== name) {
     throw badRequest('name in URL does not match name in Binding object');
   }
   const write = { operation: 'create', own: EXPECTED, object: binding } as const;
-  await admitOwn(verbs, context, { ...target, name }, write);
+  await admitOwn({ ...request, target: { ...target, name } }, write);
   const node = nodeOf(binding);
   const { subresource: _binding, ...rest } = target;
   const pod: Target = { ...rest, name };
-  await changeObject(verbs, context, pod, (old) => bound(verbs, { old, binding, node }));
+  await changeObject({ ...request, target: pod }, (old) =>
+    planBinding(verbs, { old, binding, node }),
+  );
   const status = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 };
   return { code: 201, bytes: Buffer.from(JSON.stringify(status), 'utf8') };
 }
@@ -53,7 +52,7 @@ function nodeOf(binding: Binding): string {
 
 type Bind = { readonly old: KubeObject; readonly binding: Binding; readonly node: string };
 
-function bound(verbs: VerbsContext, { old, binding, node }: Bind): Plan {
+function planBinding(verbs: ApiContext, { old, binding, node }: Bind): Plan {
   const pod = cloneJson(old) as Pod;
   const { name, uid, deletionTimestamp } = pod.metadata;
   const wantedUid = binding.metadata.uid ?? '';

@@ -8,16 +8,15 @@
 import { Slices } from '../../lib/slices.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import type { Check, Key, Operation, StoredObject } from '../../store/types.ts';
+import type { Check, Key, Operation, Revision, StoredObject } from '../../store/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { convertAhead, toStoredForm } from '../custom/conversion.ts';
 import { encodeObject, unstored } from '../objects/encode.ts';
 import { barrier } from '../objects/freshness.ts';
 import { keyFor, requiredName } from '../objects/keys.ts';
 import { currentObject } from '../objects/versions.ts';
 import { ApiError, notFound, subjectOf } from '../status.ts';
-import type { RequestContext, Target } from '../types.ts';
 import { catchUp, commit, committedVersion } from './commit.ts';
-import type { VerbsContext } from './context.ts';
 import { tooManyRaces } from './create.ts';
 
 /** Maximum of lost races for a change without a precondition of its own. */
@@ -47,19 +46,18 @@ export type Planner = (old: KubeObject, stored: StoredObject) => Plan | Promise<
 
 /** Changes the target's object, or returns `absent`. */
 export async function changeOrAbsent(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   planner: Planner,
 ): Promise<Changed | 'absent'> {
+  const { verbs, target } = request;
   const name = requiredName(target);
   const key = keyFor(target, name);
-  let current = new Current(verbs, context, key);
+  let current = new Current(request, key);
   for (let race = 0; race < RACES_MAX; race++) {
     const stored = await current.read();
     if (stored === undefined) return 'absent';
     const { kind } = target;
-    if (kind.custom !== undefined) await convertAhead(verbs, context, kind, [stored]);
+    if (kind.custom !== undefined) await convertAhead(request, [stored]);
     const slices = new Slices(verbs.clock);
     let plan: Plan;
     try {
@@ -72,54 +70,48 @@ export async function changeOrAbsent(
       if (!isAboutState(error) || !(await current.refresh())) throw error;
       continue;
     }
-    const done = await write(verbs, context, target, { key, stored, plan });
+    const done = await write(request, { key, stored, plan });
     if (done.kind === 'changed') {
-      if (kind.custom !== undefined) await convertAhead(verbs, context, kind, [done.item]);
+      if (kind.custom !== undefined) await convertAhead(request, [done.item]);
       return done;
     }
-    await catchUp(verbs, context, done.found);
-    current = new Current(verbs, context, key);
+    await catchUp(request, done.found);
+    current = new Current(request, key);
   }
   throw tooManyRaces(target, name);
 }
 
 /** Changes the target's object; 404 if there is none. */
-export async function changeObject(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  planner: Planner,
-): Promise<Changed> {
-  const changed = await changeOrAbsent(verbs, context, target, planner);
+export async function changeObject(request: VerbRequest, planner: Planner): Promise<Changed> {
+  const { target } = request;
+  const changed = await changeOrAbsent(request, planner);
   if (changed === 'absent') throw notFound(subjectOf(target), requiredName(target));
   return changed;
 }
 
 /** The local state of a key, refreshed at most once. */
 class Current {
-  readonly #verbs: VerbsContext;
-  readonly #context: RequestContext;
+  readonly #request: VerbRequest;
   readonly #key: Key;
   #fresh = false;
 
-  constructor(verbs: VerbsContext, context: RequestContext, key: Key) {
-    this.#verbs = verbs;
-    this.#context = context;
+  constructor(request: VerbRequest, key: Key) {
+    this.#request = request;
     this.#key = key;
   }
 
   async read(): Promise<StoredObject | undefined> {
-    const found = this.#verbs.store.get(this.#key);
+    const found = this.#request.verbs.store.get(this.#key);
     if (found !== undefined || this.#fresh) return found;
     await this.refresh();
-    return this.#verbs.store.get(this.#key);
+    return this.#request.verbs.store.get(this.#key);
   }
 
   /** Catches up with the cluster; false if that was done already. */
   async refresh(): Promise<boolean> {
     if (this.#fresh) return false;
     this.#fresh = true;
-    await barrier(this.#verbs, this.#context);
+    await barrier(this.#request);
     return true;
   }
 }
@@ -127,17 +119,13 @@ class Current {
 type Attempt = { readonly key: Key; readonly stored: StoredObject; readonly plan: Plan };
 type Written =
   | ({ readonly kind: 'changed' } & Changed)
-  | { readonly kind: 'lost'; readonly found: Parameters<typeof catchUp>[2] };
+  | { readonly kind: 'lost'; readonly found: Revision | 0 };
 
-async function write(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  { key, stored, plan }: Attempt,
-): Promise<Written> {
+async function write(request: VerbRequest, { key, stored, plan }: Attempt): Promise<Written> {
+  const { verbs, context, target } = request;
   const slices = new Slices(verbs.clock);
   const { removes = false, checks = [], operations = [] } = plan;
-  const object = await toStoredForm(verbs, context, target.kind, plan.object);
+  const object = await toStoredForm(request, plan.object);
   const old = stored.object as KubeObject;
   object.metadata.resourceVersion = old.metadata.resourceVersion;
   if (!removes && operations.length === 0 && sameJson(object, old)) {
@@ -150,7 +138,7 @@ async function write(
     return { kind: 'changed', item: unstored(key, encoded, stored), removed: removes };
   }
   const own: Operation = removes ? { op: 'delete', key } : { op: 'put', key, ...encoded };
-  const result = await commit(verbs, context, {
+  const result = await commit(request, {
     checks: [{ key, is: 'at', revision: stored.revision }, ...checks],
     operations: [own, ...operations],
   });

@@ -9,11 +9,11 @@ import type {
   StoredObject,
   TransactionResult,
 } from '../../store/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { type Encoded, versionAt } from '../objects/encode.ts';
 import { barrier } from '../objects/freshness.ts';
 import { fenced, objectTooLarge } from '../status.ts';
-import type { RequestContext } from '../types.ts';
-import type { VerbsContext } from './context.ts';
 
 /** Maximum size of a stored object: etcd's limit for one request. */
 const OBJECT_BYTES_MAX = 1.5 * 1024 * 1024;
@@ -28,11 +28,7 @@ export type Committed = Exclude<TransactionResult, { readonly kind: 'fenced' }>;
 /**
  * Commits a write. Rejects if the fence is stale, an object too large, or the store unavailable.
  */
-export async function commit(
-  verbs: VerbsContext,
-  context: RequestContext,
-  write: Write,
-): Promise<Committed> {
+export async function commit({ verbs, context }: VerbRequest, write: Write): Promise<Committed> {
   const { fence, signal } = context;
   const deadlineMs = verbs.settings.writeDeadlineMs;
   for (const operation of write.operations) {
@@ -54,7 +50,7 @@ export async function commit(
  * holds that.
  */
 export function committedVersion(
-  verbs: VerbsContext,
+  verbs: ApiContext,
   put: { readonly key: string; readonly encoded: Encoded; readonly revision: Revision },
   createRevision: Revision,
 ): StoredObject {
@@ -65,12 +61,9 @@ export function committedVersion(
 }
 
 /** After a lost race: resolves when the local replica has the winner's state. */
-export async function catchUp(
-  verbs: VerbsContext,
-  context: RequestContext,
-  found: Revision | 0,
-): Promise<void> {
-  if (found === 0) return barrier(verbs, context);
+export async function catchUp(request: VerbRequest, found: Revision | 0): Promise<void> {
+  const { verbs, context } = request;
+  if (found === 0) return barrier(request);
   const { signal } = context;
   const wait = { deadlineMs: verbs.settings.writeDeadlineMs };
   await verbs.store.waitForRevision(found, signal === undefined ? wait : { ...wait, signal });

@@ -1,32 +1,24 @@
 /** Reads of computed kinds, whose objects are not stored. */
 
 import type { StoredObject } from '../../store/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { encodeObject, unstored } from '../objects/encode.ts';
 import { freshEnough } from '../objects/freshness.ts';
 import { keyFor, requiredName } from '../objects/keys.ts';
 import { notFound, subjectOf } from '../status.ts';
-import type {
-  GetOptions,
-  ListAnswer,
-  ListOptions,
-  ObjectAnswer,
-  RequestContext,
-  Target,
-} from '../types.ts';
-import type { VerbsContext } from './context.ts';
+import type { GetOptions, ListAnswer, ListOptions, ObjectAnswer, Target } from '../types.ts';
 import { checkListOptions } from './list-options.ts';
 import { parseSelection, selects } from './selection.ts';
 
 /** One computed object. */
 export async function getComputed(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   options: GetOptions,
 ): Promise<ObjectAnswer> {
+  const { target } = request;
   const name = requiredName(target);
   // Computed objects may depend on this read having reached a quorum.
-  await freshEnough(verbs, context, options.resourceVersion);
+  await freshEnough(request, options.resourceVersion);
   const key = keyFor(target, name);
   const item = (await itemsOf(target)).find((one) => one.key === key);
   if (item === undefined) throw notFound(subjectOf(target), name);
@@ -35,14 +27,13 @@ export async function getComputed(
 
 /** All selected computed objects, in one page. */
 export async function listComputed(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   options: ListOptions,
 ): Promise<ListAnswer> {
+  const { verbs, target } = request;
   checkListOptions(options);
   const selection = parseSelection(target, options);
-  await freshEnough(verbs, context, options.resourceVersion);
+  await freshEnough(request, options.resourceVersion);
   const made = await itemsOf(target);
   const items = made.filter((item) => selection.all || selects(selection, item));
   return { items, revision: verbs.store.revision() };

@@ -9,7 +9,7 @@ import { Slices } from '../../lib/slices.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { Check, Key, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
-import type { AdmissionRequest } from '../admission/types.ts';
+import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
 import { managerOf, ownedByMaker, setEntries } from '../apply/track.ts';
 import { convertAhead, toStoredForm } from '../custom/conversion.ts';
@@ -21,9 +21,8 @@ import { keyFor } from '../objects/keys.ts';
 import { generateName } from '../objects/names.ts';
 import { bytesOf } from '../objects/versions.ts';
 import { alreadyExists, badRequest, failure, subjectOf } from '../status.ts';
-import type { ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { ObjectAnswer, Target } from '../types.ts';
 import { catchUp, commit, committedVersion } from './commit.ts';
-import type { VerbsContext } from './context.ts';
 import { validateNew } from './validate.ts';
 
 /** Maximum of lost races over admission's conditions for one create. */
@@ -42,22 +41,18 @@ type Draft = {
 };
 
 /** Creates an object of the target's kind from a body in the target's version. */
-export async function createObject(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
+export async function createObject(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   let owned: readonly Entry[] = [];
   const maker = managerOf(context, target, 'Update');
   const slices = new Slices(verbs.clock);
-  const base = decodeObject(context, target, body, {
+  const base = decodeObject(request, body, {
     look: (written) => {
       owned = ownedByMaker(maker, target, written, nowIso(verbs.clock));
     },
   });
   if (slices.isOver) await slices.rest();
-  return createDecoded(verbs, context, target, base, owned);
+  return createDecoded(request, base, owned);
 }
 
 /**
@@ -65,13 +60,12 @@ export async function createObject(
  * entries.
  */
 export async function createDecoded(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   base: KubeObject,
   managedFields: readonly Entry[],
 ): Promise<ObjectAnswer> {
-  stampMetadata(verbs, target, base);
+  const { verbs, context, target } = request;
+  stampMetadata(request, base);
   target.kind.prepareCreate?.(base, { nowIso: nowIso(verbs.clock), requester: context.user });
   setEntries(base, managedFields);
   const generated = (base.metadata.name ?? '') === '' && (base.metadata.generateName ?? '') !== '';
@@ -79,19 +73,19 @@ export async function createDecoded(
   for (let race = 0; race < ADMISSION_RACES_MAX; race++) {
     if (generated)
       base.metadata.name = generateName(base.metadata.generateName ?? '', verbs.random);
-    const item = await attempt(verbs, context, target, base);
+    const item = await attempt(request, base);
     if (item === 'raced') continue;
     if (item !== 'taken') {
       if (target.kind.custom !== undefined) {
-        await convertAhead(verbs, context, target.kind, [item]);
+        await convertAhead(request, [item]);
       }
       return { code: 201, bytes: bytesOf(target, item), item };
     }
     if (!generated || ++names >= GENERATED_NAMES_MAX) {
       const { name } = base.metadata;
       const holder = verbs.store.get(keyFor(target, name))?.object as KubeObject | undefined;
-      const isGoing = holder?.metadata.deletionTimestamp !== undefined;
-      throw alreadyExists(subjectOf(target), name, isGoing);
+      const isTerminating = holder?.metadata.deletionTimestamp !== undefined;
+      throw alreadyExists(subjectOf(target), name, isTerminating);
     }
   }
   throw tooManyRaces(target, base.metadata.name);
@@ -99,30 +93,28 @@ export async function createDecoded(
 
 /** One attempt: admits the object as it was sent and stores it. */
 async function attempt(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   base: KubeObject,
 ): Promise<StoredObject | 'taken' | 'raced'> {
-  const settled: (() => void)[] = [];
+  const onSettled: (() => void)[] = [];
   try {
-    return await insert(verbs, context, await draftOf(verbs, context, target, { base, settled }));
+    return await insert(request, await draftOf(request, base, onSettled));
   } finally {
-    for (const tell of settled) tell();
+    for (const callback of onSettled) callback();
   }
 }
 
 /** Stores a draft. taken: the name exists; raced: objects that admission relied on have changed. */
 async function insert(
-  verbs: VerbsContext,
-  context: RequestContext,
+  request: VerbRequest,
   draft: Draft,
 ): Promise<StoredObject | 'taken' | 'raced'> {
+  const { verbs, context } = request;
   const { key, encoded, checks, operations } = draft;
   if (context.dryRun === true) {
     return verbs.store.get(key) === undefined ? unstored(key, encoded, undefined) : 'taken';
   }
-  const result = await commit(verbs, context, {
+  const result = await commit(request, {
     checks: [{ key, is: 'absent' }, ...checks],
     operations: [{ op: 'put', key, ...encoded }, ...operations],
   });
@@ -131,22 +123,22 @@ async function insert(
     return committedVersion(verbs, { key, encoded, revision }, revision);
   }
   if (result.key === key) return 'taken';
-  await catchUp(verbs, context, result.found);
+  await catchUp(request, result.found);
   return 'raced';
 }
 
 async function draftOf(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  { base, settled }: { readonly base: KubeObject; readonly settled: (() => void)[] },
+  request: VerbRequest,
+  base: KubeObject,
+  onSettled: (() => void)[],
 ): Promise<Draft> {
+  const { verbs, context, target } = request;
   const slices = new Slices(verbs.clock);
   // Allocation and names modify the object; a second attempt must start from the user's input.
   const { kind, prepareNamed } = target.kind;
   const object = kind === 'Service' || prepareNamed !== undefined ? cloneJson(base) : base;
   prepareNamed?.(object);
-  const request: AdmissionRequest = {
+  const admission: AdmissionRequest = {
     verbs,
     context,
     target,
@@ -154,27 +146,25 @@ async function draftOf(
     object,
     checks: [],
     operations: [],
-    settled,
+    onSettled,
   };
-  await runMutatingPlugins(request);
+  await runMutatingPlugins(admission);
   if (slices.isOver) await slices.rest();
-  validateNew(context, target, object);
+  validateNew(request, object);
   if (slices.isOver) await slices.rest();
-  await runValidatingPlugins(request);
+  await runValidatingPlugins(admission);
   if (slices.isOver) await slices.rest();
   const key = keyFor(target, object.metadata.name);
-  const { checks, operations } = request;
+  const { checks, operations } = admission;
   const stored =
-    target.kind.custom === undefined
-      ? object
-      : await toStoredForm(verbs, context, target.kind, cloneJson(object));
+    target.kind.custom === undefined ? object : await toStoredForm(request, cloneJson(object));
   const encoded = encodeObject(target.kind, stored);
   if (slices.isOver) await slices.rest();
   return { key, encoded, checks, operations };
 }
 
 /** Sets the server's metadata (uid, creationTimestamp), and checks namespace and path. */
-function stampMetadata(verbs: VerbsContext, target: Target, object: KubeObject): void {
+function stampMetadata({ verbs, target }: VerbRequest, object: KubeObject): void {
   const { metadata } = object;
   if (!NO_VERSION.includes(metadata.resourceVersion)) {
     throw badRequest('resourceVersion should not be set on objects to be created');

@@ -8,13 +8,14 @@ import { nextCount } from '../../resources/common/int64.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { Check, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
+import type { VerbRequest } from '../admission/types.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { cloneJson } from '../objects/json.ts';
 import { bytesOf } from '../objects/versions.ts';
 import { conflict, invalid, subjectOf, success } from '../status.ts';
-import type { DeleteOptions, ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { DeleteOptions, ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeObject, type Plan, type Planner } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { hasFinalizers } from './deletion-state.ts';
 
 const ORPHAN = 'orphan';
@@ -32,14 +33,12 @@ const ANSWERED_WITH_OBJECT: ReadonlySet<string> = new Set([
 
 /** Deletes an object, or starts its deletion. */
 export async function deleteObject(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   options: DeleteOptions,
 ): Promise<ObjectAnswer> {
   checkDeleteOptions(options);
-  const planner = deletionPlanner(verbs, context, target, options);
-  return deletionAnswer(target, options, await changeObject(verbs, context, target, planner));
+  const planner = deletionPlanner(request, options);
+  return deletionAnswer(request.target, options, await changeObject(request, planner));
 }
 
 export type Deletion = DeleteOptions & {
@@ -50,19 +49,15 @@ export type Deletion = DeleteOptions & {
 };
 
 /** Plans the next step of a deletion. */
-export function deletionPlanner(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  options: Deletion,
-): Planner {
+export function deletionPlanner(request: VerbRequest, options: Deletion): Planner {
+  const { verbs, context, target } = request;
   return async (old: KubeObject, stored: StoredObject): Promise<Plan> => {
     checkPreconditions(target, options, old);
     const checks: Check[] = [];
     const operations: Operation[] = [];
     const { webhooksCalled = false } = options;
     const operation = 'delete' as const;
-    const request = {
+    const admission = {
       verbs,
       context,
       target,
@@ -72,13 +67,13 @@ export function deletionPlanner(
       operations,
       webhooksCalled,
     };
-    await runMutatingPlugins(request);
-    await runValidatingPlugins(request);
+    await runMutatingPlugins(admission);
+    await runValidatingPlugins(admission);
     const { prepareDelete } = target.kind;
     // Only metadata changes, unless the kind changes more.
     const before = stored.object as KubeObject;
     const object = prepareDelete === undefined ? withOwnMetadata(before) : cloneJson(before);
-    applyPropagation(object, propagationOf(options) ?? defaultPropagation(context, target, old));
+    applyPropagation(object, propagationOf(options) ?? defaultPropagation(request, old));
     if (old.metadata.deletionTimestamp === undefined) {
       prepareDelete?.(object, { nowIso: nowIso(verbs.clock) });
     }
@@ -188,8 +183,7 @@ function propagationOf({ propagationPolicy, orphanDependents }: DeleteOptions) {
 
 /** The propagation policy if the client does not set one; an earlier delete may have set it. */
 function defaultPropagation(
-  { warnings }: RequestContext,
-  { kind, served }: Target,
+  { context: { warnings }, target: { kind, served } }: VerbRequest,
   old: KubeObject,
 ) {
   const { orphansByDefault = false } = served === undefined ? kind : served;
@@ -213,7 +207,7 @@ function graceOf(kind: ResourceKind, object: KubeObject, options: DeleteOptions)
   return Math.min(asked, deletionGracePeriodSeconds);
 }
 
-function markDeleting(object: KubeObject, graceSeconds: number, verbs: VerbsContext): void {
+function markDeleting(object: KubeObject, graceSeconds: number, verbs: ApiContext): void {
   const { metadata } = object;
   const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
   if (deletionTimestamp === undefined) {

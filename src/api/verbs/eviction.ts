@@ -10,14 +10,15 @@ import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { namespacePrefix } from '../../store/keys.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { admitOwn } from '../admission/chain.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { decodeTyped } from '../objects/body.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { apiVersionOf, encodeObject } from '../objects/encode.ts';
 import { cloneJson, isRecord } from '../objects/json.ts';
 import { badRequest, failure } from '../status.ts';
-import type { DeleteOptions, ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { DeleteOptions, ObjectAnswer } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { checkDeleteOptions, deletionPlanner } from './delete.ts';
 
 /** The fields of a PodDisruptionBudget that an eviction uses. */
@@ -42,19 +43,16 @@ const BUDGET_RETRY_SECONDS = 10;
 const REFUSED = "Cannot evict pod as it would violate the pod's disruption budget.";
 
 /** Evicts a pod, or returns 429 while its budget does not allow it. */
-export async function createEviction(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
-  const eviction = decodeEviction(context, target, body);
+export async function createEviction(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const { verbs, target } = request;
+  const eviction = decodeEviction(request, body);
   const own = { ...EVICTION, version: versionOf(eviction) };
-  await admitOwn(verbs, context, target, { operation: 'create', own, object: eviction });
+  await admitOwn(request, { operation: 'create', own, object: eviction });
   const options = optionsOf(eviction);
   const { subresource: _eviction, ...pod } = target;
-  const deletion = deletionPlanner(verbs, context, pod, { ...options, webhooksCalled: true });
-  await changeObject(verbs, context, pod, async (old, stored) => {
+  const podRequest = { ...request, target: pod };
+  const deletion = deletionPlanner(podRequest, { ...options, webhooksCalled: true });
+  await changeObject(podRequest, async (old, stored) => {
     const plan = await deletion(old, stored);
     return needsBudget(old as Pod) ? spendBudget(verbs, old as Pod, plan) : plan;
   });
@@ -64,7 +62,7 @@ export async function createEviction(
 
 type Eviction = KubeObject & { readonly deleteOptions?: unknown };
 
-function decodeEviction(context: RequestContext, target: Target, body: unknown): Eviction {
+function decodeEviction({ context, target }: VerbRequest, body: unknown): Eviction {
   const isOlder = isRecord(body) && body['apiVersion'] === 'policy/v1beta1';
   const expected = { ...EVICTION, version: isOlder ? 'v1beta1' : 'v1' };
   const eviction = decodeTyped(context, expected, body);
@@ -93,7 +91,7 @@ function needsBudget(pod: Pod): boolean {
   return phase !== 'Succeeded' && phase !== 'Failed' && phase !== 'Pending';
 }
 
-function spendBudget(verbs: VerbsContext, pod: Pod, plan: Plan): Plan {
+function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
   const kind = verbs.kindNamed('PodDisruptionBudget');
   if (kind === undefined) return plan;
   const budgets = budgetsOf(verbs, kind, pod);
@@ -129,7 +127,7 @@ function mayGoUnready({ spec, status }: Budget, pod: Pod): boolean {
   return desiredHealthy > 0 && currentHealthy >= desiredHealthy;
 }
 
-function budgetsOf(verbs: VerbsContext, kind: ResourceKind, pod: Pod): StoredObject[] {
+function budgetsOf(verbs: ApiContext, kind: ResourceKind, pod: Pod): StoredObject[] {
   const { namespace = '', labels } = pod.metadata;
   const listed = verbs.store.list(namespacePrefix(kind.group, kind.plural, namespace));
   if (listed.kind !== 'listed') return [];

@@ -5,15 +5,15 @@
 
 import { validateNamespaceFinalizers } from '../../resources/core/cluster-validation.ts';
 import type { KubeObject } from '../../resources/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { managerOf, trackChange } from '../apply/track.ts';
 import { decodeObject } from '../objects/body.ts';
 import { nowIso } from '../objects/context.ts';
 import { cloneJson } from '../objects/json.ts';
 import { requiredName } from '../objects/keys.ts';
 import { methodNotSupported, subjectOf } from '../status.ts';
-import type { ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { ObjectAnswer } from '../types.ts';
 import { changeObject } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { agreeOnName } from './create.ts';
 import { isReadyToGo } from './deletion-state.ts';
 import { answerOf, checkPreconditions, planAfterValidation } from './update.ts';
@@ -23,26 +23,34 @@ type Namespace = KubeObject & { spec?: { finalizers?: string[] } };
 
 /** Replaces spec.finalizers by those of the body. */
 export async function finalizeNamespace(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   body: unknown,
 ): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   if (target.kind.kind !== 'Namespace') {
     throw methodNotSupported(subjectOf(target), 'update of finalize');
   }
-  const wanted = decodeObject(context, target, body) as Namespace;
+  const wanted = decodeObject(request, body) as Namespace;
   agreeOnName(requiredName(target), wanted);
-  const changed = await changeObject(verbs, context, target, async (old) => {
+  const changed = await changeObject(request, async (old) => {
     checkPreconditions(target, wanted, old);
     const object = cloneJson(old) as Namespace;
     object.spec = { ...object.spec, finalizers: [...(wanted.spec?.finalizers ?? [])] };
     if (object.spec.finalizers?.length === 0) delete object.spec.finalizers;
     trackChange(managerOf(context, target, 'Update'), target, { old, object }, nowIso(verbs.clock));
-    await refuseChange(verbs.clock, target, validateNamespaceFinalizers, { object, old });
+    await refuseChange(request, validateNamespaceFinalizers, { object, old });
     const operation = 'update' as const;
-    const request = { verbs, context, target, operation, object, old, checks: [], operations: [] };
-    return { ...(await planAfterValidation(request)), removes: isReadyToGo(target.kind, object) };
+    const admission = {
+      verbs,
+      context,
+      target,
+      operation,
+      object,
+      old,
+      checks: [],
+      operations: [],
+    };
+    return { ...(await planAfterValidation(admission)), removes: isReadyToGo(target.kind, object) };
   });
   return answerOf(target, changed);
 }

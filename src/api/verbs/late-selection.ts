@@ -6,9 +6,8 @@
 
 import type { StoredObject, StoreEvent } from '../../store/types.ts';
 import { convertAhead } from '../custom/conversion.ts';
-import type { RequestContext, WatchEvent, WatchHandle } from '../types.ts';
-import type { VerbsContext } from './context.ts';
-import type { Selection } from './selection.ts';
+import type { ApiRequest } from '../objects/context.ts';
+import type { WatchEvent, WatchHandle } from '../types.ts';
 
 /** An event whose selection is pending. */
 type Undecided = WatchEvent & { readonly cause?: StoreEvent };
@@ -19,7 +18,6 @@ export function undecided(events: readonly StoreEvent[]): readonly Undecided[] {
 }
 
 export type LateOptions = {
-  readonly selection: Selection;
   /** Translates events once their objects are converted. */
   readonly translate: (events: readonly StoreEvent[]) => readonly WatchEvent[];
   readonly wants: (item: StoredObject) => boolean;
@@ -27,10 +25,9 @@ export type LateOptions = {
 
 /** The selected events of a feed whose `translate` is `undecided`. */
 export function selectLate(
-  verbs: VerbsContext,
-  context: RequestContext,
+  request: ApiRequest,
   feed: WatchHandle,
-  { selection, translate, wants }: LateOptions,
+  { translate, wants }: LateOptions,
 ): WatchHandle {
   const decide = (event: Undecided): readonly WatchEvent[] => {
     if (!('item' in event)) return [event];
@@ -41,7 +38,7 @@ export function selectLate(
     close: () => feed.close(),
     async *[Symbol.asyncIterator]() {
       for await (const events of feed) {
-        await convertAhead(verbs, context, selection.kind, events.flatMap(objectsOf));
+        await convertAhead(request, events.flatMap(objectsOf));
         const wanted = events.flatMap(decide);
         if (wanted.length > 0) yield wanted;
       }

@@ -5,12 +5,13 @@
 
 import { Slices } from '../../lib/slices.ts';
 import type { ListResult, Revision, StoredObject } from '../../store/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { convertAhead } from '../custom/conversion.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { freshEnough, notOlderThan, parseRevision } from '../objects/freshness.ts';
 import { keyFor, prefixFor } from '../objects/keys.ts';
 import { badRequest, expired } from '../status.ts';
-import type { ListAnswer, ListOptions, RequestContext, Target } from '../types.ts';
-import type { VerbsContext } from './context.ts';
+import type { ListAnswer, ListOptions } from '../types.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { checkListOptions } from './list-options.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
@@ -39,27 +40,23 @@ type Start = {
 type Listed = Extract<ListResult, { readonly kind: 'listed' }>;
 
 /** Lists one page (or all) of the target's objects. */
-export async function listObjects(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  options: ListOptions,
-): Promise<ListAnswer> {
+export async function listObjects(request: VerbRequest, options: ListOptions): Promise<ListAnswer> {
+  const { verbs, target } = request;
   checkListOptions(options);
   const selection = parseSelection(target, options);
   const prefix = prefixFor(target);
   const limit = limitOf(options);
-  const start = await startOf(verbs, context, options, prefix, limit);
+  const start = await startOf(request, options, prefix);
   const slices = new Slices(verbs.clock);
   const filter: Filter = async (items) => {
     if (selection.all) return items;
-    if (selection.afterConversion) await convertAhead(verbs, context, selection.kind, items);
+    if (selection.afterConversion) await convertAhead(request, items);
     return wantedOf(selection, items, slices);
   };
-  const single = singleObject(verbs, target, selection, start);
+  const single = singleObject(request, selection, start);
   if (single !== undefined) return { ...single, items: await filter(single.items) };
   if (limit === undefined) {
-    const listed = fetch(verbs, prefix, start, undefined, options);
+    const listed = fetch(verbs, { prefix, start, options });
     return { items: await filter(listed.items), revision: listed.revision };
   }
   return page(verbs, filter, { prefix, start, limit, options, all: selection.all });
@@ -71,13 +68,8 @@ function limitOf(options: ListOptions): number | undefined {
 }
 
 /** The start of the list, after waiting until the replica is fresh enough. */
-async function startOf(
-  verbs: VerbsContext,
-  context: RequestContext,
-  options: ListOptions,
-  prefix: string,
-  limit: number | undefined,
-): Promise<Start> {
+async function startOf(request: VerbRequest, options: ListOptions, prefix: string): Promise<Start> {
+  const { verbs } = request;
   const { continueToken, resourceVersion, resourceVersionMatch } = options;
   if (continueToken !== undefined && continueToken !== '') {
     if (resourceVersion !== undefined && resourceVersion !== '' && resourceVersion !== '0') {
@@ -87,23 +79,22 @@ async function startOf(
     const { revision, after, sinceMs = nowMs } = decodeContinue(continueToken, prefix);
     if (revision !== undefined && nowMs - sinceMs > TOKEN_AGE_MS_MAX) throw tokenTooOld(after);
     // The previous page may have come from a replica that is ahead of this one.
-    if (revision !== undefined) await notOlderThan(verbs, context, revision);
+    if (revision !== undefined) await notOlderThan(request, revision);
     return { atRevision: revision, after, sinceMs };
   }
   const revision = parseRevision(resourceVersion, 'invalid resource version: ');
-  await freshEnough(verbs, context, resourceVersion);
+  await freshEnough(request, resourceVersion);
   // Legacy semantics: with a limit and without resourceVersionMatch, a revision is exact.
   const exact =
     resourceVersionMatch === 'Exact' ||
-    ((resourceVersionMatch ?? '') === '' && limit !== undefined && revision !== 0);
+    ((resourceVersionMatch ?? '') === '' && limitOf(options) !== undefined && revision !== 0);
   const atRevision = exact && revision !== undefined && revision !== 0 ? revision : undefined;
   return { atRevision, after: undefined, sinceMs: verbs.clock.nowMs() };
 }
 
 /** `metadata.name=x` in one namespace is a single lookup; other selectors still apply. */
 function singleObject(
-  verbs: VerbsContext,
-  target: Target,
+  { verbs, target }: VerbRequest,
   selection: Selection,
   start: Start,
 ): ListAnswer | undefined {
@@ -127,18 +118,14 @@ type PageRequest = {
   readonly all: boolean;
 };
 
-async function page(
-  verbs: VerbsContext,
-  filter: Filter,
-  request: PageRequest,
-): Promise<ListAnswer> {
+async function page(verbs: ApiContext, filter: Filter, request: PageRequest): Promise<ListAnswer> {
   const { prefix, start, limit, options, all } = request;
   const items: StoredObject[] = [];
   let { after, atRevision } = start;
   for (;;) {
     const wanted = limit - items.length;
     const scan = all ? wanted : Math.max(wanted, SCAN_MIN);
-    const listed = fetch(verbs, prefix, { ...start, after, atRevision }, scan, options);
+    const listed = fetch(verbs, { prefix, start: { ...start, after, atRevision }, options }, scan);
     const revision = listed.revision;
     const found = await filter(listed.items);
     const taken = found.slice(0, wanted);
@@ -157,11 +144,9 @@ async function page(
 }
 
 function fetch(
-  verbs: VerbsContext,
-  prefix: string,
-  start: Start,
-  limit: number | undefined,
-  options: ListOptions,
+  verbs: ApiContext,
+  { prefix, start, options }: Pick<PageRequest, 'prefix' | 'start' | 'options'>,
+  limit?: number,
 ): Listed {
   const { after, atRevision } = start;
   const listed = verbs.store.list(prefix, {

@@ -6,17 +6,26 @@ import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import { choosePlugins } from '../admission/chain.ts';
 import { parseIpRange } from '../admission/ip-range.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { admitConnection } from '../admission/webhooks/connect.ts';
 import { convertAhead, convertingWatch } from '../custom/conversion.ts';
 import { settingsOf, type VerbsComponents, type VerbsOptions } from '../objects/context.ts';
 import { bytesOf } from '../objects/versions.ts';
 import { methodNotSupported, subjectOf, toApiError, writeRefused } from '../status.ts';
-import type { ApiVerbs, ListAnswer, Patch, RequestContext, Target } from '../types.ts';
+import type {
+  ApiVerbs,
+  DeleteOptions,
+  GetOptions,
+  ListAnswer,
+  ListOptions,
+  Patch,
+  Target,
+  WatchOptions,
+} from '../types.ts';
 import { applyObject } from './apply.ts';
 import { createBinding } from './binding.ts';
 import { BookmarkSchedule } from './bookmarks.ts';
 import { getComputed, listComputed } from './computed.ts';
-import type { VerbsContext } from './context.ts';
 import { createObject } from './create.ts';
 import { deleteObject } from './delete.ts';
 import { deleteCollection } from './delete-collection.ts';
@@ -29,7 +38,7 @@ import { getScale, patchScale, updateScale } from './scale.ts';
 import { createToken } from './token.ts';
 import { updateObject, writtenPart } from './update.ts';
 import { WakeQueue } from './wake-queue.ts';
-import { watchObjects } from './watch.ts';
+import { type WatchRequest, watchObjects } from './watch.ts';
 
 /** Creates the verbs of one process over its store. Throws config-invalid for invalid options. */
 export function createVerbs(components: VerbsComponents, options: VerbsOptions = {}): ApiVerbs {
@@ -38,130 +47,130 @@ export function createVerbs(components: VerbsComponents, options: VerbsOptions =
   const byName = new Map<string, ResourceKind>();
   // A custom resource may have the kind of a built-in one; the built-in one, declared first, wins.
   for (const kind of components.kinds) if (!byName.has(kind.kind)) byName.set(kind.kind, kind);
-  const verbs: VerbsContext = {
+  const verbs = {
     ...components,
     settings,
     wakeQueue: new WakeQueue(components.clock),
     bookmarks: new BookmarkSchedule(components),
     plugins: choosePlugins(settings.enableAdmissionPlugins, settings.disableAdmissionPlugins),
     quotaMutex: new KeyedMutex(),
-    kindNamed: (name) => byName.get(name),
+    kindNamed: (name: string) => byName.get(name),
   };
   return {
     get: (context, target, getOptions = {}) =>
-      withApiErrors(get(verbs, context, target, getOptions)),
-    list: (context, target, listOptions = {}) => {
-      const list = target.kind.computed === undefined ? listObjects : listComputed;
-      const work = list(verbs, context, target, listOptions);
-      return withApiErrors(convertItems(verbs, context, target, work));
-    },
+      withApiErrors(get({ verbs, context, target }, getOptions)),
+    list: (context, target, listOptions = {}) =>
+      withApiErrors(list({ verbs, context, target }, listOptions)),
     watch: (context, target, watchOptions = {}) =>
-      target.kind.computed === undefined
-        ? withApiErrors(watch(verbs, context, target, watchOptions))
-        : Promise.reject(notHere(target, 'watch')),
-    create: (context, target, body) => written(target, () => create(verbs, context, target, body)),
-    update: (context, target, body) => written(target, () => update(verbs, context, target, body)),
-    patch: (context, target, document) =>
-      written(target, () => patch(verbs, context, target, document)),
+      withApiErrors(watch({ verbs, context, target }, watchOptions)),
+    create: (context, target, body) => runWrite(create, { verbs, context, target }, body),
+    update: (context, target, body) => runWrite(update, { verbs, context, target }, body),
+    patch: (context, target, document) => runWrite(patch, { verbs, context, target }, document),
     delete: (context, target, deleteOptions = {}) =>
-      written(target, () => remove(verbs, context, target, deleteOptions)),
+      runWrite(remove, { verbs, context, target }, deleteOptions),
     connect: (context, target, connection) =>
-      withApiErrors(admitConnection(verbs, context, target, connection)),
+      withApiErrors(admitConnection({ verbs, context, target }, connection)),
     deleteCollection: (context, target, deleteOptions = {}, selection = {}) =>
-      written(target, () =>
-        convertItems(
-          verbs,
-          context,
-          target,
-          deleteCollection(verbs, context, target, deleteOptions, selection),
-        ),
-      ),
+      runWrite(removeCollection, { verbs, context, target }, { deleteOptions, selection }),
     bytesOf,
   };
 }
 
-type Args<T extends unknown[]> = [VerbsContext, RequestContext, Target, ...T];
-
-async function get(...args: Args<[Parameters<typeof getObject>[3]]>) {
-  const [verbs, context, target, options] = args;
-  if (target.kind.computed !== undefined) return getComputed(verbs, context, target, options);
+async function get(request: VerbRequest, options: GetOptions) {
+  const { target } = request;
+  if (target.kind.computed !== undefined) return getComputed(request, options);
   switch (target.subresource) {
     case undefined:
     case 'status':
-      return getObject(verbs, context, target, options);
+      return getObject(request, options);
     case 'scale':
-      return getScale(verbs, context, target);
+      return getScale(request);
     default:
-      if (writtenPart(target) !== undefined) return getObject(verbs, context, target, options);
-      throw notHere(target, 'get');
+      if (writtenPart(target) !== undefined) return getObject(request, options);
+      throw unsupportedVerb(target, 'get');
   }
 }
 
-async function create(...args: Args<[unknown]>) {
-  const [verbs, context, target, body] = args;
+function list(request: VerbRequest, options: ListOptions) {
+  const read = request.target.kind.computed === undefined ? listObjects : listComputed;
+  return convertItems(request, read(request, options));
+}
+
+async function watch(request: WatchRequest, options: WatchOptions) {
+  const { target } = request;
+  if (target.kind.computed !== undefined) throw unsupportedVerb(target, 'watch');
+  return convertingWatch(request, await watchObjects(request, options));
+}
+
+async function create(request: VerbRequest, body: unknown) {
+  const { target } = request;
   const { subresource, kind } = target;
   const on = subresource === undefined ? '' : `${kind.kind}/${subresource}`;
   switch (on) {
     case '':
-      return createObject(verbs, context, target, body);
+      return createObject(request, body);
     case 'Pod/binding':
-      return createBinding(verbs, context, target, body);
+      return createBinding(request, body);
     case 'Pod/eviction':
-      return createEviction(verbs, context, target, body);
+      return createEviction(request, body);
     case 'ServiceAccount/token':
-      return createToken(verbs, context, target, body);
+      return createToken(request, body);
     default:
-      throw notHere(target, 'create');
+      throw unsupportedVerb(target, 'create');
   }
 }
 
-async function update(...args: Args<[unknown]>) {
-  const [verbs, context, target, body] = args;
-  switch (target.subresource) {
+async function update(request: VerbRequest, body: unknown) {
+  switch (request.target.subresource) {
     case 'scale':
-      return updateScale(verbs, context, target, body);
+      return updateScale(request, body);
     case 'finalize':
-      return finalizeNamespace(verbs, context, target, body);
+      return finalizeNamespace(request, body);
     default:
-      return updateObject(verbs, context, target, body);
+      return updateObject(request, body);
   }
 }
 
-async function patch(...args: Args<[Patch]>) {
-  const [verbs, context, target, document] = args;
-  if (target.subresource === 'scale') return patchScale(...args);
-  if (document.type === 'apply') return applyObject(verbs, context, target, document);
-  return patchObject(verbs, context, target, document);
+async function patch(request: VerbRequest, document: Patch) {
+  if (request.target.subresource === 'scale') return patchScale(request, document);
+  if (document.type === 'apply') return applyObject(request, document);
+  return patchObject(request, document);
 }
 
-async function remove(...args: Args<[Parameters<typeof deleteObject>[3]]>) {
-  const [, , target] = args;
-  if (target.subresource !== undefined) throw notHere(target, 'delete');
-  return deleteObject(...args);
+async function remove(request: VerbRequest, options: DeleteOptions) {
+  const { target } = request;
+  if (target.subresource !== undefined) throw unsupportedVerb(target, 'delete');
+  return deleteObject(request, options);
 }
 
-async function watch(...args: Args<[Parameters<typeof watchObjects>[3]]>) {
-  const [verbs, context, { kind }] = args;
-  return convertingWatch(verbs, context, kind, await watchObjects(...args));
+function removeCollection(
+  request: VerbRequest,
+  { deleteOptions, selection }: { deleteOptions: DeleteOptions; selection: ListOptions },
+) {
+  return convertItems(request, deleteCollection(request, deleteOptions, selection));
 }
 
 /** Converts the objects of a list that need a webhook to the requested version. */
-async function convertItems(...args: Args<[Promise<ListAnswer>]>): Promise<ListAnswer> {
-  const [verbs, context, { kind }, work] = args;
+async function convertItems(request: VerbRequest, work: Promise<ListAnswer>): Promise<ListAnswer> {
   const answer = await work;
-  if (kind.custom !== undefined) await convertAhead(verbs, context, kind, answer.items);
+  if (request.target.kind.custom !== undefined) await convertAhead(request, answer.items);
   return answer;
 }
 
-function notHere(target: Target, verb: string): Error {
+function unsupportedVerb(target: Target, verb: string): Error {
   const { subresource } = target;
   const what = subresource === undefined ? verb : `${verb} of ${subresource}`;
   return methodNotSupported(subjectOf(target), what);
 }
 
-function written<T>(target: Target, work: () => Promise<T>): Promise<T> {
-  const refusal = writeRefused(target);
-  return refusal === undefined ? withApiErrors(work()) : Promise.reject(refusal);
+/** Runs a writing verb, unless the target is read-only. */
+function runWrite<Input, T>(
+  verb: (request: VerbRequest, input: Input) => Promise<T>,
+  request: VerbRequest,
+  input: Input,
+): Promise<T> {
+  const refusal = writeRefused(request.target);
+  return refusal === undefined ? withApiErrors(verb(request, input)) : Promise.reject(refusal);
 }
 
 function withApiErrors<T>(work: Promise<T>): Promise<T> {

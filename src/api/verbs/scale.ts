@@ -10,6 +10,7 @@ import { invalid as invalidField } from '../../resources/common/field-errors.ts'
 import type { Scale } from '../../resources/generated/kinds.ts';
 import type { KubeObject, ScaleDeclaration } from '../../resources/types.ts';
 import { admitOwn } from '../admission/chain.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { type Application, applyTo } from '../apply/apply.ts';
 import { entriesIn } from '../apply/managers.ts';
 import { managerOf, trackChange } from '../apply/track.ts';
@@ -20,10 +21,9 @@ import { requiredName } from '../objects/keys.ts';
 import { currentObject } from '../objects/versions.ts';
 import { applyPatch } from '../patch/apply-patch.ts';
 import { invalid, methodNotSupported, subjectOf } from '../status.ts';
-import type { Configuration, ObjectAnswer, Patch, RequestContext, Target } from '../types.ts';
+import type { Configuration, ObjectAnswer, Patch, Target } from '../types.ts';
 import { requireManager } from './apply.ts';
 import { changeObject, type Planner } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { agreeOnName } from './create.ts';
 import { getObject } from './get.ts';
 import { unfit } from './patch.ts';
@@ -32,42 +32,30 @@ import { plannerFor } from './update.ts';
 const SUBJECT = { group: 'autoscaling', plural: 'scales', kind: 'Scale' };
 
 /** The Scale of an object. */
-export async function getScale(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-): Promise<ObjectAnswer> {
+export async function getScale(request: VerbRequest): Promise<ObjectAnswer> {
+  const { target } = request;
   const declaration = declarationOf(target);
-  const { subresource: _scale, served: _served, ...main } = target;
-  const { item } = await getObject(verbs, context, main, {});
+  const main = mainRequest(request);
+  const { item } = await getObject(main, {});
   invariant(item !== undefined, 'an object that was found is at hand', { name: target.name });
   return answer(target, declaration, currentObject(target.kind, item));
 }
 
 /** Sets the replicas from the body's Scale. */
-export function updateScale(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
-  const scale = decodeScale(context, target, body);
-  return change(verbs, context, target, () => scale);
+export function updateScale(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const scale = decodeScale(request, body);
+  return change(request, () => scale);
 }
 
 /** Sets the replicas from a patched or applied Scale. */
-export function patchScale(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  patch: Patch,
-): Promise<ObjectAnswer> {
-  if (patch.type === 'apply') return applyScale(verbs, context, target, patch);
+export function patchScale(request: VerbRequest, patch: Patch): Promise<ObjectAnswer> {
+  const { target } = request;
+  if (patch.type === 'apply') return applyScale(request, patch);
   const declaration = declarationOf(target);
-  return change(verbs, context, target, (old) => {
+  return change(request, (old) => {
     const form = formOf(target);
     const present = cloneJson(scaleInForm(scaleOf(declaration, old), form));
-    return decodeScale(context, target, applyPatch(form.schema, present, patch), unfit(patch));
+    return decodeScale(request, applyPatch(form.schema, present, patch), unfit(patch));
   });
 }
 
@@ -75,69 +63,63 @@ export function patchScale(
  * Applies the object's configuration that follows from the applied Scale, under the subresource
  * `scale`.
  */
-async function applyScale(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  patch: Configuration,
-): Promise<ObjectAnswer> {
+async function applyScale(request: VerbRequest, patch: Configuration): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   requireManager(context);
   const declaration = declarationOf(target);
   const given = isRecord(patch.body) ? cloneJson(patch.body) : patch.body;
   const asked =
     isRecord(given) && isRecord(given['spec']) && given['spec']['replicas'] !== undefined;
-  const { metadata, spec } = decodeScale(context, target, given);
-  const { subresource: _scale, served: _served, ...main } = target;
+  const { metadata, spec } = decodeScale(request, given);
+  const main = mainRequest(request);
   const configuration: KubeObject & { spec?: object } = { metadata, spec: {} };
   if (asked) declaration.setReplicas(configuration, spec?.replicas ?? 0);
   const application: Application = {
     context,
-    target: main,
-    manager: managerOf(context, { ...main, subresource: 'scale' }, 'Apply'),
+    target: main.target,
+    manager: managerOf(context, { ...main.target, subresource: 'scale' }, 'Apply'),
     configuration,
     force: patch.force ?? false,
     nowIso: nowIso(verbs.clock),
   };
-  const planner = plannerFor(verbs, context, main, async (old) => {
+  const planner = plannerFor(main, async (old) => {
     const applied = await applyTo(old, application, new Slices(verbs.clock));
     const wanted = cloneJson(scaleInForm(scaleOf(declaration, applied.object), formOf(target)));
-    const scale = await admitScale(verbs, context, target, { wanted: wanted as Scale, old });
+    const scale = await admitScale(request, { wanted: wanted as Scale, old });
     const replicas = scale.spec?.replicas ?? 0;
     if (replicas !== declaration.getReplicas(applied.object)) {
       declaration.setReplicas(applied.object, replicas);
     }
     return { ...applied, webhooksCalled: true };
   });
-  const { item } = await changeObject(verbs, context, main, planner);
+  const { item } = await changeObject(main, planner);
   return answer(target, declaration, item.object as KubeObject);
 }
 
 async function change(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   wanted: (old: KubeObject) => Scale,
 ): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   const declaration = declarationOf(target);
-  const { subresource: _scale, served: _served, ...main } = target;
-  const planner: Planner = plannerFor(verbs, context, main, async (old) => {
-    const scale = await admitScale(verbs, context, target, { wanted: wanted(old), old });
+  const main = mainRequest(request);
+  const planner: Planner = plannerFor(main, async (old) => {
+    const scale = await admitScale(request, { wanted: wanted(old), old });
     const object = cloneJson(old);
     const { resourceVersion, uid } = scale.metadata;
     object.metadata.resourceVersion = resourceVersion;
     if (uid !== undefined) object.metadata.uid = uid;
     declaration.setReplicas(object, scale.spec?.replicas ?? 0);
-    const manager = managerOf(context, { ...main, subresource: 'scale' }, 'Update');
-    trackChange(manager, main, { old, object }, nowIso(verbs.clock));
+    const manager = managerOf(context, { ...main.target, subresource: 'scale' }, 'Update');
+    trackChange(manager, main.target, { old, object }, nowIso(verbs.clock));
     return { object, managedFields: entriesIn(object), webhooksCalled: true };
   });
-  const { item } = await changeObject(verbs, context, main, planner);
+  const { item } = await changeObject(main, planner);
   return answer(target, declaration, currentObject(target.kind, item));
 }
 
 function decodeScale(
-  context: RequestContext,
-  target: Target,
+  { context, target }: VerbRequest,
   body: unknown,
   refuse?: DecodeOptions['refuse'],
 ): Scale {
@@ -157,17 +139,22 @@ function checkReplicas({ metadata, spec }: Scale): void {
 
 /** The Scale after admission: webhooks and policies see the Scale, not the object itself. */
 async function admitScale(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   { wanted, old }: { readonly wanted: Scale; readonly old: KubeObject },
 ): Promise<Scale> {
+  const { target } = request;
   const own = formOf(target);
   const present = scaleInForm(scaleOf(declarationOf(target), old), own) as Scale;
   const write = { operation: 'update', own, object: wanted, old: present } as const;
-  await admitOwn(verbs, context, target, write);
+  await admitOwn(request, write);
   checkReplicas(wanted);
   return wanted;
+}
+
+/** The same request for the scaled object itself, in the storage version. */
+function mainRequest(request: VerbRequest): VerbRequest {
+  const { subresource: _scale, served: _served, ...main } = request.target;
+  return { ...request, target: main };
 }
 
 function declarationOf(target: Target): ScaleDeclaration {

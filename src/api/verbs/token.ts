@@ -8,13 +8,14 @@ import type { Pod, TokenRequest as TokenRequestObject } from '../../resources/ge
 import type { FieldError, KubeObject } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';
 import { admitOwn } from '../admission/chain.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { nodeOf } from '../auth/nodes/authorizer.ts';
 import { needsAudience } from '../auth/nodes/pod-audiences.ts';
 import { decodeTyped } from '../objects/body.ts';
+import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { badRequest, conflict, failure, forbidden, invalid, notFound } from '../status.ts';
-import type { ObjectAnswer, RequestContext, Target, TokenRequest } from '../types.ts';
-import type { VerbsContext } from './context.ts';
+import type { ObjectAnswer, TokenRequest } from '../types.ts';
 import { getObject } from './get.ts';
 
 const API_VERSION = 'authentication.k8s.io/v1';
@@ -36,32 +37,28 @@ const BINDABLE: Readonly<Record<string, string>> = {
 };
 
 /** Issues a token for the body's TokenRequest. */
-export async function createToken(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
+export async function createToken(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const { verbs, context } = request;
   const { tokens } = verbs;
   if (tokens === undefined) {
     throw failure(501, 'NotImplemented', 'service account tokens are not issued by this server');
   }
-  const request = decodeTyped(context, EXPECTED, body) as TokenRequestObject;
-  const write = { operation: 'create', own: EXPECTED, object: request } as const;
-  await admitOwn(verbs, context, target, write);
-  const { item } = await getObject(verbs, context, target, {});
+  const tokenRequest = decodeTyped(context, EXPECTED, body) as TokenRequestObject;
+  const write = { operation: 'create', own: EXPECTED, object: tokenRequest } as const;
+  await admitOwn(request, write);
+  const { item } = await getObject(request, {});
   const account = item?.object as KubeObject;
   const { name, namespace = '', uid = '' } = account.metadata;
-  const expirationSeconds = request.spec?.expirationSeconds ?? EXPIRATION_DEFAULT_SECONDS;
-  const wanted = request.metadata.name ?? '';
+  const expirationSeconds = tokenRequest.spec?.expirationSeconds ?? EXPIRATION_DEFAULT_SECONDS;
+  const wanted = tokenRequest.metadata.name ?? '';
   if (wanted !== '' && wanted !== name) {
     const why = 'must match the service account name if specified';
     throw invalid(SUBJECT, name, [invalidField('metadata.name', wanted, why)]);
   }
   checkExpiration(expirationSeconds);
-  const audiences = request.spec?.audiences ?? [];
-  const boundObject = boundObjectOf(verbs, namespace, request);
-  checkNode(verbs, context, account, { bound: boundObject, spec: request.spec });
+  const audiences = tokenRequest.spec?.audiences ?? [];
+  const boundObject = boundObjectOf(verbs, namespace, tokenRequest);
+  checkNode(request, account, { bound: boundObject, spec: tokenRequest.spec });
   const issued = await tokens.issue({
     namespace,
     serviceAccount: name,
@@ -75,7 +72,7 @@ export async function createToken(
     kind: 'TokenRequest',
     apiVersion: API_VERSION,
     metadata: { name, namespace, creationTimestamp: nowIso(verbs.clock) },
-    spec: { ...request.spec, audiences: issued.audiences, expirationSeconds },
+    spec: { ...tokenRequest.spec, audiences: issued.audiences, expirationSeconds },
     status: { token: issued.token, expirationTimestamp: issued.expirationTimestamp },
   };
   return { code: 201, bytes: Buffer.from(JSON.stringify(answer), 'utf8') };
@@ -97,11 +94,11 @@ function checkExpiration(seconds: number): void {
 
 /** The object that the token is bound to; it must exist, with the requested uid. */
 function boundObjectOf(
-  verbs: VerbsContext,
+  verbs: ApiContext,
   namespace: string,
-  request: TokenRequestObject,
+  tokenRequest: TokenRequestObject,
 ): TokenRequest['boundObject'] {
-  const reference = request.spec?.boundObjectRef;
+  const reference = tokenRequest.spec?.boundObjectRef;
   if (reference === undefined) return undefined;
   const { apiVersion = '', kind = '', name = '', uid: wanted = '' } = reference;
   const plural = BINDABLE[kind];
@@ -122,8 +119,7 @@ function boundObjectOf(
 
 /** A node gets tokens only for its pods: bound to the pod, and for audiences that the pod uses. */
 function checkNode(
-  { store, permissions }: VerbsContext,
-  { user }: RequestContext,
+  { verbs: { store, permissions }, context: { user } }: VerbRequest,
   { metadata }: KubeObject,
   { bound, spec }: Pick<TokenRequestObject, 'spec'> & { bound: TokenRequest['boundObject'] },
 ): void {
@@ -154,7 +150,7 @@ function checkNode(
  * scheduled.
  */
 function nodeOfPod(
-  { store }: VerbsContext,
+  { store }: ApiContext,
   namespace: string,
   bound: TokenRequest['boundObject'],
 ): Pick<TokenRequest, 'node'> {
@@ -166,7 +162,7 @@ function nodeOfPod(
   return uid === undefined ? {} : { node: { name, uid } };
 }
 
-function podAt(store: VerbsContext['store'], namespace: string, name: string): Pod | undefined {
+function podAt(store: ApiContext['store'], namespace: string, name: string): Pod | undefined {
   const key = objectKey({ group: '', plural: 'pods', namespace, name });
   return store.get(key)?.object as Pod | undefined;
 }

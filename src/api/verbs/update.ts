@@ -15,7 +15,7 @@ import {
   runValidatingPlugins,
   runValidatingPluginsOfSubresource,
 } from '../admission/chain.ts';
-import type { AdmissionRequest } from '../admission/types.ts';
+import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
 import { managerOf, ownedByMaker, setEntries, trackChange } from '../apply/track.ts';
 import { decodeObject } from '../objects/body.ts';
@@ -33,9 +33,8 @@ import {
   preconditionFailed,
   subjectOf,
 } from '../status.ts';
-import type { ObjectAnswer, RequestContext, Target } from '../types.ts';
+import type { ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeOrAbsent, type Plan, type Planner } from './change.ts';
-import type { VerbsContext } from './context.ts';
 import { agreeOnNamespace, createDecoded, requireName } from './create.ts';
 import { isReadyToGo } from './deletion-state.ts';
 import { refuseChange, validateChange, validateStatusChange } from './validate.ts';
@@ -44,31 +43,27 @@ import { refuseChange, validateChange, validateStatusChange } from './validate.t
  * Replaces an object (or its status) by the body. Without resourceVersion, the update is
  * unconditional, unless the kind requires one.
  */
-export async function updateObject(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  body: unknown,
-): Promise<ObjectAnswer> {
+export async function updateObject(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
+  const { verbs, context, target } = request;
   const name = requiredName(target);
   const slices = new Slices(verbs.clock);
-  const wanted = decodeObject(context, target, body);
+  const wanted = decodeObject(request, body);
   if (slices.isOver) await slices.rest();
   requireName(name, wanted);
   agreeOnNamespace(target, wanted);
   // Only updates of the main resource may set managedFields.
   if (target.subresource !== undefined) delete wanted.metadata.managedFields;
-  const planner = plannerFor(verbs, context, target, () => ({
+  const planner = plannerFor(request, () => ({
     object: cloneJson(wanted),
   }));
-  const changed = await changeOrAbsent(verbs, context, target, planner);
+  const changed = await changeOrAbsent(request, planner);
   if (changed !== 'absent') return answerOf(target, changed);
   const creates = target.kind.createOnUpdate && target.subresource === undefined;
   if (!creates || (wanted.metadata.uid ?? '') !== '') throw notFound(subjectOf(target), name);
   await context.requireCreate?.();
   const maker = managerOf(context, target, 'Update');
   const owned = ownedByMaker(maker, target, servedObject(target, wanted), nowIso(verbs.clock));
-  return createDecoded(verbs, context, target, wanted, owned);
+  return createDecoded(request, wanted, owned);
 }
 
 /** The response to a change. */
@@ -91,11 +86,10 @@ export type Wanted = {
  * A planner for the target's subresource; `wanted` computes the client's state from the stored one.
  */
 export function plannerFor(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   wanted: (old: KubeObject, stored: StoredObject) => Wanted | Promise<Wanted>,
 ): Planner {
+  const { verbs, context, target } = request;
   return async (old, stored) => {
     const slices = new Slices(verbs.clock);
     const state = await wanted(old, stored);
@@ -110,11 +104,11 @@ export function plannerFor(
     const step = { object, old, now, track, webhooksCalled };
     switch (target.subresource) {
       case undefined:
-        return planMain(verbs, context, target, step);
+        return planMain(request, step);
       case 'status':
-        return planStatus(verbs, context, target, step);
+        return planStatus(request, step);
       default:
-        return planPart(verbs, context, target, step);
+        return planPart(request, step);
     }
   };
 }
@@ -161,11 +155,10 @@ type Step = {
 };
 
 async function planMain(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   { object, old, now, track, webhooksCalled }: Step,
 ): Promise<Plan> {
+  const { verbs, context, target } = request;
   const { kind } = target;
   carryMetadata(object, old);
   if (kind.hasStatus) carryField(object, old, 'status');
@@ -180,7 +173,7 @@ async function planMain(
   const removes = old.metadata.deletionTimestamp !== undefined && isReadyToGo(kind, object);
   const operation = removes ? 'delete' : 'update';
   const admitted = removes ? old : object;
-  const request = {
+  const admission = {
     verbs,
     context,
     target,
@@ -190,34 +183,29 @@ async function planMain(
     operations,
     webhooksCalled,
   } as const;
-  await runMutatingPlugins({ ...request, object: admitted });
+  await runMutatingPlugins({ ...admission, object: admitted });
   carryGeneration(kind, object, old);
   if (slices.isOver) await slices.rest();
-  await validateChange(verbs.clock, context, target, { object, old });
+  await validateChange(request, { object, old });
   if (slices.isOver) await slices.rest();
-  await runValidatingPlugins({ ...request, object: admitted });
+  await runValidatingPlugins({ ...admission, object: admitted });
   return { object, checks, operations, removes };
 }
 
 async function planStatus(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   { object: given, old, now, track }: Step,
 ): Promise<Plan> {
+  const { target } = request;
   const { kind } = target;
   if (!kind.hasStatus) throw methodNotSupported(subjectOf(target), 'update of status');
   const take = (from: KubeObject) => withStatusOf(kind, old, from);
-  const { object, ...request } = await admitPart(
-    partRequest(verbs, context, target, old),
-    take,
-    given,
-  );
+  const { object, ...admission } = await mutatePart(partRequest(request, old), take, given);
   kind.prepareStatusUpdate?.(object, old, { nowIso: now });
   track(object);
-  await validateStatusChange(verbs.clock, target, { object, old });
+  await validateStatusChange(request, { object, old });
   return {
-    ...(await planAfterValidation({ ...request, object })),
+    ...(await planAfterValidation({ ...admission, object })),
     removes: isReadyToGo(kind, object),
   };
 }
@@ -234,11 +222,10 @@ function withStatusOf(kind: ResourceKind, old: KubeObject, given: KubeObject): K
 
 /** The stored object with the part of `given` that the subresource writes. */
 async function planPart(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: VerbRequest,
   { object: given, old, now, track }: Step,
 ): Promise<Plan> {
+  const { target } = request;
   const part = writtenPart(target);
   if (part === undefined) {
     throw methodNotSupported(subjectOf(target), `update of ${target.subresource}`);
@@ -248,25 +235,16 @@ async function planPart(
     part.take(object, from, { nowIso: now });
     return object;
   };
-  const { object, ...request } = await admitPart(
-    partRequest(verbs, context, target, old),
-    take,
-    given,
-  );
+  const { object, ...admission } = await mutatePart(partRequest(request, old), take, given);
   carryGeneration(target.kind, object, old);
   track(object);
-  await refuseChange(verbs.clock, target, part.validate, { object, old });
-  return planAfterValidation({ ...request, object });
+  await refuseChange(request, part.validate, { object, old });
+  return planAfterValidation({ ...admission, object });
 }
 
 type PartRequest = Omit<AdmissionRequest, 'object'>;
 
-function partRequest(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
-  old: KubeObject,
-): PartRequest {
+function partRequest({ verbs, context, target }: VerbRequest, old: KubeObject): PartRequest {
   return { verbs, context, target, operation: 'update', old, checks: [], operations: [] };
 }
 
@@ -274,7 +252,7 @@ function partRequest(
  * Admission request for a write of the part that `take` copies. Changes by admission outside of
  * that part are dropped.
  */
-async function admitPart(
+async function mutatePart(
   request: PartRequest,
   take: (from: KubeObject) => KubeObject,
   given: KubeObject,

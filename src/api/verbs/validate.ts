@@ -3,23 +3,24 @@
  * versions and fields.
  */
 
-import type { Clock } from '../../lib/clock.ts';
 import { Slices } from '../../lib/slices.ts';
 import { fieldErrorText, forbidden } from '../../resources/common/field-errors.ts';
 import { validateObjectMetaUpdate } from '../../resources/common/metadata-validation.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
+import type { VerbRequest } from '../admission/types.ts';
 import { warnOnce } from '../objects/warn-once.ts';
 import { invalid, subjectOf } from '../status.ts';
-import type { RequestContext, Target } from '../types.ts';
+import type { Target } from '../types.ts';
 
 /** Throws 422 with one cause per error of a new object; warns if the kind has no controller. */
-export function validateNew(context: RequestContext, target: Target, object: KubeObject): void {
+export function validateNew(request: VerbRequest, object: KubeObject): void {
+  const { context, target } = request;
   refuse(
     target,
     object,
-    faultsIn(() => validatorsOf(target).validate(object)),
+    collectErrors(() => validatorsOf(target).validate(object)),
   );
-  warn(context, target, object);
+  warn(request, object);
   const { unattended } = target.kind;
   if (unattended !== undefined) warnOnce(context, unattended);
 }
@@ -28,67 +29,60 @@ export function validateNew(context: RequestContext, target: Target, object: Kub
  * Rejects with 422, one cause per error that a change introduces. A kind's validateUpdate covers
  * metadata and the whole object.
  */
-export async function validateChange(
-  clock: Clock,
-  context: RequestContext,
-  target: Target,
-  change: ObjectChange,
-): Promise<void> {
-  const { validate, validateUpdate } = validatorsOf(target);
-  const judge: JudgeOfChange =
+export async function validateChange(request: VerbRequest, change: ObjectChange): Promise<void> {
+  const { validate, validateUpdate } = validatorsOf(request.target);
+  const validator: ChangeValidator =
     validateUpdate ??
     ((object, old) => [
       ...validateObjectMetaUpdate(object.metadata, old.metadata),
       ...validate(object),
     ]);
-  await refuseChange(clock, target, judge, change);
-  warn(context, target, change.object);
+  await refuseChange(request, validator, change);
+  warn(request, change.object);
 }
 
 /** As validateChange, for a change through the status subresource. */
 export async function validateStatusChange(
-  clock: Clock,
-  target: Target,
+  request: VerbRequest,
   change: ObjectChange,
 ): Promise<void> {
-  const judge: JudgeOfChange =
-    validatorsOf(target).validateStatusUpdate ??
+  const validator: ChangeValidator =
+    validatorsOf(request.target).validateStatusUpdate ??
     ((object, old) => validateObjectMetaUpdate(object.metadata, old.metadata));
-  await refuseChange(clock, target, judge, change);
+  await refuseChange(request, validator, change);
 }
 
 const validatorsOf = ({ kind, served }: Target): Validators => served?.validators ?? kind;
 
-type JudgeOfChange = (object: KubeObject, old: KubeObject) => readonly FieldError[];
+type ChangeValidator = (object: KubeObject, old: KubeObject) => readonly FieldError[];
 
 /** An object before and after a change. */
 export type ObjectChange = { readonly object: KubeObject; readonly old: KubeObject };
 
 /**
- * Rejects with 422, one cause per error that `judge` finds in the change and would not find without
+ * Rejects with 422, one cause per error that `validator` finds in the change and would not find without
  * it (ratcheting). Rules become stricter over time; without this, an object that an older version
  * accepted could not even lose its finalizers.
  */
 export async function refuseChange(
-  clock: Clock,
-  target: Target,
-  judge: JudgeOfChange,
+  { verbs, target }: VerbRequest,
+  validator: ChangeValidator,
   { object, old }: ObjectChange,
 ): Promise<void> {
-  const slices = new Slices(clock);
-  const faults = faultsIn(() => judge(object, old));
-  if (faults.length === 0) return;
+  const slices = new Slices(verbs.clock);
+  const errors = collectErrors(() => validator(object, old));
+  if (errors.length === 0) return;
   if (slices.isOver) await slices.rest();
-  const before = new Set(faultsIn(() => judge(old, old)).map(fieldErrorText));
+  const before = new Set(collectErrors(() => validator(old, old)).map(fieldErrorText));
   refuse(
     target,
     object,
-    faults.filter((fault) => !before.has(fieldErrorText(fault))),
+    errors.filter((error) => !before.has(fieldErrorText(error))),
   );
 }
 
 /** Validators spread lists of errors as arguments; a hundred thousand of them exceed the stack. */
-function faultsIn(find: () => readonly FieldError[]): readonly FieldError[] {
+function collectErrors(find: () => readonly FieldError[]): readonly FieldError[] {
   try {
     return find();
   } catch (error) {
@@ -105,7 +99,7 @@ function refuse(target: Target, object: KubeObject, errors: readonly FieldError[
   throw invalid(subject, object.metadata.name ?? '', errors);
 }
 
-function warn(context: RequestContext, target: Target, object: KubeObject): void {
+function warn({ context, target }: VerbRequest, object: KubeObject): void {
   const { warnings } = target.kind;
   if (warnings === undefined) return;
   for (const text of warnings(object)) warnOnce(context, text);

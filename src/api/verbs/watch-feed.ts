@@ -1,11 +1,12 @@
 /**
- * One watch's way through the events. A feed holds a position and no events: the reader takes them at its own pace from the
- * window of recent events that the store keeps for everybody. However slow a reader is, it costs nothing but its position;
- * when the window has moved past that, the feed ends with 410, and the client lists anew.
+ * The events of one watch. A feed holds a position and no events: the reader takes them at its own
+ * pace from the store's shared window of recent events. A slow reader costs only its position; when
+ * the window has moved past that, the feed ends with 410, and the client lists again.
  *
- *     initial ──(all objects of a view shown)──► following ──(caught up)──► waiting
- *                                                    ▲                        │ an event under the prefix
- *                                                    └────────────────────────┘
+ *     initial ──(all objects sent)──► following ──(no more events)──► caught-up
+ *                                         ▲                               │ an event under the prefix
+ *                                         └───────────────────────────────┘
+ *     any state ──(close, finish, 410)──► ended
  */
 
 import { setImmediate } from 'node:timers/promises';
@@ -48,34 +49,51 @@ export type FeedOptions = {
   readonly onEnd: () => void;
 };
 
+type FeedState =
+  /** Sends the existing objects, as ADDED. */
+  | { readonly kind: 'initial'; readonly items: Iterator<StoredObject> }
+  /** The store may have events under the prefix after the position. */
+  | { readonly kind: 'following' }
+  /** There is no event under the prefix after the position. */
+  | { readonly kind: 'caught-up' }
+  | { readonly kind: 'ended' };
+
+/** The step that is due once the events so far are delivered. */
+type Pending =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'bookmark' }
+  /** The regular end at this revision, after a last bookmark if bookmarks are requested. */
+  | { readonly kind: 'finish'; readonly revision: Revision };
+
+// Shared, since every event moves every feed under its prefix through both.
+const FOLLOWING: FeedState = { kind: 'following' };
+const CAUGHT_UP: FeedState = { kind: 'caught-up' };
+
 /** The events of one watch. */
 export class WatchFeed implements WatchHandle {
   readonly #components: FeedComponents;
   readonly #options: FeedOptions;
-  #initial: Iterator<StoredObject> | undefined;
+  #state: FeedState;
+  #pending: Pending = { kind: 'none' };
   /** All events up to here were delivered, or did not concern this watch. */
   #position: Revision;
-  /** There is no event under the prefix after the position. */
-  #caughtUp = false;
-  #bookmarkDue = false;
   /** Revision of the newest delivered bookmark or event. */
   #deliveredRevision: Revision;
-  /** The feed ends regularly at this revision. */
-  #endAt: Revision | undefined;
   readonly #storeWatch: StoreWatch;
+  /** Resumes the reader, while it waits. */
   #wake: (() => void) | undefined;
-  #ended = false;
 
   constructor(components: FeedComponents, options: FeedOptions) {
     this.#components = components;
     this.#options = options;
-    this.#initial = options.initial?.values();
+    const items = options.initial?.values();
+    this.#state = items === undefined ? FOLLOWING : { kind: 'initial', items };
     this.#position = options.initial?.revision ?? options.from;
     this.#deliveredRevision = this.#position;
     const watching = components.store.watch(options.prefix, undefined, (events) => {
       this.#notice(events);
     });
-    invariant(watching.kind === 'watching', 'it is never too late to watch what is to come');
+    invariant(watching.kind === 'watching', 'a watch of future events cannot be too old');
     this.#storeWatch = watching.watch;
   }
 
@@ -87,23 +105,21 @@ export class WatchFeed implements WatchHandle {
   /** Sends a bookmark as soon as all events up to the store's current revision were delivered. */
   requestBookmark(): void {
     if (this.#options.bookmark === undefined) return;
-    this.#bookmarkDue = true;
+    if (this.#pending.kind === 'none') this.#pending = { kind: 'bookmark' };
     this.#wakeUp();
   }
 
   /** Ends regularly: after the events so far, and a last bookmark. */
   finish(): void {
-    if (this.#endAt !== undefined || this.#ended) return;
-    this.#endAt = this.#components.store.revision();
-    this.#bookmarkDue = this.#options.bookmark !== undefined;
+    if (this.#pending.kind === 'finish' || this.#ended) return;
+    this.#pending = { kind: 'finish', revision: this.#components.store.revision() };
     this.#wakeUp();
   }
 
   /** Ends at once. */
   close(): void {
     if (this.#ended) return;
-    this.#ended = true;
-    this.#initial = undefined;
+    this.#state = { kind: 'ended' };
     this.#storeWatch.close();
     this.#options.onEnd();
     this.#wakeUp();
@@ -112,7 +128,8 @@ export class WatchFeed implements WatchHandle {
   async *[Symbol.asyncIterator](): AsyncGenerator<readonly WatchEvent[], void, void> {
     try {
       while (!this.#ended) {
-        const batch = this.#initial === undefined ? this.#next() : this.#nextInitial(this.#initial);
+        const state = this.#state;
+        const batch = state.kind === 'initial' ? this.#nextInitial(state.items) : this.#next();
         if (batch.length > 0) yield batch;
         else if (this.#idle) await this.#wait();
         // A long range without events for this watch: yield to the event loop.
@@ -123,14 +140,18 @@ export class WatchFeed implements WatchHandle {
     }
   }
 
+  get #ended(): boolean {
+    return this.#state.kind === 'ended';
+  }
+
   get #idle(): boolean {
-    return !this.#ended && this.#caughtUp && !this.#bookmarkDue && this.#endAt === undefined;
+    return this.#state.kind === 'caught-up' && this.#pending.kind === 'none';
   }
 
   /** There is an event under the prefix. Called while the store applies: only records it. */
   #notice(events: readonly StoreEvent[]): void {
-    if (!this.#caughtUp) return;
-    this.#caughtUp = false;
+    if (this.#state.kind !== 'caught-up') return;
+    this.#state = FOLLOWING;
     // No event before the first of these concerned this watch; the search starts right before it.
     const first = events[0]?.object.revision ?? this.#position + 1;
     this.#position = Math.max(this.#position, first - 1) as Revision;
@@ -144,7 +165,7 @@ export class WatchFeed implements WatchHandle {
     for (let looked = 0; looked < BATCH_EVENTS; looked++) {
       const item = items.next();
       if (item.done === true) {
-        this.#initial = undefined;
+        this.#state = FOLLOWING;
         const { bookmark, markInitialEnd } = this.#options;
         if (bookmark && markInitialEnd) batch.push(bookmark(this.#position, true));
         return batch;
@@ -157,28 +178,27 @@ export class WatchFeed implements WatchHandle {
   #next(): readonly WatchEvent[] {
     const { store } = this.#components;
     const { prefix, translate, bookmark } = this.#options;
-    const page = this.#caughtUp
-      ? undefined
-      : store.eventsSince(prefix, this.#position, BATCH_EVENTS);
-    if (page?.kind === 'too-old') return this.#tooOld();
+    const pending = this.#pending;
     let batch = NOTHING;
-    if (page !== undefined) {
+    if (this.#state.kind === 'following') {
+      const page = store.eventsSince(prefix, this.#position, BATCH_EVENTS);
+      if (page.kind === 'too-old') return this.#tooOld();
       batch = translate(page.events);
       const last = batch.at(-1);
       if (last !== undefined && 'item' in last) this.#deliveredRevision = last.item.revision;
       this.#position = page.through;
-      this.#caughtUp = page.complete;
+      if (page.complete) this.#state = CAUGHT_UP;
     }
-    if (this.#caughtUp) {
+    if (this.#state.kind === 'caught-up') {
       this.#position = store.revision();
-      if (this.#bookmarkDue && bookmark) {
-        this.#bookmarkDue = false;
+      if (pending.kind !== 'none' && bookmark) {
+        if (pending.kind === 'bookmark') this.#pending = { kind: 'none' };
         this.#deliveredRevision = this.#position;
         batch = [...batch, bookmark(this.#position, false)];
       }
     }
     // The reader gets this batch, and then the end.
-    if (this.#endAt !== undefined && this.#position >= this.#endAt) this.close();
+    if (pending.kind === 'finish' && this.#position >= pending.revision) this.close();
     return batch;
   }
 

@@ -6,15 +6,22 @@
 import type { Timer } from '../../lib/clock.ts';
 import { deletedVersion } from '../../store/stored-version.ts';
 import type { Revision, StoredObject, StoreEvent, StoreView } from '../../store/types.ts';
+import type { ApiContext, ApiRequest } from '../objects/context.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { freshEnough, parseRevision } from '../objects/freshness.ts';
 import { keyFor, prefixFor } from '../objects/keys.ts';
-import type { RequestContext, Target, WatchEvent, WatchHandle, WatchOptions } from '../types.ts';
-import type { VerbsContext } from './context.ts';
+import type { Target, WatchEvent, WatchHandle, WatchOptions } from '../types.ts';
+import type { BookmarkSchedule } from './bookmarks.ts';
 import { selectLate, undecided } from './late-selection.ts';
 import { checkWatchOptions } from './list-options.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
+import type { WakeQueue } from './wake-queue.ts';
 import { type FeedOptions, WatchFeed } from './watch-feed.ts';
+
+/** A call of watch, with the wake queue and the bookmark schedule that all watches share. */
+export type WatchRequest = ApiRequest<
+  ApiContext & { readonly wakeQueue: WakeQueue; readonly bookmarks: BookmarkSchedule }
+>;
 
 /**
  * A watch without timeoutSeconds ends after a random time between these, to spread reconnections.
@@ -25,37 +32,33 @@ const INITIAL_EVENTS_END = 'k8s.io/initial-events-end';
 
 /** Starts a watch. An expired revision (410) is the first event of the stream, as upstream. */
 export async function watchObjects(
-  verbs: VerbsContext,
-  context: RequestContext,
-  target: Target,
+  request: WatchRequest,
   options: WatchOptions,
 ): Promise<WatchHandle> {
   checkWatchOptions(options);
-  const selection = parseSelection(target, options);
-  await freshEnough(verbs, context, options.resourceVersion);
-  const asked = { target, options, selection };
+  const selection = parseSelection(request.target, options);
+  await freshEnough(request, options.resourceVersion);
+
   const wants = (item: StoredObject) => selects(selection, item);
   const translate = selection.all
     ? plain
     : (events: readonly StoreEvent[]) => selectEvents(selection, events);
   if (!selection.afterConversion) {
-    return startWatch(verbs, { ...asked, wants, translate }, context.signal);
+    return startWatch(request, { options, selection, wants, translate });
   }
   const everything = { wants: () => true, translate: undecided };
-  const feed = startWatch(verbs, { ...asked, ...everything }, context.signal);
-  return selectLate(verbs, context, feed, { selection, translate, wants });
+  const feed = startWatch(request, { options, selection, ...everything });
+  return selectLate(request, feed, { translate, wants });
 }
 
-type Asked = {
-  readonly target: Target;
+type WatchSetup = {
   readonly options: WatchOptions;
   readonly selection: Selection;
 } & Pick<FeedOptions, 'wants' | 'translate'>;
 
 function startWatch(
-  verbs: VerbsContext,
-  { target, options, selection, wants, translate }: Asked,
-  signal: AbortSignal | undefined,
+  { verbs, context: { signal }, target }: WatchRequest,
+  { options, selection, wants, translate }: WatchSetup,
 ): WatchHandle {
   const ends: (() => void)[] = [];
   const bookmarks = options.allowWatchBookmarks === true;
@@ -95,7 +98,7 @@ function watchedPrefix(target: Target, { name }: Selection): string {
 
 /** The initial state if it is requested, and the revision to watch from. */
 function startOf(
-  { store }: VerbsContext,
+  { store }: ApiContext,
   prefix: string,
   { resourceVersion, sendInitialEvents }: WatchOptions,
 ): { readonly initial?: StoreView; readonly from: Revision } {
@@ -108,7 +111,7 @@ function startOf(
 }
 
 function startTimeout(
-  { clock, random }: VerbsContext,
+  { clock, random }: ApiContext,
   { timeoutSeconds }: WatchOptions,
   finish: () => void,
 ): Timer {

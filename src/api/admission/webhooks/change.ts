@@ -25,7 +25,7 @@ export function changeIn(
     const context = { ...subject.context, warnings: [], fieldValidation: 'Ignore' as const };
     changed =
       own === undefined
-        ? decodeObject(context, targetIn(subject, form), made)
+        ? decodeObject({ context, target: targetIn(subject, form) }, made)
         : decodeTyped(context, own, made);
   } catch (error) {
     throw toApiError(error);

@@ -3,16 +3,14 @@
  * webhooks may deny them.
  */
 
-import type { ApiContext } from '../../objects/context.ts';
+import type { ApiRequest } from '../../objects/context.ts';
 import { requiredName } from '../../objects/keys.ts';
-import type { Connection, RequestContext, Target } from '../../types.ts';
+import type { Connection } from '../../types.ts';
 import { ask, webhooksOf } from './ask.ts';
 
 /** Resolves if the connection is admitted; rejects with ApiError if a webhook denies it. */
 export async function admitConnection(
-  verbs: ApiContext,
-  context: RequestContext,
-  target: Target,
+  { verbs, context, target }: ApiRequest,
   connection: Connection,
 ): Promise<void> {
   const hooks = ['mutatingwebhookconfigurations', 'validatingwebhookconfigurations'].flatMap(
