@@ -12,6 +12,7 @@ import { cloneJson } from '../api/objects/json.ts';
 import { notFound } from '../api/status.ts';
 import type { ApiVerbs, ObjectAnswer, RequestContext, Target } from '../api/types.ts';
 import type { Clock } from '../lib/clock.ts';
+import { parseJson } from '../lib/exact-json.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { Logger } from '../lib/logger.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
@@ -319,7 +320,7 @@ class InProcessClient implements LocalClient {
   }
 
   #object<T>(answer: ObjectAnswer): T {
-    return (answer.item?.object ?? JSON.parse(answer.bytes.toString('utf8'))) as T;
+    return (answer.item?.object ?? parseJson(answer.bytes.toString('utf8'))) as T;
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { type ScalarTag, Schema } from 'yaml';
+import { type Int64, toInt64 } from './exact-json.ts';
 
 const INTEGER = /^[-+]?(?:0[bB][01_]+|0[xX][0-9a-fA-F_]+|0[oO]?[0-7_]+|[1-9][0-9_]*)$/;
 /** Other floats are the same in YAML 1.2. */
@@ -38,9 +39,12 @@ export const KUBERNETES_YAML: Schema = new Schema({
   customTags: (core) => [...WORDS_OF_1_1, ...core, 'merge'],
 });
 
-function integerOf(text: string): number {
+function integerOf(text: string): Int64 {
   const digits = text.replace(/^[-+]/, '').replaceAll('_', '');
   // JavaScript's literals have the same prefixes, except for the octal numbers of YAML 1.1.
-  const value = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);
-  return text.startsWith('-') ? -value : value;
+  const literal = /^0[0-7]+$/.test(digits) ? `0o${digits}` : digits;
+  const sign = text.startsWith('-') ? -1 : 1;
+  const size = Number(literal);
+  const isRounded = size > Number.MAX_SAFE_INTEGER && Number.isFinite(size);
+  return isRounded ? toInt64(BigInt(sign) * BigInt(literal)) : sign * size;
 }

@@ -4,6 +4,7 @@
  * at run time.
  */
 
+import type { Int64 } from '../lib/exact-json.ts';
 import type { StructureProblem } from './common/decode.ts';
 import type { MergeType } from './common/merge-types.ts';
 import type { MetadataPart } from './common/metadata-parts.ts';
@@ -29,7 +30,7 @@ export type ObjectMeta = {
   namespace?: string | undefined;
   uid?: string | undefined;
   resourceVersion?: string | undefined;
-  generation?: number | undefined;
+  generation?: Int64 | undefined;
   creationTimestamp?: string | null | undefined;
   deletionTimestamp?: string | undefined;
   deletionGracePeriodSeconds?: number | undefined;
@@ -77,7 +78,7 @@ export type Column = {
   readonly priority: 0 | 1;
 };
 
-export type Cell = string | number | boolean | null;
+export type Cell = string | number | bigint | boolean | null;
 
 /** The user who sends the request, for kinds that record it. */
 export type Requester = {

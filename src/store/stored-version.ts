@@ -5,6 +5,7 @@
  */
 
 import { crc32c } from '../lib/crc32c.ts';
+import { parseJson } from '../lib/exact-json.ts';
 import { invariant } from '../lib/invariant.ts';
 import { ParseCache, type Parsed } from './parse-cache.ts';
 import type { Key, Revision, StoredObject } from './types.ts';
@@ -55,7 +56,7 @@ export class StoredVersion implements StoredObject, Parsed {
   }
 
   glance(): unknown {
-    return this.#parsed ?? JSON.parse(this.bytes.toString('utf8'));
+    return this.#parsed ?? parseJson(this.bytes.toString('utf8'));
   }
 
   get textBytes(): number {

@@ -39,5 +39,8 @@ t.test('int64: labels that differ in the last digit are distinct', async (t) => 
 t.test('int64: a count goes up, however large it is', async (t) => {
   t.equal(nextCount(0), 1);
   t.equal(nextCount(2 ** 53 - 1), 2 ** 53);
-  for (const huge of [2 ** 53, 2 ** 60 + 2 ** 20, 2 ** 62]) t.ok(nextCount(huge) > huge);
+  for (const huge of [2 ** 53, 2 ** 60 + 2 ** 20, 2 ** 62, BigInt(HUGE)]) {
+    t.equal(String(nextCount(huge)), String(BigInt(String(huge)) + 1n));
+  }
+  t.equal(nextCount(2n ** 63n - 1n), 2n ** 63n - 1n, 'but not beyond 64 bits');
 });

@@ -5,7 +5,8 @@
 
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
-import { nextCount } from '../../../src/resources/common/int64.ts';
+import { type Int64, parseJson, toBigInt } from '../../../src/lib/exact-json.ts';
+import { compareInt64, nextCount } from '../../../src/resources/common/int64.ts';
 import { nameHash } from './hash.ts';
 import type { ControllerRevision, PodTemplateSpec } from './kinds.ts';
 import { ownedBy } from './owner-index.ts';
@@ -21,7 +22,7 @@ const COLLISIONS_MAX = 16;
 /** The revisions of `owner`, oldest first. Needs the owner index of ControllerRevisions. */
 export function revisionsOf(client: Client, owner: PodOwner): readonly ControllerRevision[] {
   const revisions = ownedBy(client.informer('ControllerRevision'), owner);
-  return [...revisions].sort((a, b) => a.revision - b.revision);
+  return [...revisions].sort((a, b) => compareInt64(toBigInt(a.revision), toBigInt(b.revision)));
 }
 
 /**
@@ -65,7 +66,7 @@ export function templateOf({ data }: ControllerRevision): PodTemplateSpec {
 type NewRevision = {
   readonly template: PodTemplateSpec;
   readonly data: unknown;
-  readonly revision: number;
+  readonly revision: Int64;
 };
 
 async function create(
@@ -94,5 +95,7 @@ async function create(
 
 /** The patch that restores the template, in the form that kubectl applies, with sorted keys as Go writes them. */
 function dataOf(template: PodTemplateSpec): object {
-  return JSON.parse(canonicalJson({ spec: { template: { ...template, $patch: 'replace' } } }));
+  return parseJson(
+    canonicalJson({ spec: { template: { ...template, $patch: 'replace' } } }),
+  ) as object;
 }

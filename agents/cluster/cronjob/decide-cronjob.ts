@@ -69,7 +69,7 @@ function dueMs(cronJob: CronJob, schedule: Schedule, nowMs: number) {
   const { metadata, spec, status } = cronJob;
   const last = sinceMs(cronJob, status?.lastScheduleTime ?? metadata.creationTimestamp, nowMs);
   const deadline = spec.startingDeadlineSeconds;
-  const oldestMs = deadline === undefined ? 0 : nowMs - deadline * 1000;
+  const oldestMs = deadline === undefined ? 0 : nowMs - Number(deadline) * 1000;
   return schedule.latest(Math.max(last || 0, oldestMs), nowMs);
 }
 

@@ -51,7 +51,7 @@ export function deadlineOf(job: Job, nowMs: number): number | undefined {
   const { spec, status } = job;
   const { activeDeadlineSeconds: seconds } = spec;
   if (seconds === undefined || status?.startTime === undefined) return undefined;
-  return sinceMs(job, status.startTime, nowMs) + seconds * 1000;
+  return sinceMs(job, status.startTime, nowMs) + Number(seconds) * 1000;
 }
 
 function plainOutcome({ spec }: Job, count: Count, active: number): Outcome {

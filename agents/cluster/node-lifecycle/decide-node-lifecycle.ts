@@ -222,5 +222,5 @@ function toleratedSeconds(pod: Pod, taint: Taint, byDefault: number): number | u
     return taint.key === TAINT_NOT_READY || taint.key === TAINT_UNREACHABLE ? byDefault : 0;
   }
   const limits = covering.flatMap(({ tolerationSeconds }) => tolerationSeconds ?? []);
-  return limits.length === 0 ? undefined : Math.max(0, Math.min(...limits));
+  return limits.length === 0 ? undefined : Math.max(0, Math.min(...limits.map(Number)));
 }

@@ -209,7 +209,7 @@ function decideActive(record: PodRecord, plan: Plan): void {
     return;
   }
   const activeSeconds = pod.spec.activeDeadlineSeconds;
-  if (activeSeconds !== undefined && plan.due(record.startedAtMs + activeSeconds * 1000)) {
+  if (activeSeconds !== undefined && plan.due(record.startedAtMs + Number(activeSeconds) * 1000)) {
     plan.act({
       kind: 'stop-pod',
       cause: 'failed',

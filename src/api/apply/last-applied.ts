@@ -4,6 +4,7 @@
  * the annotation is kept up to date.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { decodeObject } from '../objects/body.ts';
@@ -64,7 +65,7 @@ export function refreshLastApplied(object: KubeObject, configuration: KubeObject
 function parse(text: string | undefined): KubeObject | undefined {
   if (text === undefined) return undefined;
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = parseJson(text);
     return isRecord(value) && isRecord(value['metadata']) ? (value as KubeObject) : undefined;
   } catch {
     return undefined;

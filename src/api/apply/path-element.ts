@@ -9,6 +9,7 @@
  * The spelling is canonical, so equal steps are equal strings.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import type { KeyedMerge } from '../../resources/common/merge-types.ts';
 import { isRecord } from '../objects/json.ts';
 
@@ -52,7 +53,7 @@ export function canonicalStep(step: string): string | undefined {
 
   function canonicalJson(text: string, arrange: (value: unknown) => unknown): string | undefined {
     try {
-      const value = arrange(JSON.parse(text));
+      const value = arrange(parseJson(text));
       return value === undefined ? undefined : `${step.slice(0, 2)}${JSON.stringify(value)}`;
     } catch {
       return undefined;
@@ -78,7 +79,7 @@ function stepText(step: string): string {
     case 'v:':
       return `[=${rest}]`;
     case 'k:': {
-      const keys = Object.entries(JSON.parse(rest) as object);
+      const keys = Object.entries(parseJson(rest) as object);
       return `[${keys.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(',')}]`;
     }
     default:

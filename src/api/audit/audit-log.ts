@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import { Counter, type Registry } from '../../lib/metrics.ts';
 import { type AnswerObserver, observeAnswer } from '../http/answer-observer.ts';
 import { receivedBody } from '../http/body.ts';
@@ -178,7 +179,7 @@ function objectOf(type: string, parts: readonly Buffer[]): unknown {
   const bytes = Buffer.concat(parts);
   try {
     if (type.includes('protobuf')) return decodeProtobuf(bytes);
-    return JSON.parse(bytes.toString('utf8'));
+    return parseJson(bytes.toString('utf8'));
   } catch {
     // YAML, a proxied page, or an invalid body: the text is still evidence.
     return type.includes('yaml') || type.includes('json') ? bytes.toString('utf8') : undefined;

@@ -4,6 +4,7 @@
  */
 
 import { systemClock } from '../../lib/clock.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import { jsonError } from '../../lib/json-error.ts';
 import { Slices } from '../../lib/slices.ts';
 import { jsonType } from '../../resources/common/decode.ts';
@@ -42,7 +43,7 @@ async function decodeText(
   if (type === 'apply') return decodeConfiguration(text, options);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     const why = jsonError(text);
     throw badRequest(type === 'strategic' ? why : `error decoding patch: ${why}`);
@@ -84,7 +85,7 @@ async function decodeConfiguration(
 function parsedJson(text: string): object | undefined {
   if (!/^\s*\{/.test(text)) return undefined;
   try {
-    return JSON.parse(text);
+    return parseJson(text) as object;
   } catch {
     return undefined;
   }

@@ -5,6 +5,7 @@
 
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import { jsonError } from '../../lib/json-error.ts';
 import { Slices } from '../../lib/slices.ts';
 import { jsonType } from '../../resources/common/decode.ts';
@@ -79,7 +80,7 @@ async function decode(
   if (format === 'yaml' && !/^\s*\{/.test(text)) return decodeYaml(text, options);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     if (format === 'yaml') return decodeYaml(text, options);
     throw withoutType(text, jsonError(text), options);

@@ -3,6 +3,7 @@
  * long as the result is cached.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';
@@ -44,7 +45,7 @@ export class ProtobufObjects {
   /** An object as `message`, which is that of its target. */
   object(target: Target, item: StoredObject, message: string): Buffer {
     return this.#items.frame(item, message, () => {
-      const json = () => JSON.parse(this.#verbs.bytesOf(target, item).toString());
+      const json = () => parseJson(this.#verbs.bytesOf(target, item).toString());
       return PLAIN_LIST.item(
         encodeMessage(message, target.served === undefined ? item.glance() : json()),
       );

@@ -1,6 +1,7 @@
 /** Query parameters as options of the verbs. Malformed values are a 400 with upstream's message. */
 
 import { checkStructure } from '../../resources/common/decode.ts';
+import { parseInt64 } from '../../resources/common/int64.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type {
@@ -48,7 +49,7 @@ export class Query {
   whole(name: string): number | undefined {
     const value = this.text(name);
     if (value === undefined) return undefined;
-    if (!/^-?\d{1,15}$/.test(value)) {
+    if (parseInt64(value) === undefined) {
       throw badRequest(`strconv.ParseInt: parsing "${value}": invalid syntax`);
     }
     return Number(value);

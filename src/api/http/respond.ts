@@ -1,6 +1,7 @@
 /** Sends responses: one header list per response, bodies as existing bytes. */
 
 import type { ServerResponse } from 'node:http';
+import { parseJson } from '../../lib/exact-json.ts';
 import { encodeProtobuf } from '../protobuf/envelope.ts';
 import type { StatusObject } from '../types.ts';
 import { observerOf } from './answer-observer.ts';
@@ -107,7 +108,7 @@ export function sendFormatted(
   }
   const json = Buffer.concat(parts).toString();
   if (representation.format === 'protobuf') {
-    const encoded = encodeProtobuf(JSON.parse(json));
+    const encoded = encodeProtobuf(parseJson(json));
     if (encoded === undefined) return send(response, code, 'application/json', parts, warnings);
     return send(response, code, PROTOBUF, [encoded], warnings);
   }

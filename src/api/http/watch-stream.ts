@@ -7,6 +7,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode } from '../../lib/errors.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import { invariant } from '../../lib/invariant.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
@@ -184,7 +185,7 @@ export class FrameEncoder {
   #bookmark(bytes: Buffer, revision: number): Buffer {
     const { shape, metaVersion } = this.#view.representation;
     if (shape === 'Object') return bytes;
-    const { metadata } = JSON.parse(bytes.toString()) as KubeObject;
+    const { metadata } = parseJson(bytes.toString()) as KubeObject;
     const partial = {
       kind: 'PartialObjectMetadata',
       apiVersion: `meta.k8s.io/${metaVersion}`,
@@ -214,7 +215,7 @@ const SUFFIX = Buffer.from('}\n');
 /** An event around an object's JSON. */
 function frameOf(format: Format, type: string, object: Buffer): Buffer {
   if (format === 'protobuf') {
-    const encoded = encodeProtobuf(JSON.parse(object.toString()));
+    const encoded = encodeProtobuf(parseJson(object.toString()));
     invariant(encoded !== undefined, 'only what has a message is watched in protobuf', { type });
     return watchFrame(type, [encoded]);
   }

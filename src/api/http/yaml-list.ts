@@ -3,6 +3,7 @@
  */
 
 import { stringify } from 'yaml';
+import { parseJson } from '../../lib/exact-json.ts';
 import type { StoredObject } from '../../store/types.ts';
 import type { Punctuation } from './list-bytes.ts';
 import { YAML_STYLE } from './yaml.ts';
@@ -21,14 +22,14 @@ export function inYaml({ head, bytesOf, punctuation }: JsonListing): JsonListing
   return {
     punctuation: { separator: Buffer.alloc(0), tail: Buffer.alloc(0) },
     head: (itemsBytes) => {
-      const empty: unknown = JSON.parse(`${head(itemsBytes)}${punctuation.tail}`);
+      const empty: unknown = parseJson(`${head(itemsBytes)}${punctuation.tail}`);
       // `items` is the last field, and still empty.
       return Buffer.from(stringify(empty, YAML_STYLE).replace(/ \[\]\n$/, '\n'));
     },
     bytesOf: (item) => {
       const json = bytesOf(item).toString();
       if (json.length > BLOCK_BYTES_MAX) return Buffer.from(`- ${json}\n`);
-      const list = stringify({ items: [JSON.parse(json)] }, YAML_STYLE);
+      const list = stringify({ items: [parseJson(json)] }, YAML_STYLE);
       return Buffer.from(list.slice(list.indexOf('\n') + 1));
     },
   };

@@ -12,6 +12,7 @@ import {
   type YAMLParseError,
 } from 'yaml';
 import { messageOf } from '../../lib/errors.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 import { DUPLICATES_MAX } from './duplicate-keys.ts';
 
@@ -64,7 +65,7 @@ export function parseYaml(text: string): YamlOutcome {
 }
 
 /** A JSON text as YAML. */
-export const writeYaml = (json: string): string => stringify(JSON.parse(json), YAML_STYLE);
+export const writeYaml = (json: string): string => stringify(parseJson(json), YAML_STYLE);
 
 /** The message of a strict decoder about duplicate keys. */
 export const duplicatesText = (duplicates: readonly string[]): string =>

@@ -4,6 +4,7 @@
  * be taken for it.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { putVersion, StoredVersion } from '../../store/stored-version.ts';
 import type { Key, Revision, StoredObject } from '../../store/types.ts';
@@ -79,7 +80,7 @@ export function unstored(key: Key, encoded: Encoded, old: StoredObject | undefin
 }
 
 function withoutRevision(encoded: Encoded): Buffer {
-  const object = JSON.parse(encoded.value.toString('utf8')) as KubeObject;
+  const object = parseJson(encoded.value.toString('utf8')) as KubeObject;
   delete object.metadata.resourceVersion;
   return Buffer.from(JSON.stringify(object), 'utf8');
 }

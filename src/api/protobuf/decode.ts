@@ -3,6 +3,7 @@
  * send them.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import { isZero, keepsZero } from '../../resources/common/pointers.ts';
 import { MAGIC } from './envelope.ts';
 import { formOf } from './forms.ts';
@@ -37,7 +38,7 @@ export function decodeProtobuf(body: Buffer): unknown {
   ) as { typeMeta?: { apiVersion?: string; kind?: string }; contentType?: string; raw?: string };
   const { apiVersion = '', kind = '' } = envelope.typeMeta ?? {};
   const raw = Buffer.from(envelope.raw ?? '', 'base64');
-  if (envelope.contentType === 'application/json') return JSON.parse(raw.toString());
+  if (envelope.contentType === 'application/json') return parseJson(raw.toString());
   // DeleteOptions have the group version of their object, which may be a custom one.
   const message = messageOfKind(kind === 'DeleteOptions' ? 'v1' : apiVersion, kind);
   if (message === undefined) {
@@ -172,7 +173,7 @@ function readScalar(reader: WireReader, scalar: Scalar): unknown {
     case 'double':
       return reader.double();
     default:
-      return reader.varint();
+      return reader.int64();
   }
 }
 

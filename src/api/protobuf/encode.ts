@@ -4,6 +4,7 @@
  * clients distinguish present optional fields from absent ones.
  */
 
+import type { Int64 } from '../../lib/exact-json.ts';
 import { invariant } from '../../lib/invariant.ts';
 import { formOf } from './forms.ts';
 import { INLINE, type MessageField, messageNamed, type Scalar } from './messages.ts';
@@ -97,6 +98,6 @@ function scalarWriter(scalar: Scalar): WriteValue {
     case 'double':
       return (number, value) => out.double(number, value as number);
     default:
-      return (number, value) => out.integer(number, value as number);
+      return (number, value) => out.integer(number, value as Int64);
   }
 }

@@ -3,6 +3,7 @@
  * is inlined. One table for both directions.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import { durationNanos, durationText } from './go-duration.ts';
 import { WireError } from './wire.ts';
 
@@ -124,7 +125,7 @@ function parseRaw(raw: unknown): unknown {
   const text = Buffer.from(String(raw ?? ''), 'base64').toString();
   if (text === '') return undefined;
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     throw new WireError('an embedded object is not JSON');
   }

@@ -1,5 +1,7 @@
 /** The protobuf wire format: tags, varints and length-delimited fields, with every length checked. */
 
+import { type Int64, toInt64 } from '../../lib/exact-json.ts';
+
 /** Thrown for malformed bytes; the message is for the client. */
 export class WireError extends Error {
   override readonly name = 'WireError';
@@ -28,8 +30,13 @@ export class WireReader {
     return { number, wire: value % 8 };
   }
 
-  /** A signed 64-bit varint; beyond 2^53 precision is lost, as in any JSON number. */
+  /** A varint that is a tag, a length or a flag. */
   varint(): number {
+    return Number(this.int64());
+  }
+
+  /** A signed 64-bit varint. */
+  int64(): Int64 {
     let low = 0;
     let high = 0;
     for (let shift = 0; shift < 70; shift += 7) {
@@ -41,7 +48,9 @@ export class WireReader {
         low += (bits & 0x0f) * 2 ** 28;
         high += bits >>> 4;
       } else high += bits * 2 ** (shift - 32);
-      if (byte < 0x80) return (high | 0) * 2 ** 32 + low;
+      if (byte >= 0x80) continue;
+      const value = (high | 0) * 2 ** 32 + low;
+      return Number.isSafeInteger(value) ? value : toInt64((BigInt(high | 0) << 32n) + BigInt(low));
     }
     throw new WireError('proto: integer overflow');
   }

@@ -3,6 +3,7 @@
  * only after it: one byte is reserved, and the message is moved if its length needs more.
  */
 
+import { INT64_MAX, INT64_MIN, type Int64, toBigInt } from '../../lib/exact-json.ts';
 import { WIRE } from './wire.ts';
 
 const INITIAL_BYTES = 64 * 1024;
@@ -48,10 +49,10 @@ export class ProtoWriter {
   }
 
   /** A whole number of up to 64 bits, signed. */
-  integer(number: number, value: number): void {
+  integer(number: number, value: Int64): void {
     this.#room(HEAD_BYTES);
     this.#varint(number * 8 + WIRE.varint);
-    if (value >= 0 && value <= Number.MAX_SAFE_INTEGER) this.#varint(value);
+    if (value >= 0 && value <= Number.MAX_SAFE_INTEGER) this.#varint(Number(value));
     else this.#signed(value);
   }
 
@@ -120,7 +121,7 @@ export class ProtoWriter {
   }
 
   /** Two's complement in ten bytes, or integers beyond the precision of doubles. */
-  #signed(value: number): void {
+  #signed(value: Int64): void {
     let rest = BigInt.asUintN(64, clampInt64(value));
     while (rest >= 0x80n) {
       this.#buffer[this.#end++] = Number(rest & 0x7fn) | 0x80;
@@ -159,11 +160,10 @@ export function varintBytes(value: number): number {
   return bytes;
 }
 
-const INT64_MAX = 2n ** 63n - 1n;
-
-/** JavaScript reads the largest 64-bit integer as 2^63, which must not become negative. */
-function clampInt64(value: number): bigint {
-  const whole = BigInt(Math.trunc(value));
+/** Earlier releases stored the largest 64-bit integer as 2^63, which must not become negative. */
+function clampInt64(value: Int64): bigint {
+  const whole = typeof value === 'bigint' ? value : toBigInt(Math.trunc(value));
   if (whole > INT64_MAX) return INT64_MAX;
-  return whole < -INT64_MAX - 1n ? -INT64_MAX - 1n : whole;
+  if (whole < INT64_MIN) return INT64_MIN;
+  return whole;
 }

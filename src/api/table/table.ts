@@ -3,6 +3,7 @@
  * by includeObject, nothing, the metadata or the whole object.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
 import type { Column, KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { badRequest } from '../status.ts';
@@ -65,7 +66,7 @@ function shownObject<Item extends Shown>(
   const bytes = kind.custom === undefined ? item.bytes : bytesOf(item);
   return bytes === item.bytes
     ? (item.glance() as KubeObject)
-    : (JSON.parse(bytes.toString('utf8')) as KubeObject);
+    : (parseJson(bytes.toString('utf8')) as KubeObject);
 }
 
 /** A whole table with the given rows. */

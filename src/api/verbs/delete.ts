@@ -18,6 +18,11 @@ import type { DeleteOptions, ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeObject, type Plan, type Planner } from './change.ts';
 import { hasFinalizers } from './deletion-state.ts';
 
+/**
+ * The longest duration of Go, 292 years. A deletionTimestamp beyond the year 9999 would make every
+ * list with that object unreadable for Go's clients.
+ */
+const GRACE_SECONDS_MAX = 9_223_372_036;
 const ORPHAN = 'orphan';
 const FOREGROUND = 'foregroundDeletion';
 /** Kinds whose delete returns the object rather than a Status, as upstream does. */
@@ -201,7 +206,7 @@ function graceOf(kind: ResourceKind, object: KubeObject, options: DeleteOptions)
   const requested = options.gracePeriodSeconds;
   const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = object.metadata;
   if (deletionTimestamp === undefined)
-    return Math.max(0, kind.gracePeriodSeconds(object, requested));
+    return Math.min(Math.max(0, kind.gracePeriodSeconds(object, requested)), GRACE_SECONDS_MAX);
   if (requested === undefined) return deletionGracePeriodSeconds;
   const asked = Math.max(0, kind.gracePeriodSeconds(object, requested));
   return Math.min(asked, deletionGracePeriodSeconds);

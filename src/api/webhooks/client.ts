@@ -6,6 +6,7 @@
 import { request as httpsRequest } from 'node:https';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Endpoints, Service } from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
@@ -63,7 +64,7 @@ export async function callWebhook(
   const timer = components.clock.after(timeoutMs, () => ended.abort(expired));
   const signals = signal === undefined ? [ended.signal] : [ended.signal, signal];
   try {
-    return JSON.parse(await post(place, address.caBundle, body, AbortSignal.any(signals)));
+    return parseJson(await post(place, address.caBundle, body, AbortSignal.any(signals)));
   } catch (error) {
     const reason = ended.signal.aborted ? expired : error;
     throw new Error(`Post "${place.url.href}": ${messageOf(reason)}`, { cause: error });

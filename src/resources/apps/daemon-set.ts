@@ -1,4 +1,6 @@
 /** DaemonSets: one pod on every node that fits. */
+
+import { type Int64, toInt64 } from '../../lib/exact-json.ts';
 import {
   AGE_COLUMN,
   ageCell,
@@ -117,7 +119,7 @@ function defaultStrategy(spec: DaemonSetSpec): void {
 }
 
 /** A DaemonSet as extensions/v1beta1 has it. */
-type OldSpec = DaemonSetSpec & { templateGeneration?: number };
+type OldSpec = DaemonSetSpec & { templateGeneration?: Int64 };
 
 function hideTemplateGeneration(daemonSet: DaemonSet): void {
   const spec: OldSpec = daemonSet.spec;
@@ -132,7 +134,7 @@ function showTemplateGeneration(daemonSet: DaemonSet): DaemonSet {
   if (takeAnnotation(shown, TEMPLATE_GENERATION) === undefined) return daemonSet;
   const spec: OldSpec = {
     ...daemonSet.spec,
-    templateGeneration: Number(templateGeneration(daemonSet)),
+    templateGeneration: toInt64(templateGeneration(daemonSet)),
   };
   return { ...shown, spec };
 }

@@ -1,5 +1,6 @@
 /** Validation of Deployments and ReplicaSets. */
 
+import type { Int64 } from '../../lib/exact-json.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { isSoundSelector } from '../common/selectors-validation.ts';
@@ -69,7 +70,7 @@ type ReplicaCounts = {
   readonly readyReplicas?: number | undefined;
   readonly availableReplicas?: number | undefined;
   readonly unavailableReplicas?: number | undefined;
-  readonly observedGeneration?: number | undefined;
+  readonly observedGeneration?: Int64 | undefined;
 };
 /** Counts that cannot exceed `replicas`. */
 const PARTS = [

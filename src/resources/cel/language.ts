@@ -3,6 +3,7 @@
  * rule: most clusters have none and do not pay for it.
  */
 import { createRequire } from 'node:module';
+import { toBigInt } from '../../lib/exact-json.ts';
 
 /** A node of a parsed expression: an operator and its arguments. */
 export type CelNode = {
@@ -91,7 +92,7 @@ export function optional(value: unknown): unknown {
 
 /** A CEL value of type dyn: whole numbers become integers. */
 export function dynamic(value: unknown): unknown {
-  if (typeof value === 'number') return Number.isInteger(value) ? BigInt(value) : value;
+  if (typeof value === 'number') return Number.isInteger(value) ? toBigInt(value) : value;
   if (Array.isArray(value)) return value.map(dynamic);
   if (typeof value !== 'object' || value === null) return value;
   return new Map(Object.entries(value).map(([key, inner]) => [key, dynamic(inner)]));

@@ -4,6 +4,8 @@
  * fields become keys. An optional field (`?replicas: optional`) becomes a key that marks it as
  * optional.
  */
+
+import { toInt64 } from '../../lib/exact-json.ts';
 import { unescapedName } from './names.ts';
 
 /** A token to skip (string, comment), the head of a message, a bracket or comma, or a name. */
@@ -43,7 +45,7 @@ type OptionalValue = { hasValue(): boolean; value(): unknown };
  * Converts a value of such an expression to JSON. Throws an Error for values without a JSON form.
  */
 export function plainJson(value: unknown): unknown {
-  if (typeof value === 'bigint') return Number(value);
+  if (typeof value === 'bigint') return toInt64(value);
   if (Array.isArray(value)) return value.map(plainJson);
   if (value instanceof Date) return `${value.toISOString().slice(0, 19)}Z`;
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64');

@@ -4,6 +4,8 @@
  * it can also drop unknown fields and nulls, and make quantities canonical, as decoding into a Go
  * struct does.
  */
+
+import { INT64_MAX, INT64_MIN, isJsonNumber } from '../../lib/exact-json.ts';
 import { isPointer, isZero, keepsZero } from './pointers.ts';
 import { canonicalQuantity, QUANTITY_SYNTAX_MESSAGE } from './quantity.ts';
 import { type FieldSchema, typeSchema } from './schema.ts';
@@ -33,9 +35,8 @@ const TIME = /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:\d{
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 const INT32_MAX = 2 ** 31 - 1;
 const INT32_MIN = -(2 ** 31);
-/** What the largest int64 is rounded to when JSON is parsed; written out, that is one too many for Go. */
+/** The limit of int64 as JavaScript clients and earlier releases round it: too large for Go. */
 const INT64_END = 2 ** 63;
-const INT64_WRITTEN_MAX = INT64_END - 1024;
 
 type Compiled = {
   readonly name: string;
@@ -173,13 +174,13 @@ class Walk {
         return;
       case 'integer':
         if (!fitsInteger(value, field.format)) this.#mismatch(value, field, place);
-        else if (this.#normalize && Math.abs(value) === INT64_END) {
-          // The nearest number whose digits Go can read back.
-          (holder as Record<string | number, unknown>)[key] = Math.sign(value) * INT64_WRITTEN_MAX;
+        else if (this.#normalize && (value === INT64_END || value === -INT64_END)) {
+          (holder as Record<string | number, unknown>)[key] = value > 0 ? INT64_MAX : INT64_MIN;
         }
         return;
       case 'number':
-        if (typeof value !== 'number') this.#mismatch(value, field, place);
+        if (!isJsonNumber(value)) this.#mismatch(value, field, place);
+        else if (this.#normalize) (holder as Record<string | number, unknown>)[key] = Number(value);
         return;
       case 'int-or-string':
         if (typeof value !== 'string' && !fitsInteger(value, 'int32')) {
@@ -238,8 +239,8 @@ class Walk {
   #text(holder: Holder, key: string | number, field: FieldSchema, place: Place): void {
     const value = (holder as Record<string | number, unknown>)[key];
     if (field.type === 'quantity') {
-      const known = typeof value === 'string' || typeof value === 'number';
-      const canonical = known ? canonicalQuantity(value) : undefined;
+      const known = typeof value === 'string' || isJsonNumber(value);
+      const canonical = known ? canonicalQuantity(String(value)) : undefined;
       if (canonical === undefined) this.addType(place.path, QUANTITY_SYNTAX_MESSAGE);
       else if (this.#normalize) (holder as Record<string | number, unknown>)[key] = canonical;
       return;
@@ -264,8 +265,7 @@ class Walk {
 
   #mismatch(value: unknown, field: FieldSchema, { owner, path }: Place): void {
     const dotted = path.replaceAll(/\[\d+\]/g, '');
-    const found =
-      typeof value === 'number' && isNumeric(field) ? `number ${value}` : jsonType(value);
+    const found = isJsonNumber(value) && isNumeric(field) ? `number ${value}` : jsonType(value);
     this.addType(
       path,
       `json: cannot unmarshal ${found} into Go struct field ${owner.name}.${dotted} of type ${goType(field)}`,
@@ -341,6 +341,7 @@ function join(path: string, key: string): string {
 /** Go's name of the type of a JSON value. */
 export function jsonType(value: unknown): string {
   if (Array.isArray(value)) return 'array';
+  if (isJsonNumber(value)) return 'number';
   return typeof value === 'boolean' ? 'bool' : value === null ? 'null' : typeof value;
 }
 
@@ -348,7 +349,8 @@ function isNumeric(field: FieldSchema): boolean {
   return field.type === 'integer' || field.type === 'int-or-string';
 }
 
-function fitsInteger(value: unknown, format: string | undefined): value is number {
+function fitsInteger(value: unknown, format: string | undefined): boolean {
+  if (typeof value === 'bigint') return format !== 'int32';
   if (typeof value !== 'number' || !Number.isInteger(value)) return false;
   if (format !== 'int32') return Math.abs(value) <= INT64_END;
   return value >= INT32_MIN && value <= INT32_MAX;

@@ -1,9 +1,8 @@
 /**
- * 64-bit integers in annotations and labels: JavaScript's numbers would round those beyond 2^53.
+ * 64-bit integers in annotations, labels and counters: JavaScript's numbers would round those beyond 2^53.
  */
 
-const MAX = 2n ** 63n - 1n;
-const MIN = -(2n ** 63n);
+import { INT64_MAX, INT64_MIN, type Int64, toBigInt, toInt64 } from '../../lib/exact-json.ts';
 
 /**
  * Parses a decimal integer with an optional sign; undefined for any other text, and beyond 64 bits.
@@ -11,7 +10,7 @@ const MIN = -(2n ** 63n);
 export function parseInt64(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?\d+$/.test(text)) return undefined;
   const value = BigInt(text.replace('+', ''));
-  return value >= MIN && value <= MAX ? value : undefined;
+  return value >= INT64_MIN && value <= INT64_MAX ? value : undefined;
 }
 
 /** Compares integers, for sorting in ascending order. */
@@ -19,9 +18,8 @@ export function compareInt64(a: bigint, b: bigint): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-/** The number after `count`, of those that JavaScript has: beyond 2^53 one more would be the same again. */
-export function nextCount(count: number): number {
-  let step = 1;
-  while (count + step === count) step *= 2;
-  return count + step;
+/** The generation or revision after `count`. The largest stays, as Go could not read one more. */
+export function nextCount(count: Int64): Int64 {
+  if (typeof count === 'number' && Math.abs(count) < Number.MAX_SAFE_INTEGER) return count + 1;
+  return count >= INT64_MAX ? count : toInt64(toBigInt(count) + 1n);
 }

@@ -21,7 +21,7 @@ export type KeyedMerge = {
   /** Names of the key fields, sorted. */
   readonly keys: readonly string[];
   /** Defaults of key fields that an item omits. */
-  readonly keyDefaults: Readonly<Record<string, string | number | boolean>>;
+  readonly keyDefaults: Readonly<Record<string, string | number | bigint | boolean>>;
   readonly items: MergeType;
 };
 

@@ -1,5 +1,6 @@
 /** Validation of single values, shared by many kinds. */
 import { isIP } from 'node:net';
+import type { Int64 } from '../../lib/exact-json.ts';
 import type { FieldError } from '../types.ts';
 import { invalid, notSupported, required } from './field-errors.ts';
 import {
@@ -14,7 +15,7 @@ export const INT32_MAX = 2 ** 31 - 1;
 const PATH = /^[A-Za-z0-9/\-._~%!$&'()*+,;=:]+$/;
 
 /** Refuses a negative count. Absent is valid. */
-export function validateNonNegative(value: number | undefined, field: string): FieldError[] {
+export function validateNonNegative(value: Int64 | undefined, field: string): FieldError[] {
   if (value === undefined || value >= 0) return [];
   return [invalid(field, value, 'must be greater than or equal to 0')];
 }

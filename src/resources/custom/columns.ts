@@ -1,4 +1,6 @@
 /** `additionalPrinterColumns` of custom resources, and their cells. */
+
+import { isJsonNumber } from '../../lib/exact-json.ts';
 import { AGE_COLUMN, NAME_COLUMN } from '../common/columns.ts';
 import { ageOf } from '../common/human-duration.ts';
 import type { CustomResourceColumnDefinition } from '../generated/kinds.ts';
@@ -54,9 +56,10 @@ function cellOf({ jsonPath, type }: CustomResourceColumnDefinition): CellOf {
 function formatValue(value: unknown, type: string, nowMs: number): Cell {
   switch (type) {
     case 'integer':
+      if (typeof value === 'bigint') return value;
       return typeof value === 'number' ? Math.trunc(value) : null;
     case 'number':
-      return typeof value === 'number' ? value : null;
+      return isJsonNumber(value) ? Number(value) : null;
     case 'boolean':
       return typeof value === 'boolean' ? value : null;
     case 'date':

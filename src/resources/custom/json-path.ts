@@ -4,6 +4,8 @@
  * selectable fields support field access only.
  */
 
+import { parseJson } from '../../lib/exact-json.ts';
+
 type Step =
   | { readonly kind: 'field'; readonly name: string }
   | { readonly kind: 'index'; readonly index: number }
@@ -85,7 +87,7 @@ function literalOf(text: string): unknown {
   const quoted = /^'((?:[^'\\]|\\.)*)'$/.exec(text);
   if (quoted !== null) return unescaped(quoted[1] ?? '');
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     return undefined;
   }

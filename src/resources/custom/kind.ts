@@ -4,6 +4,7 @@
  * first object: clusters have hundreds of definitions whose objects are never requested.
  */
 import { sameMeaning } from '../common/equality.ts';
+import { nextCount } from '../common/int64.ts';
 import { validateMeta, validateObjectMetaUpdate } from '../common/metadata-validation.ts';
 import type {
   CustomResourceDefinition,
@@ -141,7 +142,8 @@ function dropStatus(object: KubeObject): void {
 function countAll(object: KubeObject, old: KubeObject): void {
   const { metadata: _new, ...content } = object;
   const { metadata, ...before } = old;
-  if (!sameMeaning(content, before)) object.metadata.generation = (metadata.generation ?? 0) + 1;
+  if (!sameMeaning(content, before))
+    object.metadata.generation = nextCount(metadata.generation ?? 0);
 }
 
 function selectableFields(

@@ -2,6 +2,8 @@
  * Merge types of custom resources in server-side apply, from `x-kubernetes-list-type` and
  * `x-kubernetes-map-type`.
  */
+
+import { isJsonNumber } from '../../lib/exact-json.ts';
 import { LEAF, type MergeType, mergeTypeOf, OPEN } from '../common/merge-types.ts';
 import type { SchemaNode } from './schema.ts';
 
@@ -49,10 +51,10 @@ function typeOfList({ listType, listMapKeys, items }: SchemaNode): MergeType {
   if (listType === 'set') return { shape: 'set' };
   if (listType !== 'map' || items === undefined) return LEAF;
   const keys = [...listMapKeys].sort();
-  const keyDefaults: Record<string, string | number | boolean> = {};
+  const keyDefaults: Record<string, string | number | bigint | boolean> = {};
   for (const key of keys) {
     const value = items.properties.get(key)?.source.default;
-    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
+    if (typeof value === 'string' || isJsonNumber(value) || typeof value === 'boolean') {
       keyDefaults[key] = value;
     }
   }

@@ -1,5 +1,6 @@
 /** The scale subresource of custom resources: JSON paths locate its fields. */
 
+import { isJsonNumber } from '../../lib/exact-json.ts';
 import { invalid } from '../common/field-errors.ts';
 import { INT32_MAX } from '../common/values-validation.ts';
 import type { CustomResourceSubresourceScale } from '../generated/kinds.ts';
@@ -31,7 +32,7 @@ export function replicaErrors(
   object: KubeObject,
 ): FieldError[] {
   const found = firstAt(object, parseJsonPath(specReplicasPath) ?? []);
-  if (typeof found !== 'number') return [];
+  if (!isJsonNumber(found)) return [];
   if (found < 0) return [invalid(specReplicasPath, found, 'should be a non-negative integer')];
   if (found <= INT32_MAX) return [];
   return [invalid(specReplicasPath, found, `should be less than or equal to ${INT32_MAX}`)];

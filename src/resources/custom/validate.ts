@@ -3,6 +3,8 @@
  * `spec.replicas in body should be less than or equal to 10`. Unchanged values are not validated
  * again (ratcheting, KEP 4008): a stricter schema must not block other changes to a stored object.
  */
+
+import { isJsonNumber, parseJson, toBigInt, withSortedKeys } from '../../lib/exact-json.ts';
 import { sameJson } from '../common/equality.ts';
 import {
   duplicate,
@@ -44,7 +46,7 @@ export function validateValue(
   }
   checkEnum(value, node, path, errors);
   if (typeof value === 'string') checkString(value, node, path, errors);
-  else if (typeof value === 'number') checkNumber(value, node, path, errors);
+  else if (isJsonNumber(value)) checkNumber(value, node, path, errors);
   else if (Array.isArray(value)) checkArray(value, node, path, errors, old);
   else if (typeof value === 'object' && value !== null) {
     checkObject(value as Json, node, path, errors, old);
@@ -57,6 +59,7 @@ export function validateValue(
 function typeOf(value: unknown): string {
   if (value === null || value === undefined) return 'null';
   if (Array.isArray(value)) return 'array';
+  if (typeof value === 'bigint') return 'integer';
   if (typeof value === 'number') {
     return Number.isInteger(value) && Math.abs(value) < INT64 ? 'integer' : 'number';
   }
@@ -85,7 +88,7 @@ function checkString(value: string, node: SchemaNode, path: string, errors: Fiel
   const { minLength, maxLength, pattern, format } = node.source;
   // Counts characters, not UTF-16 code units.
   const length = minLength === undefined && maxLength === undefined ? 0 : [...value].length;
-  if (maxLength !== undefined && length > maxLength) errors.push(tooLong(path, maxLength));
+  if (maxLength !== undefined && length > maxLength) errors.push(tooLong(path, Number(maxLength)));
   if (minLength !== undefined && length < minLength) {
     errors.push(said(path, value, `should be at least ${minLength} chars long`));
   }
@@ -97,7 +100,12 @@ function checkString(value: string, node: SchemaNode, path: string, errors: Fiel
   }
 }
 
-function checkNumber(value: number, node: SchemaNode, path: string, errors: FieldError[]): void {
+function checkNumber(
+  value: number | bigint,
+  node: SchemaNode,
+  path: string,
+  errors: FieldError[],
+): void {
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = node.source;
   if (maximum !== undefined && (exclusiveMaximum ? value >= maximum : value > maximum)) {
     const than = exclusiveMaximum ? 'less than' : 'less than or equal to';
@@ -113,8 +121,10 @@ function checkNumber(value: number, node: SchemaNode, path: string, errors: Fiel
 }
 
 /** 0.3 is a multiple of 0.1, despite binary floating point. */
-function isMultiple(value: number, of: number): boolean {
-  const times = value / of;
+function isMultiple(value: number | bigint, of: number): boolean {
+  if (typeOf(value) === 'integer' && Number.isInteger(of))
+    return toBigInt(value) % toBigInt(of) === 0n;
+  const times = Number(value) / of;
   return Math.abs(times - Math.round(times)) < 1e-9;
 }
 
@@ -127,7 +137,7 @@ function checkArray(
 ): void {
   const { minItems, maxItems } = node.source;
   if (maxItems !== undefined && value.length > maxItems) {
-    errors.push(tooMany(path, value.length, maxItems));
+    errors.push(tooMany(path, value.length, Number(maxItems)));
     // For a list with a million items, report only its length, not each item.
     return;
   }
@@ -162,7 +172,7 @@ function checkObject(
   const { minProperties, maxProperties } = node.source;
   const names = Object.keys(value);
   if (maxProperties !== undefined && names.length > maxProperties) {
-    errors.push(tooMany(path, names.length, maxProperties));
+    errors.push(tooMany(path, names.length, Number(maxProperties)));
   }
   if (minProperties !== undefined && names.length < minProperties) {
     errors.push(said(path, names.length, `should have at least ${minProperties} properties`));
@@ -245,7 +255,7 @@ export function findDuplicates(value: unknown, node: SchemaNode, path: string): 
       const before = times.get(key) ?? 0;
       times.set(key, before + 1);
       // Report each duplicate once.
-      if (before === 1) errors.push(duplicate(`${path}[${index}]`, JSON.parse(key)));
+      if (before === 1) errors.push(duplicate(`${path}[${index}]`, parseJson(key)));
     });
   }
   const { items } = node;
@@ -266,10 +276,7 @@ function keyOf(item: unknown, { listType, listMapKeys, items }: SchemaNode): str
 
 /** JSON with sorted keys. */
 function canonical(value: unknown): string {
-  return JSON.stringify(value ?? null, (_key, inner: unknown) => {
-    if (typeof inner !== 'object' || inner === null || Array.isArray(inner)) return inner;
-    return Object.fromEntries(Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : 1)));
-  });
+  return JSON.stringify(value ?? null, withSortedKeys);
 }
 
 function said(path: string, badValue: unknown, sentence: string): FieldError {

@@ -5,6 +5,7 @@ import { ApiError } from '../../../src/api/status.ts';
 import type { ApiVerbs, RequestContext, Target, WatchEvent } from '../../../src/api/types.ts';
 import { createVerbs } from '../../../src/api/verbs/registry.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
+import { parseJson } from '../../../src/lib/exact-json.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds, createKindRegistry } from '../../../src/resources/registry.ts';
@@ -88,7 +89,7 @@ function createHarness(store: Store, verbs: ApiVerbs, clock: VirtualClock): Harn
 
 /** The object of an answer. */
 export function parse(answer: { readonly bytes: Buffer }): Loose {
-  return JSON.parse(answer.bytes.toString('utf8'));
+  return parseJson(answer.bytes.toString('utf8'));
 }
 
 /** The Status that `work` fails with. */

@@ -34,7 +34,9 @@ export function hashOf(spec: AnyContainer): string {
 
 /** Grace period in seconds for ending the pod: what the deletion says, else what the spec says. */
 export function graceSecondsOf(pod: Pod): number {
-  return pod.metadata.deletionGracePeriodSeconds ?? pod.spec.terminationGracePeriodSeconds ?? 30;
+  return (
+    pod.metadata.deletionGracePeriodSeconds ?? Number(pod.spec.terminationGracePeriodSeconds ?? 30)
+  );
 }
 
 /** `name_namespace(uid)`, as messages name a pod. */

@@ -47,7 +47,7 @@ export async function runHook(
       return answer.kind === 'answered' ? PASSED : { kind: 'failed', message: answer.message };
     }
     if (pause) {
-      await sleep(pause.seconds * 1000, services.clock, signal);
+      await sleep(Number(pause.seconds) * 1000, services.clock, signal);
       return PASSED;
     }
     const what = tcpSocket ? 'tcpSocket handlers' : 'handlers of this type';

@@ -189,7 +189,7 @@ class Look {
   #graceSeconds({ graceMs }: Threshold, { spec }: Pod): number {
     if (graceMs === 0) return GRACE_SECONDS_HARD;
     const own = spec.terminationGracePeriodSeconds ?? Number.POSITIVE_INFINITY;
-    return Math.min(own, this.#options.graceSecondsMax);
+    return Math.min(Number(own), this.#options.graceSecondsMax);
   }
 }
 

@@ -118,7 +118,8 @@ export class Prober {
       return ready === phase.ready ? undefined : { kind: 'ready', ready };
     }
     if (verdict === 'success') return undefined;
-    return { kind: 'unhealthy', graceSeconds: probe.terminationGracePeriodSeconds };
+    const grace = probe.terminationGracePeriodSeconds;
+    return { kind: 'unhealthy', graceSeconds: grace === undefined ? undefined : Number(grace) };
   }
 
   #begin(

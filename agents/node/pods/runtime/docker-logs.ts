@@ -17,7 +17,7 @@ export async function dockerLogs(
   const { follow = false, sinceTime, sinceSeconds } = options;
   const sinceMs =
     sinceTime === undefined
-      ? sinceSeconds && Date.now() - sinceSeconds * 1000
+      ? sinceSeconds && Math.max(0, Date.now() - sinceSeconds * 1000)
       : Date.parse(sinceTime);
   return readLog(
     LogPath,

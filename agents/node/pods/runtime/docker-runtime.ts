@@ -13,6 +13,7 @@ import type {
 } from '../../../../src/lib/container-streams.ts';
 import { dockerAt } from '../../../../src/lib/docker-client.ts';
 import { entropyRandom, type Random } from '../../../../src/lib/random.ts';
+import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import type { ContainerLimits } from '../common/resources.ts';
 import { digestOfTag } from '../images/names.ts';
 import type {
@@ -214,10 +215,12 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async stop(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {
+    // Docker turns the seconds into nanoseconds of 64 bits, which must not overflow.
+    const t = Math.min(Math.ceil(graceSeconds), INT32_MAX);
     await this.#call(
       'stopping the container',
       signal,
-      () => this.#docker.getContainer(id).stop({ t: Math.ceil(graceSeconds), abortSignal: signal }),
+      () => this.#docker.getContainer(id).stop({ t, abortSignal: signal }),
       [304, 404],
     );
   }

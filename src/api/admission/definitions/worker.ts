@@ -4,7 +4,9 @@
 
 import { parentPort } from 'node:worker_threads';
 import { messageOf } from '../../../lib/errors.ts';
+import { parseJson } from '../../../lib/exact-json.ts';
 import { validateDefinition } from '../../../resources/apiextensions/validate.ts';
+import type { CustomResourceDefinition } from '../../../resources/generated/kinds.ts';
 import type { ThreadAnswer } from './thread.ts';
 
 parentPort?.on('message', (text: string) => {
@@ -13,7 +15,7 @@ parentPort?.on('message', (text: string) => {
 
 function answerTo(text: string): ThreadAnswer {
   try {
-    return { errors: validateDefinition(JSON.parse(text)) };
+    return { errors: validateDefinition(parseJson(text) as CustomResourceDefinition) };
   } catch (error) {
     return { why: messageOf(error) };
   }

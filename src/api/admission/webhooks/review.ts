@@ -1,5 +1,6 @@
 /** AdmissionReview: the request to a webhook and the meaning of its response. Pure. */
 
+import { parseJson } from '../../../lib/exact-json.ts';
 import { isRecord } from '../../objects/json.ts';
 import type { StatusCause } from '../../types.ts';
 import { type Form, formsOf, objectIn, type Subject } from './subject.ts';
@@ -93,7 +94,7 @@ export function readAnswer(review: Review, body: unknown): Answer {
     throw new Error(`invalid response.patchType=${JSON.stringify(patchType)}`);
   }
   const text = Buffer.from(patch, 'base64').toString('utf8');
-  return { allowed: true, notes, warnings: texts, patch: JSON.parse(text) };
+  return { allowed: true, notes, warnings: texts, patch: parseJson(text) };
 }
 
 function checkEnvelope(

@@ -2,6 +2,7 @@
 import { column, NAME_COLUMN, templateCells } from '../../common/columns.ts';
 import { declareKind, startGeneration } from '../../common/declare-kind.ts';
 import { sameMeaning } from '../../common/equality.ts';
+import { nextCount } from '../../common/int64.ts';
 import { formatLabels } from '../../common/labels.ts';
 import type { PodTemplate } from '../../generated/kinds.ts';
 import { defaultPodTemplate } from './defaults.ts';
@@ -31,7 +32,8 @@ export const podTemplateKind = declareKind<PodTemplate>({
   prepareCreate: startGeneration,
   prepareUpdate: (object, old) => {
     const changed = !sameMeaning(object.template, old.template);
-    object.metadata.generation = (old.metadata.generation ?? 0) + (changed ? 1 : 0);
+    const before = old.metadata.generation ?? 0;
+    object.metadata.generation = changed ? nextCount(before) : before;
   },
   validate: ({ template }) =>
     template === undefined ? [] : validatePodTemplate(template, 'template'),

@@ -143,7 +143,7 @@ export const podKind: ResourceKind<Pod> = {
 function graceOf(pod: Pod, requested: number | undefined): number {
   const phase = pod.status?.phase;
   if (!pod.spec.nodeName || phase === 'Succeeded' || phase === 'Failed') return 0;
-  const seconds = requested ?? pod.spec.terminationGracePeriodSeconds ?? 0;
+  const seconds = requested ?? Number(pod.spec.terminationGracePeriodSeconds ?? 0);
   return seconds < 0 ? 1 : seconds;
 }
 

@@ -2,6 +2,8 @@
  * Maximum sizes of values by their schema: the declared limits, or else the limit of a request. The
  * numbers are upstream's, as they determine which rules are accepted.
  */
+
+import type { Int64 } from '../../../lib/exact-json.ts';
 import type { SchemaNode } from '../schema.ts';
 
 const REQUEST_BYTES_MAX = 3 * 1024 * 1024;
@@ -81,6 +83,6 @@ function countBytes({ type, source, intOrString, properties, required }: SchemaN
   return bytes;
 }
 
-function positive(declared: number | undefined): number | undefined {
-  return declared === undefined ? undefined : Math.max(0, declared);
+function positive(declared: Int64 | undefined): number | undefined {
+  return declared === undefined ? undefined : Math.max(0, Number(declared));
 }

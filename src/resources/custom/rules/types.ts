@@ -7,6 +7,7 @@
  * rule uses a handful.
  */
 
+import { toBigInt } from '../../../lib/exact-json.ts';
 import { type CelEnvironment, duration, dynamic } from '../../cel/language.ts';
 import { kubernetesEnvironment } from '../../cel/library.ts';
 import { escapedName, unescapedName } from '../../cel/names.ts';
@@ -74,7 +75,11 @@ export class CelTypes {
       case 'string':
         return textType(node.source.format ?? '');
       case 'integer':
-        return { name: 'int', convert: (value) => BigInt(Math.trunc(value as number)) };
+        return {
+          name: 'int',
+          convert: (value) =>
+            typeof value === 'bigint' ? value : toBigInt(Math.trunc(value as number)),
+        };
       case 'number':
         return { name: 'double', convert: Number };
       case 'boolean':

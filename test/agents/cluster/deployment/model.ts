@@ -87,7 +87,7 @@ export class RolloutModel {
   }
 
   #replace(before: ReplicaSet, after: ReplicaSet): void {
-    const generation = (before.metadata.generation ?? 0) + 1;
+    const generation = Number(before.metadata.generation ?? 0) + 1;
     const next = { ...after, metadata: { ...after.metadata, generation } };
     this.replicaSets = this.replicaSets.map((rs) => (rs === before ? next : rs));
   }
@@ -110,7 +110,7 @@ export class RolloutModel {
     while (pods.length < size) pods.push({ ready: false });
     pods.sort((a, b) => Number(a.ready) - Number(b.ready));
     pods.splice(0, pods.length - size);
-    this.#managed.set(replicaSet.metadata.name, replicaSet.metadata.generation ?? 0);
+    this.#managed.set(replicaSet.metadata.name, Number(replicaSet.metadata.generation ?? 0));
   }
 
   #reportStatus(replicaSet: ReplicaSet): void {

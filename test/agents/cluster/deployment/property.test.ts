@@ -27,13 +27,13 @@ function randomDeployment(random: Random): Deployment {
 function withImage(deployment: Deployment, image: string): Deployment {
   const { metadata, spec } = deployment;
   const template = { ...spec.template, spec: { containers: [{ name: 'c', image }] } };
-  const generation = (metadata.generation ?? 0) + 1;
+  const generation = Number(metadata.generation ?? 0) + 1;
   return { ...deployment, metadata: { ...metadata, generation }, spec: { ...spec, template } };
 }
 
 function withReplicas(deployment: Deployment, replicas: number): Deployment {
   const { metadata, spec } = deployment;
-  const generation = (metadata.generation ?? 0) + 1;
+  const generation = Number(metadata.generation ?? 0) + 1;
   return { ...deployment, metadata: { ...metadata, generation }, spec: { ...spec, replicas } };
 }
 

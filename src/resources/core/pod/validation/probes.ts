@@ -1,4 +1,6 @@
 /** Validation of probes and lifecycle hooks. */
+
+import type { Int64 } from '../../../../lib/exact-json.ts';
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { validateNonNegative, validatePortOrName } from '../../../common/values-validation.ts';
 import type {
@@ -21,7 +23,7 @@ type Handler = {
   readonly httpGet?: HTTPGetAction | undefined;
   readonly tcpSocket?: { port: number | string } | undefined;
   readonly grpc?: { port: number } | undefined;
-  readonly sleep?: { seconds: number } | undefined;
+  readonly sleep?: { seconds: Int64 } | undefined;
 };
 
 /** Validates a probe. Absent is valid. */
@@ -64,7 +66,7 @@ export function validateProbe(
 /** Validates lifecycle hooks; `gracePeriod` bounds a sleep. */
 export function validateLifecycle(
   lifecycle: Lifecycle | undefined,
-  gracePeriod: number | undefined,
+  gracePeriod: Int64 | undefined,
   field: string,
 ): FieldError[] {
   if (lifecycle === undefined) return [];
@@ -75,7 +77,7 @@ export function validateLifecycle(
 
 function handlerErrors(
   handler: Handler,
-  gracePeriod: number | undefined,
+  gracePeriod: Int64 | undefined,
   field: string,
 ): FieldError[] {
   const errors: FieldError[] = [];
