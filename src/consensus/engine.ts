@@ -51,6 +51,19 @@ const QUIET_MS = 200;
 /** A batch taken from the core whose entries are being written. */
 type Outstanding = { readonly ready: Ready; readonly sinceMs: number; durable: boolean };
 
+type Phase =
+  | { readonly kind: 'running' }
+  /** A leader's snapshot replaces the state; no batch is taken meanwhile. */
+  | { readonly kind: 'installing' }
+  /** Final. `midInstall`: the state may be half restored, so no snapshot may be taken of it. */
+  | { readonly kind: 'ended'; readonly midInstall: boolean };
+
+/**
+ * A hard state with only a new commit index needs no sync: it is written with the next batch, or
+ * when `timer` fires.
+ */
+type DeferredCommit = { readonly hardState: HardState; readonly timer: Timer };
+
 /** Drives one member. */
 export class Engine {
   readonly #raft: RaftNode;
@@ -61,15 +74,10 @@ export class Engine {
   readonly #events: EngineEvents;
   readonly #applier: Applier;
   readonly #outstanding: Outstanding[] = [];
-  /**
-   * A hard state with only a new commit index needs no sync: it is written with the next batch, or
-   * after QUIET_MS.
-   */
-  #deferredHardState: HardState | undefined;
-  #quiet: Timer | undefined;
+  #phase: Phase = { kind: 'running' };
+  #deferred: DeferredCommit | undefined;
+  /** True while a microtask for #pump is queued. */
   #scheduled = false;
-  #installing = false;
-  #ended = false;
 
   constructor(
     components: EngineComponents,
@@ -110,11 +118,6 @@ export class Engine {
     this.#applier.whenSettled(action);
   }
 
-  /** Number of entries committed and not applied yet. */
-  get applyBacklog(): number {
-    return this.#applier.backlog;
-  }
-
   /** How long the oldest batch has been waiting for the disk; 0 without one. */
   get writeAgeMs(): number {
     const oldest = this.#outstanding[0];
@@ -123,44 +126,44 @@ export class Engine {
 
   /** Runs `action` on the core, and schedules the next batch. */
   use<T>(action: (raft: RaftNode) => T): T {
-    invariant(!this.#ended, 'an engine that ended is not used');
+    invariant(this.running, 'an engine that ended is not used');
     this.wake();
     return action(this.#raft);
   }
 
   /** False after the end; check it before handling events of the network. */
   get running(): boolean {
-    return !this.#ended;
+    return this.#phase.kind !== 'ended';
   }
 
   /** True while a leader's snapshot is being installed; the core is at its index already. */
   get installing(): boolean {
-    return this.#installing;
+    const phase = this.#phase;
+    return phase.kind === 'ended' ? phase.midInstall : phase.kind === 'installing';
   }
 
   /** Schedules the next batch for the end of this turn. */
   wake(): void {
-    if (this.#scheduled || this.#ended) return;
+    if (this.#scheduled || !this.running) return;
     this.#scheduled = true;
     queueMicrotask(() => this.#pump());
   }
 
   /** Stops taking batches, and waits for pending writes. */
   async end(): Promise<void> {
-    if (this.#ended) return;
-    this.#ended = true;
-    const hardState = this.#deferredHardState;
-    this.#forgetDeferred();
+    if (!this.running) return;
+    this.#phase = { kind: 'ended', midInstall: this.installing };
+    const hardState = this.#takeDeferred();
     if (hardState !== undefined) await this.#storage.append({ entries: [], hardState });
   }
 
   #pump(): void {
     this.#scheduled = false;
     try {
-      while (!this.#ended && !this.#installing && this.#raft.hasReady()) {
+      while (this.#phase.kind === 'running' && this.#raft.hasReady()) {
         this.#handle(this.#raft.ready(this.#leaseNowMs?.()));
       }
-      if (!this.#ended) this.#events.onStatus(this.#raft.status());
+      if (this.running) this.#events.onStatus(this.#raft.status());
     } catch (error) {
       this.#fail(error);
     }
@@ -169,7 +172,7 @@ export class Engine {
   #handle(ready: Ready): void {
     for (const message of ready.messages) this.#send(message);
     if (ready.snapshot !== undefined) {
-      this.#installing = true;
+      this.#become('installing');
       this.#install(ready, ready.snapshot).catch((error: unknown) => this.#fail(error));
       return;
     }
@@ -181,17 +184,16 @@ export class Engine {
   #persist(ready: Ready): void {
     const { entries, mustSync } = ready;
     const write = entries.length > 0 || (mustSync && ready.hardState !== undefined);
-    const hardState = ready.hardState ?? this.#deferredHardState;
+    const hardState = ready.hardState ?? this.#deferred?.hardState;
     const sinceMs = this.#clock.monotonicMs();
     const outstanding = { ready, sinceMs, durable: !write };
     this.#outstanding.push(outstanding);
     if (!write) {
-      this.#deferredHardState = hardState;
-      this.#noteCommitWhenQuiet();
+      if (hardState !== undefined) this.#defer(hardState);
       this.#acknowledge();
       return;
     }
-    this.#forgetDeferred();
+    this.#takeDeferred();
     this.#storage.append({ entries, hardState }).then(
       () => {
         outstanding.durable = true;
@@ -206,27 +208,28 @@ export class Engine {
    * applies only what it knows to be committed: without this it would start without the last write
    * before its crash.
    */
-  #noteCommitWhenQuiet(): void {
-    if (this.#deferredHardState === undefined || this.#quiet !== undefined) return;
-    this.#quiet = this.#clock.after(QUIET_MS, () => {
-      this.#quiet = undefined;
-      const hardState = this.#deferredHardState;
-      // While a snapshot is being installed, its own write carries the hard state.
-      if (hardState === undefined || this.#ended || this.#installing) return;
-      this.#deferredHardState = undefined;
-      this.#storage.append({ entries: [], hardState }).catch((error: unknown) => this.#fail(error));
-    });
+  #defer(hardState: HardState): void {
+    const timer = this.#deferred?.timer ?? this.#clock.after(QUIET_MS, () => this.#writeDeferred());
+    this.#deferred = { hardState, timer };
   }
 
-  #forgetDeferred(): void {
-    this.#deferredHardState = undefined;
-    this.#quiet?.cancel();
-    this.#quiet = undefined;
+  #writeDeferred(): void {
+    // While a snapshot is being installed, its own write carries the hard state.
+    if (this.#phase.kind !== 'running') return;
+    const hardState = this.#takeDeferred();
+    this.#storage.append({ entries: [], hardState }).catch((error: unknown) => this.#fail(error));
+  }
+
+  #takeDeferred(): HardState | undefined {
+    const deferred = this.#deferred;
+    this.#deferred = undefined;
+    deferred?.timer.cancel();
+    return deferred?.hardState;
   }
 
   /** Acknowledges batches in order: one without a write waits for those before it. */
   #acknowledge(): void {
-    if (this.#ended) return;
+    if (!this.running) return;
     try {
       for (let head = this.#outstanding[0]; head?.durable; head = this.#outstanding[0]) {
         this.#outstanding.shift();
@@ -252,14 +255,14 @@ export class Engine {
     } finally {
       await reader.release();
     }
-    const { entries, hardState = this.#deferredHardState } = ready;
-    this.#forgetDeferred();
+    const deferred = this.#takeDeferred();
+    const { entries, hardState = deferred } = ready;
     await this.#storage.append({ reset: meta, entries, hardState });
-    if (this.#ended) return;
+    if (!this.running) return;
     this.#outstanding.push({ ready, sinceMs: this.#clock.monotonicMs(), durable: true });
     this.#acknowledge();
     this.#raft.applied(meta.index);
-    this.#installing = false;
+    this.#become('running');
     this.#applier.resume(meta.index);
     this.#events.onInstalled(meta.index);
     this.#events.onProgress(meta.index, meta.term);
@@ -268,13 +271,18 @@ export class Engine {
     this.wake();
   }
 
+  /** Any event handler may end the engine in the middle of a batch; it then stays ended. */
+  #become(kind: 'running' | 'installing'): void {
+    this.#phase = this.running ? { kind } : { kind: 'ended', midInstall: kind === 'installing' };
+  }
+
   #send(message: Message): void {
     this.#events.send(message);
   }
 
   #fail(error: unknown): void {
-    if (this.#ended) return;
-    this.#ended = true;
+    if (!this.running) return;
+    this.#phase = { kind: 'ended', midInstall: this.installing };
     this.#events.onFatal(error);
   }
 }

@@ -58,6 +58,16 @@ type ClosedSegment = {
   readonly lastIndex: number;
 };
 
+type Phase =
+  | { readonly kind: 'idle' }
+  /** `queue` holds the batches for the next group commits; `done` resolves after the last. */
+  | { readonly kind: 'flushing'; readonly queue: Waiting[]; readonly done: Promise<void> }
+  /** Final: every append is rejected with `error`. */
+  | { readonly kind: 'failed' | 'closed'; readonly error: SkeinError };
+
+/** The next segment, preallocated in the background. `hurry` is aborted when a write waits for it. */
+type Spare = { readonly file: Promise<FileHandle>; readonly hurry: AbortController };
+
 /** An open log. */
 export class WriteAheadLog {
   readonly #options: Required<Omit<WriteAheadLogOptions, 'onCommit' | 'stored'>>;
@@ -66,14 +76,10 @@ export class WriteAheadLog {
   /** Full segments, oldest first. */
   readonly #closed: ClosedSegment[] = [];
   #current: SegmentFile | undefined;
-  #spare: Promise<FileHandle> | undefined;
-  /** Fires when a write waits for the spare segment. */
-  #hurry = new AbortController();
+  #spare: Spare | undefined;
   #sequence = 1;
   #hardState: HardState | undefined;
-  #queue: Waiting[] = [];
-  #flushing: Promise<void> | undefined;
-  #failure: SkeinError | undefined;
+  #phase: Phase = { kind: 'idle' };
   /** The next write begins a new segment if the current one holds an entry up to this index. */
   #rollUpTo = 0;
 
@@ -102,12 +108,15 @@ export class WriteAheadLog {
 
   /** Resolves when durable; see Storage.append. */
   append(batch: LogBatch): Promise<void> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const phase = this.#phase;
+    if (phase.kind === 'failed' || phase.kind === 'closed') return Promise.reject(phase.error);
     const records = recordsOf(batch);
     const bytes = records.reduce((sum, record) => sum + recordBytes(record), 0);
     return new Promise((resolve, reject) => {
-      this.#queue.push({ records, bytes, resolve, reject });
-      this.#flushing ??= this.#flush();
+      const queue = phase.kind === 'flushing' ? phase.queue : [];
+      queue.push({ records, bytes, resolve, reject });
+      if (phase.kind === 'idle')
+        this.#phase = { kind: 'flushing', queue, done: this.#flush(queue) };
     });
   }
 
@@ -138,11 +147,13 @@ export class WriteAheadLog {
   }
 
   async close(): Promise<void> {
-    await this.#flushing;
-    this.#failure ??= new SkeinError('disk-failed', 'the log is closed');
+    if (this.#phase.kind === 'flushing') await this.#phase.done;
+    if (this.#phase.kind !== 'failed') {
+      this.#phase = { kind: 'closed', error: new SkeinError('disk-failed', 'the log is closed') };
+    }
     await this.#current?.close();
-    this.#hurry.abort();
-    const spare = await this.#spare?.catch(() => undefined);
+    this.#spare?.hurry.abort();
+    const spare = await this.#spare?.file.catch(() => undefined);
     await spare?.close();
   }
 
@@ -189,31 +200,31 @@ export class WriteAheadLog {
     replay.add(record);
   }
 
-  async #flush(): Promise<void> {
+  async #flush(queue: Waiting[]): Promise<void> {
     // Everything proposed in this turn of the event loop joins the first group.
     await Promise.resolve();
-    while (this.#queue.length > 0) {
-      const group = this.#takeGroup();
+    while (queue.length > 0) {
+      const group = this.#takeGroup(queue);
       try {
         await this.#commit(group);
       } catch (cause) {
-        this.#fail(cause, group);
+        this.#fail(cause, [...group, ...queue]);
         return;
       }
       for (const waiting of group) waiting.resolve();
     }
-    this.#flushing = undefined;
+    if (this.#phase.kind === 'flushing') this.#phase = { kind: 'idle' };
   }
 
-  #takeGroup(): Waiting[] {
+  #takeGroup(queue: Waiting[]): Waiting[] {
     let bytes = 0;
     let count = 0;
-    for (const waiting of this.#queue) {
+    for (const waiting of queue) {
       if (count > 0 && bytes + waiting.bytes > this.#options.groupBytesMax) break;
       bytes += waiting.bytes;
       count++;
     }
-    return this.#queue.splice(0, count);
+    return queue.splice(0, count);
   }
 
   async #commit(group: readonly Waiting[]): Promise<void> {
@@ -259,8 +270,8 @@ export class WriteAheadLog {
       return { segment: current as SegmentFile, carried: [] };
     }
     const spare = this.#spare ?? this.#prepareSpare();
-    this.#hurry.abort();
-    const prepared = await spare;
+    spare.hurry.abort();
+    const prepared = await spare.file;
     const segment = await SegmentFile.activate(directory, prepared, {
       nodeId,
       clusterId,
@@ -280,20 +291,20 @@ export class WriteAheadLog {
   }
 
   /** Runs in parallel with writes; a failure shows when the spare is needed. */
-  #prepareSpare(): Promise<FileHandle> {
+  #prepareSpare(): Spare {
     const { directory, segmentBytes, clock } = this.#options;
-    this.#hurry = new AbortController();
-    const pace = { clock, hurry: this.#hurry.signal };
-    this.#spare = SegmentFile.prepare(directory, segmentBytes, pace);
-    this.#spare.catch(() => {});
+    const hurry = new AbortController();
+    const file = SegmentFile.prepare(directory, segmentBytes, { clock, hurry: hurry.signal });
+    file.catch(() => {});
+    this.#spare = { file, hurry };
     return this.#spare;
   }
 
-  #fail(cause: unknown, group: readonly Waiting[]): void {
+  #fail(cause: unknown, unwritten: readonly Waiting[]): void {
     const text = `writing the log in ${this.#options.directory} failed`;
     const error = new SkeinError('disk-failed', text, { cause });
-    this.#failure = error;
-    for (const waiting of [...group, ...this.#queue.splice(0)]) waiting.reject(error);
+    this.#phase = { kind: 'failed', error };
+    for (const waiting of unwritten) waiting.reject(error);
   }
 }
 

@@ -36,7 +36,18 @@ type Reader = {
   readonly reject: (error: Error) => void;
 };
 type Waiter = { readonly resolve: () => void; readonly reject: (error: Error) => void };
-type Ending = { readonly kind: 'clean' } | { readonly kind: 'broken'; readonly error: SkeinError };
+
+/**
+ * The read half. Frames that are buffered here are delivered in every state, before the end.
+ *
+ *   open --the peer closes its half--> draining --libp2p has no more bytes--> ended
+ *     \------- reset, lost connection, truncated frame --------> broken
+ */
+type ReadState = { readonly kind: 'open' | 'draining'; reader: Reader | undefined } | ReadEnd;
+type ReadEnd = { readonly kind: 'ended' } | { readonly kind: 'broken'; readonly error: SkeinError };
+
+/** The write half; while `batching`, a flush is scheduled for the end of the turn. */
+type WriteState = 'idle' | 'batching' | 'closed';
 
 export class FramedStream implements MeshStream {
   readonly peer: PeerId;
@@ -47,19 +58,17 @@ export class FramedStream implements MeshStream {
   readonly #decoder: FrameDecoder;
   readonly #closed = new AbortController();
 
+  #write: WriteState = 'idle';
   #outgoing: Uint8Array[] = [];
   #outgoingBytes = 0;
-  #flushing = false;
-  #writeClosed = false;
   #sendWaiters: Waiter[] = [];
 
+  #read: ReadState = { kind: 'open', reader: undefined };
   #received: Uint8Array[] = [];
   #receivedHead = 0;
   #receivedBytes = 0;
-  #reader: Reader | undefined;
+  /** Guards against a pause from inside `stream.resume()`; see #resumeIfLow. */
   #resuming = false;
-  #remoteClosedWrite = false;
-  #ending: Ending | undefined;
 
   constructor(stream: Stream, options: FramedStreamOptions) {
     this.peer = options.peer;
@@ -68,9 +77,7 @@ export class FramedStream implements MeshStream {
     this.#options = options;
     this.#decoder = new FrameDecoder(options.receiveBytesMax ?? options.frameBytesMax);
     this.frames = { [Symbol.asyncIterator]: () => ({ next: () => this.#next() }) };
-    stream.addEventListener('remoteCloseWrite', () => {
-      this.#remoteClosedWrite = true;
-    });
+    stream.addEventListener('remoteCloseWrite', () => this.#onRemoteCloseWrite());
     stream.addEventListener('end', () => this.#endReading());
     stream.addEventListener('close', (event) => this.#onClose(event.error));
     // libp2p sends its queue in its own listener and a microtask, so check after both.
@@ -81,7 +88,7 @@ export class FramedStream implements MeshStream {
     // Events before this constructor are visible in the status only; a reset and a lost connection
     // also close the remote half, so that alone is no clean end.
     const alive = stream.status === 'open' || stream.status === 'closing';
-    if (alive && stream.remoteWriteStatus === 'closed') this.#remoteClosedWrite = true;
+    if (alive && stream.remoteWriteStatus === 'closed') this.#onRemoteCloseWrite();
     if (stream.readableEnded) this.#endReading();
     if (!alive) this.#onClose(undefined);
   }
@@ -96,7 +103,7 @@ export class FramedStream implements MeshStream {
   }
 
   send(frame: Uint8Array): Promise<void> {
-    if (this.#writeClosed || this.#closed.signal.aborted)
+    if (this.#write === 'closed' || this.#closed.signal.aborted)
       return Promise.reject(this.#closedError());
     if (frame.byteLength > this.#options.frameBytesMax) {
       return Promise.reject(
@@ -109,8 +116,8 @@ export class FramedStream implements MeshStream {
     this.#outgoing.push(frame);
     this.#outgoingBytes += frame.byteLength + FRAME_HEADER_BYTES;
     if (this.#outgoingBytes >= BATCH_BYTES_MAX) this.#flush();
-    else if (!this.#flushing) {
-      this.#flushing = true;
+    else if (this.#write === 'idle') {
+      this.#write = 'batching';
       // Responses to requests that arrived in one packet are sent in one packet.
       atTurnEnd(() => this.#flush());
     }
@@ -129,8 +136,8 @@ export class FramedStream implements MeshStream {
   }
 
   async closeWrite(): Promise<void> {
-    if (this.#writeClosed) return;
-    this.#writeClosed = true;
+    if (this.#write === 'closed') return;
+    this.#write = 'closed';
     this.#flush();
     try {
       await this.#stream.close();
@@ -153,7 +160,7 @@ export class FramedStream implements MeshStream {
   }
 
   #flush(): void {
-    this.#flushing = false;
+    if (this.#write === 'batching') this.#write = 'idle';
     const frames = this.#outgoing;
     if (frames.length === 0) return;
     this.#outgoing = [];
@@ -179,7 +186,7 @@ export class FramedStream implements MeshStream {
 
   #onBytes(bytes: Uint8Array | Uint8ArrayList<ArrayBufferLike>): void {
     this.#options.onTraffic?.();
-    if (this.#ending !== undefined) return;
+    if (isEnd(this.#read)) return;
     try {
       const chunks = bytes instanceof Uint8Array ? [bytes] : bytes;
       for (const chunk of chunks) this.#decoder.push(chunk, (frame) => this.#onFrame(frame));
@@ -191,10 +198,10 @@ export class FramedStream implements MeshStream {
   }
 
   #onFrame(frame: Uint8Array): void {
-    const reader = this.#reader;
-    if (reader !== undefined) {
-      this.#reader = undefined;
-      reader.resolve({ done: false, value: frame });
+    const read = this.#read;
+    if (!isEnd(read) && read.reader !== undefined) {
+      read.reader.resolve({ done: false, value: frame });
+      read.reader = undefined;
       return;
     }
     this.#received.push(frame);
@@ -216,16 +223,14 @@ export class FramedStream implements MeshStream {
       this.#resumeIfLow();
       return Promise.resolve({ done: false, value: frame });
     }
-    const ending = this.#ending;
-    if (ending !== undefined) {
-      if (ending.kind === 'broken') return Promise.reject(ending.error);
-      return Promise.resolve({ done: true, value: undefined });
-    }
-    if (this.#reader !== undefined) {
+    const read = this.#read;
+    if (read.kind === 'broken') return Promise.reject(read.error);
+    if (read.kind === 'ended') return Promise.resolve({ done: true, value: undefined });
+    if (read.reader !== undefined) {
       return Promise.reject(new Error('frames of a stream are read by one reader at a time'));
     }
     return new Promise((resolve, reject) => {
-      this.#reader = { resolve, reject };
+      read.reader = { resolve, reject };
       this.#resumeIfLow();
     });
   }
@@ -256,9 +261,13 @@ export class FramedStream implements MeshStream {
     if (this.#closed.signal.aborted) this.#endReading();
   }
 
+  #onRemoteCloseWrite(): void {
+    if (this.#read.kind === 'open') this.#read = { kind: 'draining', reader: this.#read.reader };
+  }
+
   #endReading(): void {
-    if (this.#ending !== undefined) return;
-    if (this.#remoteClosedWrite && this.#decoder.atBoundary) this.#finish({ kind: 'clean' });
+    if (isEnd(this.#read)) return;
+    if (this.#read.kind === 'draining' && this.#decoder.atBoundary) this.#finish({ kind: 'ended' });
     else this.#finish({ kind: 'broken', error: this.#closedError() });
   }
 
@@ -279,14 +288,12 @@ export class FramedStream implements MeshStream {
   }
 
   /** Sets the end of the frames, once; complete frames are still delivered before it. */
-  #finish(ending: Ending): void {
-    if (this.#ending !== undefined) return;
-    this.#ending = ending;
-    const reader = this.#reader;
-    if (reader === undefined) return;
-    this.#reader = undefined;
-    if (ending.kind === 'broken') reader.reject(ending.error);
-    else reader.resolve({ done: true, value: undefined });
+  #finish(end: ReadEnd): void {
+    if (isEnd(this.#read)) return;
+    const { reader } = this.#read;
+    this.#read = end;
+    if (end.kind === 'broken') reader?.reject(end.error);
+    else reader?.resolve({ done: true, value: undefined });
   }
 
   #dropReceived(): void {
@@ -296,11 +303,15 @@ export class FramedStream implements MeshStream {
   }
 
   #closedError(): SkeinError {
-    if (this.#ending?.kind === 'broken') return this.#ending.error;
+    if (this.#read.kind === 'broken') return this.#read.error;
     return new SkeinError('stream-closed', `${this.protocol} to ${this.peer} is closed`, {
       retryable: true,
     });
   }
+}
+
+function isEnd(read: ReadState): read is ReadEnd {
+  return read.kind === 'ended' || read.kind === 'broken';
 }
 
 /**

@@ -54,6 +54,32 @@ export type LinkOptions = {
   readonly onDown: (link: Link, reason: string) => void;
 };
 
+type Phase =
+  | {
+      readonly kind: 'greeting';
+      readonly deadline: Timer;
+      readonly ready: PromiseWithResolvers<void>;
+      /** Undefined until the dialling side has opened it. */
+      control: FramedStream | undefined;
+    }
+  | {
+      readonly kind: 'up';
+      readonly control: FramedStream;
+      readonly remote: Greeting;
+      /** Probes that wait for the peer's `alive`. */
+      readonly probes: ((alive: boolean) => void)[];
+      /** The sides that have sent `leave`. */
+      readonly left: Set<'us' | 'peer'>;
+    }
+  /** `remote` outlives the link: the peer table compares it with the successor's incarnation. */
+  | { readonly kind: 'down'; readonly remote: Greeting | undefined };
+
+/** Our request stream, which the first request opens. */
+type Rpc =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'opening'; readonly opened: Promise<RpcClient> }
+  | { readonly kind: 'open'; readonly client: RpcClient };
+
 const HEARTBEAT = new Uint8Array(0);
 const LEAVE = encode('leave');
 const PROBE = encode('probe');
@@ -77,64 +103,58 @@ export class Link {
   streams = 0;
 
   readonly #options: LinkOptions;
-  readonly #deadline: Timer;
-  readonly #becomeReady: { resolve: () => void; reject: (error: Error) => void };
-  #state: 'greeting' | 'up' | 'down' = 'greeting';
-  #probes: ((alive: boolean) => void)[] = [];
-  #control: FramedStream | undefined;
-  #remote: Greeting | undefined;
-  #leftByUs = false;
-  #leftByPeer = false;
-  #rpc: RpcClient | Promise<RpcClient> | undefined;
+  #phase: Phase;
+  #rpc: Rpc = { kind: 'none' };
 
   constructor(connection: Connection, options: LinkOptions) {
     this.peer = connection.remotePeer.toString();
     this.connection = connection;
     this.dialledByUs = connection.direction === 'outbound';
     this.#options = options;
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    promise.catch(() => {});
-    this.ready = promise;
-    this.#becomeReady = { resolve, reject };
-    this.#deadline = options.clock.after(options.limits.greetingMs, () =>
+    const ready = Promise.withResolvers<void>();
+    ready.promise.catch(() => {});
+    this.ready = ready.promise;
+    const deadline = options.clock.after(options.limits.greetingMs, () =>
       this.close('the greeting took too long'),
     );
+    this.#phase = { kind: 'greeting', deadline, ready, control: undefined };
     connection.addEventListener('close', () => this.#down('the connection closed'));
     if (connection.status !== 'open') this.#down('the connection closed');
     else if (this.dialledByUs) void this.#openControl();
   }
 
   get up(): boolean {
-    return this.#state === 'up';
+    return this.#phase.kind === 'up';
   }
 
   /** True while we may open streams and send requests on this link. */
   get usable(): boolean {
-    return this.#state === 'up' && !this.#leftByUs;
+    return this.#phase.kind === 'up' && !this.#phase.left.has('us');
   }
 
   /** True when both sides have left: nothing is in progress here nor will be started. */
   get left(): boolean {
-    return this.#leftByUs && this.#leftByPeer;
+    return this.#phase.kind === 'up' && this.#phase.left.size === 2;
   }
 
   get remote(): Greeting | undefined {
-    return this.#remote;
+    return this.#phase.kind === 'greeting' ? undefined : this.#phase.remote;
   }
 
   /** The link's sequence number, equal on both sides: the dialling side counts its dials. */
   get sequence(): number {
-    return (this.dialledByUs ? this.#options.greeting : this.#remote)?.sequence ?? 0;
+    return (this.dialledByUs ? this.#options.greeting : this.remote)?.sequence ?? 0;
   }
 
   /** Our pending requests on this link. */
   get outstanding(): number {
-    return this.#rpc instanceof RpcClient ? this.#rpc.outstanding : this.#rpc === undefined ? 0 : 1;
+    if (this.#rpc.kind === 'open') return this.#rpc.client.outstanding;
+    return this.#rpc.kind === 'opening' ? 1 : 0;
   }
 
   /** Handles the control stream that the peer opened: answers its greeting. */
   acceptControl(stream: Stream): void {
-    if (this.dialledByUs || this.#control !== undefined || this.#state !== 'greeting') {
+    if (this.dialledByUs || this.#phase.kind !== 'greeting' || this.#phase.control !== undefined) {
       stream.abort(new SkeinError('stream-closed', 'this connection has its control stream'));
       return;
     }
@@ -173,28 +193,28 @@ export class Link {
   /** Sends a request over this link's request stream, which the first request opens. */
   request(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
     const rpc = this.#rpc;
-    if (rpc instanceof RpcClient && !rpc.closed) return rpc.request(method, body, options);
+    if (rpc.kind === 'open' && !rpc.client.closed) return rpc.client.request(method, body, options);
     return this.#openRpc().then((client) => client.request(method, body, options));
   }
 
   /** Sends a heartbeat, and counts a silent one if the peer sent nothing since the last. */
   heartbeat(): void {
-    if (this.#state !== 'up') return;
+    if (this.#phase.kind !== 'up') return;
     this.silentBeats = this.heard ? 0 : this.silentBeats + 1;
     this.heard = false;
-    this.#control?.send(HEARTBEAT).catch(() => {
+    this.#phase.control.send(HEARTBEAT).catch(() => {
       // A control stream that cannot send is closing; its read loop takes the link down.
     });
   }
 
   /** True if the process at the other end answers within `contestMs`. */
   probe(): Promise<boolean> {
-    if (this.#state !== 'up') return Promise.resolve(false);
+    if (this.#phase.kind !== 'up') return Promise.resolve(false);
     const { clock, limits } = this.#options;
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const timer = clock.after(limits.contestMs, () => resolve(false));
-    this.#probes.push(resolve);
-    this.#control?.send(PROBE).catch(() => resolve(false));
+    this.#phase.probes.push(resolve);
+    this.#phase.control.send(PROBE).catch(() => resolve(false));
     return promise.finally(() => timer.cancel());
   }
 
@@ -203,14 +223,15 @@ export class Link {
    * afterwards.
    */
   leave(): void {
-    if (!this.usable || this.streams > 0 || this.outstanding > 0) return;
-    this.#leftByUs = true;
-    this.#control?.send(LEAVE).catch(() => {});
+    if (this.#phase.kind !== 'up' || this.#phase.left.has('us')) return;
+    if (this.streams > 0 || this.outstanding > 0) return;
+    this.#phase.left.add('us');
+    this.#phase.control.send(LEAVE).catch(() => {});
   }
 
   /** Closes the connection at once. */
   close(reason: string): void {
-    if (this.#state === 'down') return;
+    if (this.#phase.kind === 'down') return;
     this.#down(reason);
     this.connection.abort(new SkeinError('peer-unreachable', reason));
   }
@@ -229,7 +250,7 @@ export class Link {
   }
 
   #useControl(control: FramedStream): void {
-    this.#control = control;
+    if (this.#phase.kind === 'greeting') this.#phase.control = control;
     if (this.dialledByUs) this.#greet(control);
     void this.#readControl(control);
   }
@@ -241,10 +262,13 @@ export class Link {
         const value = decode(frame);
         const refusal = parseRefusal(value);
         if (refusal !== undefined) return this.#refusedByPeer(refusal);
-        if (this.#state === 'greeting') await this.#greeted(control, value);
-        else if (value === 'leave') this.#leftByPeer = true;
+        const phase = this.#phase;
+        if (phase.kind === 'greeting') await this.#greeted(control, value);
         else if (value === 'probe') control.send(ALIVE).catch(() => {});
-        else if (value === 'alive') for (const tell of this.#probes.splice(0)) tell(true);
+        else if (phase.kind === 'up') {
+          if (value === 'leave') phase.left.add('peer');
+          else if (value === 'alive') for (const resolve of phase.probes.splice(0)) resolve(true);
+        }
       }
       this.close('the peer ended the connection');
     } catch (error) {
@@ -263,7 +287,8 @@ export class Link {
       return;
     }
     const refusal = await this.#options.check(this, remote);
-    if (this.#state !== 'greeting') return;
+    const phase = this.#phase;
+    if (phase.kind !== 'greeting') return;
     if (refusal !== undefined) {
       const { detail } = refusal;
       await control.send(refusalFrame(refusal)).catch(() => {});
@@ -276,11 +301,10 @@ export class Link {
       return;
     }
     if (!this.dialledByUs) this.#greet(control);
-    this.#remote = remote;
-    this.#state = 'up';
-    this.#deadline.cancel();
+    this.#phase = { kind: 'up', control, remote, probes: [], left: new Set() };
+    phase.deadline.cancel();
     this.#options.onUp(this);
-    this.#becomeReady.resolve();
+    phase.ready.resolve();
   }
 
   #refusedByPeer(refusal: Refusal): void {
@@ -289,34 +313,38 @@ export class Link {
   }
 
   async #openRpc(): Promise<RpcClient> {
-    if (this.#rpc instanceof Promise) return this.#rpc;
+    if (this.#rpc.kind === 'opening') return this.#rpc.opened;
     const { clock, limits } = this.#options;
     const signal = AbortSignal.timeout(limits.handshakeMs);
-    const opening = this.open(RPC_PROTOCOL, limits.rpcFrameBytesMax, signal).then((stream) => {
+    const opened = this.open(RPC_PROTOCOL, limits.rpcFrameBytesMax, signal).then((stream) => {
       return new RpcClient(stream, { clock, outstandingMax: limits.requestsOutstandingMax });
     });
-    this.#rpc = opening;
+    this.#rpc = { kind: 'opening', opened };
     try {
-      const client = await opening;
-      this.#rpc = client;
+      const client = await opened;
+      this.#rpc = { kind: 'open', client };
       return client;
     } catch (error) {
-      this.#rpc = undefined;
+      this.#rpc = { kind: 'none' };
       throw error;
     }
   }
 
   #down(reason: string): void {
-    if (this.#state === 'down') return;
-    this.#state = 'down';
-    this.#deadline.cancel();
-    for (const tell of this.#probes.splice(0)) tell(false);
+    const phase = this.#phase;
+    if (phase.kind === 'down') return;
+    this.#phase = { kind: 'down', remote: this.remote };
     const error = new SkeinError('peer-unreachable', `${this.peer}: ${reason}`, {
       retryable: true,
     });
-    this.#becomeReady.reject(error);
-    if (this.#rpc instanceof RpcClient) {
-      this.#rpc.stop(new SkeinError('stream-closed', error.message, { retryable: true }));
+    if (phase.kind === 'greeting') {
+      phase.deadline.cancel();
+      phase.ready.reject(error);
+    } else {
+      for (const resolve of phase.probes) resolve(false);
+    }
+    if (this.#rpc.kind === 'open') {
+      this.#rpc.client.stop(new SkeinError('stream-closed', error.message, { retryable: true }));
     }
     this.#options.onDown(this, reason);
   }
