@@ -12,15 +12,22 @@
  * dispose), whether a failure or a stop caused it, or both.
  */
 
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import { CellContext } from './cell-context.ts';
+import { RateMeter } from './inspection.ts';
 import { Mailbox } from './mailbox.ts';
-import { RateMeter } from './rate-meter.ts';
-import { RestartBudget } from './supervision.ts';
-import type { ActorInfo, ActorOptions, ActorRef, Behaviour, TellOutcome } from './types.ts';
+import type {
+  ActorInfo,
+  ActorOptions,
+  ActorRef,
+  Behaviour,
+  SupervisionOptions,
+  TellOutcome,
+} from './types.ts';
 
 /** The part of the actor system that a cell uses. */
 export interface CellHost {
@@ -56,6 +63,11 @@ type Phase = 'starting' | 'running' | 'waiting' | 'stopping' | 'stopped';
 const BATCH = 64;
 /** How long a stop waits for a pending receive or dispose. */
 const STOP_GRACE_MS = 5000;
+
+type Verdict =
+  | { readonly kind: 'restart'; readonly delayMs: number }
+  /** The restart budget is exceeded; `delayMs` is the backoff for an actor without a parent. */
+  | { readonly kind: 'escalate'; readonly delayMs: number };
 
 export class Cell<M, S> {
   readonly path: string;
@@ -356,5 +368,34 @@ function newIncarnation<S>(): Incarnation<S> {
 export function checkName(name: string): void {
   if (!/^[A-Za-z0-9][A-Za-z0-9._:-]*$/.test(name)) {
     throw new Error(`an actor's name has letters, digits, dots, colons and dashes, not ${name}`);
+  }
+}
+
+/** Supervision: restarts a failed actor with backoff, or escalates the failure. Pure. */
+class RestartBudget {
+  readonly #restartsMax: number;
+  readonly #windowMs: number;
+  readonly #initialMs: number;
+  readonly #maxMs: number;
+  readonly #random: Random;
+  /** Times of the failures within the window. */
+  #failuresMs: number[] = [];
+
+  constructor(options: SupervisionOptions, random: Random) {
+    this.#restartsMax = options.restartsMax ?? 10;
+    this.#windowMs = options.windowMs ?? 60_000;
+    this.#initialMs = options.backoffInitialMs ?? 100;
+    this.#maxMs = options.backoffMaxMs ?? 10_000;
+    this.#random = random;
+  }
+
+  /** Decides on a failure at `nowMs` (monotonic). */
+  failed(nowMs: number): Verdict {
+    this.#failuresMs = this.#failuresMs.filter((atMs) => nowMs - atMs < this.#windowMs);
+    const attempt = this.#failuresMs.length;
+    if (attempt >= this.#restartsMax) return { kind: 'escalate', delayMs: this.#maxMs };
+    this.#failuresMs.push(nowMs);
+    const { initialMs, maxMs } = { initialMs: this.#initialMs, maxMs: this.#maxMs };
+    return { kind: 'restart', delayMs: backoffMs(attempt, this.#random, { initialMs, maxMs }) };
   }
 }

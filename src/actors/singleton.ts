@@ -42,20 +42,9 @@ export type SingletonHostOptions = {
   readonly fence?: string;
 };
 
-export type SingletonOptions = {
-  /**
-   * Called once at registration, leading or not: warms caches, so that a new leader acts at once.
-   */
-  readonly warmUp?: (signal: AbortSignal) => void | Promise<void>;
-};
-
 export interface SingletonHost {
   /** Adds a singleton; its path is `/singletons/<name>` on the leader's node. */
-  register<M, S>(
-    name: string,
-    make: (scope: LeadershipScope) => Behaviour<M, S>,
-    options?: SingletonOptions,
-  ): void;
+  register<M, S>(name: string, make: (scope: LeadershipScope) => Behaviour<M, S>): void;
   /** Returns the current scope. */
   scope(): LeadershipScope | undefined;
   /** Ends the scope and stops following leadership. */
@@ -91,7 +80,6 @@ class Host implements SingletonHost {
   readonly #fence: string;
   readonly #log: Logger;
   readonly #registrations: Registration[] = [];
-  readonly #warm = new AbortController();
   readonly #unsubscribe: () => void;
   /** The current leadership by the latest event; the controller aborts when it ends. */
   #held: { readonly term: number; readonly controller: AbortController } | undefined;
@@ -106,11 +94,7 @@ class Host implements SingletonHost {
     this.#unsubscribe = options.onLeadership((change) => this.#onChange(change));
   }
 
-  register<M, S>(
-    name: string,
-    make: (scope: LeadershipScope) => Behaviour<M, S>,
-    options: SingletonOptions = {},
-  ): void {
+  register<M, S>(name: string, make: (scope: LeadershipScope) => Behaviour<M, S>): void {
     if (this.#registrations.some((other) => other.name === name)) {
       throw new Error(`the singleton ${name} is registered already`);
     }
@@ -118,7 +102,6 @@ class Host implements SingletonHost {
     const registration = { name, make } as Registration;
     this.#registrations.push(registration);
     this.#live?.supervisor.tell(registration);
-    if (options.warmUp !== undefined) void this.#warmUp(name, options.warmUp);
   }
 
   scope(): LeadershipScope | undefined {
@@ -128,7 +111,6 @@ class Host implements SingletonHost {
 
   async stop(): Promise<void> {
     this.#unsubscribe();
-    this.#warm.abort();
     this.#held?.controller.abort();
     this.#held = undefined;
     await this.#work();
@@ -180,7 +162,7 @@ class Host implements SingletonHost {
   async #leave(live: Live): Promise<void> {
     await this.#options.system.stop(live.supervisor);
     this.#live = undefined;
-    this.#log.info({ term: live.scope.term }, 'the cluster agents of this node have stopped');
+    this.#log.info({ term: live.scope.term }, 'the controllers of this node have stopped');
   }
 
   /** True when the fence is claimed and this node still leads. */
@@ -231,15 +213,7 @@ class Host implements SingletonHost {
       { name: SUPERVISOR },
     );
     this.#live = { scope, controller, supervisor };
-    this.#log.info({ term, agents: registrations.length }, 'the cluster agents run on this node');
-  }
-
-  async #warmUp(name: string, warmUp: NonNullable<SingletonOptions['warmUp']>): Promise<void> {
-    try {
-      await warmUp(this.#warm.signal);
-    } catch (error) {
-      this.#log.error({ name, error }, 'a warm-up failed');
-    }
+    this.#log.info({ term, controllers: registrations.length }, 'the controllers run on this node');
   }
 }
 

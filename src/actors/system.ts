@@ -4,25 +4,21 @@
  */
 
 import type { Clock } from '../lib/clock.ts';
-import { messageOf, SkeinError } from '../lib/errors.ts';
+import { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
-import { registerActorMetrics } from './actor-metrics.ts';
-import { type AskFailure, Asks } from './asks.ts';
 import { type AnyCell, Cell, type CellHost, checkName } from './cell.ts';
-import { DeadLetters } from './dead-letters.ts';
-import { nodeOf, replyIdOf, replyPath, rootPath } from './path.ts';
-import { type AskOptions, PathRef, ReplyPathRef } from './refs.ts';
-import { type LocalSystem, Remote } from './remote.ts';
-import type { OutboxOptions } from './remote-outbox.ts';
-import type { RemotePort } from './remote-port.ts';
+import { DeadLetters, registerActorMetrics } from './inspection.ts';
+import { type LocalSystem, Remote, type RemotePort } from './remote.ts';
 import type {
   ActorInfo,
   ActorOptions,
   ActorRef,
   ActorSystem,
   AnyRef,
+  AskFailure,
+  AskOptions,
   AskResult,
   Behaviour,
   DeadLetter,
@@ -43,8 +39,9 @@ export type ActorSystemComponents = {
 export type ActorSystemOptions = {
   /** This node's id. Default: that of the remote port. */
   readonly node?: string;
-  readonly outbox?: OutboxOptions;
 };
+
+const SCHEME = 'skein://';
 
 /** Starts an actor system. Throws if neither a remote port nor a node id is given. */
 export function createActorSystem(
@@ -61,9 +58,8 @@ class System implements ActorSystem, CellHost, LocalSystem {
   readonly log: Logger;
   readonly #top = new Map<string, AnyCell>();
   readonly #cells = new Map<string, AnyCell>();
-  readonly #asks: Asks;
   readonly #deadLetters = new DeadLetters();
-  readonly #remote: Remote | undefined;
+  #remote: Remote | undefined;
   #stopping = false;
 
   constructor(components: ActorSystemComponents, options: ActorSystemOptions) {
@@ -73,13 +69,12 @@ class System implements ActorSystem, CellHost, LocalSystem {
     this.clock = components.clock;
     this.random = components.random;
     this.log = components.logger;
-    this.#asks = new Asks(components.clock);
     const { remote, metrics } = components;
     if (metrics !== undefined) {
       const total = () => this.#deadLetters.total;
       registerActorMetrics(metrics, () => ({ tree: this.tree(), deadLetters: total() }));
     }
-    if (remote !== undefined) this.#remote = new Remote(remote, this, this.log, options.outbox);
+    if (remote !== undefined) this.#remote = new Remote(remote, this);
   }
 
   spawn<M, S>(behaviour: Behaviour<M, S>, options: ActorOptions): ActorRef<M> {
@@ -88,7 +83,7 @@ class System implements ActorSystem, CellHost, LocalSystem {
     if (this.#top.has(options.name)) {
       throw new Error(`there is an actor ${options.name} that has not stopped yet`);
     }
-    const place = { path: `${rootPath(this.node)}/${options.name}`, options };
+    const place = { path: `${SCHEME}${this.node}/${options.name}`, options };
     const cell = new Cell(this, undefined, place, behaviour);
     this.#top.set(options.name, cell);
     return this.reference(cell);
@@ -96,7 +91,7 @@ class System implements ActorSystem, CellHost, LocalSystem {
 
   resolve<M>(path: string): ActorRef<M> {
     nodeOf(path);
-    return new PathRef<M>(path, this);
+    return this.reference({ path });
   }
 
   async stop(ref: AnyRef): Promise<void> {
@@ -108,7 +103,7 @@ class System implements ActorSystem, CellHost, LocalSystem {
     const sum = (pick: (info: ActorInfo) => number) =>
       children.reduce((total, child) => total + pick(child), 0);
     return {
-      path: rootPath(this.node),
+      path: `${SCHEME}${this.node}`,
       depth: sum((child) => child.depth),
       capacity: sum((child) => child.capacity),
       processed: sum((child) => child.processed),
@@ -128,56 +123,28 @@ class System implements ActorSystem, CellHost, LocalSystem {
     // In reverse order of their start: later actors may depend on earlier ones.
     for (const cell of [...this.#top.values()].reverse()) await cell.stop();
     this.#remote?.stop();
-    this.#asks.failAll('aborted');
+    this.#remote = undefined;
   }
-
-  // Postman: called by references.
 
   deliver(path: string, message: unknown): TellOutcome {
-    if (nodeOf(path) !== this.node) return this.#deliverRemote(path, message);
-    const replyId = replyIdOf(path);
-    if (replyId !== undefined) {
-      this.#asks.answer(replyId, message);
-      return 'queued';
-    }
     const cell = this.#cells.get(path);
     if (cell !== undefined) return cell.tell(message);
-    this.deadLetter(path, message);
-    return 'dead';
-  }
-
-  answer(path: string, value: unknown): void {
-    this.deliver(path, value);
-  }
-
-  async ask(
-    path: string,
-    make: (replyTo: ReplyRef<unknown>) => unknown,
-    options: AskOptions,
-  ): Promise<AskResult<unknown>> {
     const node = nodeOf(path);
-    const { id, result } = this.#asks.open(node, options);
-    if (options.signal?.aborted) return result;
-    let unwatch = () => {};
-    try {
-      const message = make(new ReplyPathRef(replyPath(this.node, id), this));
-      const outcome =
-        node === this.node ? this.deliver(path, message) : this.#deliverRemote(path, message, id);
-      if (outcome === 'rejected' || outcome === 'dead') this.#asks.fail(id, outcome);
-      else if (node === this.node) {
-        unwatch = this.watchLocal(path, () => this.#asks.fail(id, 'dead'));
-      }
-    } catch (error) {
-      this.log.error({ path, error }, 'an ask could not be created');
-      this.#asks.fail(id, 'rejected');
-    }
-    return result.finally(() => unwatch());
+    const remote = node === this.node ? undefined : this.#remote;
+    if (remote?.tell(node, path, message)) return 'queued';
+    this.deadLetter(path, message);
+    return remote === undefined ? 'dead' : 'rejected';
   }
 
   // CellHost: called by cells.
 
-  reference<M>(cell: { readonly path: string }): ActorRef<M> {
-    return new PathRef<M>(cell.path, this);
+  /** A reference holds only the path, so it stays valid when the actor is spawned again. */
+  reference<M>({ path }: { readonly path: string }): ActorRef<M> {
+    return {
+      path,
+      tell: (message) => this.deliver(path, message),
+      ask: (make, options) => this.#ask(path, make, options),
+    };
   }
 
   register(cell: AnyCell): void {
@@ -189,20 +156,11 @@ class System implements ActorSystem, CellHost, LocalSystem {
     if (this.#top.get(cell.name) === cell) this.#top.delete(cell.name);
   }
 
-  watch(path: string, onDeath: () => void): () => void {
-    if (nodeOf(path) === this.node) return this.watchLocal(path, onDeath);
-    if (this.#remote !== undefined) return this.#remote.watch(path, onDeath);
-    queueMicrotask(onDeath);
-    return () => {};
-  }
-
   deadLetter(path: string, message: unknown): void {
     this.#deadLetters.add(path, message, this.clock.nowMs());
   }
 
-  // LocalSystem: called by the remote side.
-
-  watchLocal(path: string, onDeath: () => void): () => void {
+  watch(path: string, onDeath: () => void): () => void {
     const cell = this.#cells.get(path);
     if (cell !== undefined) return cell.watchDeath(onDeath);
     let wanted = true;
@@ -214,21 +172,43 @@ class System implements ActorSystem, CellHost, LocalSystem {
     };
   }
 
-  failAsk(replyId: number, reason: AskFailure): void {
-    this.#asks.fail(replyId, reason);
-  }
-
-  failAsksTo(node: string): void {
-    this.#asks.failNode(node);
-  }
-
-  #deliverRemote(path: string, message: unknown, replyId?: number): TellOutcome {
+  /** The first outcome counts: an answer after the deadline is dropped. */
+  async #ask<R>(
+    path: string,
+    make: (replyTo: ReplyRef<R>) => unknown,
+    { deadlineMs, signal }: AskOptions,
+  ): Promise<AskResult<R>> {
+    if (signal?.aborted) return { kind: 'failed', reason: 'aborted' };
+    if (nodeOf(path) !== this.node) return { kind: 'failed', reason: 'unreachable' };
+    const { promise, resolve } = Promise.withResolvers<AskResult<R>>();
+    const fail = (reason: AskFailure) => resolve({ kind: 'failed', reason });
+    const onAbort = () => fail('aborted');
+    signal?.addEventListener('abort', onAbort, { once: true });
+    const timer = this.clock.after(deadlineMs, () => fail('timeout'));
+    const unwatch = this.watch(path, () => fail('dead'));
     try {
-      if (this.#remote !== undefined) return this.#remote.tell(path, message, replyId);
+      const outcome = this.deliver(
+        path,
+        make({ tell: (value) => resolve({ kind: 'answered', value }) }),
+      );
+      if (outcome === 'rejected' || outcome === 'dead') fail(outcome);
     } catch (error) {
-      this.log.error({ path, error: messageOf(error) }, 'a message could not be sent');
+      this.log.error({ path, error }, 'an ask could not be created');
+      fail('rejected');
     }
-    this.deadLetter(path, message);
-    return 'dead';
+    return promise.finally(() => {
+      timer.cancel();
+      unwatch();
+      signal?.removeEventListener('abort', onAbort);
+    });
   }
+}
+
+/** Returns the node in `skein://<node>/<name>/...`. Throws if it is no actor path. */
+function nodeOf(path: string): string {
+  const end = path.indexOf('/', SCHEME.length);
+  if (!path.startsWith(SCHEME) || end <= SCHEME.length) {
+    throw new Error(`not an actor path: ${path}`);
+  }
+  return path.slice(SCHEME.length, end);
 }

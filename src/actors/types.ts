@@ -1,6 +1,6 @@
 /**
  * Actors: state plus a function from message to next state, a bounded mailbox, a parent that
- * supervises. References are location-transparent; delivery failures are values, not exceptions.
+ * supervises. Delivery failures are values, not exceptions.
  */
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -10,10 +10,12 @@ export type TellOutcome = 'queued' | 'coalesced' | 'rejected' | 'dead';
 
 export type AskResult<R> =
   | { readonly kind: 'answered'; readonly value: R }
-  | {
-      readonly kind: 'failed';
-      readonly reason: 'timeout' | 'rejected' | 'dead' | 'unreachable' | 'aborted';
-    };
+  | { readonly kind: 'failed'; readonly reason: AskFailure };
+
+/** `unreachable`: the actor is on another node; use a mesh request for an answer from there. */
+export type AskFailure = 'timeout' | 'rejected' | 'dead' | 'unreachable' | 'aborted';
+
+export type AskOptions = { readonly deadlineMs: number; readonly signal?: AbortSignal };
 
 export interface ActorRef<M> {
   /** `skein://<node>/<path>`. */
@@ -23,11 +25,8 @@ export interface ActorRef<M> {
    * stream.
    */
   tell(message: M): TellOutcome;
-  /** Sends the message that `make` builds around a one-shot reply reference. */
-  ask<R>(
-    make: (replyTo: ReplyRef<R>) => M,
-    options: { readonly deadlineMs: number; readonly signal?: AbortSignal },
-  ): Promise<AskResult<R>>;
+  /** Sends a local actor the message that `make` builds around a one-shot reply reference. */
+  ask<R>(make: (replyTo: ReplyRef<R>) => M, options: AskOptions): Promise<AskResult<R>>;
 }
 
 /**
@@ -36,9 +35,8 @@ export interface ActorRef<M> {
  */
 export type AnyRef = ActorRef<never>;
 
-/** The address of an answer; can be encoded by msgpack. */
+/** Receives the answer of an ask. */
 export interface ReplyRef<R> {
-  readonly path: string;
   tell(value: R): void;
 }
 
@@ -82,7 +80,7 @@ export interface ActorContext<M> {
   /** Delivers `message` to self after `delayMs`, replacing a timer with the same key. */
   startTimer(key: string, delayMs: number, message: M): void;
   cancelTimer(key: string): void;
-  /** Delivers `message` to self when `ref` stops or its node is unreachable. */
+  /** Delivers `message` to self when the local actor `ref` stops, or does not exist. */
   watch(ref: AnyRef, message: M): void;
   /**
    * Runs asynchronous work and delivers its outcome as a message; an error without `failed` crashes

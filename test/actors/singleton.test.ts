@@ -139,18 +139,6 @@ t.test('singleton: one registered late starts in the running scope', async (t) =
   t.strictSame(terms, [4]);
 });
 
-t.test('singleton: a follower warms up, until the host stops', async (t) => {
-  const { host } = createStage(t);
-  let warm: AbortSignal | undefined;
-  const warmUp = (signal: AbortSignal): void => {
-    warm = signal;
-  };
-  host.register('warm', () => scripted(), { warmUp });
-  t.equal(warm?.aborted, false);
-  await host.stop();
-  t.equal(warm?.aborted, true);
-});
-
 t.test(
   'singleton: any interleaving of gains and losses leaves at most one, and the right one',
   async (t) => {
