@@ -15,7 +15,7 @@ import { ReadySnapshot } from './scheduler/ready-snapshot.ts';
 import { addClaimIndex } from './statefulset/claims.ts';
 
 /** Starts the caches of all stored kinds and the shared indexes; they are kept from then on. */
-export function keepReady(client: Client, kinds: readonly ResourceKind[]): void {
+export function startStandbyCaches(client: Client, kinds: readonly ResourceKind[]): void {
   for (const { kind, computed } of kinds) {
     if (computed === undefined) client.informer(kind as KindName);
   }

@@ -1,5 +1,5 @@
 /**
- * A new leader's first seconds, in one process without a network: the cluster agents start on a standby that holds 100,000 objects,
+ * A new leader's first seconds, in one process without a network: the controllers start on a standby that holds 100,000 objects,
  * 9,000 pods and 300 definitions among them, and a Deployment is made at once. By hand:
  *
  *     node --expose-gc scripts/lib/bench-takeover.ts [pods]
@@ -8,7 +8,11 @@
  */
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { CLUSTER_FENCE, clusterAgents, keepReady } from '../../agents/cluster/index.ts';
+import {
+  CLUSTER_FENCE,
+  createControllers,
+  startStandbyCaches,
+} from '../../agents/cluster/index.ts';
 import { createSingletonHost } from '../../src/actors/singleton.ts';
 import { createActorSystem } from '../../src/actors/system.ts';
 import { createVerbs } from '../../src/api/verbs/index.ts';
@@ -176,7 +180,7 @@ await fill();
 console.log(`${store.usage().objects} objects, ${store.count('/core/pods/')} pods among them`);
 const before = heapMib();
 const beforeCpu = cpuMs();
-keepReady(client, allKinds);
+startStandbyCaches(client, allKinds);
 await Promise.all(
   allKinds.flatMap(({ kind, computed }) =>
     computed === undefined ? [client.informer(kind as KindName).whenSynced()] : [],
@@ -186,7 +190,7 @@ console.log(`standby ready after ${Math.round(cpuMs() - beforeCpu)} ms of proces
 await sleep(SETTLE_MS);
 console.log(`heap ${before.toFixed(0)} MiB, with what a standby keeps ${heapMib().toFixed(0)} MiB`);
 
-const agents = clusterAgents(
+const controllers = createControllers(
   { client, clock, random, logger },
   { kinds: allKinds, caCertificate: 'x' },
 );
@@ -205,10 +209,10 @@ const host = createSingletonHost({
     return () => {};
   },
 });
-for (const { name, singleton } of agents) {
+for (const { name, behaviour } of controllers) {
   // No node sends heartbeats here: all would be declared dead.
   if (name === 'node-lifecycle') continue;
-  host.register(name, singleton);
+  host.register(name, behaviour);
 }
 const late = { metadata: { labels: { app: 'late' } }, spec: template.spec };
 await client.create('Deployment', {

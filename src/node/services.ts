@@ -13,7 +13,7 @@ import { VERSION } from '../lib/version.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
 import { serveContainerStreams } from '../mesh/container-server.ts';
 import { serveJoin } from '../mesh/join.ts';
-import { startClusterAgents } from './agents/cluster-agents.ts';
+import { startControllers } from './agents/controllers.ts';
 import { startClusterImages } from './agents/node-images.ts';
 import { nodeDetails, serveNodeInside } from './agents/node-inside.ts';
 import { createNodeNetwork } from './agents/node-network.ts';
@@ -123,11 +123,11 @@ export async function startServices(context: ServiceContext): Promise<void> {
   health.watchPods(podsAgent);
   serveContainerStreams(mesh, podsAgent.streams);
   signal.throwIfAborted();
-  const clusterAgents = startClusterAgents(
+  const controllers = startControllers(
     { ...shared, core, actors, usage, client: api.client, authorizer: api.authorizer },
     config,
   );
-  stops.add('cluster agents', () => clusterAgents.stop());
+  stops.add('controllers', () => controllers.stop());
   const readiness = () => health.reportedReadiness();
   const endHeartbeats = startHeartbeats({ ...core, clock, actors, readiness }, config.nodeName);
   stops.add('heartbeats', async () => endHeartbeats());

@@ -8,7 +8,7 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { RequestedSubject } from '../../../src/resources/certificates/signers.ts';
 import type { CertificateSigningRequest } from '../../../src/resources/generated/kinds.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import {
   approvingPermission,
@@ -39,8 +39,8 @@ const LIFETIME_MS = 365 * 86_400_000;
 /** Timers do not notice adjustments of the wall clock. */
 const RECHECK_MS = 600_000;
 
-/** The controller of certificate requests as a cluster singleton. */
-export function createCertificatesController(deps: ClusterAgentDeps, signer: CertificateSigner) {
+/** Creates the controller of certificate requests. */
+export function createCertificatesController(deps: ControllerDeps, signer: CertificateSigner) {
   return controller(deps, { name: NAME, component: 'certificate-controller' }, (context) => {
     const { client, clock } = context;
     return runReconciler({

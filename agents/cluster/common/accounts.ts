@@ -1,5 +1,5 @@
 /**
- * Identities of the cluster agents: each acts as the upstream controller with the same task, and
+ * Identities of the controllers: each acts as the upstream controller with the same task, and
  * has its roles. Tasks of upstream's API server itself run as `system:apiserver`.
  */
 

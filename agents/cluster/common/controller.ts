@@ -1,5 +1,5 @@
 /**
- * The common shell of cluster agents: an actor that runs one controller inside a leadership scope.
+ * The common shell of controllers: an actor that runs one controller inside a leadership scope.
  * Everything that a controller starts uses one signal, which fires when leadership ends or the
  * actor stops; all its writes carry the scope's term. A controller that throws crashes its actor,
  * and supervision restarts it.
@@ -13,8 +13,8 @@ import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { identityOf } from './accounts.ts';
 
-/** Dependencies of every cluster agent. */
-export type ClusterAgentDeps = {
+/** Dependencies of every controller. */
+export type ControllerDeps = {
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
@@ -22,7 +22,7 @@ export type ClusterAgentDeps = {
 };
 
 /** The context of a running controller. */
-export type ControllerContext = ClusterAgentDeps & {
+export type ControllerContext = ControllerDeps & {
   /** Fires when leadership ends or the actor stops. */
   readonly signal: AbortSignal;
   readonly term: number;
@@ -39,32 +39,37 @@ export type ControllerOptions = {
 };
 
 /**
- * A controller: resolves when its signal has fired and all its work has ended; throws to be
- * restarted.
+ * The body of a controller: resolves when its signal has fired and all its work has ended; throws
+ * to be restarted.
  */
 export type RunController = (context: ControllerContext) => Promise<void>;
 
-export type ControllerMessage = { readonly kind: 'ended' };
-export type Singleton<M> = (scope: LeadershipScope) => Behaviour<M, ControllerState>;
-export type ControllerState = { readonly stop: () => void };
+/** A controller as it is registered: `behaviour(scope)` runs under `name` while this node leads. */
+export type Controller = {
+  readonly name: string;
+  // Senders know a controller's message type from its protocol.
+  readonly behaviour: (scope: LeadershipScope) => Behaviour<never, unknown>;
+};
+
+type Ended = { readonly kind: 'ended' };
 
 /**
- * The fence of cluster agents: only the newest term may write. It is claimed before a scope opens.
+ * The fence of controllers: only the newest term may write. It is claimed before a scope opens.
  */
 export const CLUSTER_FENCE = 'cluster-agents';
 
-/** Creates a singleton from a controller. */
+/** Declares a controller that receives no messages; it runs `run` in each term of leadership. */
 export function controller(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: ControllerOptions,
   run: RunController,
-): Singleton<ControllerMessage> {
-  return (scope) => ({
+): Controller {
+  return actorController<Ended, { readonly stop: () => void }>(options.name, (scope) => ({
     init(actor) {
       const { context, stop } = openContext(deps, options, scope, actor);
       actor.pipe(
         () => run(context).then(() => undefined, rethrowUnlessEnded(context.signal)),
-        (): ControllerMessage => ({ kind: 'ended' }),
+        (): Ended => ({ kind: 'ended' }),
       );
       return { stop };
     },
@@ -73,12 +78,20 @@ export function controller(
       return state;
     },
     dispose: (state) => state.stop(),
-  });
+  }));
+}
+
+/** Declares a controller with messages of its own; its `init` calls `openContext`. */
+export function actorController<M, S>(
+  name: string,
+  behaviour: (scope: LeadershipScope) => Behaviour<M, S>,
+): Controller {
+  return { name, behaviour: behaviour as unknown as Controller['behaviour'] };
 }
 
 /** The context of a controller that is an actor with messages of its own. */
 export function openContext<M>(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: ControllerOptions,
   scope: LeadershipScope,
   actor: ActorContext<M>,

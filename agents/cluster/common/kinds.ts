@@ -1,4 +1,4 @@
-/** Generated types of the kinds that cluster agents use. */
+/** Generated types of the kinds that controllers use. */
 
 export type {
   Affinity,

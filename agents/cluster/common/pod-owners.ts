@@ -13,7 +13,7 @@ import type {
   ObjectKey,
   ReconcileResult,
 } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from './controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from './controller.ts';
 import type { Pod } from './kinds.ts';
 import { addOwnerIndex } from './owner-index.ts';
 import { controllerOf, type PodOwner } from './owners.ts';
@@ -73,9 +73,9 @@ export function ownersOf<K extends 'ReplicaSet' | 'DaemonSet' | 'StatefulSet' | 
   };
 }
 
-/** Creates a cluster singleton from a controller that owns pods. */
+/** Declares a controller that owns pods. */
 export function podOwnersController<T extends Pick<PodOwner, 'metadata'>>(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: PodOwnersOptions<T>,
   start: (context: ControllerContext, keeper: PodKeeper) => PodOwnersWork<T>,
 ) {

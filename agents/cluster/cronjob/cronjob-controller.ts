@@ -5,7 +5,7 @@ import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { CronJob, CronJobStatus, Job } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { byName, controllerOf } from '../common/owners.ts';
@@ -18,8 +18,8 @@ const NAME = 'cronjob';
 /** Maximum delay until a schedule is evaluated again, since clocks may be adjusted. */
 const LOOK_AGAIN_MS = 600_000;
 
-/** The CronJob controller as a cluster singleton. */
-export function createCronJobController(deps: ClusterAgentDeps) {
+/** Creates the CronJob controller. */
+export function createCronJobController(deps: ControllerDeps) {
   return controller(deps, { name: NAME, component: 'cronjob-controller' }, (context) => {
     const { client } = context;
     addOwnerIndex(client.informer('Job'));

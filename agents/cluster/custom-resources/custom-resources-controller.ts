@@ -12,7 +12,7 @@ import { isTrue, withCondition } from '../../../src/resources/apiextensions/name
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../common/accounts.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { isoSeconds } from '../common/times.ts';
 
@@ -26,8 +26,8 @@ const RECHECK_MS = 1_000;
 /** Maximum of concurrent deletions. */
 const PARALLEL_MAX = 32;
 
-/** The CustomResourceDefinition controller as a cluster singleton. */
-export function createCustomResourcesController(deps: ClusterAgentDeps) {
+/** Creates the CustomResourceDefinition controller. */
+export function createCustomResourcesController(deps: ControllerDeps) {
   return controller(
     deps,
     { name: NAME, component: 'custom-resources-controller', account: API_SERVER },

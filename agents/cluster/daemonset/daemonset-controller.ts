@@ -4,7 +4,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
-import type { ClusterAgentDeps, ControllerContext } from '../common/controller.ts';
+import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { DaemonSet, Node, Pod } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
@@ -19,8 +19,8 @@ import { sameStatus } from '../common/statuses.ts';
 import { daemonPod, ownerOf } from './daemon-pod.ts';
 import { decideDaemons } from './decide-daemonset.ts';
 
-/** The DaemonSet controller as a cluster singleton. */
-export function createDaemonSetController(deps: ClusterAgentDeps) {
+/** Creates the DaemonSet controller. */
+export function createDaemonSetController(deps: ControllerDeps) {
   const owners = ownersOf('DaemonSet');
   return podOwnersController(
     deps,

@@ -9,7 +9,7 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Deployment, Pod, ReplicaSet } from '../common/kinds.ts';
 import { addOwnerIndex, claimable, ownedBy } from '../common/owner-index.ts';
 import { byName, controllerOf, controllerReference, decideClaim } from '../common/owners.ts';
@@ -30,8 +30,8 @@ import { isRecreate, sizeOf } from './sizes.ts';
 
 const NAME = 'deployment';
 
-/** The Deployment controller as a cluster singleton. */
-export function createDeploymentController(deps: ClusterAgentDeps) {
+/** Creates the Deployment controller. */
+export function createDeploymentController(deps: ControllerDeps) {
   return controller(deps, { name: NAME, component: 'deployment-controller' }, (context) =>
     new DeploymentController(context).run(),
   );

@@ -7,7 +7,7 @@ import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { Pod } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
@@ -20,8 +20,8 @@ const NAME = 'disruption';
 
 type Sized = KubeObject & { readonly spec: { readonly replicas?: number | undefined } };
 
-/** The disruption controller as a cluster singleton. */
-export function createDisruptionController(deps: ClusterAgentDeps) {
+/** Creates the disruption controller. */
+export function createDisruptionController(deps: ControllerDeps) {
   return controller(
     deps,
     { name: NAME, component: 'controllermanager', account: 'disruption-controller' },

@@ -3,7 +3,7 @@
 import { parseKey } from '../../../src/client/keys.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { isManaged } from '../common/endpoint-pods.ts';
 import type { EndpointSlice } from '../common/kinds.ts';
 import { deleteIfPresent } from '../common/remove.ts';
@@ -19,8 +19,8 @@ const NAME = 'endpoint-slices';
 const INDEX = 'endpoint-slices/service';
 const ZONE = 'topology.kubernetes.io/zone';
 
-/** The EndpointSlice controller as a cluster singleton. */
-export function createEndpointSlicesController(deps: ClusterAgentDeps) {
+/** Creates the EndpointSlice controller. */
+export function createEndpointSlicesController(deps: ControllerDeps) {
   return controller(
     deps,
     { name: NAME, component: 'endpoint-slice-controller', account: 'endpointslice-controller' },

@@ -3,7 +3,7 @@
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { isManaged } from '../common/endpoint-pods.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { podsOf, podWatch, serviceWatch } from '../common/service-watches.ts';
@@ -11,8 +11,8 @@ import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
 const NAME = 'endpoints';
 
-/** The Endpoints controller as a cluster singleton. */
-export function createEndpointsController(deps: ClusterAgentDeps) {
+/** Creates the Endpoints controller. */
+export function createEndpointsController(deps: ControllerDeps) {
   return controller(
     deps,
     { name: NAME, component: 'endpoint-controller' },

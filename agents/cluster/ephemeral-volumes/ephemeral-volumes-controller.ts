@@ -7,15 +7,15 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { controllerOf } from '../common/owners.ts';
 import { claimConflict, ephemeralClaims } from './decide-ephemeral-volumes.ts';
 
 const NAME = 'ephemeral-volumes';
 
-/** The controller of ephemeral volumes as a cluster singleton. */
-export function createEphemeralVolumesController(deps: ClusterAgentDeps) {
+/** Creates the controller of ephemeral volumes. */
+export function createEphemeralVolumesController(deps: ControllerDeps) {
   return controller(
     deps,
     { name: NAME, component: 'ephemeral_volume', account: 'ephemeral-volume-controller' },

@@ -5,7 +5,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
-import type { ClusterAgentDeps, ControllerContext } from '../common/controller.ts';
+import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { Job, Pod } from '../common/kinds.ts';
 import { ownedBy } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
@@ -22,8 +22,8 @@ import { addTrackedIndex, TRACKED_INDEX, trackedKeys } from './tracked-index.ts'
 /** The value of `managedBy` for Jobs of this controller, if it is set. */
 const OWN_NAME = 'kubernetes.io/job-controller';
 
-/** The Job controller as a cluster singleton. */
-export function createJobController(deps: ClusterAgentDeps) {
+/** Creates the Job controller. */
+export function createJobController(deps: ControllerDeps) {
   const owners = ownersOf('Job');
   return podOwnersController(
     deps,

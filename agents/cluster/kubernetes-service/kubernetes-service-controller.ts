@@ -8,7 +8,7 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../common/accounts.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node } from '../common/kinds.ts';
 import { sameStatus } from '../common/statuses.ts';
 import {
@@ -28,9 +28,9 @@ export type KubernetesServiceOptions = {
 const NAME = 'kubernetes-service';
 const KEY = { namespace: 'default', name: 'kubernetes' };
 
-/** The controller of the Service `kubernetes` as a cluster singleton. */
+/** Creates the controller of the Service `kubernetes`. */
 export function createKubernetesServiceController(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: KubernetesServiceOptions = {},
 ) {
   const { serviceIp = '10.96.0.1', apiPort = 6443 } = options;

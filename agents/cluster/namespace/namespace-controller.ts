@@ -14,7 +14,7 @@ import {
   type SweptKind,
   sweptKinds,
 } from '../common/cluster-kinds.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Namespace } from '../common/kinds.ts';
 import { sameStatus } from '../common/statuses.ts';
 import {
@@ -37,8 +37,8 @@ const RECHECK_MS = 1000;
 /** Maximum of concurrent deletions. */
 const PARALLEL_MAX = 32;
 
-/** The namespace controller as a cluster singleton. */
-export function createNamespaceController(deps: ClusterAgentDeps, options: NamespaceOptions) {
+/** Creates the namespace controller. */
+export function createNamespaceController(deps: ControllerDeps, options: NamespaceOptions) {
   const builtIn = sweptKinds(options.kinds);
   return controller(deps, { name: NAME, component: 'namespace-controller' }, async (context) => {
     const kinds = new KindsInUse(context.client, builtIn, (kind) =>

@@ -11,8 +11,9 @@ import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/rec
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import {
-  type ClusterAgentDeps,
+  actorController,
   type ControllerContext,
+  type ControllerDeps,
   openContext,
 } from '../common/controller.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
@@ -43,9 +44,12 @@ const NAME = 'node-lifecycle';
 /** Maximum of queued heartbeats; one per node suffices, since a newer one replaces an older one. */
 const MAILBOX_MAX = 4096;
 
-/** The node-lifecycle actor as a cluster singleton. */
-export function createNodeLifecycle(deps: ClusterAgentDeps, options: NodeLifecycleOptions = {}) {
-  return (scope: LeadershipScope): Behaviour<NodeLifecycleMessage, NodeLifecycle> => ({
+/** Creates the node-lifecycle controller. */
+export function createNodeLifecycleController(
+  deps: ControllerDeps,
+  options: NodeLifecycleOptions = {},
+) {
+  const behaviour = (scope: LeadershipScope): Behaviour<NodeLifecycleMessage, NodeLifecycle> => ({
     mailbox: {
       capacity: MAILBOX_MAX,
       onFull: (message) =>
@@ -83,6 +87,7 @@ export function createNodeLifecycle(deps: ClusterAgentDeps, options: NodeLifecyc
     },
     dispose: (lifecycle) => lifecycle.dispose(),
   });
+  return actorController(NAME, behaviour);
 }
 
 class NodeLifecycle {

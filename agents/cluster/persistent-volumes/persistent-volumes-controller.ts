@@ -13,7 +13,7 @@ import {
   STORAGE_PROVISIONER_BETA,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type {
   Node,
   PersistentVolume,
@@ -44,9 +44,9 @@ export type PersistentVolumesOptions = {
 
 const NAME = 'persistent-volumes';
 
-/** The PersistentVolume controller as a cluster singleton. */
+/** Creates the PersistentVolume controller. */
 export function createPersistentVolumesController(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: PersistentVolumesOptions = {},
 ) {
   return controller(

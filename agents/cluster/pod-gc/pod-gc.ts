@@ -7,7 +7,7 @@
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 
@@ -18,8 +18,8 @@ export type PodGcOptions = {
 
 const NAME = 'pod-gc';
 
-/** The pod garbage collector as a cluster singleton. */
-export function createPodGc(deps: ClusterAgentDeps, options: PodGcOptions = {}) {
+/** Creates the pod garbage collector. */
+export function createPodGcController(deps: ControllerDeps, options: PodGcOptions = {}) {
   const quarantineMs = options.quarantineMs ?? 40_000;
   return controller(deps, { name: NAME, component: 'pod-garbage-collector' }, (context) => {
     addNodeIndex(context.client.informer('Pod'));

@@ -20,7 +20,7 @@ import {
   type SweptKind,
   sweptKinds,
 } from '../common/cluster-kinds.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Pod, ResourceQuota } from '../common/kinds.ts';
 import { sameStatus } from '../common/statuses.ts';
 import { mayReleaseQuota } from './decide-quota.ts';
@@ -34,8 +34,8 @@ const NAME = 'quota';
 /** Deletions come in bursts; one count covers all within this time. */
 const GATHER_MS = 50;
 
-/** The quota controller as a cluster singleton. */
-export function createQuotaController(deps: ClusterAgentDeps, options: QuotaOptions) {
+/** Creates the quota controller. */
+export function createQuotaController(deps: ControllerDeps, options: QuotaOptions) {
   const builtIn = sweptKinds(options.kinds);
   return controller(deps, { name: NAME, component: 'resourcequota-controller' }, (context) =>
     run(context, builtIn),

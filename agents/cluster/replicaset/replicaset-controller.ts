@@ -5,7 +5,7 @@
 
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
-import type { ClusterAgentDeps, ControllerContext } from '../common/controller.ts';
+import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { Pod, ReplicaSet } from '../common/kinds.ts';
 import { ownedBy } from '../common/owner-index.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
@@ -17,17 +17,17 @@ import { sameStatus } from '../common/statuses.ts';
 import { decideReplicas, decideStatus } from './decide-replicaset.ts';
 import { REPLICA_SETS, REPLICATION_CONTROLLERS, type ReplicaKind } from './replica-kinds.ts';
 
-/** The ReplicaSet controller as a cluster singleton. */
-export function createReplicaSetController(deps: ClusterAgentDeps) {
+/** Creates the ReplicaSet controller. */
+export function createReplicaSetController(deps: ControllerDeps) {
   return createController(deps, REPLICA_SETS);
 }
 
 /** The same controller for ReplicationControllers. */
-export function createReplicationManager(deps: ClusterAgentDeps) {
+export function createReplicationControllerController(deps: ControllerDeps) {
   return createController(deps, REPLICATION_CONTROLLERS);
 }
 
-function createController(deps: ClusterAgentDeps, kind: ReplicaKind) {
+function createController(deps: ControllerDeps, kind: ReplicaKind) {
   const { name, component } = kind;
   return podOwnersController(
     deps,

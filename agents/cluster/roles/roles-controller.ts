@@ -9,7 +9,7 @@ import type { Client, KindMap, ReconcileResult } from '../../../src/client/types
 import { invariant } from '../../../src/lib/invariant.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import { API_SERVER } from '../common/accounts.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { aggregatedRules, completeBinding, completeRole } from './decide-roles.ts';
 import { type DefaultPolicy, defaultPolicy } from './default-policy.ts';
 
@@ -19,8 +19,8 @@ const AGGREGATION = 'aggregation';
 
 type PolicyKind = keyof DefaultPolicy;
 
-/** The controller of default and aggregated roles as a cluster singleton. */
-export function createRolesController(deps: ClusterAgentDeps) {
+/** Creates the controller of default and aggregated roles. */
+export function createRolesController(deps: ControllerDeps) {
   const names = {
     name: NAME,
     component: 'clusterrole-aggregation-controller',

@@ -6,7 +6,7 @@
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { ConfigMap, ServiceAccount } from '../common/kinds.ts';
 import { sameStatus } from '../common/statuses.ts';
 
@@ -21,9 +21,9 @@ const ROOT_CA = 'kube-root-ca.crt';
 const DESCRIPTION =
   'Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.';
 
-/** The ServiceAccount controller as a cluster singleton. */
+/** Creates the ServiceAccount controller. */
 export function createServiceAccountController(
-  deps: ClusterAgentDeps,
+  deps: ControllerDeps,
   options: ServiceAccountOptions,
 ) {
   const names = { name: NAME, component: 'service-account-controller' };

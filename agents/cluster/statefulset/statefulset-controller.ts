@@ -6,7 +6,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
-import type { ClusterAgentDeps, ControllerContext } from '../common/controller.ts';
+import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
@@ -32,8 +32,8 @@ import { ordinalOf, ownerOf, statefulPod } from './identity.ts';
 const AWAY_MS = 300;
 const CHANGES_ONLY = { changesOnly: true };
 
-/** The StatefulSet controller as a cluster singleton. */
-export function createStatefulSetController(deps: ClusterAgentDeps) {
+/** Creates the StatefulSet controller. */
+export function createStatefulSetController(deps: ControllerDeps) {
   const owners = ownersOf('StatefulSet');
   return podOwnersController(
     deps,

@@ -3,7 +3,7 @@
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { Secret } from '../common/kinds.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import {
@@ -31,8 +31,8 @@ const TOKEN_SECONDS = 100 * 365 * 86_400;
 /** Timers do not notice adjustments of the wall clock. */
 const RECHECK_MS = 600_000;
 
-/** The token Secret controller as a cluster singleton. */
-export function createTokenSecretsController(deps: ClusterAgentDeps, options: TokenSecretsOptions) {
+/** Creates the token Secret controller. */
+export function createTokenSecretsController(deps: ControllerDeps, options: TokenSecretsOptions) {
   return controller(
     deps,
     { name: NAME, component: 'tokens-controller', account: 'system:kube-controller-manager' },

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { CLUSTER_FENCE } from '../../../agents/cluster/common/controller.ts';
 import type { Pod } from '../../../agents/cluster/common/kinds.ts';
-import { clusterAgents } from '../../../agents/cluster/index.ts';
+import { createControllers } from '../../../agents/cluster/index.ts';
 import { createActorSystem } from '../../../src/actors/system.ts';
 import { createLocalClient, type LocalClient } from '../../../src/client/local-client.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
@@ -52,9 +52,9 @@ async function start(t: Test) {
   const scope = new AbortController();
   await store.claimFence(CLUSTER_FENCE, 1);
   const deps = { client, clock, random, logger };
-  for (const agent of clusterAgents(deps, { kinds: allKinds, caCertificate: CA })) {
+  for (const agent of createControllers(deps, { kinds: allKinds, caCertificate: CA })) {
     if (!AGENTS.includes(agent.name)) continue;
-    system.spawn(agent.singleton({ term: 1, signal: scope.signal }), { name: agent.name });
+    system.spawn(agent.behaviour({ term: 1, signal: scope.signal }), { name: agent.name });
   }
   t.teardown(async () => {
     scope.abort();

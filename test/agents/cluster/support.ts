@@ -1,23 +1,19 @@
 /**
- * A cluster in one process for the tests of cluster agents: the real store, verbs and client, virtual time, the
+ * A cluster in one process for the tests of controllers: the real store, verbs and client, virtual time, the
  * agents under test, and fake nodes that run what is bound to them.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Controller } from '../../../agents/cluster/common/controller.ts';
 import { CLUSTER_FENCE } from '../../../agents/cluster/common/controller.ts';
 import type { Node, Pod } from '../../../agents/cluster/common/kinds.ts';
 import {
-  type ClusterAgentsOptions,
-  clusterAgents,
-  keepReady,
+  type ControllersOptions,
+  createControllers,
+  startStandbyCaches,
 } from '../../../agents/cluster/index.ts';
 import { createActorSystem } from '../../../src/actors/system.ts';
-import type {
-  ActorRef,
-  ActorSystem,
-  Behaviour,
-  LeadershipScope,
-} from '../../../src/actors/types.ts';
+import type { ActorRef, ActorSystem } from '../../../src/actors/types.ts';
 import { createPermissions } from '../../../src/api/auth/authorization-modes.ts';
 import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
 import type { TokenIssuer } from '../../../src/api/types.ts';
@@ -39,7 +35,7 @@ export const CA = '-----BEGIN CERTIFICATE-----\ntest\n-----END CERTIFICATE-----\
 export type TestClusterOptions = {
   readonly seed?: number;
   readonly logger?: Logger;
-  readonly agents?: Partial<ClusterAgentsOptions>;
+  readonly agents?: Partial<ControllersOptions>;
   /** How long pods tolerate silence and unreadiness when they do not say. Default 300. */
   readonly tolerationSeconds?: number;
   /** Issues tokens of service accounts. Default: nobody does. */
@@ -109,7 +105,7 @@ export class TestCluster {
     const term = ++this.term;
     await this.store.claimFence(CLUSTER_FENCE, term);
     const logger = this.#options.logger ?? silentLogger;
-    const agents = clusterAgents(
+    const agents = createControllers(
       { client: this.clientOfAgents, clock: this.clock, random: this.random, logger },
       { kinds: allKinds, caCertificate: CA, ...this.#options.agents },
     );
@@ -117,23 +113,19 @@ export class TestCluster {
     for (const name of names) {
       const agent = agents.find((one) => one.name === name);
       if (!agent) throw new Error(`no agent is called ${name}`);
-      started.set(name, this.spawn(`${name}-${term}`, agent.singleton, term));
+      started.set(name, this.spawn(`${name}-${term}`, agent, term));
     }
     return started;
   }
 
   /** Has the caches filled, as on a node that does not lead yet. */
   async warmUp(): Promise<void> {
-    keepReady(this.clientOfAgents, allKinds);
+    startStandbyCaches(this.clientOfAgents, allKinds);
     await this.pass(5);
   }
 
-  spawn<M, S>(
-    name: string,
-    singleton: (scope: LeadershipScope) => Behaviour<M, S>,
-    term: number,
-  ): ActorRef<M> {
-    const behaviour = singleton({ term, signal: this.#scope.signal });
+  spawn(name: string, controller: Controller, term: number): ActorRef<never> {
+    const behaviour = controller.behaviour({ term, signal: this.#scope.signal });
     return this.system.spawn(behaviour, { name });
   }
 

@@ -1,6 +1,6 @@
 /** The product's modules that the simulation of agents uses, all from one copy. */
 
-import type * as clusterAgents from '../../../agents/cluster/index.ts';
+import type * as controllers from '../../../agents/cluster/index.ts';
 import type * as podsAgent from '../../../agents/node/pods/pods-agent.ts';
 import type * as proxy from '../../../agents/node/proxy/proxy.ts';
 import type * as singleton from '../../../src/actors/singleton.ts';
@@ -17,7 +17,7 @@ import type * as memoryRuntime from '../../agents/node/pods/memory-runtime.ts';
 import type * as memoryNftables from '../../agents/node/proxy/memory-nftables.ts';
 import type { Product } from '../world/product.ts';
 
-export type AgentDoors = Pick<typeof clusterAgents, 'clusterAgents' | 'CLUSTER_FENCE'> &
+export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER_FENCE'> &
   Pick<typeof podsAgent, 'createPodsAgent'> &
   Pick<typeof memoryRuntime, 'MemoryRuntime'> &
   Pick<typeof memoryNftables, 'MemoryNftables'> &

@@ -14,9 +14,9 @@ import { type Change, ClusterView, controllerUid, isLive, isMember } from './vie
 type Fence = NonNullable<Transaction['fence']>;
 type Facts = Readonly<Record<string, unknown>>;
 
-/** The fence of the cluster agents. */
+/** The fence of the controllers. */
 const FENCE = 'cluster-agents';
-/** Resources that only cluster agents write, except for deletions. */
+/** Resources that only controllers write, except for deletions. */
 const OF_AGENTS_ALONE = new Set(['endpoints', 'endpointslices']);
 /**
  * Minimum time before a pod is evicted from an unreachable node: its toleration, minus the
@@ -157,7 +157,7 @@ export class ClusterLaws extends Checkers {
     else if (!this.#givenUpMs.has(name)) this.#givenUpMs.set(name, this.#world.nowMs);
   }
 
-  /** A cluster agent deleted a pod without grace, terminating or not. */
+  /** A controller deleted a pod without grace, terminating or not. */
   #removed({ metadata, spec }: Pod, facts: Facts): void {
     const sinceMs = this.#givenUpMs.get(spec.nodeName ?? '');
     if (sinceMs === undefined || metadata.deletionTimestamp !== undefined) return;

@@ -55,7 +55,7 @@ export const clusterMutants: readonly Mutant[] = [
     'const serving = true;',
   ]),
   agent('orphans are not collected', [
-    'cluster/garbage-collector/garbage-collector.ts',
+    'cluster/garbage-collector/garbage-collector-controller.ts',
     'await deleteIfPresent(client, item.kind, object, { propagationPolicy, preconditions });',
     '',
   ]),

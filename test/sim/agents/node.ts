@@ -83,7 +83,7 @@ export class SimNode {
       onLeadership: (listener) => this.#consensus.onLeadership(listener),
       claimFence: (fence, term) => this.#store.claimFence(fence, term),
     });
-    const agents = doors.clusterAgents(
+    const controllers = doors.createControllers(
       { client: this.client, clock, random, logger },
       {
         kinds: doors.allKinds,
@@ -94,7 +94,7 @@ export class SimNode {
         podGc: { quarantineMs: QUARANTINE_MS },
       },
     );
-    for (const { name, singleton } of agents) host.register(name, singleton);
+    for (const { name, behaviour } of controllers) host.register(name, behaviour);
     for (const { kind } of doors.allKinds) this.client.informer(kind as KindName);
     const replicated = { store: this.#store, consensus: this.#consensus };
     const votersFreeSpace = { beat: () => Uint8Array.of(1), hear: () => {} };

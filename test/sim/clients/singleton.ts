@@ -1,5 +1,5 @@
 /**
- * A cluster singleton, like the cluster agents: it runs on the leader, claims its fence, and writes
+ * A cluster singleton, like the controllers: it runs on the leader, claims its fence, and writes
  * with its term. Some do not notice the loss of leadership, and continue; their writes must have no
  * effect.
  */

@@ -5,14 +5,14 @@ import type {
   PersistentVolumeClaim,
 } from '../../../../agents/cluster/common/kinds.ts';
 import { reserveVolume } from '../../../../agents/cluster/common/volume-reservation.ts';
-import type { ClusterAgentsOptions } from '../../../../agents/cluster/index.ts';
+import type { ControllersOptions } from '../../../../agents/cluster/index.ts';
 import { isConflict } from '../../../../src/client/errors.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
 import { TestCluster } from '../support.ts';
 import { startLocalNodes, WHILE_DELETING_MS } from './local-nodes.ts';
 import { claim, referenceTo, storageClass, volume } from './objects.ts';
 
-async function start(t: Test, agents: Partial<ClusterAgentsOptions> = {}): Promise<TestCluster> {
+async function start(t: Test, agents: Partial<ControllersOptions> = {}): Promise<TestCluster> {
   const cluster = await TestCluster.start({ agents });
   t.teardown(() => cluster.stop());
   await cluster.lead('persistent-volumes', 'storage-protection');

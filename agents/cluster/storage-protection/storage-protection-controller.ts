@@ -12,7 +12,7 @@ import {
   claimsOf,
   type PROTECTION,
 } from '../../../src/resources/common/protection.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -34,8 +34,8 @@ const CLASS_FIELDS = [
   'targetVolumeAttributesClassName',
 ];
 
-/** The storage protection controller as a cluster singleton. */
-export function createStorageProtection(deps: ClusterAgentDeps) {
+/** Creates the storage protection controller. */
+export function createStorageProtectionController(deps: ControllerDeps) {
   return controller(deps, { name: NAME, component: 'pvc-protection-controller' }, (context) => {
     addVolumeIndexes(context.client);
     return runReconciler({

@@ -6,7 +6,7 @@
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { EndpointSlice } from '../common/kinds.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { sameStatus } from '../common/statuses.ts';
@@ -21,8 +21,8 @@ import {
 const NAME = 'endpoint-mirroring';
 const INDEX = 'endpoint-mirroring/service';
 
-/** The mirroring controller as a cluster singleton. */
-export function createEndpointMirroring(deps: ClusterAgentDeps) {
+/** Creates the mirroring controller. */
+export function createEndpointMirroringController(deps: ControllerDeps) {
   const names = {
     name: NAME,
     component: 'endpoint-slice-mirroring-controller',

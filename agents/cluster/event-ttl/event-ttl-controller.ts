@@ -8,7 +8,7 @@ import type { InformerEvent } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { API_SERVER } from '../common/accounts.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Event } from '../common/kinds.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { lastToldMs } from './decide-event-ttl.ts';
@@ -37,8 +37,8 @@ const RETRY_MS = 5_000;
 /** Maximum sleep: timers do not notice adjustments of the wall clock. */
 const SLEEP_MS_MAX = 10 * 60_000;
 
-/** The Event TTL controller as a cluster singleton. */
-export function createEventTtl(deps: ClusterAgentDeps, options: EventTtlOptions = {}) {
+/** Creates the Event TTL controller. */
+export function createEventTtlController(deps: ControllerDeps, options: EventTtlOptions = {}) {
   return controller(
     deps,
     { name: NAME, component: 'event-ttl-controller', account: API_SERVER },

@@ -16,7 +16,7 @@ import {
   type SweptKind,
   sweptKinds,
 } from '../common/cluster-kinds.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import {
   decideOwned,
@@ -41,8 +41,11 @@ const OWNED_OR_ENDING = ['ownerReferences', 'deletionTimestamp'];
 
 type Item = { readonly kind: KindName; readonly object: KubeObject };
 
-/** The garbage collector as a cluster singleton. */
-export function createGarbageCollector(deps: ClusterAgentDeps, options: GarbageCollectorOptions) {
+/** Creates the garbage collector. */
+export function createGarbageCollectorController(
+  deps: ControllerDeps,
+  options: GarbageCollectorOptions,
+) {
   const kinds = sweptKinds(options.kinds);
   return controller(
     deps,

@@ -8,7 +8,7 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap } from '../../../src/client/types.ts';
 import type { FlowSchema, FlowSchemaCondition } from '../../../src/resources/generated/kinds.ts';
 import { API_SERVER } from '../common/accounts.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { isoSeconds } from '../common/times.ts';
 import { danglingCondition, LEVELS, maintain, SCHEMAS } from './decide-flow-control.ts';
@@ -17,8 +17,8 @@ type FlowKind = 'FlowSchema' | 'PriorityLevelConfiguration';
 
 const NAME = 'flow-control';
 
-/** The flow control controller as a cluster singleton. */
-export function createFlowControlKeeper(deps: ClusterAgentDeps) {
+/** Creates the flow control controller. */
+export function createFlowControlController(deps: ControllerDeps) {
   return controller(deps, { name: NAME, component: NAME, account: API_SERVER }, async (context) => {
     const { client } = context;
     const schemas = client.informer('FlowSchema');

@@ -6,7 +6,7 @@
 
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type ClusterRange, clusterRange, decideSubnet } from './decide-node-ipam.ts';
 
 export type NodeIpamOptions = {
@@ -23,8 +23,8 @@ const NAME = 'node-ipam';
  */
 const HANDED_OUT_MAX = 1000;
 
-/** The podCIDR allocator as a cluster singleton. */
-export function createNodeIpam(deps: ClusterAgentDeps, options: NodeIpamOptions = {}) {
+/** Creates the podCIDR allocator. */
+export function createNodeIpamController(deps: ControllerDeps, options: NodeIpamOptions = {}) {
   const range = clusterRange(options.clusterCidr ?? '10.244.0.0/16', options.nodePrefix ?? 24);
   return controller(
     deps,

@@ -6,7 +6,7 @@ import type { Client, KindName, ObjectKey } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { ClusterUsage, NodeUsage } from '../../../src/lib/usage.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../common/kinds.ts';
 import { sameStatus } from '../common/statuses.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
@@ -34,8 +34,8 @@ const BUILT_IN: ReadonlySet<string> = new Set([
 ]);
 const BUILT_IN_GROUPS: ReadonlySet<string> = new Set(['', 'apps', 'extensions']);
 
-/** The autoscaler as a cluster singleton. `usage` measures all nodes. */
-export function createAutoscaler(deps: ClusterAgentDeps, usage: ClusterUsage) {
+/** Creates the autoscaler. `usage` measures all nodes. */
+export function createAutoscalerController(deps: ControllerDeps, usage: ClusterUsage) {
   return controller(deps, { name: NAME, component: 'horizontal-pod-autoscaler' }, (context) =>
     new Autoscaler(context, usage).run(),
   );

@@ -1,6 +1,10 @@
-/** Starts the leader-elected agents: they run while this node leads, with the fence of its term. */
+/** Starts the controllers: they run while this node leads, with the fence of its term. */
 
-import { CLUSTER_FENCE, clusterAgents, keepReady } from '../../../agents/cluster/index.ts';
+import {
+  CLUSTER_FENCE,
+  createControllers,
+  startStandbyCaches,
+} from '../../../agents/cluster/index.ts';
 import { createSingletonHost } from '../../actors/singleton.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { Authorizer } from '../../api/auth/authorizer.ts';
@@ -14,7 +18,7 @@ import type { ClusterCore } from '../cluster-core.ts';
 import { certificateSigner, firstServiceIp } from '../serving/certificates.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
-export type ClusterAgentComponents = {
+export type ControllerComponents = {
   readonly core: ClusterCore;
   readonly actors: ActorSystem;
   readonly client: Client;
@@ -25,9 +29,9 @@ export type ClusterAgentComponents = {
   readonly log: Logger;
 };
 
-/** Registers every cluster agent; they start and stop with this node's leadership. */
-export function startClusterAgents(
-  components: ClusterAgentComponents,
+/** Registers every controller; they start and stop with this node's leadership. */
+export function startControllers(
+  components: ControllerComponents,
   config: NodeConfig,
 ): { stop(): Promise<void> } {
   const { core, actors, client, authorizer, usage, clock, random, log } = components;
@@ -41,7 +45,7 @@ export function startClusterAgents(
     random,
     logger: log,
   });
-  const agents = clusterAgents(
+  const controllers = createControllers(
     { client, clock, random, logger: log },
     {
       kinds: allKinds,
@@ -58,7 +62,7 @@ export function startClusterAgents(
       persistentVolumes: { cloudVolumes: config.cloudVolumes },
     },
   );
-  for (const { name, singleton } of agents) host.register(name, singleton);
-  keepReady(client, allKinds);
+  for (const { name, behaviour } of controllers) host.register(name, behaviour);
+  startStandbyCaches(client, allKinds);
   return host;
 }

@@ -13,7 +13,7 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { Slices } from '../../../src/lib/slices.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
-import { type ClusterAgentDeps, type ControllerContext, controller } from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node, PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { isPodFinished, podCondition } from '../common/pods.ts';
 import { deleteIfPresent } from '../common/remove.ts';
@@ -43,8 +43,8 @@ const CHANGES_ONLY = { changesOnly: true };
  */
 const SWEEP_MS = 300_000;
 
-/** The scheduler as a cluster singleton. */
-export function createScheduler(deps: ClusterAgentDeps, options: SchedulerOptions = {}) {
+/** Creates the scheduler. */
+export function createSchedulerController(deps: ControllerDeps, options: SchedulerOptions = {}) {
   return controller(
     deps,
     { name: 'scheduler', component: 'default-scheduler', account: 'system:kube-scheduler' },

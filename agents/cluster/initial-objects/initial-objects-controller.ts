@@ -5,7 +5,7 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap } from '../../../src/client/types.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../common/accounts.ts';
-import { type ClusterAgentDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { apiServices, priorityClasses, serviceCidr, storageClasses } from './objects.ts';
 
 export type InitialObjectsOptions = {
@@ -22,8 +22,11 @@ type InitialKind = 'APIService' | 'PriorityClass' | 'ServiceCIDR' | 'StorageClas
 /** Creates an object unless it exists. */
 type Restore = (client: Client) => Promise<void>;
 
-/** The controller of initial objects as a cluster singleton. */
-export function createInitialObjects(deps: ClusterAgentDeps, options: InitialObjectsOptions) {
+/** Creates the controller of initial objects. */
+export function createInitialObjectsController(
+  deps: ControllerDeps,
+  options: InitialObjectsOptions,
+) {
   const { kinds, serviceCidr: cidr = '10.96.0.0/16' } = options;
   return controller(deps, { name: NAME, component: NAME, account: API_SERVER }, async (context) => {
     const wanted = new Map<string, Restore>([
