@@ -5,9 +5,9 @@
  */
 
 import type { Int64 } from '../lib/exact-json.ts';
+import type { MetadataPart } from './common/declare-kind.ts';
 import type { StructureProblem } from './common/decode.ts';
 import type { MergeType } from './common/merge-types.ts';
-import type { MetadataPart } from './common/metadata-parts.ts';
 import type { SchemaNode } from './custom/schema.ts';
 import type { JSONSchemaProps, WebhookConversion } from './generated/kinds.ts';
 

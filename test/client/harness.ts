@@ -1,6 +1,6 @@
 /** A client of a complete API server in process. */
 
-import { createVerbs } from '../../src/api/verbs/registry.ts';
+import { createVerbs } from '../../src/api/verbs/index.ts';
 import { createLocalClient, type LocalClient } from '../../src/client/local-client.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../src/lib/logger.ts';

@@ -1,6 +1,6 @@
 /** The pods of a Job: labels, annotations and results. Pure. */
 
-import { JOB_NAME_LABELS } from '../../../src/resources/batch/job-labels.ts';
+import { JOB_NAME_LABELS } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
 import { podFromTemplate } from '../common/pod-template.ts';

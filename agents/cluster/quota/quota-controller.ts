@@ -11,7 +11,7 @@
 
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
-import { countQuota, type Stock } from '../../../src/resources/core/quota/count.ts';
+import { countQuota, type Stock } from '../../../src/resources/core/quota/charge.ts';
 import { chargedUntilMs } from '../../../src/resources/core/quota/pod-usage.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import {

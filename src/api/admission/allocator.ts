@@ -4,6 +4,8 @@
  * its Service, nor twice.
  */
 
+import { SkeinError } from '../../lib/errors.ts';
+import { parseIpv4Range } from '../../lib/ipv4.ts';
 import { internalKey } from '../../store/keys.ts';
 import type { Key } from '../../store/types.ts';
 import type { AdmissionRequest } from './types.ts';
@@ -21,6 +23,18 @@ export type Pool = {
 };
 
 export type Taken = 'taken' | 'reserved' | 'out-of-range' | 'ok';
+
+export type IpRange = {
+  readonly cidr: string;
+  /** First and last address: excludes the network's and the broadcast address. */
+  readonly first: number;
+  readonly last: number;
+  /** First address of the dynamic part; those below are for addresses that users choose. */
+  readonly dynamicFirst: number;
+};
+
+const STATIC_MIN = 16;
+const STATIC_MAX = 256;
 
 /** The internal key of one number. */
 function allocationKey(pool: Pick<Pool, 'name' | 'format'>, value: number): Key {
@@ -82,4 +96,17 @@ function draw(
 
 function isPlanned(request: AdmissionRequest, key: Key): boolean {
   return request.operations.some((operation) => operation.key === key);
+}
+
+/** Parses `10.96.0.0/16`. Throws config-invalid if it is malformed or too small. */
+export function parseIpRange(cidr: string): IpRange {
+  const range = parseIpv4Range(cidr);
+  if (range === undefined || range.bits < 8 || range.bits > 30) {
+    throw new SkeinError('config-invalid', `a service range is IPv4/8 to /30, got ${cidr}`);
+  }
+  const { first: network, size } = range;
+  const reserved = Math.min(Math.max(STATIC_MIN, Math.floor(size / 16)), STATIC_MAX);
+  const first = network + 1;
+  const last = network + size - 2;
+  return { cidr, first, last, dynamicFirst: Math.min(network + reserved, last) };
 }

@@ -6,36 +6,31 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { nowIso } from '../objects/context.ts';
 import {
   certificateApproval,
   certificateSigning,
   certificateSubjectRestriction,
 } from './certificates.ts';
-import { claimResize, defaultStorageClass } from './claims.ts';
 import { customResourceLifecycle, definitionNames, definitionsAhead } from './custom-resources.ts';
-import { defaultIngressClass } from './default-ingress-class.ts';
-import { denyExternalIps } from './external-ips.ts';
 import { granting } from './granting.ts';
 import { hostPorts } from './host-ports.ts';
 import { limitRanger } from './limit-ranger.ts';
 import { namespaceLifecycle } from './namespace-lifecycle.ts';
-import { newObjects } from './new-objects.ts';
+import { defaultIngressClass, denyExternalIps, serviceAddresses } from './networking.ts';
 import { nodeRestriction } from './node-restriction.ts';
-import { nodeTaint } from './node-taint.ts';
 import { ownerReferences } from './owner-references.ts';
 import { ADMISSION_PLUGINS } from './plugin-names.ts';
-import { podDefaults } from './pod-defaults.ts';
 import { alwaysPullImages, extendedResourceToleration, podNodeSelector } from './pod-options.ts';
-import { podPriority } from './pod-priority.ts';
 import { podSecurity } from './pod-security/plugin.ts';
 import { podServiceAccount } from './pod-service-account.ts';
 import { mutatingPolicies } from './policies/mutate.ts';
 import { validatingPolicies } from './policies/plugin.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
-import { serviceAddresses } from './service-addresses.ts';
+import { nodeTaint, podDefaults, podPriority } from './scheduling.ts';
 import { serviceAllocation } from './service-allocation.ts';
-import { storageProtection } from './storage-protection.ts';
+import { claimResize, defaultStorageClass, storageProtection } from './storage.ts';
 import type { AdmissionPlugin, AdmissionRequest, OwnKind, VerbRequest } from './types.ts';
 import { mutatingWebhooks, validatingWebhooks } from './webhooks/plugins.ts';
 
@@ -68,6 +63,19 @@ const PLUGINS: readonly (readonly [AdmissionPlugin, 'on' | 'off'])[] = [
   [validatingWebhooks, 'on'],
   [resourceQuota, 'on'],
 ];
+
+/**
+ * Prepares new objects again after mutation by webhooks, policies and defaults: fields such as a
+ * pod's QoS class and its initial conditions follow from the spec, and clients cannot choose them.
+ */
+const newObjects: AdmissionPlugin = {
+  name: 'NewObjects',
+  handles: ({ kind, subresource }, operation) =>
+    operation === 'create' && subresource === undefined && kind.prepareCreate !== undefined,
+  mutate({ verbs, context, target, object }) {
+    target.kind.prepareCreate?.(object, { nowIso: nowIso(verbs.clock), requester: context.user });
+  },
+};
 
 /** Always run, whatever plugins are disabled: a Service needs its cluster IP, roles must not be escalated, and a node's own ports are its own. */
 const ALWAYS: readonly AdmissionPlugin[] = [

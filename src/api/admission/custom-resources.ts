@@ -10,7 +10,7 @@ import { internalKey, objectKey } from '../../store/keys.ts';
 import { definitionOutlines, outlineOf } from '../custom/outline.ts';
 import { nowIso } from '../objects/context.ts';
 import { failure, notFound, subjectOf } from '../status.ts';
-import { validateAhead } from './definitions/ahead.ts';
+import { validateAhead } from './definitions/thread.ts';
 import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
 
 /**

@@ -13,7 +13,7 @@ import type { FieldError } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';
 import { invalid as refusal, subjectOf } from '../status.ts';
 import { nodePortKey } from './allocator.ts';
-import { templateIn, templatePath } from './pod-templates.ts';
+import { templateIn, templatePath } from './look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 
 const TAKEN =

@@ -1,6 +1,10 @@
-/** Lookup of the objects that configure admission: LimitRanges, quotas, classes. */
+/**
+ * Lookups for admission plugins: the objects that configure them (LimitRanges, quotas, classes),
+ * and the pod template of a workload.
+ */
 
-import type { KubeObject } from '../../resources/types.ts';
+import type { PodSpec } from '../../resources/generated/kinds.ts';
+import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { namespacePrefix, resourcePrefix } from '../../store/keys.ts';
 import type { Key, StoredObject } from '../../store/types.ts';
 import type { ApiContext } from '../objects/context.ts';
@@ -11,6 +15,18 @@ import type { AdmissionRequest } from './types.ts';
 type Resource = { readonly group: string; readonly plural: string };
 
 const NONE: readonly StoredObject[] = [];
+
+/** By group and kind: the path to the template. */
+const TEMPLATES: Readonly<Record<string, readonly string[]>> = {
+  '/PodTemplate': ['template'],
+  '/ReplicationController': ['spec', 'template'],
+  'apps/DaemonSet': ['spec', 'template'],
+  'apps/Deployment': ['spec', 'template'],
+  'apps/ReplicaSet': ['spec', 'template'],
+  'apps/StatefulSet': ['spec', 'template'],
+  'batch/CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
+  'batch/Job': ['spec', 'template'],
+};
 
 /** The core objects `plural` in the object's namespace. */
 export function rulesOf(
@@ -62,4 +78,21 @@ export function objectsOf(
   if (store.count(prefix) === 0) return NONE;
   const listed = store.list(prefix);
   return listed.kind === 'listed' ? listed.items : NONE;
+}
+
+/** The path to the pod template in objects of the kind; undefined if it has none. */
+export function templatePath({ group, kind }: ResourceKind): readonly string[] | undefined {
+  return TEMPLATES[`${group}/${kind}`];
+}
+
+/** The pod template of an object; undefined if it has none. */
+export function templateIn(
+  kind: ResourceKind,
+  object: KubeObject,
+): { readonly spec?: PodSpec } | undefined {
+  let found: unknown = object;
+  for (const name of templatePath(kind) ?? []) {
+    found = (found as Readonly<Record<string, unknown>> | undefined)?.[name];
+  }
+  return found === object ? undefined : (found as { readonly spec?: PodSpec } | undefined);
 }

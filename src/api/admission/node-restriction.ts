@@ -11,8 +11,8 @@ import { objectKey } from '../../store/keys.ts';
 import { nodeOf } from '../auth/nodes/authorizer.ts';
 import { referencesOf } from '../auth/nodes/pod-references.ts';
 import { findCurrent } from './look-up.ts';
-import { refuse } from './refuse.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
+import { refuse } from './types.ts';
 
 /** Labels in Kubernetes' own domains that a node may set on itself. */
 const OWN_LABELS =

@@ -7,8 +7,8 @@
 import { sameMeaning } from '../../resources/common/equality.ts';
 import type { OwnerReference } from '../../resources/types.ts';
 import type { Decision } from '../auth/authorizer.ts';
-import { refuse } from './refuse.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
+import { refuse } from './types.ts';
 
 export const ownerReferences: AdmissionPlugin = {
   name: 'OwnerReferencesPermissionEnforcement',

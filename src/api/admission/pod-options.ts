@@ -6,8 +6,9 @@ import type { Pod } from '../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';
 import { badRequest } from '../status.ts';
-import { refuse } from './refuse.ts';
-import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
+import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
+
+const SELECTOR_ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';
 
 /** AlwaysPullImages: prevents use of images that were pulled with other users' credentials. */
 export const alwaysPullImages: AdmissionPlugin = {
@@ -18,30 +19,9 @@ export const alwaysPullImages: AdmissionPlugin = {
   },
 };
 
-/**
- * ExtendedResourceToleration: nodes with special devices are tainted with the resource's name; pods
- * that request it get the toleration.
- */
-export const extendedResourceToleration: AdmissionPlugin = {
-  name: 'ExtendedResourceToleration',
-  handles: writing('', 'Pod', 'create'),
-  mutate({ object }) {
-    const pod = object as Pod;
-    const names = containersOf(pod)
-      .flatMap(({ resources }) => Object.keys(resources?.requests ?? {}))
-      .filter(isExtended);
-    const present = pod.spec.tolerations ?? [];
-    const added = [...new Set(names)]
-      .sort()
-      .map((key) => ({ key, operator: 'Exists', effect: 'NoSchedule' }))
-      .filter(
-        ({ key, effect }) => !present.some((one) => one.key === key && one.effect === effect),
-      );
-    if (added.length > 0) pod.spec.tolerations = [...present, ...added];
-  },
-};
-
-const SELECTOR_ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';
+function containersOf({ spec }: Pod) {
+  return [...spec.containers, ...(spec.initContainers ?? [])];
+}
 
 /** PodNodeSelector: a namespace's annotation restricts its pods to some nodes. */
 export const podNodeSelector: AdmissionPlugin = {
@@ -71,6 +51,25 @@ function namespaceSelector({ verbs, object }: AdmissionRequest): Record<string, 
   return Object.fromEntries(parsed.selector.map(({ key, values }) => [key, values[0] ?? '']));
 }
 
-function containersOf({ spec }: Pod) {
-  return [...spec.containers, ...(spec.initContainers ?? [])];
-}
+/**
+ * ExtendedResourceToleration: nodes with special devices are tainted with the resource's name; pods
+ * that request it get the toleration.
+ */
+export const extendedResourceToleration: AdmissionPlugin = {
+  name: 'ExtendedResourceToleration',
+  handles: writing('', 'Pod', 'create'),
+  mutate({ object }) {
+    const pod = object as Pod;
+    const names = containersOf(pod)
+      .flatMap(({ resources }) => Object.keys(resources?.requests ?? {}))
+      .filter(isExtended);
+    const present = pod.spec.tolerations ?? [];
+    const added = [...new Set(names)]
+      .sort()
+      .map((key) => ({ key, operator: 'Exists', effect: 'NoSchedule' }))
+      .filter(
+        ({ key, effect }) => !present.some((one) => one.key === key && one.effect === effect),
+      );
+    if (added.length > 0) pod.spec.tolerations = [...present, ...added];
+  },
+};

@@ -11,11 +11,10 @@ import type { Key, StoredObject, StoreWatch } from '../../store/types.ts';
 import { referencesOf } from '../auth/nodes/pod-references.ts';
 import { INJECTED_TOKEN_SECONDS } from '../auth/service-account-tokens.ts';
 import type { ApiContext } from '../objects/context.ts';
-import { generateName } from '../objects/names.ts';
+import { generateName } from '../objects/keys.ts';
 import { forbidden, subjectOf } from '../status.ts';
 import { secretRefusal } from './mountable-secrets.ts';
-import { refuse } from './refuse.ts';
-import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
+import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
 
 /** Maximum wait for a pod's service account to be created. */
 const ACCOUNT_WAIT_MS = 1_000;

@@ -9,8 +9,8 @@ import type { ResourceQuota } from '../../resources/generated/kinds.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { encodeObject } from '../objects/encode.ts';
 import { rulesOf } from './look-up.ts';
-import { refuse } from './refuse.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
+import { refuse } from './types.ts';
 
 const PLURAL = 'resourcequotas';
 /** Kinds whose usage may increase with an update. */

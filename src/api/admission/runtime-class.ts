@@ -5,8 +5,7 @@ import type { Pod, Toleration } from '../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';
 import { findCurrent } from './look-up.ts';
-import { refuse } from './refuse.ts';
-import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
+import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
 
 /** A RuntimeClass as far as admission reads it. */
 type RuntimeClass = KubeObject & {

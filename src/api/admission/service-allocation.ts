@@ -19,8 +19,15 @@ import {
 import type { Service, ServicePort, ServiceSpec } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { failure, invalid as refusal, subjectOf } from '../status.ts';
-import { type Pool, release, type Taken, take, takeAny } from './allocator.ts';
-import { type IpRange, parseIpRange } from './ip-range.ts';
+import {
+  type IpRange,
+  type Pool,
+  parseIpRange,
+  release,
+  type Taken,
+  take,
+  takeAny,
+} from './allocator.ts';
 import { assignFamilies } from './service-families.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 

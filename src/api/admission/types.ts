@@ -1,8 +1,12 @@
-/** Types of admission: plugins that mutate or validate a write against the cluster's state. */
+/**
+ * The interface of admission plugins, which mutate or validate a write against the cluster's state,
+ * and the helpers that they are written with.
+ */
 
 import type { KubeObject } from '../../resources/types.ts';
 import type { Check, Operation } from '../../store/types.ts';
 import type { ApiContext, ApiRequest } from '../objects/context.ts';
+import { forbidden, subjectOf } from '../status.ts';
 import type { Target } from '../types.ts';
 
 /**
@@ -83,4 +87,9 @@ export function writing(
     kind.group === group &&
     subresource === undefined &&
     operations.includes(operation);
+}
+
+/** Throws 403: `pods "x" is forbidden: <why>`. */
+export function refuse({ target, object }: AdmissionRequest, why: string): never {
+  throw forbidden(subjectOf(target), object.metadata.name, why);
 }

@@ -12,14 +12,15 @@ import { decodeObject } from '../objects/body.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { cloneJson } from '../objects/json.ts';
 import { servedObject } from '../objects/versions.ts';
+import { failure } from '../status.ts';
 import type { RequestContext, Target } from '../types.ts';
 import { Change, isWithoutEffect, ownable, shownIn, UNOWNED, versionNamed } from './change.ts';
-import { applyConflict, type Conflict } from './conflicts.ts';
-import { difference, type FieldSet, intersection, isBare, union } from './field-set.ts';
+import { difference, type FieldSet, intersection, isBare, members, union } from './field-set.ts';
 import { fieldsAppliedByClient, KUBECTL, refreshLastApplied } from './last-applied.ts';
 import { arrange, type Entry, entriesIn, entryOf, type Manager, sameManager } from './managers.ts';
 import { mergeConfiguration } from './merge.ts';
 import { fieldsOf } from './ownership.ts';
+import { pathText } from './path-element.ts';
 import { prune } from './prune.ts';
 import { release } from './track.ts';
 
@@ -42,6 +43,9 @@ export type Applied = {
 
 /** Manager of the fields of an object without managedFields. */
 const BEFORE_FIRST_APPLY = 'before-first-apply';
+
+/** Fields of one manager that an apply would change. */
+export type Conflict = { readonly manager: Manager; readonly fields: FieldSet };
 
 /** Creates an object from an apply configuration. */
 export function applyToNothing(application: Application): Applied {
@@ -159,4 +163,43 @@ function withoutUnwanted(
     result = pruneIn(apiVersion, all, union(left, fields));
   }
   return result;
+}
+
+/** 409 with one cause per field. */
+function applyConflict(conflicts: readonly Conflict[]): Error {
+  const sorted = conflicts
+    .map(({ manager, fields }) => ({
+      who: nameOf(manager),
+      paths: [...members(fields)].map(pathText),
+    }))
+    .sort((a, b) => (a.who < b.who ? -1 : 1));
+  const causes = sorted.flatMap(({ who, paths }) =>
+    paths.map((field) => ({
+      reason: 'FieldManagerConflict',
+      message: `conflict with ${who}`,
+      field,
+    })),
+  );
+  return failure(409, 'Conflict', messageOf(sorted, causes.length), { causes });
+}
+
+function messageOf(
+  sorted: readonly { readonly who: string; readonly paths: readonly string[] }[],
+  count: number,
+): string {
+  const [first] = sorted;
+  if (count === 1 && first !== undefined) {
+    return `Apply failed with 1 conflict: conflict with ${first.who}: ${first.paths[0]}`;
+  }
+  const lines = sorted.flatMap(({ who, paths }) => [
+    `conflicts with ${who}:`,
+    ...paths.map((path) => `- ${path}`),
+  ]);
+  return `Apply failed with ${count} conflicts: ${lines.join('\n')}`;
+}
+
+function nameOf({ manager, subresource, operation, apiVersion }: Manager): string {
+  const name = JSON.stringify(manager);
+  const part = subresource === undefined ? '' : ` with subresource ${JSON.stringify(subresource)}`;
+  return `${name}${part}${operation === 'Update' ? ` using ${apiVersion}` : ''}`;
 }

@@ -3,8 +3,8 @@
  * type exactly, since an unknown field could not be owned.
  */
 
+import { statusParts } from '../../resources/common/declare-kind.ts';
 import { type MergeType, mergeTypeOf } from '../../resources/common/merge-types.ts';
-import { statusParts } from '../../resources/common/metadata-parts.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { isRecord } from '../objects/json.ts';

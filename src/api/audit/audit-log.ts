@@ -8,14 +8,20 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { Counter, type Registry } from '../../lib/metrics.ts';
-import { type AnswerObserver, observeAnswer } from '../http/answer-observer.ts';
 import { receivedBody } from '../http/body.ts';
+import { type AnswerObserver, observeAnswer } from '../http/exchange.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
 import type { UserInfo } from '../types.ts';
-import { AuditEntry } from './entry.ts';
-import { isAtLeast, OBJECT_BYTES_MAX, type RequestFacts, truncated } from './event.ts';
-import type { AuditPolicy } from './policy.ts';
-import { type AuditedRequest, recordingOf } from './rules.ts';
+import {
+  auditEvent,
+  isAtLeast,
+  OBJECT_BYTES_MAX,
+  type RequestFacts,
+  type StageFacts,
+  truncated,
+} from './event.ts';
+import type { AuditPolicy, Stage } from './policy.ts';
+import { type AuditedRequest, type Recording, recordingOf } from './rules.ts';
 
 /** Destination of audit events. */
 export interface AuditSink {
@@ -42,6 +48,11 @@ export type Audited = {
 const CLOSE_GRACE_MS = 2_000;
 /** A client's Audit-ID is kept if it is well-formed, so that clients find their requests again. */
 const AUDIT_ID = /^[\w.:-]{1,64}$/;
+
+/** Builds and emits events. */
+export type Desk = { readonly clock: Clock; readonly emit: (event: object) => void };
+
+const ANNOTATION_CHARS_MAX = 10_000;
 
 /** The audit log of one API server. */
 export class AuditLog {
@@ -192,4 +203,39 @@ function sourcesOf({ headers, socket }: IncomingMessage): string[] {
   const all = [...forwarded, headers['x-real-ip'] ?? [], socket.remoteAddress ?? []].flat();
   const addresses = all.map((text) => text.trim().replace(/^::ffff:/, '')).filter(Boolean);
   return [...new Set(addresses)];
+}
+
+/** The audit data of one request, stage by stage. */
+class AuditEntry {
+  readonly recording: Recording;
+  readonly #facts: RequestFacts;
+  readonly #desk: Desk;
+  readonly #annotations: Record<string, string> = {};
+  /** The impersonated user, if any. */
+  impersonated: UserInfo | undefined;
+
+  constructor(recording: Recording, facts: RequestFacts, desk: Desk) {
+    this.recording = recording;
+    this.#facts = facts;
+    this.#desk = desk;
+    this.reach('RequestReceived');
+  }
+
+  /** Adds an audit annotation; the first of a name wins. */
+  readonly annotate = (name: string, text: string): void => {
+    this.#annotations[name] ??= text.slice(0, ANNOTATION_CHARS_MAX);
+  };
+
+  /** Emits the event of a stage, unless the policy omits it. */
+  reach(
+    stage: Stage,
+    outcome: Pick<StageFacts, 'code' | 'requestObject' | 'responseObject'> = {},
+  ): void {
+    if (this.recording.omitStages.has(stage)) return;
+    const { clock, emit } = this.#desk;
+    const { impersonated } = this;
+    const annotations = this.#annotations;
+    const now = { stage, atMs: clock.nowMs(), impersonated, annotations, ...outcome };
+    emit(auditEvent(this.recording, this.#facts, now));
+  }
 }

@@ -16,6 +16,8 @@ import {
 } from 'jose';
 import type { Clock } from '../../lib/clock.ts';
 import { invariant } from '../../lib/invariant.ts';
+import type { KubeObject } from '../../resources/types.ts';
+import type { StoreReader } from '../../store/types.ts';
 import type { IssuedToken, TokenIssuer, TokenRequest, UserInfo } from '../types.ts';
 import type { TokenKey, TokenKeys } from './token-keys.ts';
 
@@ -83,6 +85,13 @@ type KubernetesClaims = {
   /** Seconds since the epoch. */
   readonly warnafter?: number;
 };
+
+const PREFIXES = {
+  ServiceAccount: '/core/serviceaccounts/',
+  Pod: '/core/pods/',
+  Secret: '/core/secrets/',
+  Node: '/core/nodes/',
+} as const;
 
 /** A new ES256 signing key as PKCS #8 PEM. */
 export async function createTokenKey(): Promise<string> {
@@ -245,4 +254,21 @@ function notBeforeOf(token: string): number | undefined {
 /** Groups of every service account of a namespace. */
 export function serviceAccountGroups(namespace: string): readonly string[] {
   return ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
+}
+
+/**
+ * Reads uids from `store`; objects that are being deleted do not count as live, except pods in
+ * their grace period.
+ */
+export function createLiveObjects(store: Pick<StoreReader, 'get'>): LiveObjects {
+  return {
+    uidOf(kind, namespace, name) {
+      const found = store.get(`${PREFIXES[kind]}${namespace}/${name}`);
+      if (found === undefined) return undefined;
+      const { metadata } = found.object as KubeObject;
+      // A terminating pod still reports and cleans up with its token until it is gone.
+      if (metadata.deletionTimestamp !== undefined && kind !== 'Pod') return undefined;
+      return metadata.uid;
+    },
+  };
 }

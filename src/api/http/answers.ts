@@ -9,10 +9,10 @@ import { apiVersionOf } from '../objects/encode.ts';
 import { formOf } from '../objects/versions.ts';
 import { ListForm } from '../protobuf/list.ts';
 import { packageOf } from '../status.ts';
-import { scaleTable } from '../table/scale-table.ts';
 import {
   includeObjectOf,
   partialMetadata,
+  scaleTable,
   type TableOptions,
   table,
   tableHead,

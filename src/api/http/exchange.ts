@@ -35,6 +35,17 @@ export type Exchange = {
   readonly requireCreate?: RequestContext['requireCreate'];
 };
 
+/** Observers of a response, decoupled from the code that writes it (for the audit log). */
+export interface AnswerObserver {
+  /** The head of a long-running response was sent: a watch, a session, a log. */
+  onBegun(code: number): void;
+  /** A complete body, before compression. The bytes may be those of the store: read only. */
+  onBody(code: number, contentType: string, parts: readonly Buffer[]): void;
+}
+
+const OBSERVER = Symbol('response observer');
+type Observed = Pick<ServerResponse, 'req'> & { [OBSERVER]?: AnswerObserver };
+
 /** The RequestContext of an exchange, for the verbs. */
 export function contextOf(
   exchange: Exchange,
@@ -49,4 +60,14 @@ export function contextOf(
     ...(annotate === undefined ? {} : { annotate }),
     ...more,
   };
+}
+
+/** Registers `observer` for the response. */
+export function observeAnswer(response: Observed, observer: AnswerObserver): void {
+  response[OBSERVER] = observer;
+}
+
+/** The observer of the response; undefined if there is none. */
+export function observerOf(response: Observed): AnswerObserver | undefined {
+  return response[OBSERVER];
 }

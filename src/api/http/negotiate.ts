@@ -4,6 +4,7 @@
  * there are few.
  */
 
+import type { AggregatedVersion } from '../discovery/documents.ts';
 import { unsupportedMediaType } from '../status.ts';
 import type { PatchType } from '../types.ts';
 import { notAcceptable } from './errors.ts';
@@ -27,6 +28,12 @@ const HEADERS_REMEMBERED_MAX = 256;
 
 /** Whole objects as JSON. */
 const PLAIN_JSON: Representation = { format: 'json', shape: 'Object', metaVersion: 'v1' };
+
+export type DiscoveryForm = {
+  /** Absent: the older documents. */
+  readonly aggregated?: AggregatedVersion;
+  readonly protobuf: boolean;
+};
 
 const remembered = new Map<string, Representation | 'none'>();
 
@@ -146,4 +153,30 @@ function mediaType(contentType: string | undefined): string {
   if (contentType === undefined) return '';
   const end = contentType.indexOf(';');
   return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
+}
+
+/**
+ * The best supported format; the older documents in JSON if there is none. `isRoot`: the request is
+ * for /api or /apis, which alone have aggregated documents.
+ */
+export function discoveryForm(accept: string | undefined, isRoot: boolean): DiscoveryForm {
+  const older = { protobuf: prefersProtobuf(accept) };
+  if (!isRoot || accept === undefined || !accept.includes('APIGroupDiscoveryList')) return older;
+  for (const { type, parameters } of mediaRanges(accept)) {
+    if (type !== 'application/json' && type !== '*/*' && type !== PROTOBUF) continue;
+    if (parameters.get('as') !== 'APIGroupDiscoveryList') return older;
+    if (parameters.get('g') !== 'apidiscovery.k8s.io') continue;
+    const version = parameters.get('v');
+    if (version === 'v2' || version === 'v2beta1') {
+      return { aggregated: version, protobuf: type === PROTOBUF };
+    }
+  }
+  return older;
+}
+
+/** The Content-Type of a format; clients recognize the aggregated one by its parameters. */
+export function discoveryType({ aggregated, protobuf }: DiscoveryForm): string {
+  const type = protobuf ? PROTOBUF : 'application/json';
+  if (aggregated === undefined) return type;
+  return `${type};g=apidiscovery.k8s.io;v=${aggregated};as=APIGroupDiscoveryList`;
 }

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { parseJson } from '../../lib/exact-json.ts';
 import { encodeProtobuf } from '../protobuf/envelope.ts';
 import type { StatusObject } from '../types.ts';
-import { observerOf } from './answer-observer.ts';
+import { observerOf } from './exchange.ts';
 import { acceptsGzip, compress, GZIP_BYTES_MIN } from './gzip.ts';
 import { PROTOBUF, prefersProtobuf, type Representation } from './negotiate.ts';
 import { writeYamlAside } from './yaml-thread.ts';

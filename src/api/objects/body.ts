@@ -10,17 +10,16 @@ import {
   strictFailure,
   unknownFieldWarnings,
 } from '../../resources/common/decode.ts';
-import { meaningOf } from '../../resources/common/equality.ts';
+import { meaningOf, repeats } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
-import { repeats } from '../../resources/common/repeats.ts';
 import { isPublishedKind, type TypeMeta } from '../../resources/common/schema.ts';
 import type { CustomForm, KubeObject, ObjectMeta, OwnerReference } from '../../resources/types.ts';
 import { badRequest, invalid, packageOf, unknownKind } from '../status.ts';
 import type { RequestContext } from '../types.ts';
 import type { ApiRequest } from './context.ts';
+import { warnOnce } from './context.ts';
 import { apiVersionOf } from './encode.ts';
 import { isRecord } from './json.ts';
-import { warnOnce } from './warn-once.ts';
 
 export type DecodeOptions = {
   /** Receives the object as the client sent it, before defaulting; must not keep it. */

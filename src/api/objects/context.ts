@@ -62,6 +62,9 @@ export type VerbsSettings = Required<VerbsOptions>;
 
 const NO_ADDRESSES: ClusterAddresses = { nodes: [], ranges: [] };
 
+/** More than any client receives. Thousands of fields may each cause a warning. */
+const WARNINGS_MAX = 1_000;
+
 export function settingsOf(options: VerbsOptions): VerbsSettings {
   return {
     serviceCidr: options.serviceCidr ?? '10.96.0.0/16',
@@ -102,4 +105,12 @@ export function nowIso(clock: Clock): string {
     lastSecond = { seconds, text: `${new Date(seconds * 1_000).toISOString().slice(0, 19)}Z` };
   }
   return lastSecond.text;
+}
+
+/**
+ * Warnings without duplicates: a write that is retried after a race would repeat them. Adds a
+ * warning unless it is in the list already.
+ */
+export function warnOnce({ warnings }: Pick<RequestContext, 'warnings'>, text: string): void {
+  if (warnings.length < WARNINGS_MAX && !warnings.includes(text)) warnings.push(text);
 }

@@ -7,7 +7,6 @@
 import type { KubeObject, ResourceKind, ServedVersion } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import type { Target } from '../types.ts';
-import { convertedForm } from './converted-forms.ts';
 import { apiVersionOf, encodeServed } from './encode.ts';
 import { cloneJson } from './json.ts';
 
@@ -62,4 +61,29 @@ export function servedObject(
   const result = served.fromStorage(copy);
   result.apiVersion = apiVersionOf(served);
   return result;
+}
+
+/** Custom resources as conversion webhooks have converted them, as long as they are referenced. */
+const forms = new WeakMap<ResourceKind, WeakMap<StoredObject, KubeObject>>();
+
+/**
+ * The stored object as converted for `kind`; undefined if it needs no conversion, or was not
+ * converted yet.
+ */
+export function convertedForm(kind: ResourceKind, item: StoredObject): KubeObject | undefined {
+  return forms.get(kind)?.get(item);
+}
+
+/** Caches `object` as the converted form of `item` for `kind`. */
+export function keepConvertedForm(
+  kind: ResourceKind,
+  item: StoredObject,
+  object: KubeObject,
+): void {
+  let ofKind = forms.get(kind);
+  if (ofKind === undefined) {
+    ofKind = new WeakMap();
+    forms.set(kind, ofKind);
+  }
+  ofKind.set(item, object);
 }

@@ -15,7 +15,6 @@ import { holdsDocument, sendDocument } from '../http/documents.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { mediaRanges } from '../http/negotiate.ts';
 import { failure } from '../status.ts';
-import { DocumentCache } from './document-cache.ts';
 import { writeDocument } from './document-writer.ts';
 import { encodeBeside } from './protobuf.ts';
 import type { Dialect } from './schemas.ts';
@@ -32,6 +31,11 @@ type Form = 'json' | 'protobuf';
 type Planned = { readonly etag: string; readonly write: () => Promise<Buffer> };
 /** The ETag of a group version's document, valid as long as its kinds are the same. */
 type Tagged = { readonly kinds: readonly ResourceKind[]; readonly etag: string };
+
+/** How long a document stays after its last use. */
+const KEEP_MS = 300_000;
+
+type Kept = { readonly document: Promise<Document>; usedMs: number };
 
 /** Serves /openapi/v2 and /openapi/v3. */
 export class OpenApiDocuments {
@@ -202,4 +206,52 @@ function formOf(accept: string | undefined, protobuf: ReadonlySet<string>): Form
     'NotAcceptable',
     'OpenAPI documents are served as application/json and in protobuf',
   );
+}
+
+/**
+ * Cache of recently requested documents, by ETag: a document that is no longer requested, since its
+ * kinds have changed, expires.
+ */
+class DocumentCache {
+  readonly #clock: Clock;
+  readonly #kept = new Map<string, Kept>();
+  #sweeping = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The number of cached documents. */
+  get size(): number {
+    return this.#kept.size;
+  }
+
+  /** The document with that ETag. Concurrent requests share one `make`. */
+  get(etag: string, make: () => Promise<Buffer>): Promise<Document> {
+    const usedMs = this.#clock.monotonicMs();
+    const present = this.#kept.get(etag);
+    if (present !== undefined) {
+      present.usedMs = usedMs;
+      return present.document;
+    }
+    const document = make().then((bytes) => ({ bytes, etag }));
+    this.#kept.set(etag, { document, usedMs });
+    // The next request tries again.
+    document.catch(() => this.#kept.delete(etag));
+    this.#sweepLater();
+    return document;
+  }
+
+  #sweepLater(): void {
+    if (this.#sweeping || this.#kept.size === 0) return;
+    this.#sweeping = true;
+    this.#clock.after(KEEP_MS, () => {
+      this.#sweeping = false;
+      const oldestMs = this.#clock.monotonicMs() - KEEP_MS;
+      for (const [etag, { usedMs }] of this.#kept) {
+        if (usedMs <= oldestMs) this.#kept.delete(etag);
+      }
+      this.#sweepLater();
+    });
+  }
 }

@@ -6,7 +6,6 @@
 import { identityOf, sameJson } from '../../resources/common/equality.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
-import { goText } from './go-text.ts';
 
 /** The identity of items: a merge key, or the whole scalar. */
 export type Identity = { readonly mergeKey: string | undefined };
@@ -81,4 +80,12 @@ export function idOf(item: unknown, mergeKey: string | undefined): unknown {
   const id = item[mergeKey];
   if (id !== undefined) return id;
   throw badRequest(`map: ${goText(item)} does not contain declared merge key: ${mergeKey}`);
+}
+
+/** JSON values as Go's `%v` prints them, for some of upstream's messages: `map[image:i name:x]`. */
+export function goText(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(goText).join(' ')}]`;
+  if (!isRecord(value)) return value === null ? '<nil>' : String(value);
+  const names = Object.keys(value).sort();
+  return `map[${names.map((name) => `${name}:${goText(value[name])}`).join(' ')}]`;
 }

@@ -14,8 +14,7 @@ import { identityOf } from '../../resources/common/equality.ts';
 import { type FieldSchema, typeSchema } from '../../resources/common/schema.ts';
 import { cloneJson, isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
-import { idOf, orderElements, requireOrder } from './element-order.ts';
-import { goText } from './go-text.ts';
+import { goText, idOf, orderElements, requireOrder } from './element-order.ts';
 import { setMember } from './merge-patch.ts';
 
 type Json = Record<string, unknown>;

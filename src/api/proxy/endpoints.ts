@@ -7,15 +7,12 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { type Duplex, pipeline } from 'node:stream';
 import { connect as tlsConnect } from 'node:tls';
 import { messageOf } from '../../lib/errors.ts';
-import { observerOf } from '../http/answer-observer.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { observerOf } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
-import { admitStream } from '../streams/connection.ts';
-import { type PodComponents, streamsOf } from '../streams/pod-target.ts';
+import { admitStream, type PodComponents, streamsOf } from '../streams/pod-target.ts';
 import { takeConnection } from '../streams/takeover.ts';
-import { ByteStream } from './byte-stream.ts';
-import { requestHeaders, responseHeaders } from './headers.ts';
 import { rewriteLinks } from './html-links.ts';
 import { type NodePagesComponents, serveNodePage } from './node-pages.ts';
 import {
@@ -26,6 +23,7 @@ import {
   type TargetComponents,
   unavailable,
 } from './target.ts';
+import { ByteStream, requestHeaders, responseHeaders } from './transport.ts';
 
 export type ProxyComponents = PodComponents & TargetComponents & NodePagesComponents;
 

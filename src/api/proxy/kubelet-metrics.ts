@@ -5,8 +5,8 @@
 
 import type { NodeDetails } from '../../lib/node-details.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
-import { claimedVolumes } from './claimed-volumes.ts';
 import { type Family, type Labels, prometheusText } from './prometheus.ts';
+import { claimedVolumes } from './stats-summary.ts';
 
 /** @param own the process's own metrics, as text. */
 export function kubeletMetrics(own: string, details: NodeDetails, objects: KnownObjects): string {

@@ -13,7 +13,6 @@ import type {
 } from '../../lib/node-details.ts';
 import type { NodeUsage, Usage } from '../../lib/usage.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
-import { type ClaimedVolume, claimedVolumes } from './claimed-volumes.ts';
 
 export type SummarySources = {
   readonly usage: NodeUsage;
@@ -21,6 +20,12 @@ export type SummarySources = {
   /** As the API knows them. */
   readonly pods: readonly Pod[];
   readonly claims: readonly PersistentVolumeClaim[];
+};
+
+export type ClaimedVolume = FilesDetails & {
+  /** Names of the volume in the pod, and of the claim in its namespace. */
+  readonly name: string;
+  readonly claim: string;
 };
 
 /** The Summary object. A new container has no CPU rate yet. */
@@ -181,4 +186,24 @@ function totalOf(all: readonly FilesDetails[]): FilesDetails {
     (sum, one) => ({ bytes: sum.bytes + one.bytes, files: sum.files + one.files }),
     { bytes: 0, files: 0 },
   );
+}
+
+/** Claims whose data is on the node. `object` is the pod in the API. */
+export function claimedVolumes(
+  pod: PodDetails,
+  object: Pod | undefined,
+  known: {
+    readonly claims: readonly PersistentVolumeClaim[];
+    readonly persistentVolumes: NodeDetails['persistentVolumes'];
+  },
+): readonly ClaimedVolume[] {
+  return (object?.spec.volumes ?? []).flatMap(({ name, persistentVolumeClaim, ephemeral }) => {
+    const claim = persistentVolumeClaim?.claimName ?? (ephemeral && `${pod.pod}-${name}`);
+    const bound = known.claims.find(
+      ({ metadata }) => metadata.name === claim && metadata.namespace === pod.namespace,
+    );
+    const found = known.persistentVolumes.find((one) => one.name === bound?.spec?.volumeName);
+    if (claim === undefined || found === undefined) return [];
+    return [{ name, claim, bytes: found.bytes, files: found.files }];
+  });
 }

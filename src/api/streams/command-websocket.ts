@@ -5,8 +5,8 @@
 
 import type { WebSocket } from 'ws';
 import { ByteChannel } from './byte-channel.ts';
-import { pacedSend } from './paced-send.ts';
 import { type CommandChannels, type CommandStatus, errorChannelText } from './session.ts';
+import { pacedSend } from './takeover.ts';
 
 /** Subprotocols and their versions. */
 export const COMMAND_SUBPROTOCOLS: readonly string[] = [

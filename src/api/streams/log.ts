@@ -8,14 +8,13 @@ import type { Clock } from '../../lib/clock.ts';
 import type { LogOptions } from '../../lib/container-streams.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { FieldError } from '../../resources/types.ts';
-import { observerOf } from '../http/answer-observer.ts';
 import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { observerOf } from '../http/exchange.ts';
 import type { Query } from '../http/query.ts';
 import { badRequest, invalid } from '../status.ts';
-import { pacedSend } from './paced-send.ts';
 import { containerOf, type PodComponents, type PodView, streamsOf } from './pod-target.ts';
-import { acceptWebSocket, chooseProtocol, noProtocol, upgradeOf } from './takeover.ts';
+import { acceptWebSocket, chooseProtocol, noProtocol, pacedSend, upgradeOf } from './takeover.ts';
 
 /**
  * People read logs page by page, so the timeout is long; TCP detects a dead connection much sooner.

@@ -1,4 +1,4 @@
-/** Resolves a stream request to node, pod and container. */
+/** Resolves a stream request to node, pod and container, and runs its admission. */
 
 import type { ContainerStreams, ContainerTarget } from '../../lib/container-streams.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -7,8 +7,7 @@ import { unknownPath } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
 import { badRequest, failure } from '../status.ts';
-import type { ApiVerbs } from '../types.ts';
-import { admitStream } from './connection.ts';
+import type { ApiVerbs, Connection, Target } from '../types.ts';
 
 type Named = { readonly name: string };
 
@@ -31,6 +30,13 @@ export type PodComponents = {
   readonly verbs: Pick<ApiVerbs, 'get' | 'connect'>;
   readonly catalog: KindCatalog;
   readonly streamsFor: StreamsFor;
+};
+
+/** The kind of the options, by subresource; for proxies, by resource. */
+const KINDS: Readonly<Record<string, string>> = {
+  attach: 'PodAttachOptions',
+  exec: 'PodExecOptions',
+  portforward: 'PodPortForwardOptions',
 };
 
 /** The pod at a path. Rejects with ApiError, 404 among others. */
@@ -98,4 +104,25 @@ export function containerOf(pod: PodView, asked: string | undefined): ContainerT
 
 function names(containers: readonly Named[]): string {
   return containers.map(({ name }) => name).join(' ');
+}
+
+/** Resolves if admission allows the connection. Rejects with ApiError. */
+export function admitStream(
+  verbs: Pick<ApiVerbs, 'connect'>,
+  exchange: Exchange,
+  target: Target,
+): Promise<void> {
+  return verbs.connect(contextOf(exchange), target, connectionOf(exchange, target));
+}
+
+function connectionOf({ request }: Exchange, { kind, subresource = '' }: Target): Connection {
+  const { searchParams } = new URL(request.url ?? '/', 'http://localhost');
+  const options: Record<string, unknown> = {};
+  for (const name of new Set(searchParams.keys())) {
+    const values = searchParams.getAll(name);
+    const [first = ''] = values;
+    if (name === 'command' || name === 'ports') options[name] = values;
+    else options[name] = first === 'true' || first === 'false' ? first === 'true' : first;
+  }
+  return { ...options, kind: KINDS[subresource] ?? `${kind.kind}ProxyOptions`, apiVersion: 'v1' };
 }

@@ -1,15 +1,21 @@
-/** Upgrades: from an exchange to the raw connection or a WebSocket on it. */
+/**
+ * Upgrades: from an exchange to the raw connection or a WebSocket on it, and sending on that with
+ * backpressure.
+ */
 
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { observerOf } from '../http/answer-observer.ts';
-import type { Exchange } from '../http/exchange.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import { type Exchange, observerOf } from '../http/exchange.ts';
 import { badRequest } from '../status.ts';
 
 /** Largest message taken from a client; kubectl sends 32 KiB. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
+
+/** High-water mark of the socket's buffer: writers wait above it. */
+const BUFFERED_BYTES_HIGH = 256 * 1024;
 
 const webSocketServer = new WebSocketServer({
   noServer: true,
@@ -83,4 +89,21 @@ export function noProtocol(supported: readonly string[]): Error {
   return badRequest(
     `unable to upgrade: no supported WebSocket subprotocol was offered, the server accepts [${supported.join(', ')}]`,
   );
+}
+
+/** Sends one message, text or bytes by its type; resolves when there is room for the next. Rejects with stream-closed. */
+export function pacedSend(socket: WebSocket, message: Uint8Array | string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (socket.readyState !== socket.OPEN) {
+      reject(new SkeinError('stream-closed', 'the client closed the connection'));
+      return;
+    }
+    const wait = socket.bufferedAmount > BUFFERED_BYTES_HIGH;
+    socket.send(message, { binary: typeof message !== 'string' }, (error) => {
+      if (!wait) return;
+      if (error === undefined || error === null) resolve();
+      else reject(new SkeinError('stream-closed', error.message));
+    });
+    if (!wait) resolve();
+  });
 }

@@ -4,6 +4,8 @@
  */
 
 import { parseJson } from '../../lib/exact-json.ts';
+import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../../resources/common/columns.ts';
+import type { Scale } from '../../resources/generated/kinds.ts';
 import type { Column, KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { badRequest } from '../status.ts';
@@ -20,6 +22,19 @@ export type TableOptions<Item extends Shown = StoredObject> = {
   readonly nowMs: number;
   /** The JSON of an object in the requested version. */
   readonly bytesOf: (item: Item) => Buffer;
+};
+
+const SCALES: TableOptions['kind'] = {
+  columns: [
+    { ...NAME_COLUMN, format: '' },
+    column('Desired', 'How many there should be.', 'integer'),
+    column('Available', 'How many there are.', 'integer'),
+    AGE_COLUMN,
+  ],
+  cells: (object, nowMs) => {
+    const { metadata, spec, status } = object as Scale;
+    return [metadata.name, spec.replicas ?? 0, status?.replicas ?? 0, ageCell(object, nowMs)];
+  },
 };
 
 /** The includeObject parameter; default Metadata. */
@@ -103,4 +118,12 @@ function columnsJson(kind: TableOptions['kind']): string {
 function columnDefinition(column: Column) {
   const { name, type, format, description, priority } = column;
   return { name, type, format: format ?? '', description, priority };
+}
+
+/** The table of one Scale, given as its JSON, since it is computed, not stored. */
+export function scaleTable(options: Omit<TableOptions, 'kind' | 'bytesOf'>, bytes: Buffer): Buffer {
+  const scale = JSON.parse(bytes.toString()) as KubeObject;
+  const { resourceVersion } = scale.metadata;
+  const rows = { ...options, kind: SCALES, bytesOf: () => bytes };
+  return table(rows, [{ bytes, glance: () => scale }], JSON.stringify({ resourceVersion }));
 }

@@ -4,19 +4,19 @@
  * A second delete may shorten the grace period, never lengthen it.
  */
 
+import { Slices } from '../../lib/slices.ts';
 import { nextCount } from '../../resources/common/int64.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { Check, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
 import type { VerbRequest } from '../admission/types.ts';
-import type { ApiContext } from '../objects/context.ts';
-import { nowIso } from '../objects/context.ts';
+import { type ApiContext, nowIso } from '../objects/context.ts';
 import { cloneJson } from '../objects/json.ts';
 import { bytesOf } from '../objects/versions.ts';
-import { conflict, invalid, subjectOf, success } from '../status.ts';
-import type { DeleteOptions, ObjectAnswer, Target } from '../types.ts';
+import { ApiError, conflict, invalid, subjectOf, success } from '../status.ts';
+import type { DeleteOptions, ListAnswer, ListOptions, ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeObject, type Plan, type Planner } from './change.ts';
-import { hasFinalizers } from './deletion-state.ts';
+import { listObjects } from './list.ts';
 
 /**
  * The longest duration of Go, 292 years. A deletionTimestamp beyond the year 9999 would make every
@@ -35,6 +35,11 @@ const ANSWERED_WITH_OBJECT: ReadonlySet<string> = new Set([
   'PodTemplate',
   'ResourceQuota',
 ]);
+
+type NamespaceSpec = { readonly spec?: { readonly finalizers?: readonly string[] } };
+
+/** Maximum of concurrent deletions of one request. */
+const CONCURRENT_MAX = 16;
 
 /** Deletes an object, or starts its deletion. */
 export async function deleteObject(
@@ -238,7 +243,61 @@ function later(iso: string, seconds: number): string {
 }
 
 /** The target narrowed to one object, for the members of a collection. */
-export function memberTarget(target: Target, object: KubeObject): Target {
+function memberTarget(target: Target, object: KubeObject): Target {
   const { namespace, name } = object.metadata;
   return { ...target, name, ...(namespace === undefined ? {} : { namespace }) };
+}
+
+/** True if the object still has finalizers. */
+function hasFinalizers(kind: ResourceKind, object: KubeObject): boolean {
+  if ((object.metadata.finalizers ?? []).length > 0) return true;
+  // Namespaces also have finalizers in spec.finalizers.
+  if (kind.kind !== 'Namespace' || kind.group !== '') return false;
+  return ((object as NamespaceSpec).spec?.finalizers ?? []).length > 0;
+}
+
+/** True if the object is being deleted, and has neither finalizers nor a remaining grace period. */
+export function isReadyToGo(kind: ResourceKind, object: KubeObject): boolean {
+  const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = object.metadata;
+  if (deletionTimestamp === undefined) return false;
+  return deletionGracePeriodSeconds === 0 && !hasFinalizers(kind, object);
+}
+
+/**
+ * Deletes every object that a list would return. Not one transaction: each follows the rules of a
+ * single delete. Returns the objects as they were before.
+ */
+export async function deleteCollection(
+  request: VerbRequest,
+  options: DeleteOptions,
+  selection: ListOptions,
+): Promise<ListAnswer> {
+  checkDeleteOptions(options);
+  const listed = await listObjects(request, selection);
+  const slices = new Slices(request.verbs.clock);
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    for (let at = next++; at < listed.items.length; at = next++) {
+      if (slices.isOver) await slices.rest();
+      const item = listed.items[at];
+      if (item !== undefined) await deleteOne(request, options, item);
+    }
+  };
+  await Promise.all(Array.from({ length: CONCURRENT_MAX }, worker));
+  return listed;
+}
+
+async function deleteOne(
+  request: VerbRequest,
+  options: DeleteOptions,
+  item: StoredObject,
+): Promise<void> {
+  const member = { ...request, target: memberTarget(request.target, item.object as KubeObject) };
+  const planner = deletionPlanner(member, options);
+  try {
+    await changeObject(member, planner);
+  } catch (error) {
+    // Deleted concurrently.
+    if (!(error instanceof ApiError && error.reason === 'NotFound')) throw error;
+  }
 }

@@ -3,7 +3,7 @@
  * one removes the namespace.
  */
 
-import { validateNamespaceFinalizers } from '../../resources/core/cluster-validation.ts';
+import { validateNamespaceFinalizers } from '../../resources/core/namespace.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { managerOf, trackChange } from '../apply/track.ts';
@@ -15,7 +15,7 @@ import { methodNotSupported, subjectOf } from '../status.ts';
 import type { ObjectAnswer } from '../types.ts';
 import { changeObject } from './change.ts';
 import { agreeOnName } from './create.ts';
-import { isReadyToGo } from './deletion-state.ts';
+import { isReadyToGo } from './delete.ts';
 import { answerOf, checkPreconditions, planAfterValidation } from './update.ts';
 import { refuseChange } from './validate.ts';
 

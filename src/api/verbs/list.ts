@@ -4,7 +4,7 @@
  */
 
 import { Slices } from '../../lib/slices.ts';
-import type { ListResult, Revision, StoredObject } from '../../store/types.ts';
+import type { Key, ListResult, Revision, StoredObject } from '../../store/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { convertAhead } from '../custom/conversion.ts';
 import type { ApiContext } from '../objects/context.ts';
@@ -12,7 +12,6 @@ import { freshEnough, notOlderThan, parseRevision } from '../objects/freshness.t
 import { keyFor, prefixFor } from '../objects/keys.ts';
 import { badRequest, expired } from '../status.ts';
 import type { ListAnswer, ListOptions } from '../types.ts';
-import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { checkListOptions } from './list-options.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
 
@@ -38,6 +37,19 @@ type Start = {
   readonly sinceMs: number;
 };
 type Listed = Extract<ListResult, { readonly kind: 'listed' }>;
+
+/** Version of the token's format; other versions are refused rather than misread. */
+const TOKEN_VERSION = 'skein.io/1';
+const TOKEN_LENGTH_MAX = 4_096;
+
+export type Position = {
+  /** Undefined: the newest state; the list is then not consistent. */
+  readonly revision: Revision | undefined;
+  /** Key of the last object sent. */
+  readonly after: Key;
+  /** When the first page was read. */
+  readonly sinceMs?: number | undefined;
+};
 
 /** Lists one page (or all) of the target's objects. */
 export async function listObjects(request: VerbRequest, options: ListOptions): Promise<ListAnswer> {
@@ -176,4 +188,33 @@ async function wantedOf(
     if (slices.isOver) await slices.rest();
   }
   return found;
+}
+
+/**
+ * The continue token: the revision of all pages, and the position.
+ */
+function encodeContinue(position: Position): string {
+  const { revision = -1, after, sinceMs: since } = position;
+  const token = JSON.stringify({ v: TOKEN_VERSION, rv: revision, after, since });
+  return Buffer.from(token).toString('base64url');
+}
+
+/** Decodes a token; a damaged one, or one of another list, is a 400. */
+function decodeContinue(token: string, prefix: string): Position {
+  const wrong = (why: string) =>
+    badRequest(`invalid continue token: continue key is not valid: ${why}`);
+  if (token.length > TOKEN_LENGTH_MAX) throw wrong('too long');
+  let value: unknown;
+  try {
+    value = JSON.parse(Buffer.from(token, 'base64url').toString('utf8'));
+  } catch {
+    throw wrong('not a token of this server');
+  }
+  const { v, rv, after, since } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if (v !== TOKEN_VERSION) throw wrong(`server does not recognize this encoded version ${v ?? ''}`);
+  if (typeof rv !== 'number' || !Number.isSafeInteger(rv) || rv === 0) throw wrong('bad revision');
+  if (typeof after !== 'string' || !after.startsWith(prefix))
+    throw wrong('it belongs to another list');
+  const sinceMs = typeof since === 'number' ? since : undefined;
+  return { revision: rv < 0 ? undefined : (rv as Revision), after, sinceMs };
 }

@@ -3,18 +3,24 @@
  * result; retries after a race.
  */
 
+import { unreachable } from '../../lib/invariant.ts';
 import { Slices } from '../../lib/slices.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { decodeObject } from '../objects/body.ts';
 import { requiredName } from '../objects/keys.ts';
 import { servedObject } from '../objects/versions.ts';
-import { applyPatch } from '../patch/apply-patch.ts';
-import { invalid } from '../status.ts';
+import { applyJsonPatch } from '../patch/json-patch.ts';
+import { applyMergePatch } from '../patch/merge-patch.ts';
+import { applyStrategicMerge } from '../patch/strategic-merge.ts';
+import { invalid, unsupportedMediaType } from '../status.ts';
 import type { ObjectAnswer, PatchDocument } from '../types.ts';
 import { changeObject } from './change.ts';
 import { agreeOnNamespace, requireName } from './create.ts';
 import { answerOf, plannerFor, requireSameUid } from './update.ts';
+
+const NOT_STRATEGIC =
+  'the body of the request was in an unknown format - accepted media types include: application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml';
 
 /** Patches an object or its status. */
 export async function patchObject(
@@ -46,3 +52,25 @@ export const unfit =
   ({ body }: PatchDocument) =>
   (why: string): Error =>
     invalid({ group: '', plural: '' }, '', [invalidField('patch', JSON.stringify(body), why)]);
+
+/**
+ * Applies `patch` to `target`, which is modified. `schema` names its type, undefined if there is
+ * none (a strategic merge patch is then refused, as upstream does for custom resources).
+ */
+export function applyPatch(
+  schema: string | undefined,
+  target: object,
+  patch: PatchDocument,
+): unknown {
+  switch (patch.type) {
+    case 'json':
+      return applyJsonPatch(target, patch.body);
+    case 'merge':
+      return applyMergePatch(target, patch.body);
+    case 'strategic':
+      if (schema === undefined) throw unsupportedMediaType(NOT_STRATEGIC);
+      return applyStrategicMerge(schema, target, patch.body);
+    default:
+      return unreachable(patch.type);
+  }
+}

@@ -19,14 +19,13 @@ import { nowIso } from '../objects/context.ts';
 import { cloneJson, isRecord } from '../objects/json.ts';
 import { requiredName } from '../objects/keys.ts';
 import { currentObject } from '../objects/versions.ts';
-import { applyPatch } from '../patch/apply-patch.ts';
 import { invalid, methodNotSupported, subjectOf } from '../status.ts';
 import type { Configuration, ObjectAnswer, Patch, Target } from '../types.ts';
 import { requireManager } from './apply.ts';
 import { changeObject, type Planner } from './change.ts';
 import { agreeOnName } from './create.ts';
 import { getObject } from './get.ts';
-import { unfit } from './patch.ts';
+import { applyPatch, unfit } from './patch.ts';
 import { plannerFor } from './update.ts';
 
 const SUBJECT = { group: 'autoscaling', plural: 'scales', kind: 'Scale' };

@@ -16,8 +16,7 @@ import {
 } from '../../resources/common/labels.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
-import { convertedForm } from '../objects/converted-forms.ts';
-import { currentObject } from '../objects/versions.ts';
+import { convertedForm, currentObject } from '../objects/versions.ts';
 import { badRequest } from '../status.ts';
 import type { SelectorOptions, Target } from '../types.ts';
 

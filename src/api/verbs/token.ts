@@ -10,7 +10,7 @@ import { objectKey } from '../../store/keys.ts';
 import { admitOwn } from '../admission/chain.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { nodeOf } from '../auth/nodes/authorizer.ts';
-import { needsAudience } from '../auth/nodes/pod-audiences.ts';
+import { needsAudience } from '../auth/nodes/pod-references.ts';
 import { decodeTyped } from '../objects/body.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';

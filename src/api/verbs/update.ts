@@ -3,10 +3,10 @@
  */
 
 import { Slices } from '../../lib/slices.ts';
+import { statusParts, takeMetadata } from '../../resources/common/declare-kind.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import { nextCount } from '../../resources/common/int64.ts';
-import { statusParts, takeMetadata } from '../../resources/common/metadata-parts.ts';
 import type { KubeObject, ResourceKind, WrittenPart } from '../../resources/types.ts';
 import type { Check, Operation, StoredObject } from '../../store/types.ts';
 import {
@@ -36,7 +36,7 @@ import {
 import type { ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeOrAbsent, type Plan, type Planner } from './change.ts';
 import { agreeOnNamespace, createDecoded, requireName } from './create.ts';
-import { isReadyToGo } from './deletion-state.ts';
+import { isReadyToGo } from './delete.ts';
 import { refuseChange, validateChange, validateStatusChange } from './validate.ts';
 
 /**

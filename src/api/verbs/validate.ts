@@ -8,7 +8,7 @@ import { fieldErrorText, forbidden } from '../../resources/common/field-errors.t
 import { validateObjectMetaUpdate } from '../../resources/common/metadata-validation.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
-import { warnOnce } from '../objects/warn-once.ts';
+import { warnOnce } from '../objects/context.ts';
 import { invalid, subjectOf } from '../status.ts';
 import type { Target } from '../types.ts';
 

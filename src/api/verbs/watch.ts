@@ -6,13 +6,13 @@
 import type { Timer } from '../../lib/clock.ts';
 import { deletedVersion } from '../../store/stored-version.ts';
 import type { Revision, StoredObject, StoreEvent, StoreView } from '../../store/types.ts';
+import { convertAhead } from '../custom/conversion.ts';
 import type { ApiContext, ApiRequest } from '../objects/context.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { freshEnough, parseRevision } from '../objects/freshness.ts';
 import { keyFor, prefixFor } from '../objects/keys.ts';
 import type { Target, WatchEvent, WatchHandle, WatchOptions } from '../types.ts';
 import type { BookmarkSchedule } from './bookmarks.ts';
-import { selectLate, undecided } from './late-selection.ts';
 import { checkWatchOptions } from './list-options.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
 import type { WakeQueue } from './wake-queue.ts';
@@ -29,6 +29,9 @@ export type WatchRequest = ApiRequest<
 const TIMEOUT_MIN_MS = 1_800_000;
 const TIMEOUT_MAX_MS = 3_600_000;
 const INITIAL_EVENTS_END = 'k8s.io/initial-events-end';
+
+/** An event whose selection is pending. */
+type Undecided = WatchEvent & { readonly cause?: StoreEvent };
 
 /** Starts a watch. An expired revision (410) is the first event of the stream, as upstream. */
 export async function watchObjects(
@@ -168,4 +171,48 @@ function selectedOne(selection: Selection, event: StoreEvent): WatchEvent | unde
 /** The last matching state, with the revision at which the object stopped matching. */
 function leaving(previous: StoredObject, now: StoredObject): StoredObject {
   return deletedVersion(previous, now.revision);
+}
+
+/**
+ * Watches with selectors over objects that need a conversion webhook. A feed translates events
+ * synchronously, when no webhook can be called; so it passes on all events together with their
+ * causes, and they are converted and selected here.
+ */
+function undecided(events: readonly StoreEvent[]): readonly Undecided[] {
+  return events.map((event) => ({ type: 'MODIFIED', item: event.object, cause: event }));
+}
+
+export type LateOptions = {
+  /** Translates events once their objects are converted. */
+  readonly translate: (events: readonly StoreEvent[]) => readonly WatchEvent[];
+  readonly wants: (item: StoredObject) => boolean;
+};
+
+/** The selected events of a feed whose `translate` is `undecided`. */
+function selectLate(
+  request: ApiRequest,
+  feed: WatchHandle,
+  { translate, wants }: LateOptions,
+): WatchHandle {
+  const decide = (event: Undecided): readonly WatchEvent[] => {
+    if (!('item' in event)) return [event];
+    if (event.cause === undefined) return wants(event.item) ? [event] : [];
+    return translate([event.cause]);
+  };
+  return {
+    close: () => feed.close(),
+    async *[Symbol.asyncIterator]() {
+      for await (const events of feed) {
+        await convertAhead(request, events.flatMap(objectsOf));
+        const wanted = events.flatMap(decide);
+        if (wanted.length > 0) yield wanted;
+      }
+    },
+  };
+}
+
+function objectsOf(event: Undecided): readonly StoredObject[] {
+  if (!('item' in event)) return [];
+  const { previous } = event.cause ?? {};
+  return previous === undefined ? [event.item] : [event.item, previous];
 }

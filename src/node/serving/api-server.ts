@@ -4,8 +4,10 @@ import type { AuditLog } from '../../api/audit/audit-log.ts';
 import { auditedVerbs } from '../../api/audit/audited-verbs.ts';
 import { createAuthenticator } from '../../api/auth/authenticator.ts';
 import type { Authorizer } from '../../api/auth/authorizer.ts';
-import { createLiveObjects } from '../../api/auth/live-objects.ts';
-import { createServiceAccountTokens } from '../../api/auth/service-account-tokens.ts';
+import {
+  createLiveObjects,
+  createServiceAccountTokens,
+} from '../../api/auth/service-account-tokens.ts';
 import { replicatedTokenKeys } from '../../api/auth/token-keys.ts';
 import { LiveKinds } from '../../api/custom/live-kinds.ts';
 import { prepareOutlines } from '../../api/custom/outline.ts';

@@ -12,9 +12,9 @@ import { Agent, request as httpsRequest } from 'node:https';
 import { text as textOf } from 'node:stream/consumers';
 import { createAuthenticator } from '../../api/auth/authenticator.ts';
 import { createPermissions } from '../../api/auth/authorization-modes.ts';
-import { createLiveObjects } from '../../api/auth/live-objects.ts';
 import { createAuthority, issueClient, issueServing } from '../../api/auth/pki.ts';
 import {
+  createLiveObjects,
   createServiceAccountTokens,
   createTokenKey,
 } from '../../api/auth/service-account-tokens.ts';

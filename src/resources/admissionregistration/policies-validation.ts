@@ -4,6 +4,7 @@
  */
 
 import { KEYWORDS } from '../cel/names.ts';
+import { repeats } from '../common/equality.ts';
 import { duplicate, forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import {
   dns1035LabelProblems,
@@ -11,7 +12,6 @@ import {
   labelKeyProblems,
   pathSegmentProblems,
 } from '../common/names-validation.ts';
-import { repeats } from '../common/repeats.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
 import {
   validateChoice,

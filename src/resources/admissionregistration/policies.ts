@@ -1,8 +1,7 @@
 /** Admission policies, which validate or mutate writes with CEL, and their bindings. */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind, PLAIN } from '../common/declare-kind.ts';
+import { declareKind, METADATA_PARTS, PLAIN } from '../common/declare-kind.ts';
 import { formatLabelSelector } from '../common/labels.ts';
-import { METADATA_PARTS } from '../common/metadata-parts.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
   MatchResources,

@@ -12,12 +12,26 @@ import {
 } from '../common/columns.ts';
 import { declareKind, specAndStatus, takeAnnotation } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
+import { invalid, notSupported, required } from '../common/field-errors.ts';
+import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { parseInt64 } from '../common/int64.ts';
 import { formatLabelSelector, formatLabels } from '../common/labels.ts';
+import { validateCollisionCount, validateNonNegative } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
+import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
+import {
+  validateRunsForever,
+  validateTemplateLabels,
+  validateWorkloadSelector,
+} from '../core/pod/validation/templates.ts';
 import { podWarnings } from '../core/pod/warnings.ts';
-import type { DaemonSet, DaemonSetSpec } from '../generated/kinds.ts';
-import { validateDaemonSet, validateDaemonSetStatus } from './daemon-set-validation.ts';
+import type {
+  DaemonSet,
+  DaemonSetSpec,
+  DaemonSetStatus,
+  DaemonSetUpdateStrategy,
+} from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
 import { validateSelectorUnchanged } from './workloads-validation.ts';
 
@@ -26,6 +40,17 @@ import { validateSelectorUnchanged } from './workloads-validation.ts';
  * `spec.templateGeneration`.
  */
 const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+
+const COUNTS = [
+  'currentNumberScheduled',
+  'numberMisscheduled',
+  'desiredNumberScheduled',
+  'numberReady',
+  'observedGeneration',
+  'updatedNumberScheduled',
+  'numberAvailable',
+  'numberUnavailable',
+] as const;
 
 const lifecycle = specAndStatus<DaemonSet>(() => ({
   currentNumberScheduled: 0,
@@ -148,4 +173,55 @@ function setTemplateGeneration(daemonSet: DaemonSet, generation: bigint): void {
   const { metadata } = daemonSet;
   if (metadata.annotations?.[TEMPLATE_GENERATION] === String(generation)) return;
   metadata.annotations = { ...metadata.annotations, [TEMPLATE_GENERATION]: String(generation) };
+}
+
+/** Validates a DaemonSet's spec. */
+function validateDaemonSet({ spec }: DaemonSet): FieldError[] {
+  const { selector, template } = spec;
+  return [
+    // Upstream has no message of its own for a missing selector; it reports that the selector does
+    // not match the template.
+    ...(selector === undefined ? [] : validateWorkloadSelector(selector, 'daemonset')),
+    ...validateTemplateLabels(selector, template),
+    ...validatePodTemplate(template, 'spec.template'),
+    ...validateRunsForever(template, 'DaemonSet'),
+    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
+    ...strategyErrors(spec.updateStrategy ?? {}, 'spec.updateStrategy'),
+    ...validateNonNegative(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
+  ];
+}
+
+/** Validates the counts in a DaemonSet's status. */
+function validateDaemonSetStatus(
+  status: DaemonSetStatus | undefined,
+  old: DaemonSetStatus | undefined,
+): FieldError[] {
+  return [
+    ...COUNTS.flatMap((name) => validateNonNegative(status?.[name], `status.${name}`)),
+    ...validateCollisionCount(status?.collisionCount, old?.collisionCount),
+  ];
+}
+
+function strategyErrors(strategy: DaemonSetUpdateStrategy, field: string): FieldError[] {
+  if (strategy.type === 'OnDelete') return [];
+  if (strategy.type !== 'RollingUpdate') {
+    return [notSupported(field, strategy, ['RollingUpdate', 'OnDelete'])];
+  }
+  const { rollingUpdate } = strategy;
+  const at = `${field}.rollingUpdate`;
+  if (rollingUpdate === undefined) return [required(at)];
+  const { maxUnavailable, maxSurge } = rollingUpdate;
+  const errors = [
+    ...validateShare(maxUnavailable, `${at}.maxUnavailable`),
+    ...validateShare(maxSurge, `${at}.maxSurge`),
+    ...validateShareMax(maxUnavailable, `${at}.maxUnavailable`),
+    ...validateShareMax(maxSurge, `${at}.maxSurge`),
+  ];
+  if (!isZeroShare(maxUnavailable) && !isZeroShare(maxSurge)) {
+    const why = 'may not be set when maxUnavailable is non-zero';
+    errors.push(invalid(`${at}.maxSurge`, maxSurge, why));
+  } else if (isZeroShare(maxUnavailable) && isZeroShare(maxSurge)) {
+    errors.push(required(`${at}.maxUnavailable`, 'cannot be 0 when maxSurge is 0'));
+  }
+  return errors;
 }

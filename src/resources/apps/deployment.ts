@@ -1,4 +1,5 @@
 /** Deployments in apps/v1 and in the older group versions. */
+
 import {
   AGE_COLUMN,
   ageCell,
@@ -9,16 +10,19 @@ import {
   wideColumn,
 } from '../common/columns.ts';
 import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { isZeroShare, validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { formatLabelSelector } from '../common/labels.ts';
-import { validateCollisionCount } from '../common/values-validation.ts';
+import { validateCollisionCount, validateNonNegative } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
-import { nameWarnings } from '../core/pod/name-warnings.ts';
-import { podWarnings } from '../core/pod/warnings.ts';
-import type { Deployment, DeploymentSpec } from '../generated/kinds.ts';
+import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
+import type { Deployment, DeploymentSpec, DeploymentStrategy } from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
 import {
-  validateDeployment,
-  validateDeploymentCounts,
+  countErrors,
+  type ReplicaCounts,
+  selectedTemplateErrors,
   validateSelectorUnchanged,
 } from './workloads-validation.ts';
 
@@ -118,4 +122,61 @@ function defaultSpec(spec: DeploymentSpec, defaults: DeploymentDefaults): void {
   }
   spec.revisionHistoryLimit ??= defaults.revisionHistoryLimit;
   spec.progressDeadlineSeconds ??= defaults.progressDeadlineSeconds;
+}
+
+/** Validates a Deployment's spec. */
+function validateDeployment(deployment: Deployment): FieldError[] {
+  const { spec } = deployment;
+  const errors = [
+    ...validateNonNegative(spec.replicas, 'spec.replicas'),
+    ...selectedTemplateErrors(spec.selector, spec.template),
+    ...strategyErrors(spec.strategy ?? {}, 'spec.strategy'),
+    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
+    ...validateNonNegative(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
+  ];
+  const deadline = spec.progressDeadlineSeconds;
+  if (deadline !== undefined) {
+    const field = 'spec.progressDeadlineSeconds';
+    errors.push(...validateNonNegative(deadline, field));
+    if (deadline <= (spec.minReadySeconds ?? 0)) {
+      errors.push(invalid(field, deadline, 'must be greater than minReadySeconds'));
+    }
+  }
+  return errors;
+}
+
+/** Validates the counts of a Deployment's status. */
+const validateDeploymentCounts = (status: ReplicaCounts | undefined): FieldError[] =>
+  countErrors(status, [
+    'observedGeneration',
+    'replicas',
+    'updatedReplicas',
+    'readyReplicas',
+    'availableReplicas',
+    'unavailableReplicas',
+  ]);
+
+function strategyErrors(strategy: DeploymentStrategy, field: string): FieldError[] {
+  const rolling = strategy.rollingUpdate;
+  const at = `${field}.rollingUpdate`;
+  if (strategy.type === 'Recreate') {
+    if (rolling === undefined) return [];
+    const why = "may not be specified when strategy `type` is 'Recreate'";
+    return [forbidden(at, why)];
+  }
+  if (strategy.type !== 'RollingUpdate') {
+    return [notSupported(field, strategy, ['Recreate', 'RollingUpdate'])];
+  }
+  if (rolling === undefined) {
+    return [required(at, 'this should be defaulted and never be nil')];
+  }
+  const errors = [
+    ...validateShare(rolling.maxUnavailable, `${at}.maxUnavailable`),
+    ...validateShare(rolling.maxSurge, `${at}.maxSurge`),
+  ];
+  if (isZeroShare(rolling.maxUnavailable) && isZeroShare(rolling.maxSurge)) {
+    const why = 'may not be 0 when `maxSurge` is 0';
+    errors.push(invalid(`${at}.maxUnavailable`, rolling.maxUnavailable ?? 0, why));
+  }
+  return [...errors, ...validateShareMax(rolling.maxUnavailable, `${at}.maxUnavailable`)];
 }

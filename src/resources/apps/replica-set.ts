@@ -1,15 +1,17 @@
 /** ReplicaSets. */
+
 import { REPLICA_COLUMNS, replicaCells } from '../common/columns.ts';
 import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
 import { formatLabelSelector } from '../common/labels.ts';
+import { validateNonNegative } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
-import { nameWarnings } from '../core/pod/name-warnings.ts';
-import { podWarnings } from '../core/pod/warnings.ts';
+import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { ReplicaSet } from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
 import { legacyVersion } from './legacy-workloads.ts';
 import {
+  selectedTemplateErrors,
   validateReplicaCounts,
-  validateReplicaSet,
   validateSelectorUnchanged,
 } from './workloads-validation.ts';
 
@@ -49,3 +51,13 @@ export const replicaSetKind = declareKind<ReplicaSet>({
   cells: (replicaSet, nowMs) =>
     replicaCells(replicaSet, formatLabelSelector(replicaSet.spec?.selector), nowMs),
 });
+
+/** Validates a ReplicaSet's spec. */
+function validateReplicaSet(replicaSet: ReplicaSet): FieldError[] {
+  const { spec } = replicaSet;
+  return [
+    ...validateNonNegative(spec.replicas, 'spec.replicas'),
+    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
+    ...selectedTemplateErrors(spec.selector, spec.template),
+  ];
+}

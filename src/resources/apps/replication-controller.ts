@@ -1,14 +1,19 @@
 /**
  * ReplicationControllers: the predecessor of ReplicaSets. Their selector is a plain map of labels.
  */
+
 import { REPLICA_COLUMNS, replicaCells } from '../common/columns.ts';
 import { declareKind, replicaScale, specAndStatus } from '../common/declare-kind.ts';
+import { required } from '../common/field-errors.ts';
 import { formatLabels } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
+import { validateNonNegative } from '../common/values-validation.ts';
 import { defaultPodTemplate } from '../core/pod/defaults.ts';
+import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
+import { unselectedError, validateRunsForever } from '../core/pod/validation/templates.ts';
 import { podWarnings } from '../core/pod/warnings.ts';
 import type { ReplicationController } from '../generated/kinds.ts';
-import { validateReplicationController } from './replication-controller-validation.ts';
+import type { FieldError } from '../types.ts';
 import { validateReplicaCounts } from './workloads-validation.ts';
 
 /** The declaration of ReplicationController. */
@@ -58,4 +63,23 @@ function isEmpty(labels: Labels): boolean {
 
 function plainSelector(selector: Labels): string {
   return isEmpty(selector) ? '' : formatLabels(selector);
+}
+
+/** Validates a ReplicationController's spec. */
+function validateReplicationController({ spec }: ReplicationController): FieldError[] {
+  const errors = [
+    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
+    ...(Object.keys(spec.selector ?? {}).length === 0 ? [required('spec.selector')] : []),
+    ...validateNonNegative(spec.replicas, 'spec.replicas'),
+  ];
+  const { selector = {}, template } = spec;
+  if (template === undefined) return [...errors, required('spec.template')];
+  const labels = template.metadata?.labels ?? {};
+  const isSelected = Object.entries(selector).every(([key, value]) => labels[key] === value);
+  return [
+    ...errors,
+    ...(isSelected ? [] : [unselectedError(template)]),
+    ...validatePodTemplate(template, 'spec.template'),
+    ...validateRunsForever(template, 'ReplicationController'),
+  ];
 }

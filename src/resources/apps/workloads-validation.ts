@@ -1,10 +1,9 @@
-/** Validation of Deployments and ReplicaSets. */
+/** Validation that workloads share: selector, pod template, and the pod counts of the status. */
 
 import type { Int64 } from '../../lib/exact-json.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { invalid } from '../common/field-errors.ts';
 import { isSoundSelector } from '../common/selectors-validation.ts';
-import { isZeroShare, validateShare, validateShareMax } from '../common/shares-validation.ts';
 import { validateNonNegative } from '../common/values-validation.ts';
 import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
 import {
@@ -12,45 +11,8 @@ import {
   validateTemplateLabels,
   validateWorkloadSelector,
 } from '../core/pod/validation/templates.ts';
-import type {
-  Deployment,
-  DeploymentStrategy,
-  LabelSelector,
-  PodTemplateSpec,
-  ReplicaSet,
-} from '../generated/kinds.ts';
+import type { LabelSelector, PodTemplateSpec } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
-
-/** Validates a Deployment's spec. */
-export function validateDeployment(deployment: Deployment): FieldError[] {
-  const { spec } = deployment;
-  const errors = [
-    ...validateNonNegative(spec.replicas, 'spec.replicas'),
-    ...selectedTemplateErrors(spec.selector, spec.template),
-    ...strategyErrors(spec.strategy ?? {}, 'spec.strategy'),
-    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
-    ...validateNonNegative(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
-  ];
-  const deadline = spec.progressDeadlineSeconds;
-  if (deadline !== undefined) {
-    const field = 'spec.progressDeadlineSeconds';
-    errors.push(...validateNonNegative(deadline, field));
-    if (deadline <= (spec.minReadySeconds ?? 0)) {
-      errors.push(invalid(field, deadline, 'must be greater than minReadySeconds'));
-    }
-  }
-  return errors;
-}
-
-/** Validates a ReplicaSet's spec. */
-export function validateReplicaSet(replicaSet: ReplicaSet): FieldError[] {
-  const { spec } = replicaSet;
-  return [
-    ...validateNonNegative(spec.replicas, 'spec.replicas'),
-    ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
-    ...selectedTemplateErrors(spec.selector, spec.template),
-  ];
-}
 
 /** Refuses a change of a workload's selector. */
 export function validateSelectorUnchanged(
@@ -63,7 +25,7 @@ export function validateSelectorUnchanged(
 }
 
 /** Pod counts in a status, by the field names of Deployments and ReplicaSets. */
-type ReplicaCounts = {
+export type ReplicaCounts = {
   readonly replicas?: number | undefined;
   readonly updatedReplicas?: number | undefined;
   readonly fullyLabeledReplicas?: number | undefined;
@@ -80,17 +42,6 @@ const PARTS = [
   'availableReplicas',
 ] as const;
 
-/** Validates the counts of a Deployment's status. */
-export const validateDeploymentCounts = (status: ReplicaCounts | undefined): FieldError[] =>
-  countErrors(status, [
-    'observedGeneration',
-    'replicas',
-    'updatedReplicas',
-    'readyReplicas',
-    'availableReplicas',
-    'unavailableReplicas',
-  ]);
-
 /** Validates the counts of the status of a ReplicaSet or ReplicationController. */
 export const validateReplicaCounts = (status: ReplicaCounts | undefined): FieldError[] =>
   countErrors(status, [
@@ -102,7 +53,7 @@ export const validateReplicaCounts = (status: ReplicaCounts | undefined): FieldE
   ]);
 
 /** Errors for negative counts, and for counts that exceed the total. */
-function countErrors(
+export function countErrors(
   status: ReplicaCounts | undefined,
   names: readonly (keyof ReplicaCounts)[],
 ): FieldError[] {
@@ -122,7 +73,8 @@ function countErrors(
   return errors;
 }
 
-function selectedTemplateErrors(
+/** Validates a workload's selector together with its pod template. */
+export function selectedTemplateErrors(
   selector: LabelSelector | undefined,
   template: PodTemplateSpec,
 ): FieldError[] {
@@ -136,29 +88,4 @@ function selectedTemplateErrors(
     ...validatePodTemplate(template, 'spec.template'),
     ...validateRunsForever(template, 'ReplicaSet'),
   ];
-}
-
-function strategyErrors(strategy: DeploymentStrategy, field: string): FieldError[] {
-  const rolling = strategy.rollingUpdate;
-  const at = `${field}.rollingUpdate`;
-  if (strategy.type === 'Recreate') {
-    if (rolling === undefined) return [];
-    const why = "may not be specified when strategy `type` is 'Recreate'";
-    return [forbidden(at, why)];
-  }
-  if (strategy.type !== 'RollingUpdate') {
-    return [notSupported(field, strategy, ['Recreate', 'RollingUpdate'])];
-  }
-  if (rolling === undefined) {
-    return [required(at, 'this should be defaulted and never be nil')];
-  }
-  const errors = [
-    ...validateShare(rolling.maxUnavailable, `${at}.maxUnavailable`),
-    ...validateShare(rolling.maxSurge, `${at}.maxSurge`),
-  ];
-  if (isZeroShare(rolling.maxUnavailable) && isZeroShare(rolling.maxSurge)) {
-    const why = 'may not be 0 when `maxSurge` is 0';
-    errors.push(invalid(`${at}.maxUnavailable`, rolling.maxUnavailable ?? 0, why));
-  }
-  return [...errors, ...validateShareMax(rolling.maxUnavailable, `${at}.maxUnavailable`)];
 }

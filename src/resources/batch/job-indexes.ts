@@ -1,7 +1,12 @@
-/** Sets of completion indexes as a Job's status writes them: `1,3-5,7`. */
+/** Identity of a Job's pods: their labels, and sets of completion indexes (`1,3-5,7`). */
 
 /** Indexes from `first` to `last`, both included. */
 export type IndexRange = readonly [first: number, last: number];
+
+/** Labels with the Job's name: the current one and the legacy one. */
+export const JOB_NAME_LABELS = ['batch.kubernetes.io/job-name', 'job-name'] as const;
+/** Labels with the Job's uid: the current one and the legacy one. */
+export const JOB_UID_LABELS = ['batch.kubernetes.io/controller-uid', 'controller-uid'] as const;
 
 /**
  * Parses the ranges; returns upstream's error message for malformed text. An empty text is an empty

@@ -1,5 +1,6 @@
 /** Validation of `podFailurePolicy` and `successPolicy` of Jobs. */
 
+import { repeats } from '../common/equality.ts';
 import {
   duplicate,
   invalid,
@@ -10,7 +11,6 @@ import {
   tooMany,
 } from '../common/field-errors.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
-import { repeats } from '../common/repeats.ts';
 import { validateNonNegative } from '../common/values-validation.ts';
 import type {
   JobSpec,

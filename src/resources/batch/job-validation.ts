@@ -15,7 +15,7 @@ import { validatePodTemplate } from '../core/pod/validation/pod-spec.ts';
 import { validateTemplateLabels } from '../core/pod/validation/templates.ts';
 import type { Job, JobSpec, PodTemplateSpec } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
-import { JOB_NAME_LABELS, JOB_UID_LABELS } from './job-labels.ts';
+import { JOB_NAME_LABELS, JOB_UID_LABELS } from './job-indexes.ts';
 import { validateFailurePolicy, validateSuccessPolicy } from './job-policies-validation.ts';
 
 const PARALLELISM_MAX = 100_000;

@@ -13,10 +13,9 @@ import { humanDuration } from '../common/human-duration.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { INT32_MAX } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
-import { nameWarnings } from '../core/pod/name-warnings.ts';
-import { podWarnings } from '../core/pod/warnings.ts';
+import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { Job, JobSpec } from '../generated/kinds.ts';
-import { JOB_NAME_LABELS, JOB_UID_LABELS } from './job-labels.ts';
+import { JOB_NAME_LABELS, JOB_UID_LABELS } from './job-indexes.ts';
 import {
   validateIndexCount,
   validateJob,

@@ -1,7 +1,7 @@
 /** Validation of CertificateSigningRequests: request, signer name and conditions. */
 
 import { X509Certificate } from 'node:crypto';
-import { sameMeaning } from '../common/equality.ts';
+import { repeats, sameMeaning } from '../common/equality.ts';
 import {
   duplicate,
   forbidden,
@@ -11,7 +11,6 @@ import {
   tooLong,
 } from '../common/field-errors.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../common/names-validation.ts';
-import { repeats } from '../common/repeats.ts';
 import type {
   CertificateSigningRequest,
   CertificateSigningRequestCondition,

@@ -3,9 +3,8 @@
  * immutable; approval and status have subresources of their own, so that RBAC can grant them apart.
  */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
+import { assignOptional, declareKind, PLAIN, takeMetadata } from '../common/declare-kind.ts';
 import { humanDuration } from '../common/human-duration.ts';
-import { takeMetadata } from '../common/metadata-parts.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
   CertificateSigningRequest,

@@ -3,6 +3,7 @@
 import type {
   FieldError,
   KubeObject,
+  ObjectMeta,
   ResourceKind,
   ScaleDeclaration,
   Validators,
@@ -46,6 +47,13 @@ type JudgesDeclaration<T extends KubeObject> = Pick<ResourceKind<T>, 'nameRule' 
   readonly validateUpdate?: ResourceKind<T>['validateUpdate'];
   readonly validateStatusUpdate?: ResourceKind<T>['validateStatusUpdate'];
 };
+
+/**
+ * Metadata fields that clients can write. Status updates can change some of them, too, depending on
+ * the kind.
+ */
+export const METADATA_PARTS = ['labels', 'annotations', 'finalizers', 'ownerReferences'] as const;
+export type MetadataPart = (typeof METADATA_PARTS)[number];
 
 /**
  * Completes a declaration. `validate` covers metadata and the kind's own checks; `validateUpdate`
@@ -164,4 +172,23 @@ export function takeAnnotation({ metadata }: KubeObject, annotation: string): st
   if (Object.keys(others).length === 0) delete metadata.annotations;
   else metadata.annotations = others;
   return text;
+}
+
+/** The metadata fields that a status update can change. */
+export function statusParts({ custom, statusKeeps = [] }: StatusRules): readonly MetadataPart[] {
+  return custom === undefined ? METADATA_PARTS.filter((part) => !statusKeeps.includes(part)) : [];
+}
+
+type StatusRules = Pick<ResourceKind, 'custom' | 'statusKeeps'>;
+
+/** Copies metadata fields from `given`; absent ones are deleted. Mutates. */
+export function takeMetadata(
+  metadata: ObjectMeta,
+  given: ObjectMeta,
+  parts: readonly MetadataPart[] = METADATA_PARTS,
+): void {
+  for (const part of parts) {
+    if (given[part] === undefined) delete metadata[part];
+    else Object.assign(metadata, { [part]: given[part] });
+  }
 }

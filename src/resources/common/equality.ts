@@ -68,3 +68,16 @@ function isEmpty(value: unknown): boolean {
   if (isAbsent(value)) return true;
   return Array.isArray(value) && value.length === 0;
 }
+
+/**
+ * For each value, whether an equal one precedes it in the list. Strings and numbers only; use
+ * `meaningOf` for objects.
+ */
+export function repeats(values: readonly unknown[]): readonly boolean[] {
+  const seen = new Set<unknown>();
+  return values.map((value) => {
+    const isRepeated = seen.has(value);
+    seen.add(value);
+    return isRepeated;
+  });
+}

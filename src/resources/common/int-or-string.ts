@@ -1,9 +1,18 @@
-/** IntOrString values: counts that may be percentages, rounded up or down. */
+/**
+ * IntOrString values: counts that may be percentages (`maxSurge`, `maxUnavailable`,
+ * `minAvailable`), their rounding and validation.
+ */
+
+import type { FieldError } from '../types.ts';
+import { invalid } from './field-errors.ts';
+import { validateNonNegative } from './values-validation.ts';
 
 const PERCENT = /^(\d+)%$/;
 
+type Share = number | string | undefined;
+
 /** The percentage that `value` states; undefined if it is not one. */
-export function percentOf(value: number | string | undefined): number | undefined {
+function percentOf(value: number | string | undefined): number | undefined {
   if (typeof value !== 'string') return undefined;
   const digits = PERCENT.exec(value)?.[1];
   return digits === undefined ? undefined : Number(digits);
@@ -37,4 +46,28 @@ export function rollingLimits(
   const surge = scaledValue(maxSurge ?? 0, desired, 'up') ?? 0;
   const unavailable = scaledValue(maxUnavailable ?? 0, desired, 'down') ?? 0;
   return surge === 0 && unavailable === 0 ? { surge: 0, unavailable: 1 } : { surge, unavailable };
+}
+
+/** Refuses a value that is neither a count nor a percentage. Absent is valid. */
+export function validateShare(value: Share, field: string): FieldError[] {
+  if (typeof value === 'number') return validateNonNegative(value, field);
+  if (value === undefined || percentOf(value) !== undefined) return [];
+  return [
+    invalid(
+      field,
+      value,
+      "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')",
+    ),
+  ];
+}
+
+/** Refuses a percentage above 100%. */
+export function validateShareMax(value: Share, field: string): FieldError[] {
+  if ((percentOf(value) ?? 0) <= 100) return [];
+  return [invalid(field, value, 'must not be greater than 100%')];
+}
+
+/** True for zero, as a count or percentage, and for malformed values. */
+export function isZeroShare(value: Share): boolean {
+  return (typeof value === 'number' ? value : (percentOf(value) ?? 0)) === 0;
 }

@@ -2,6 +2,7 @@
  * Label selectors: the text form of `-l` and the list parameter (`app=web,tier in (a,b),!old`), and the object form of
  * specs. Both become a list of requirements that all must hold.
  */
+
 import type { LabelSelector } from '../generated/kinds.ts';
 import { compareInt64, parseInt64 } from './int64.ts';
 import { labelKeyProblems, labelValueProblems } from './names-validation.ts';
@@ -25,6 +26,15 @@ export type ParsedSelector =
 
 /** Longest selector text that is parsed. */
 const SELECTOR_LENGTH_MAX = 64 * 1024;
+
+/** By the deprecated label: the version that deprecated it, and its successor. */
+export const RENAMED_LABELS: Readonly<Record<string, readonly [since: string, name: string]>> = {
+  'beta.kubernetes.io/arch': ['v1.14', 'kubernetes.io/arch'],
+  'beta.kubernetes.io/os': ['v1.14', 'kubernetes.io/os'],
+  'failure-domain.beta.kubernetes.io/region': ['v1.17', 'topology.kubernetes.io/region'],
+  'failure-domain.beta.kubernetes.io/zone': ['v1.17', 'topology.kubernetes.io/zone'],
+  'beta.kubernetes.io/instance-type': ['v1.17', 'node.kubernetes.io/instance-type'],
+};
 
 /** Parses the text form. An empty text selects everything. */
 export function parseLabelSelector(text: string): ParsedSelector {

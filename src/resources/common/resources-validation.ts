@@ -1,4 +1,4 @@
-/** Validation of resource requests and limits. */
+/** Validation of resource requests and limits, and warnings about them. */
 
 import type { PodResourceClaim, ResourceClaim, ResourceRequirements } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -20,6 +20,8 @@ import {
 import { validateOptionalName } from './values-validation.ts';
 
 const HUGE_PAGES = 'hugepages-';
+
+const IN_BYTES: readonly string[] = ['memory', 'ephemeral-storage', 'storage'];
 
 const isHugePages = (name: string): boolean => name.startsWith(HUGE_PAGES);
 
@@ -136,4 +138,19 @@ function repeatedClaimErrors(
   }
   const isRepeated = same.some((claim) => claim.request === request);
   return isRepeated ? [duplicate(at, `${name}/${request}`)] : [];
+}
+
+/** Warnings about fractions of bytes: `100m` of memory is a tenth of a byte, and was meant to be 100Mi. */
+export function fractionWarnings(
+  resources: Pick<ResourceRequirements, 'limits' | 'requests'> | undefined,
+  field: string,
+): string[] {
+  return (['limits', 'requests'] as const).flatMap((side) =>
+    Object.entries(resources?.[side] ?? {})
+      .filter(([name, amount]) => IN_BYTES.includes(name) && !isWhole(quantityOf(amount)))
+      .map(([name, amount]) => {
+        const why = `fractional byte value "${amount}" is invalid, must be an integer`;
+        return `${field}.${side}[${name}]: ${why}`;
+      }),
+  );
 }

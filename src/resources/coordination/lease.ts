@@ -1,9 +1,12 @@
 /** Leases: the holder of a lock or heartbeat, and its duration. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
+import { invalid } from '../common/field-errors.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateLease } from '../core/cluster-validation.ts';
+import { validateNonNegative } from '../common/values-validation.ts';
 import type { Lease } from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
 
 /** The declaration of Lease. */
 export const leaseKind = declareKind<Lease>({
@@ -43,4 +46,16 @@ export const leaseKind = declareKind<Lease>({
 function dropCoordination({ spec }: Lease): void {
   delete spec.preferredHolder;
   delete spec.strategy;
+}
+
+/** Validates a Lease. */
+function validateLease(lease: Lease): FieldError[] {
+  const { leaseDurationSeconds, leaseTransitions } = lease.spec;
+  const at = 'spec.leaseDurationSeconds';
+  return [
+    ...(leaseDurationSeconds === undefined || leaseDurationSeconds > 0
+      ? []
+      : [invalid(at, leaseDurationSeconds, 'must be greater than 0')]),
+    ...validateNonNegative(leaseTransitions, 'spec.leaseTransitions'),
+  ];
 }

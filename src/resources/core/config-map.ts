@@ -1,8 +1,17 @@
-/** ConfigMaps. */
+/** ConfigMaps, and the validation of keys, size and immutability that Secrets share. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
+import { sameMeaning } from '../common/equality.ts';
+import { forbidden, invalid, tooLong } from '../common/field-errors.ts';
+import { configKeyProblems } from '../common/names-validation.ts';
 import type { ConfigMap } from '../generated/kinds.ts';
-import { validateConfigMap, validateConfigMapUpdate } from './configuration-validation.ts';
+import type { FieldError } from '../types.ts';
+
+/** Maximum size of all data of a ConfigMap or Secret. */
+export const DATA_BYTES_MAX = 1024 * 1024;
+/** The message for a change of an immutable ConfigMap or Secret. */
+export const IMMUTABLE = 'field is immutable when `immutable` is set';
 
 /** The declaration of ConfigMap. */
 export const configMapKind = declareKind<ConfigMap>({
@@ -23,3 +32,44 @@ export const configMapKind = declareKind<ConfigMap>({
     ageCell(configMap, nowMs),
   ],
 });
+
+/** Validates a ConfigMap's data. */
+function validateConfigMap(configMap: ConfigMap): FieldError[] {
+  const errors: FieldError[] = [];
+  let bytes = 0;
+  for (const [key, value] of Object.entries(configMap.data ?? {})) {
+    errors.push(...keyErrors(key, `data[${key}]`));
+    if (Object.hasOwn(configMap.binaryData ?? {}, key)) {
+      errors.push(invalid(`data[${key}]`, key, 'duplicate of key present in binaryData'));
+    }
+    bytes += Buffer.byteLength(value);
+  }
+  for (const [key, value] of Object.entries(configMap.binaryData ?? {})) {
+    errors.push(...keyErrors(key, `binaryData[${key}]`));
+    bytes += decodedBytes(value);
+  }
+  if (bytes > DATA_BYTES_MAX) errors.push(tooLong('[]', DATA_BYTES_MAX));
+  return errors;
+}
+
+/** Refuses changes of an immutable ConfigMap. */
+function validateConfigMapUpdate(configMap: ConfigMap, old: ConfigMap): FieldError[] {
+  if (old.immutable !== true) return [];
+  const errors: FieldError[] = [];
+  if (configMap.immutable !== true) errors.push(forbidden('immutable', IMMUTABLE));
+  for (const name of ['data', 'binaryData'] as const) {
+    if (!sameMeaning(configMap[name], old[name])) errors.push(forbidden(name, IMMUTABLE));
+  }
+  return errors;
+}
+
+/** Validates a key of `data`. */
+export function keyErrors(key: string, field: string): FieldError[] {
+  return configKeyProblems(key).map((problem) => invalid(field, key, problem));
+}
+
+/** The decoded size of base64 text. */
+export function decodedBytes(text: string): number {
+  const padding = text.endsWith('==') ? 2 : text.endsWith('=') ? 1 : 0;
+  return Math.floor((text.length * 3) / 4) - padding;
+}

@@ -1,8 +1,12 @@
 /** Namespaces. A deleted one stays Terminating until its finalizer is removed. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind } from '../common/declare-kind.ts';
+import { invalid } from '../common/field-errors.ts';
+import { validateFinalizerDomain } from '../common/metadata-validation.ts';
+import { labelKeyProblems } from '../common/names-validation.ts';
 import type { Namespace } from '../generated/kinds.ts';
-import { validateNamespace, validateNamespaceStatus } from './cluster-validation.ts';
+import type { FieldError } from '../types.ts';
 
 /** Label with the namespace's name, for selectors. */
 const NAME_LABEL = 'kubernetes.io/metadata.name';
@@ -58,3 +62,33 @@ export const namespaceKind = declareKind<Namespace>({
     ageCell(namespace, nowMs),
   ],
 });
+
+/** Validates a Namespace's finalizers. */
+function validateNamespace(namespace: Namespace): FieldError[] {
+  return (namespace.spec?.finalizers ?? []).flatMap((finalizer) =>
+    finalizerErrors(finalizer, 'spec.finalizers'),
+  );
+}
+
+/** As `validateNamespace`, for the finalize subresource. */
+export function validateNamespaceFinalizers(namespace: Namespace): FieldError[] {
+  return (namespace.spec?.finalizers ?? []).flatMap((finalizer, index) =>
+    finalizerErrors(finalizer, `spec.finalizers[${index}]`),
+  );
+}
+
+function finalizerErrors(finalizer: string, at: string): FieldError[] {
+  return [
+    ...labelKeyProblems(finalizer).map((problem) => invalid(at, finalizer, problem)),
+    ...validateFinalizerDomain(finalizer, at),
+  ];
+}
+
+/** Validates a Namespace's status: `phase` is Terminating exactly if deletionTimestamp is set. */
+function validateNamespaceStatus({ metadata, status }: Namespace): FieldError[] {
+  const [phase, when] =
+    metadata.deletionTimestamp === undefined ? ['Active', 'empty'] : ['Terminating', 'not empty'];
+  if (status?.phase === phase) return [];
+  const why = `may only be '${phase}' if \`deletionTimestamp\` is ${when}`;
+  return [invalid('status.Phase', status?.phase ?? '', why)];
+}

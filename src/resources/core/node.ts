@@ -1,8 +1,14 @@
 /** Nodes: one per machine, written by the machine's node agent. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
 import { declareKind, PROXY_VERBS } from '../common/declare-kind.ts';
+import { meaningOf, repeats, sameMeaning } from '../common/equality.ts';
+import { duplicate, forbidden, invalid } from '../common/field-errors.ts';
+import { validateQuantity } from '../common/resources-validation.ts';
+import { validateCidr } from '../common/values-validation.ts';
 import type { Node } from '../generated/kinds.ts';
-import { validateNode, validateNodeStatus, validateNodeUpdate } from './cluster-validation.ts';
+import type { FieldError } from '../types.ts';
+import { validateTaints } from './pod/validation/scheduling.ts';
 
 const ROLE_PREFIX = 'node-role.kubernetes.io/';
 const ROLE_LABEL = 'kubernetes.io/role';
@@ -102,4 +108,54 @@ function rolesOf(node: Node): string {
 
 function addressOf(node: Node, type: string): string {
   return (node.status?.addresses ?? []).find((address) => address.type === type)?.address ?? NONE;
+}
+
+/** Validates a Node's spec and status. */
+function validateNode(node: Node): FieldError[] {
+  const errors = validateTaints(node.spec.taints ?? [], 'metadata.taints');
+  for (const name of ['capacity', 'allocatable'] as const) {
+    for (const [resource, value] of Object.entries(node.status?.[name] ?? {})) {
+      errors.push(...validateQuantity(value, resource, `status.${name}.${resource}`));
+    }
+  }
+  return [...errors, ...podBlockErrors(node.spec.podCIDRs ?? [])];
+}
+
+/** `podCIDRs` holds one block, or one of each family. */
+function podBlockErrors(blocks: readonly string[]): FieldError[] {
+  const field = 'spec.podCIDRs';
+  const errors = blocks.flatMap((block, index) => validateCidr(block, `${field}[${index}]`));
+  const [one = '', other = ''] = blocks;
+  const isMixed = blocks.length === 2 && one.includes(':') !== other.includes(':');
+  if (errors.length > 0 || blocks.length < 2 || isMixed) return errors;
+  return [invalid(field, blocks, 'may specify no more than one CIDR for each IP family')];
+}
+
+/**
+ * Validates an update of a Node: `podCIDRs`, `externalID` and `providerID` are immutable once set.
+ */
+function validateNodeUpdate(node: Node, old: Node): FieldError[] {
+  const errors: FieldError[] = [];
+  if ((old.spec.podCIDRs ?? []).length > 0 && !sameMeaning(node.spec.podCIDRs, old.spec.podCIDRs)) {
+    const why = 'node updates may not change podCIDR except from "" to valid';
+    errors.push(forbidden('spec.podCIDRs', why));
+  }
+  if (node.spec.externalID !== old.spec.externalID) {
+    errors.push(forbidden('spec.externalID', 'may not be updated'));
+  }
+  if (old.spec.providerID && node.spec.providerID !== old.spec.providerID) {
+    const why = 'node updates may not change providerID except from "" to valid';
+    errors.push(forbidden('spec.providerID', why));
+  }
+  return errors;
+}
+
+/** Validates a Node's status: no duplicate addresses. */
+function validateNodeStatus(node: Node): FieldError[] {
+  const addresses = node.status?.addresses ?? [];
+  const isRepeated = repeats(addresses.map(meaningOf));
+  const repeated = addresses.flatMap((address, index) =>
+    isRepeated[index] ? [duplicate(`status.addresses[${index}]`, address)] : [],
+  );
+  return [...repeated, ...validateNode(node)];
 }

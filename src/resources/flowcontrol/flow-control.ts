@@ -3,8 +3,7 @@
  * concurrency by priority level.
  */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind, PLAIN } from '../common/declare-kind.ts';
-import { METADATA_PARTS } from '../common/metadata-parts.ts';
+import { declareKind, METADATA_PARTS, PLAIN } from '../common/declare-kind.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
   FlowSchema,

@@ -3,7 +3,7 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type { IngressClass } from '../generated/kinds.ts';
-import { validateIngressClass, validateIngressClassUpdate } from './ingress-validation.ts';
+import { validateIngressClass, validateIngressClassUpdate } from './ingress.ts';
 
 /** The declaration of IngressClass. */
 export const ingressClassKind = declareKind<IngressClass>({

@@ -1,20 +1,22 @@
 /**
  * ServiceCIDRs and IPAddresses: the ranges of cluster IPs, and the Service that holds each address.
  */
+
+import { isIP } from 'node:net';
+import { validateCanonicalCidr, validateCanonicalIp } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
-import { METADATA_PARTS } from '../common/metadata-parts.ts';
+import { assignOptional, declareKind, METADATA_PARTS, PLAIN } from '../common/declare-kind.ts';
+import { sameMeaning } from '../common/equality.ts';
+import { invalid, required } from '../common/field-errors.ts';
+import { dnsSubdomainProblems, pathSegmentProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
+import { validateName, validateOptionalName } from '../common/values-validation.ts';
 import type { IPAddress, ServiceCIDR } from '../generated/kinds.ts';
-import type { KubeObject } from '../types.ts';
-import {
-  validateIpAddress,
-  validateIpAddressUpdate,
-  validateServiceCidr,
-  validateServiceCidrUpdate,
-} from './service-cidr-validation.ts';
+import type { FieldError, KubeObject } from '../types.ts';
 
 const GROUP = 'networking.k8s.io';
+
+const IMMUTABLE = 'field is immutable';
 
 /** The declaration of ServiceCIDR. */
 export const serviceCidrKind = declareKind<ServiceCIDR>({
@@ -72,4 +74,53 @@ export const ipAddressKind = declareKind<IPAddress>({
 
 function beta<T extends KubeObject>(kind: string) {
   return olderVersion<T>(kind, GROUP, 'v1beta1', { storage: `${GROUP}/v1` });
+}
+
+/** Validates a ServiceCIDR: one range, or one of each family. */
+function validateServiceCidr({ spec }: ServiceCIDR): FieldError[] {
+  const at = 'spec.cidrs';
+  const cidrs = spec?.cidrs ?? [];
+  if (cidrs.length === 0) return [required(at, 'at least one CIDR required')];
+  if (cidrs.length > 2) return [invalid(at, spec, 'may only hold up to 2 values')];
+  const errors: FieldError[] = [];
+  const [one = 0, other = 0] = cidrs.map((cidr) => isIP(cidr.split('/')[0] ?? ''));
+  if (one !== 0 && one === other) {
+    const why =
+      'may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64';
+    errors.push(invalid(at, cidrs, why));
+  }
+  return [
+    ...errors,
+    ...cidrs.flatMap((cidr, index) => validateCanonicalCidr(cidr, `${at}[${index}]`)),
+  ];
+}
+
+/** Validates an update: `cidrs` is immutable, since Services hold addresses of the range. */
+function validateServiceCidrUpdate(range: ServiceCIDR, old: ServiceCIDR): FieldError[] {
+  return sameMeaning(range.spec?.cidrs, old.spec?.cidrs)
+    ? []
+    : [invalid('spec.cidrs', range.spec?.cidrs, IMMUTABLE)];
+}
+
+/** Validates an IPAddress: its name is the address. */
+function validateIpAddress({ metadata, spec }: IPAddress): FieldError[] {
+  const errors = metadata.name ? validateCanonicalIp(metadata.name, 'metadata.name') : [];
+  const at = 'spec.parentRef';
+  const parent = spec?.parentRef;
+  if (parent === undefined) return [...errors, required(at)];
+  return [
+    ...errors,
+    ...validateOptionalName(parent.group, dnsSubdomainProblems, `${at}.group`),
+    ...validateName(parent.resource, pathSegmentProblems, `${at}.resource`),
+    ...validateName(parent.name, pathSegmentProblems, `${at}.name`),
+    ...validateOptionalName(parent.namespace, pathSegmentProblems, `${at}.namespace`),
+  ];
+}
+
+/** Validates an update: `parentRef` is immutable. */
+function validateIpAddressUpdate(address: IPAddress, old: IPAddress): FieldError[] {
+  const parent = address.spec?.parentRef;
+  return sameMeaning(parent, old.spec?.parentRef)
+    ? []
+    : [invalid('spec.parentRef', parent, IMMUTABLE)];
 }

@@ -4,12 +4,11 @@
  */
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
-import { meaningOf } from '../common/equality.ts';
+import { meaningOf, repeats } from '../common/equality.ts';
 import { duplicate, invalid } from '../common/field-errors.ts';
 import { validateLabels } from '../common/metadata-validation.ts';
 import { dnsLabelProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { repeats } from '../common/repeats.ts';
 import { validateResources } from '../common/resources-validation.ts';
 import { validateTolerations } from '../core/pod/validation/scheduling.ts';
 import type { RuntimeClass } from '../generated/kinds.ts';

@@ -2,21 +2,29 @@
  * PodDisruptionBudgets: limit the pods of a set that voluntary disruptions (evictions) may take
  * down at once.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
+import { invalid, notSupported } from '../common/field-errors.ts';
+import { validateShare, validateShareMax } from '../common/int-or-string.ts';
 import { olderVersion } from '../common/older-version.ts';
-import type { LabelSelector, PodDisruptionBudget } from '../generated/kinds.ts';
-import {
-  validateDisruptionBudget,
-  validateDisruptionBudgetStatus,
-} from './pod-disruption-budget-validation.ts';
+import { validateLabelSelector } from '../common/selectors-validation.ts';
+import { validateNonNegative } from '../common/values-validation.ts';
+import type {
+  LabelSelector,
+  PodDisruptionBudget,
+  PodDisruptionBudgetStatus,
+} from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
 
 /**
  * Upstream's marker in a converted selector: v1beta1 and v1 treat the empty selector in opposite
  * ways.
  */
 const KEY = 'pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match';
+const POLICIES = ['AlwaysAllow', 'IfHealthyBudget'];
+
 const selecting = (operator: string): LabelSelector => ({
   matchExpressions: [{ key: KEY, operator }],
 });
@@ -95,4 +103,35 @@ function exchangeSelector(budget: PodDisruptionBudget, exchanges: readonly Excha
 function withoutEmpty({ matchLabels, matchExpressions }: LabelSelector): LabelSelector {
   const labels = Object.keys(matchLabels ?? {}).length === 0 ? undefined : matchLabels;
   return { matchLabels: labels, matchExpressions };
+}
+
+/** Validates a budget's spec. */
+function validateDisruptionBudget({ spec }: PodDisruptionBudget): FieldError[] {
+  const { minAvailable, maxUnavailable, selector, unhealthyPodEvictionPolicy: policy } = spec;
+  const errors: FieldError[] = [];
+  if (minAvailable !== undefined && maxUnavailable !== undefined) {
+    errors.push(invalid('spec', spec, 'minAvailable and maxUnavailable cannot be both set'));
+  }
+  for (const name of ['minAvailable', 'maxUnavailable'] as const) {
+    errors.push(...validateShare(spec[name], `spec.${name}`));
+    errors.push(...validateShareMax(spec[name], `spec.${name}`));
+  }
+  errors.push(...validateLabelSelector(selector, 'spec.selector'));
+  if (policy !== undefined && !POLICIES.includes(policy)) {
+    errors.push(notSupported('spec.unhealthyPodEvictionPolicy', policy, POLICIES));
+  }
+  return errors;
+}
+
+/** Validates the counts in a PodDisruptionBudget's status. */
+function validateDisruptionBudgetStatus(
+  status: PodDisruptionBudgetStatus | undefined,
+): FieldError[] {
+  const counts = [
+    'disruptionsAllowed',
+    'currentHealthy',
+    'desiredHealthy',
+    'expectedPods',
+  ] as const;
+  return counts.flatMap((name) => validateNonNegative(status?.[name], `status.${name}`));
 }

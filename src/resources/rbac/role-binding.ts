@@ -1,15 +1,16 @@
 /**
  * RoleBindings and ClusterRoleBindings: grant a role to subjects, in a namespace or in the cluster.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
 import { declareKind, type KindDeclaration, PLAIN } from '../common/declare-kind.ts';
+import { sameMeaning } from '../common/equality.ts';
+import { invalid, notSupported, required } from '../common/field-errors.ts';
+import { pathSegmentProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
+import { validateDnsSubdomain, validateName } from '../common/values-validation.ts';
 import type { ClusterRoleBinding, RbacSubject, RoleBinding } from '../generated/kinds.ts';
-import {
-  validateBindingUpdate,
-  validateClusterRoleBinding,
-  validateRoleBinding,
-} from './validation.ts';
+import type { FieldError } from '../types.ts';
 
 type Binding = RoleBinding | ClusterRoleBinding;
 /** In v1alpha1, a subject had an apiVersion in place of apiGroup. */
@@ -107,4 +108,66 @@ function subjectToAlpha(subject: AlphaSubject): void {
   const { apiGroup = '' } = subject;
   delete subject.apiGroup;
   subject.apiVersion = apiGroup === '' ? 'v1' : `${apiGroup}/v1alpha1`;
+}
+
+/** Validates a RoleBinding. */
+function validateRoleBinding(binding: RoleBinding): FieldError[] {
+  return bindingErrors(binding, ['Role', 'ClusterRole']);
+}
+
+/** Validates a ClusterRoleBinding: it cannot refer to a Role. */
+function validateClusterRoleBinding(binding: ClusterRoleBinding): FieldError[] {
+  return bindingErrors(binding, ['ClusterRole']);
+}
+
+/**
+ * Validates an update of either binding: `roleRef` is immutable, since the escalation check was
+ * made against the binding's author.
+ */
+function validateBindingUpdate(
+  binding: RoleBinding | ClusterRoleBinding,
+  old: RoleBinding | ClusterRoleBinding,
+): FieldError[] {
+  return sameMeaning(binding.roleRef, old.roleRef)
+    ? []
+    : [invalid('roleRef', binding.roleRef, 'cannot change roleRef')];
+}
+
+function bindingErrors(
+  binding: RoleBinding | ClusterRoleBinding,
+  roleKinds: readonly string[],
+): FieldError[] {
+  const { apiGroup = '', kind = '', name } = binding.roleRef ?? {};
+  const errors: FieldError[] = [];
+  if (apiGroup !== GROUP) errors.push(notSupported('roleRef.apiGroup', apiGroup, [GROUP]));
+  if (!roleKinds.includes(kind)) errors.push(notSupported('roleRef.kind', kind, roleKinds));
+  errors.push(...validateName(name, pathSegmentProblems, 'roleRef.name'));
+  const namespaced = roleKinds.includes('Role');
+  (binding.subjects ?? []).forEach((subject, index) => {
+    errors.push(...subjectErrors(subject, namespaced, `subjects[${index}]`));
+  });
+  return errors;
+}
+
+function subjectErrors(subject: RbacSubject, namespaced: boolean, at: string): FieldError[] {
+  const { kind = '', name = '', apiGroup = '', namespace = '' } = subject;
+  const errors: FieldError[] = [];
+  switch (kind) {
+    case 'ServiceAccount':
+      errors.push(...validateDnsSubdomain(name, `${at}.name`));
+      if (apiGroup !== '') errors.push(notSupported(`${at}.apiGroup`, apiGroup, ['']));
+      if (!namespaced && namespace === '') errors.push(required(`${at}.namespace`));
+      return errors;
+    case 'User':
+    case 'Group':
+      if (name === '') {
+        errors.push(required(`${at}.name`));
+      }
+      if (apiGroup !== GROUP) errors.push(notSupported(`${at}.apiGroup`, apiGroup, [GROUP]));
+      return errors;
+    default:
+      if (name === '') errors.push(required(`${at}.name`));
+      errors.push(notSupported(`${at}.kind`, kind, ['ServiceAccount', 'User', 'Group']));
+      return errors;
+  }
 }

@@ -2,21 +2,34 @@
  * CSIDrivers, CSINodes and CSIStorageCapacities: properties of storage drivers, their presence on
  * nodes, and the free capacity.
  */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, PLAIN_TABLE } from '../common/columns.ts';
 import { countGeneration, declareKind, PLAIN } from '../common/declare-kind.ts';
+import { repeats, sameMeaning } from '../common/equality.ts';
+import { duplicate, invalid, notSupported, required } from '../common/field-errors.ts';
+import { dnsSubdomainProblems, labelKeyProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import type { CSIDriver, CSINode, CSIStorageCapacity } from '../generated/kinds.ts';
-import type { KubeObject } from '../types.ts';
-import {
-  validateCsiDriver,
-  validateCsiDriverUpdate,
-  validateCsiNode,
-  validateCsiNodeUpdate,
-  validateStorageCapacity,
-  validateStorageCapacityUpdate,
-} from './csi-validation.ts';
+import { validateQuantity } from '../common/resources-validation.ts';
+import { validateLabelSelector } from '../common/selectors-validation.ts';
+import { validateNonNegative } from '../common/values-validation.ts';
+import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
+import type {
+  CSIDriver,
+  CSINode,
+  CSINodeDriver,
+  CSIStorageCapacity,
+  StorageTokenRequest,
+} from '../generated/kinds.ts';
+import type { FieldError, KubeObject } from '../types.ts';
 
 const GROUP = 'storage.k8s.io';
+
+const IMMUTABLE = 'field is immutable';
+const NODE_ID_MAX = 256;
+const TOKEN_SECONDS_MIN = 600;
+const TOKEN_SECONDS_MAX = 2 ** 32;
+const GROUP_POLICIES = ['File', 'None', 'ReadWriteOnceWithFSType'];
+const LIFECYCLE_MODES = ['Persistent', 'Ephemeral'];
 
 /** The declaration of CSIDriver. */
 export const csiDriverKind = declareKind<CSIDriver>({
@@ -116,4 +129,115 @@ export const csiStorageCapacityKind = declareKind<CSIStorageCapacity>({
 
 function beta<T extends KubeObject>(kind: string, lifetime: readonly [string, string]) {
   return olderVersion<T>(kind, GROUP, 'v1beta1', { storage: `${GROUP}/v1`, lifetime });
+}
+
+/** Validates a CSIDriver. */
+function validateCsiDriver({ spec }: CSIDriver): FieldError[] {
+  const { fsGroupPolicy, tokenRequests = [], volumeLifecycleModes = [] } = spec ?? {};
+  const errors: FieldError[] = [];
+  if (fsGroupPolicy !== undefined && !GROUP_POLICIES.includes(fsGroupPolicy)) {
+    errors.push(notSupported('spec.fsGroupPolicy', fsGroupPolicy, GROUP_POLICIES));
+  }
+  errors.push(...tokenErrors(tokenRequests));
+  for (const mode of volumeLifecycleModes) {
+    if (LIFECYCLE_MODES.includes(mode)) continue;
+    errors.push(notSupported('spec.volumeLifecycleModes', mode, LIFECYCLE_MODES));
+  }
+  return errors;
+}
+
+/**
+ * Validates an update of a CSIDriver: `attachRequired` and `volumeLifecycleModes` are immutable,
+ * since volumes are in use under them.
+ */
+function validateCsiDriverUpdate({ spec }: CSIDriver, old: CSIDriver): FieldError[] {
+  const fixed = [
+    // Upstream's message misspells `attachRequired`, and people search for it.
+    ['attachedRequired', spec.attachRequired, old.spec.attachRequired],
+    ['volumeLifecycleModes', spec.volumeLifecycleModes, old.spec.volumeLifecycleModes],
+  ] as const;
+  return fixed
+    .filter(([, now, before]) => !sameMeaning(now, before))
+    .map(([name, now]) => invalid(`spec.${name}`, now, IMMUTABLE));
+}
+
+/** Validates a CSINode. */
+function validateCsiNode({ spec }: CSINode): FieldError[] {
+  const names = new Set<string>();
+  return (spec?.drivers ?? []).flatMap((driver, index) => {
+    const at = `spec.drivers[${index}]`;
+    const errors = nodeDriverErrors(driver, at);
+    if (names.has(driver.name)) errors.push(duplicate(`${at}.name`, driver.name));
+    names.add(driver.name);
+    return errors;
+  });
+}
+
+/** Validates an update of a CSINode: drivers can be added and removed, but not changed. */
+function validateCsiNodeUpdate(node: CSINode, old: CSINode): FieldError[] {
+  const drivers = new Map((old.spec?.drivers ?? []).map((driver) => [driver.name, driver]));
+  return (node.spec?.drivers ?? [])
+    .filter((driver) => {
+      const before = drivers.get(driver.name);
+      return before !== undefined && !sameMeaning(driver, before);
+    })
+    .map((driver) => invalid('spec.drivers', driver, IMMUTABLE));
+}
+
+/** Validates a CSIStorageCapacity. */
+function validateStorageCapacity(given: CSIStorageCapacity): FieldError[] {
+  const name = given.storageClassName ?? '';
+  return [
+    ...validateLabelSelector(given.nodeTopology, 'nodeTopology'),
+    ...dnsSubdomainProblems(name).map((problem) => invalid('storageClassName', name, problem)),
+    ...(given.capacity === undefined
+      ? []
+      : validateQuantity(given.capacity, 'storage', 'capacity')),
+  ];
+}
+
+/**
+ * Validates an update of a CSIStorageCapacity: `nodeTopology` and `storageClassName` are immutable.
+ */
+function validateStorageCapacityUpdate(
+  given: CSIStorageCapacity,
+  old: CSIStorageCapacity,
+): FieldError[] {
+  return (['nodeTopology', 'storageClassName'] as const)
+    .filter((name) => !sameMeaning(given[name], old[name]))
+    .map((name) => invalid(name, given[name], IMMUTABLE));
+}
+
+function nodeDriverErrors(driver: CSINodeDriver, at: string): FieldError[] {
+  const { nodeID = '', topologyKeys = [], allocatable } = driver;
+  const errors = validateDriverName(driver.name, `${at}.name`);
+  if (nodeID === '') errors.push(required(`${at}.nodeID`));
+  else if (nodeID.length > NODE_ID_MAX) {
+    errors.push(invalid(`${at}.nodeID`, nodeID, `must be ${NODE_ID_MAX} characters or less`));
+  }
+  errors.push(...validateNonNegative(allocatable?.count, `${at}.allocatable.count`));
+  const isRepeated = repeats(topologyKeys);
+  topologyKeys.forEach((key, index) => {
+    if (key === '') errors.push(required(at));
+    if (isRepeated[index]) errors.push(duplicate(at, key));
+    errors.push(...labelKeyProblems(key).map((problem) => invalid(at, key, problem)));
+  });
+  return errors;
+}
+
+function tokenErrors(requests: readonly StorageTokenRequest[]): FieldError[] {
+  const audiences = new Set<string>();
+  return requests.flatMap(({ audience = '', expirationSeconds: seconds }, index) => {
+    const at = `spec.tokenRequests[${index}]`;
+    if (audiences.has(audience)) return [duplicate(`${at}.audience`, audience)];
+    audiences.add(audience);
+    const wrong = (why: string) => [invalid(`${at}.expirationSeconds`, seconds, why)];
+    if (seconds === undefined) return [];
+    if (seconds < TOKEN_SECONDS_MIN) {
+      return wrong('may not specify a duration less than 10 minutes');
+    }
+    return seconds > TOKEN_SECONDS_MAX
+      ? wrong('may not specify a duration larger than 2^32 seconds')
+      : [];
+  });
 }

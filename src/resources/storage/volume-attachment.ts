@@ -1,14 +1,25 @@
 /** VolumeAttachments: request and status of attaching a volume to a node. */
+
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
-import { METADATA_PARTS } from '../common/metadata-parts.ts';
+import { assignOptional, declareKind, METADATA_PARTS, PLAIN } from '../common/declare-kind.ts';
+import { sameMeaning } from '../common/equality.ts';
+import { forbidden, invalid, required, tooLong } from '../common/field-errors.ts';
+import { dnsSubdomainProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import type { VolumeAttachment } from '../generated/kinds.ts';
-import {
-  validateAttachmentStatus,
-  validateVolumeAttachment,
-  validateVolumeAttachmentUpdate,
-} from './volume-attachment-validation.ts';
+import { validateVolumeSource } from '../core/volumes/validation/persistent-volumes.ts';
+import { validateAccessModes } from '../core/volumes/validation/volume-modes.ts';
+import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
+import type {
+  PersistentVolumeSpec,
+  VolumeAttachment,
+  VolumeAttachmentSource,
+} from '../generated/kinds.ts';
+import type { FieldError } from '../types.ts';
+
+const METADATA_BYTES_MAX = 256 * 1024;
+const MESSAGE_BYTES_MAX = 1024;
+
+const HERE = 'in the context of inline volumes';
 
 /** The declaration of VolumeAttachment. */
 export const volumeAttachmentKind = declareKind<VolumeAttachment>({
@@ -55,3 +66,81 @@ export const volumeAttachmentKind = declareKind<VolumeAttachment>({
     ];
   },
 });
+
+/** Validates a VolumeAttachment. */
+function validateVolumeAttachment(attachment: VolumeAttachment): FieldError[] {
+  const { attacher = '', nodeName = '', source } = attachment.spec ?? {};
+  const volume = source?.persistentVolumeName;
+  return [
+    ...(attacher === '' ? [required('spec.attacher')] : []),
+    ...sourceErrors(source ?? {}, 'spec.source'),
+    ...dnsSubdomainProblems(nodeName).map((problem) => invalid('spec.nodeName', nodeName, problem)),
+    ...validateAttachmentStatus(attachment),
+    ...validateDriverName(attacher, 'spec.attacher'),
+    ...(volume === undefined ? [] : dnsSubdomainProblems(volume)).map((problem) =>
+      invalid('spec.source.persistentVolumeName', volume, problem),
+    ),
+  ];
+}
+
+/** Validates an update: the spec is immutable. */
+function validateVolumeAttachmentUpdate(
+  attachment: VolumeAttachment,
+  old: VolumeAttachment,
+): FieldError[] {
+  return sameMeaning(attachment.spec, old.spec)
+    ? []
+    : [invalid('spec', attachment.spec, 'field is immutable')];
+}
+
+/** Validates a VolumeAttachment's status. */
+function validateAttachmentStatus({ status }: VolumeAttachment): FieldError[] {
+  const errors: FieldError[] = [];
+  const pairs = Object.entries(status?.attachmentMetadata ?? {});
+  const bytes = pairs.reduce((sum, pair) => sum + Buffer.byteLength(pair.join('')), 0);
+  if (bytes > METADATA_BYTES_MAX) {
+    errors.push(tooLong('status.attachmentMetadata', METADATA_BYTES_MAX));
+  }
+  for (const name of ['attachError', 'detachError'] as const) {
+    if (Buffer.byteLength(status?.[name]?.message ?? '') <= MESSAGE_BYTES_MAX) continue;
+    errors.push(tooLong(`status.${name}.message`, MESSAGE_BYTES_MAX));
+  }
+  return errors;
+}
+
+function sourceErrors(source: VolumeAttachmentSource, at: string): FieldError[] {
+  const { inlineVolumeSpec: inline, persistentVolumeName: name } = source;
+  const one = 'must specify exactly one of inlineVolumeSpec and persistentVolumeName';
+  if (inline === undefined && name === undefined) return [required(at, one)];
+  if (inline !== undefined && name !== undefined) return [forbidden(at, one)];
+  if (inline !== undefined) return validateInlineVolume(inline, `${at}.inlineVolumeSpec`);
+  const why = 'must specify non empty persistentVolumeName';
+  return name === '' ? [required(`${at}.persistentVolumeName`, why)] : [];
+}
+
+/**
+ * Validation of `inlineVolumeSpec` of VolumeAttachments, which stands in for a PersistentVolume:
+ * only drivers use it, and nothing binds it. Validates the `inlineVolumeSpec` at `at`.
+ */
+function validateInlineVolume(spec: PersistentVolumeSpec, at: string): FieldError[] {
+  const never = (...names: readonly (keyof PersistentVolumeSpec)[]) =>
+    names
+      .filter((name) => spec[name] !== undefined)
+      .map((name) => forbidden(`${at}.${name}`, `may not be specified ${HERE}`));
+  const only = (
+    name: 'persistentVolumeReclaimPolicy' | 'volumeMode',
+    value: string,
+    why: string,
+  ) =>
+    [value, undefined].includes(spec[name]) ? [] : [forbidden(`${at}.${name}`, `${why} ${HERE}`)];
+  return [
+    ...never('claimRef', 'capacity'),
+    ...(spec.csi === undefined ? [required(`${at}.csi`, `has to be specified ${HERE}`)] : []),
+    ...validateAccessModes(spec.accessModes, `${at}.accessModes`, ''),
+    ...only('persistentVolumeReclaimPolicy', 'Retain', 'may only be Retain'),
+    ...never('nodeAffinity'),
+    ...validateVolumeSource(spec, at),
+    ...never('storageClassName'),
+    ...only('volumeMode', 'Filesystem', 'may not specify volumeMode other than Filesystem'),
+  ];
+}

@@ -1,7 +1,11 @@
 import t from 'tap';
 import type { PodLike } from '../../../src/api/admission/pod-security/check.ts';
-import { evaluatePod, findingsText } from '../../../src/api/admission/pod-security/evaluate.ts';
-import { policyOf, type Standard } from '../../../src/api/admission/pod-security/policy.ts';
+import {
+  evaluatePod,
+  findingsText,
+  policyOf,
+  type Standard,
+} from '../../../src/api/admission/pod-security/policy.ts';
 
 type Case = { readonly spec?: object; readonly security?: object; readonly container?: object };
 

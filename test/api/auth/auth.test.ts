@@ -16,7 +16,7 @@ import {
   createTokenKey,
   DEFAULT_ISSUER,
 } from '../../../src/api/auth/service-account-tokens.ts';
-import { readTokenFile } from '../../../src/api/auth/token-file.ts';
+import { readTokenFile } from '../../../src/api/auth/static-tokens.ts';
 import { fixedTokenKeys } from '../../../src/api/auth/token-keys.ts';
 import { systemClock, VirtualClock } from '../../../src/lib/clock.ts';
 import { startServer } from '../http/harness.ts';

@@ -3,7 +3,7 @@
 import { createLocalJWKSet, decodeProtectedHeader, jwtVerify } from 'jose';
 import t from 'tap';
 import { createAuthority, issueClient } from '../../../src/api/auth/pki.ts';
-import { readTokenFile } from '../../../src/api/auth/token-file.ts';
+import { readTokenFile } from '../../../src/api/auth/static-tokens.ts';
 import { rotateTokenKey } from '../../../src/api/auth/token-keys.ts';
 import { type Harness, startServer } from '../http/harness.ts';
 

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import t, { type Test } from 'tap';
-import { statusParts } from '../../../src/resources/common/metadata-parts.ts';
+import { statusParts } from '../../../src/resources/common/declare-kind.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
 import { type Harness, startServer } from './harness.ts';

@@ -9,9 +9,7 @@ import type { Test } from 'tap';
 import type { AuditLog } from '../../../src/api/audit/audit-log.ts';
 import { createAuthenticator } from '../../../src/api/auth/authenticator.ts';
 import { createPermissions } from '../../../src/api/auth/authorization-modes.ts';
-import { bootstrapTokens } from '../../../src/api/auth/bootstrap-tokens.ts';
 import { kubeconfigText } from '../../../src/api/auth/kubeconfig.ts';
-import { createLiveObjects } from '../../../src/api/auth/live-objects.ts';
 import {
   createAuthority,
   issueClient,
@@ -19,10 +17,12 @@ import {
   type KeyPair,
 } from '../../../src/api/auth/pki.ts';
 import {
+  createLiveObjects,
   createServiceAccountTokens,
   createTokenKey,
   type ServiceAccountTokens,
 } from '../../../src/api/auth/service-account-tokens.ts';
+import { bootstrapTokens } from '../../../src/api/auth/static-tokens.ts';
 import { replicatedTokenKeys } from '../../../src/api/auth/token-keys.ts';
 import { LiveKinds } from '../../../src/api/custom/live-kinds.ts';
 import type { HealthCheck } from '../../../src/api/http/health.ts';

@@ -4,7 +4,7 @@ import t from 'tap';
 import { decodeProtobuf, schemaName } from '../../../src/api/protobuf/decode.ts';
 import { encodeMessage } from '../../../src/api/protobuf/encode.ts';
 import { encodeProtobuf } from '../../../src/api/protobuf/envelope.ts';
-import { durationNanos, durationText } from '../../../src/api/protobuf/go-duration.ts';
+import { durationNanos, durationText } from '../../../src/api/protobuf/forms.ts';
 import {
   INLINE,
   type Message,

@@ -4,7 +4,6 @@ import { Duplex } from 'node:stream';
 import { constants, createDeflate, inflateSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { SpdyConnection, type SpdyStream } from '../../../src/api/streams/spdy/connection.ts';
-import { SPDY_DICTIONARY } from '../../../src/api/streams/spdy/dictionary.ts';
 import {
   CONTROL,
   dataFrame,
@@ -13,7 +12,7 @@ import {
   readHead,
   rstStreamFrame,
 } from '../../../src/api/streams/spdy/frames.ts';
-import { HeaderCodec } from '../../../src/api/streams/spdy/headers.ts';
+import { HeaderCodec, SPDY_DICTIONARY } from '../../../src/api/streams/spdy/headers.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 
 /** Two ends of a byte pipe. */

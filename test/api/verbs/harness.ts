@@ -3,7 +3,7 @@
 import type { VerbsComponents, VerbsOptions } from '../../../src/api/objects/context.ts';
 import { ApiError } from '../../../src/api/status.ts';
 import type { ApiVerbs, RequestContext, Target, WatchEvent } from '../../../src/api/types.ts';
-import { createVerbs } from '../../../src/api/verbs/registry.ts';
+import { createVerbs } from '../../../src/api/verbs/index.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { parseJson } from '../../../src/lib/exact-json.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';

@@ -4,7 +4,7 @@ import t from 'tap';
 import {
   validateTrustBundle,
   validateTrustBundleUpdate,
-} from '../../../src/resources/certificates/cluster-trust-bundle-validation.ts';
+} from '../../../src/resources/certificates/cluster-trust-bundle.ts';
 import type { ClusterTrustBundle } from '../../../src/resources/generated/kinds.ts';
 import { CERTIFICATE, REQUEST } from '../../api/http/samples.ts';
 

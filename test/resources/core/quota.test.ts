@@ -1,7 +1,6 @@
 import t from 'tap';
 import { writeAmounts } from '../../../src/resources/common/amounts.ts';
-import { chargeQuota } from '../../../src/resources/core/quota/charge.ts';
-import { countQuota } from '../../../src/resources/core/quota/count.ts';
+import { chargeQuota, countQuota } from '../../../src/resources/core/quota/charge.ts';
 import { usageOf } from '../../../src/resources/core/quota/usage.ts';
 import type { Pod, ResourceQuota } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';

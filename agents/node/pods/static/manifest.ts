@@ -6,7 +6,7 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import { KUBERNETES_YAML } from '../../../../src/lib/kubernetes-yaml.ts';
 import { checkStructure } from '../../../../src/resources/common/decode.ts';
 import { fieldErrorsMessage } from '../../../../src/resources/common/field-errors.ts';
-import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/apparmor-annotations.ts';
+import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/defaults.ts';
 import { podKind } from '../../../../src/resources/core/pod/pod.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
 import type { Pod } from '../kinds.ts';

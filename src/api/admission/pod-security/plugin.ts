@@ -8,13 +8,19 @@ import type { KubeObject, ResourceKind } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { ApiContext } from '../../objects/context.ts';
 import { forbidden, invalid, subjectOf } from '../../status.ts';
-import { rulesOf } from '../look-up.ts';
-import { templateIn, templatePath } from '../pod-templates.ts';
+import { rulesOf, templateIn, templatePath } from '../look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import type { PodLike } from './check.ts';
 import { containersOf } from './check.ts';
-import { evaluatePod, findingsText } from './evaluate.ts';
-import { compareLevels, type Policy, policyOf, type Standard, standardText } from './policy.ts';
+import {
+  compareLevels,
+  evaluatePod,
+  findingsText,
+  type Policy,
+  policyOf,
+  type Standard,
+  standardText,
+} from './policy.ts';
 
 /** Prefix of the audit annotations. */
 const NOTES = 'pod-security.kubernetes.io/';

@@ -1,7 +1,13 @@
-/** The Pod Security Standards in a namespace's labels. Pure. */
+/**
+ * The Pod Security Standards in a namespace's labels, and the evaluation of a pod against one.
+ * Pure.
+ */
 
 import { invalid } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
+import { BASELINE_CHECKS } from './baseline.ts';
+import type { Check, Finding, PodLike } from './check.ts';
+import { RESTRICTED_CHECKS } from './restricted.ts';
 
 /** From least to most restrictive. */
 const LEVELS = ['privileged', 'baseline', 'restricted'] as const;
@@ -79,4 +85,26 @@ function readStandard(
 
 function isLevel(text: string | undefined): text is Level {
   return (LEVELS as readonly (string | undefined)[]).includes(text);
+}
+
+/** All violations of the standard; empty if the pod meets it. */
+export function evaluatePod({ level, version }: Standard, pod: PodLike): readonly Finding[] {
+  if (level === 'privileged') return [];
+  const minor = version === 'latest' ? Number.POSITIVE_INFINITY : version;
+  const restricted = level === 'restricted' ? RESTRICTED_CHECKS.filter(since(minor)) : [];
+  const overridden = new Set(restricted.flatMap(({ overrides = [] }) => overrides));
+  const baseline = BASELINE_CHECKS.filter(({ id }) => !overridden.has(id));
+  return [...baseline, ...restricted].flatMap((check) => {
+    const finding = check.versions.findLast(([from]) => from <= minor)?.[1](pod);
+    return finding === undefined ? [] : [finding];
+  });
+}
+
+/** `privileged (container "a" must not ...), hostPort (...)`. */
+export function findingsText(findings: readonly Finding[]): string {
+  return findings.map(({ reason, detail }) => `${reason} (${detail})`).join(', ');
+}
+
+function since(minor: number): (check: Check) => boolean {
+  return ({ versions }) => versions.some(([from]) => from <= minor);
 }

@@ -16,12 +16,12 @@ import { objectKey } from '../../../store/keys.ts';
 import type { StoredObject } from '../../../store/types.ts';
 import type { ApiContext } from '../../objects/context.ts';
 import { failure, forbidden, subjectOf as statusSubject } from '../../status.ts';
-import { askPermission } from '../ask-permission.ts';
 import { objectsOf } from '../look-up.ts';
 import type { AdmissionRequest } from '../types.ts';
 import { wantedForm } from '../webhooks/matching.ts';
 import { requestOf } from '../webhooks/review.ts';
 import type { Form, Subject } from '../webhooks/subject.ts';
+import { askPermission } from '../webhooks/subject.ts';
 
 const GROUP = 'admissionregistration.k8s.io';
 const CODES: Readonly<Record<string, number>> = {

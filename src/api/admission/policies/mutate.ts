@@ -28,9 +28,9 @@ import { ApiError } from '../../status.ts';
 import { objectsOf } from '../look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import { isExempt } from '../webhooks/ask.ts';
-import { changeIn } from '../webhooks/change.ts';
 import { subjectOf } from '../webhooks/plugins.ts';
 import type { Form, Subject } from '../webhooks/subject.ts';
+import { changeIn } from '../webhooks/subject.ts';
 import { type Bound, boundPolicy, deniedError } from './bound.ts';
 import { definitionsOf } from './evaluate.ts';
 

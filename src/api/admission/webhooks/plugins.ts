@@ -10,8 +10,8 @@ import { applyJsonPatch } from '../../patch/json-patch.ts';
 import type { Target } from '../../types.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import { ask, isExempt, type Webhook, webhooksOf } from './ask.ts';
-import { changeIn } from './change.ts';
 import type { Subject } from './subject.ts';
+import { changeIn } from './subject.ts';
 
 const OPERATIONS = { create: 'CREATE', update: 'UPDATE', delete: 'DELETE' } as const;
 

@@ -1,9 +1,18 @@
-/** The request that admission webhooks get, in the versions of its resource. */
+/**
+ * The request that admission webhooks and policies get, in the versions of its resource; their
+ * mutations of it, and their permission checks.
+ */
 
+import type { AskPermission } from '../../../resources/cel/authorizer.ts';
 import type { KubeObject, ServedVersion } from '../../../resources/types.ts';
-import { cloneJson } from '../../objects/json.ts';
+import type { Attributes } from '../../auth/authorizer.ts';
+import { serviceAccountGroups } from '../../auth/service-account-tokens.ts';
+import { decodeObject, decodeTyped } from '../../objects/body.ts';
+import type { ApiContext } from '../../objects/context.ts';
+import { cloneJson, isRecord } from '../../objects/json.ts';
 import { servedObject } from '../../objects/versions.ts';
-import type { Connection, RequestContext, Target } from '../../types.ts';
+import { badRequest, toApiError } from '../../status.ts';
+import type { Connection, RequestContext, Target, UserInfo } from '../../types.ts';
 import type { OwnKind } from '../types.ts';
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT';
@@ -45,7 +54,7 @@ function formOf(served: ServedVersion): Form {
 }
 
 /** The target as if the client used the form's version. */
-export function targetIn({ target }: Subject, { served }: Form): Target {
+function targetIn({ target }: Subject, { served }: Form): Target {
   const { served: _spoken, ...rest } = target;
   return served === undefined ? rest : { ...rest, served };
 }
@@ -60,4 +69,54 @@ export function objectIn(
   return subject.own === undefined
     ? servedObject(targetIn(subject, form), object)
     : cloneJson(object);
+}
+
+/**
+ * Checks the permissions of `user`, or of a service account. Without an authorizer, everything is
+ * allowed.
+ */
+export function askPermission({ permissions }: ApiContext, user: UserInfo): AskPermission {
+  return ({ serviceAccount: account, ...question }) => {
+    const who =
+      account === undefined
+        ? user
+        : {
+            name: `system:serviceaccount:${account.namespace}:${account.name}`,
+            groups: serviceAccountGroups(account.namespace),
+          };
+    const attributes = { ...question, user: who } as Attributes;
+    return permissions?.authorizer.authorize(attributes) ?? { allowed: true, reason: '' };
+  };
+}
+
+/**
+ * Replaces `object` by the result of `change` on a copy in the version of `form`, with that
+ * version's defaults. Mutates `object`. Throws ApiError if the result is not a valid object.
+ */
+export function changeIn(
+  form: Form,
+  subject: Subject,
+  object: KubeObject,
+  change: (present: object) => unknown,
+): void {
+  const { own } = subject;
+  let changed: KubeObject;
+  try {
+    const made = change(objectIn(subject, form, object) ?? {});
+    if (!isRecord(made)) throw badRequest('the patch makes something that is no object');
+    // Warnings would reach the client, who did not write this change.
+    const context = { ...subject.context, warnings: [], fieldValidation: 'Ignore' as const };
+    changed =
+      own === undefined
+        ? decodeObject({ context, target: targetIn(subject, form) }, made)
+        : decodeTyped(context, own, made);
+  } catch (error) {
+    throw toApiError(error);
+  }
+  const { name, namespace, uid } = object.metadata;
+  for (const key of Object.keys(object)) delete (object as Record<string, unknown>)[key];
+  Object.assign(object, changed);
+  object.metadata = { ...changed.metadata, name };
+  if (namespace !== undefined) object.metadata.namespace = namespace;
+  if (uid !== undefined) object.metadata.uid = uid;
 }

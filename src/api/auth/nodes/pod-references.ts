@@ -1,6 +1,16 @@
-/** Objects in its namespace that a pod refers to, which its node must be able to read. Pure. */
+/**
+ * References of a pod that give its node access: the objects in its namespace that the node must
+ * read, and the audiences of its tokens (from projected volumes and CSI drivers).
+ */
 
-import type { Pod } from '../../../resources/generated/kinds.ts';
+import type {
+  CSIDriver,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+} from '../../../resources/generated/kinds.ts';
+import { objectKey } from '../../../store/keys.ts';
+import type { StoreReader } from '../../../store/types.ts';
 
 /** `secrets/<name>`, `configmaps/<name>`, `persistentvolumeclaims/<name>`, `serviceaccounts/<name>`. */
 export type Reference = string;
@@ -20,6 +30,8 @@ const NAMED: Readonly<Record<string, readonly [resource: string, ...names: reado
   configMapKeyRef: ['configmaps', 'name'],
   persistentVolumeClaim: ['persistentvolumeclaims', 'claimName'],
 };
+
+type Store = Pick<StoreReader, 'get'>;
 
 /** All references of `pod`. */
 export function referencesOf({ metadata, spec }: Pod): ReadonlySet<Reference> {
@@ -50,4 +62,35 @@ function collect(value: unknown, found: Set<Reference>): void {
 
 function isName(value: unknown): value is string {
   return typeof value === 'string' && value !== '';
+}
+
+/** True if the pod needs tokens for this audience; the empty one is the API server itself. */
+export function needsAudience(store: Store, pod: Pod, audience: string): boolean {
+  return (pod.spec.volumes ?? []).some(
+    ({ projected, csi, persistentVolumeClaim: claim, ephemeral, name }) => {
+      const own = projected?.sources?.some(
+        ({ serviceAccountToken: token }) =>
+          token !== undefined && (token.audience ?? '') === audience,
+      );
+      if (own) return true;
+      const claimName = ephemeral ? `${pod.metadata.name}-${name}` : claim?.claimName;
+      const driver = csi?.driver ?? (claimName && driverOf(store, pod, claimName));
+      return Boolean(driver) && asksFor(store, driver ?? '', audience);
+    },
+  );
+}
+
+function driverOf(store: Store, { metadata }: Pod, name: string): string | undefined {
+  const { namespace = '' } = metadata;
+  const key = objectKey({ group: '', plural: 'persistentvolumeclaims', namespace, name });
+  const claim = store.get(key)?.object as PersistentVolumeClaim | undefined;
+  const { volumeName = '' } = claim?.spec ?? {};
+  const volume = store.get(objectKey({ group: '', plural: 'persistentvolumes', name: volumeName }));
+  return (volume?.object as PersistentVolume | undefined)?.spec?.csi?.driver;
+}
+
+function asksFor(store: Store, name: string, audience: string): boolean {
+  const key = objectKey({ group: 'storage.k8s.io', plural: 'csidrivers', name });
+  const driver = store.get(key)?.object as CSIDriver | undefined;
+  return (driver?.spec.tokenRequests ?? []).some((request) => request.audience === audience);
 }

@@ -2,9 +2,12 @@
  * Defaults of pods and pod templates. Templates do not get the defaults of pods alone (requests
  * from limits, service links), so that they read back as written.
  */
+
 import { podAmounts, writeAmounts } from '../../common/amounts.ts';
+import { sameMeaning } from '../../common/equality.ts';
 import { isPodResource } from '../../common/resource-names.ts';
 import type {
+  AppArmorProfile,
   Container,
   EphemeralContainer,
   HTTPGetAction,
@@ -17,9 +20,12 @@ import type {
 } from '../../generated/kinds.ts';
 import { defaultVolume } from '../volumes/defaults.ts';
 import { defaultPullPolicy } from './image-name.ts';
+import { validateAppArmorProfile } from './validation/pod-security.ts';
 
 /** A container, init container or ephemeral container. */
 type AnyContainer = Container | EphemeralContainer;
+
+const PREFIX = 'container.apparmor.security.beta.kubernetes.io/';
 
 /** Defaults a pod. Mutates. Idempotent. */
 export function defaultPod(pod: Pod): void {
@@ -132,4 +138,28 @@ function defaultPodResources(spec: PodSpec, resources: ResourceRequirements): vo
     ...ofPods(writeAmounts(podAmounts(spec, 'requests'))),
     ...resources.requests,
   };
+}
+
+/**
+ * Sets `appArmorProfile` of containers that only have the annotation. Afterwards the annotation has
+ * no effect: otherwise, changing the annotations of a running pod would change its confinement and
+ * bypass Pod Security. Mutates.
+ */
+export function takeAppArmorAnnotations({ metadata, spec }: Pod): void {
+  const { annotations = {} } = metadata;
+  for (const container of [...(spec.initContainers ?? []), ...(spec.containers ?? [])]) {
+    const profile = profileOf(annotations[PREFIX + container.name]);
+    if (profile === undefined || container.securityContext?.appArmorProfile !== undefined) continue;
+    if (sameMeaning(spec.securityContext?.appArmorProfile, profile)) continue;
+    container.securityContext = { ...container.securityContext, appArmorProfile: profile };
+  }
+}
+
+function profileOf(annotation: string | undefined): AppArmorProfile | undefined {
+  if (annotation === 'unconfined') return { type: 'Unconfined' };
+  if (annotation === 'runtime/default') return { type: 'RuntimeDefault' };
+  if (!annotation?.startsWith('localhost/')) return undefined;
+  const localhostProfile = annotation.slice('localhost/'.length);
+  const profile = { type: 'Localhost', localhostProfile };
+  return validateAppArmorProfile(profile, '').length === 0 ? profile : undefined;
 }

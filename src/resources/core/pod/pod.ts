@@ -4,16 +4,14 @@ import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../comm
 import { assignOptional, PROXY_VERBS } from '../../common/declare-kind.ts';
 import type { Pod } from '../../generated/kinds.ts';
 import type { ResourceKind } from '../../types.ts';
-import { takeAppArmorAnnotations } from './apparmor-annotations.ts';
 import { summarizePod } from './columns.ts';
-import { defaultPod } from './defaults.ts';
-import { nameWarnings } from './name-warnings.ts';
+import { defaultPod, takeAppArmorAnnotations } from './defaults.ts';
 import { qosClassOf } from './qos.ts';
 import { takeResources, validateResize } from './validation/pod-resize.ts';
 import { validatePodCreate } from './validation/pod-spec.ts';
 import { alignAddresses, validatePodStatusUpdate } from './validation/pod-status.ts';
 import { validateEphemeralUpdate, validatePodUpdate } from './validation/pod-update.ts';
-import { podWarnings } from './warnings.ts';
+import { nameWarnings, podWarnings } from './warnings.ts';
 
 const NONE = '<none>';
 

@@ -3,8 +3,9 @@
  * messages.
  */
 
-import { fractionWarnings } from '../../common/amount-warnings.ts';
-import { repeats } from '../../common/repeats.ts';
+import { repeats } from '../../common/equality.ts';
+import { dnsLabelProblems } from '../../common/names-validation.ts';
+import { fractionWarnings } from '../../common/resources-validation.ts';
 import type {
   Container,
   EnvVar,
@@ -104,4 +105,15 @@ function repeated<T>(items: readonly T[], nameOf: (item: T) => string): [number,
   return names.flatMap((name, index) =>
     isRepeated[index] ? [[index, name] satisfies [number, string]] : [],
   );
+}
+
+/** The warning about the name of a pod, or of a workload that names pods after itself. */
+export function nameWarnings(
+  name: string | undefined,
+  where = 'Pod names and hostnames',
+): string[] {
+  const problems = dnsLabelProblems(name ?? '');
+  if (problems.length === 0) return [];
+  const why = `this is used in ${where}, which can result in surprising behavior`;
+  return [`metadata.name: ${why}; a DNS label is recommended: [${problems.join(' ')}]`];
 }

@@ -1,7 +1,19 @@
-/** Admission of a write against a ResourceQuota, and the quota's usage after it. */
-import { type Amounts, addAmounts, readAmounts, writeAmounts } from '../../common/amounts.ts';
-import { compareQuantities, formatQuantity, subtractQuantities } from '../../common/quantity.ts';
-import type { Pod, ResourceQuota } from '../../generated/kinds.ts';
+/** The usage of a ResourceQuota: admission of one write against it, and its full recomputation. */
+
+import {
+  type Amounts,
+  addAmounts,
+  NO_AMOUNTS,
+  readAmounts,
+  writeAmounts,
+} from '../../common/amounts.ts';
+import {
+  compareQuantities,
+  formatQuantity,
+  subtractQuantities,
+  ZERO,
+} from '../../common/quantity.ts';
+import type { Pod, ResourceQuota, ResourceQuotaStatus } from '../../generated/kinds.ts';
 import type { KubeObject } from '../../types.ts';
 import { unspecified } from './pod-usage.ts';
 import { isInScope } from './scopes.ts';
@@ -23,6 +35,9 @@ export type Charge =
   | { readonly kind: 'allowed'; readonly used?: Record<string, string> }
   /** Exceeds the quota; `why` is upstream's message. */
   | { readonly kind: 'refused'; readonly why: string };
+
+/** All objects of one kind in the quota's namespace. */
+export type Stock = { readonly measured: Measured; readonly objects: () => readonly KubeObject[] };
 
 /** Charges one quota for a write. */
 export function chargeQuota(quota: ResourceQuota, write: ChargedWrite): Charge {
@@ -85,4 +100,24 @@ function exceeds(used: Amounts, limits: Amounts, name: string): boolean {
 function textOf(amounts: Amounts, name: string): string {
   const amount = amounts.get(name);
   return amount === undefined ? '0' : formatQuantity(amount);
+}
+
+/** The quota's up-to-date status: `hard`, and `used` for each of its resources. */
+export function countQuota(
+  quota: ResourceQuota,
+  stocks: readonly Stock[],
+  nowMs: number,
+): ResourceQuotaStatus {
+  const hard = quota.spec.hard ?? {};
+  const names = Object.keys(hard);
+  let total: Amounts = NO_AMOUNTS;
+  for (const { measured, objects } of stocks) {
+    if (namesFor(measured, names).length === 0) continue;
+    for (const object of objects()) {
+      if (!isInScope(quota.spec, measured, object)) continue;
+      total = addAmounts(total, usageOf(measured, object, nowMs));
+    }
+  }
+  const used = names.map((name) => [name, formatQuantity(total.get(name) ?? ZERO)]);
+  return { hard, used: Object.fromEntries(used) };
 }

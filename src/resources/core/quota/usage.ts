@@ -3,7 +3,7 @@ import type { Amounts } from '../../common/amounts.ts';
 import { compareQuantities, quantityFromUnits, quantityOf } from '../../common/quantity.ts';
 import type { PersistentVolumeClaim, Pod, Service } from '../../generated/kinds.ts';
 import type { KubeObject } from '../../types.ts';
-import { CLASS_ANNOTATION } from '../volumes/columns.ts';
+import { CLASS_ANNOTATION } from '../volumes/storage.ts';
 import { isPodResource, podUsage } from './pod-usage.ts';
 
 /** Group and plural of the storage version. */

@@ -1,8 +1,26 @@
 /** Endpoints: the addresses behind a Service, in the older of the two APIs. */
+
+import { isIP } from 'node:net';
 import { AGE_COLUMN, ageCell, column, listCell, NAME_COLUMN } from '../../common/columns.ts';
 import { declareKind, PLAIN } from '../../common/declare-kind.ts';
-import type { Endpoints } from '../../generated/kinds.ts';
-import { validateEndpoints } from './endpoints-validation.ts';
+import { invalid, required } from '../../common/field-errors.ts';
+import {
+  dnsLabelProblems,
+  dnsSubdomainProblems,
+  labelKeyProblems,
+} from '../../common/names-validation.ts';
+import {
+  validateChoice,
+  validateIp,
+  validateOptionalName,
+  validatePortNumber,
+} from '../../common/values-validation.ts';
+import type { EndpointAddress, EndpointSubset, Endpoints } from '../../generated/kinds.ts';
+import type { FieldError } from '../../types.ts';
+import { specialAddressErrors } from './service-validation.ts';
+
+/** The protocols of a port, in Endpoints and EndpointSlices. */
+export const PROTOCOLS: readonly string[] = ['SCTP', 'TCP', 'UDP'];
 
 /** The declaration of Endpoints. */
 export const endpointsKind = declareKind<Endpoints>({
@@ -43,4 +61,56 @@ function addressesCell(endpoints: Endpoints): string {
 
 function joinHostPort(ip = '', port = 0): string {
   return ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`;
+}
+
+/** Validates Endpoints. */
+function validateEndpoints(endpoints: Endpoints): FieldError[] {
+  return (endpoints.subsets ?? []).flatMap((subset, index) =>
+    subsetErrors(subset, `subsets[${index}]`),
+  );
+}
+
+function subsetErrors(subset: EndpointSubset, field: string): FieldError[] {
+  const { addresses = [], notReadyAddresses = [], ports = [] } = subset;
+  const errors: FieldError[] = [];
+  if (addresses.length === 0 && notReadyAddresses.length === 0) {
+    errors.push(required(field, 'must specify `addresses` or `notReadyAddresses`'));
+  }
+  for (const [name, list] of Object.entries({ addresses, notReadyAddresses })) {
+    list.forEach((address, index) => {
+      errors.push(...addressErrors(address, `${field}.${name}[${index}]`));
+    });
+  }
+  ports.forEach((port, index) => {
+    const at = `${field}.ports[${index}]`;
+    if (ports.length > 1 && (port.name ?? '') === '') errors.push(required(`${at}.name`));
+    errors.push(
+      ...validateOptionalName(port.name, dnsLabelProblems, `${at}.name`),
+      ...validatePortNumber(port.port, `${at}.port`),
+      ...validateChoice(port.protocol, PROTOCOLS, `${at}.protocol`),
+      ...givenErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`),
+    );
+  });
+  return errors;
+}
+
+function addressErrors({ ip = '', hostname, nodeName }: EndpointAddress, at: string): FieldError[] {
+  return [
+    ...validateIp(ip, `${at}.ip`),
+    ...validateOptionalName(hostname, dnsLabelProblems, `${at}.hostname`),
+    ...givenErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
+    ...(isIP(ip) === 0
+      ? [invalid(`${at}.ip`, ip, 'must be a valid IP address')]
+      : specialAddressErrors(ip, `${at}.ip`)),
+  ];
+}
+
+/** Validates a name that may be absent, but not empty. */
+export function givenErrors(
+  name: string | undefined,
+  problemsOf: (name: string) => string[],
+  field: string,
+): FieldError[] {
+  if (name === undefined) return [];
+  return problemsOf(name).map((problem) => invalid(field, name, problem));
 }

@@ -1,16 +1,16 @@
 /** PersistentVolumeClaims: requests for storage. */
 
-import { fractionWarnings } from '../../common/amount-warnings.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../../common/declare-kind.ts';
+import { fractionWarnings } from '../../common/resources-validation.ts';
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../../generated/kinds.ts';
-import { classWarnings } from './class-warnings.ts';
-import { accessModesCell, phaseCell, storageClassCell } from './columns.ts';
+import { accessModesCell, phaseCell, storageClassCell } from './storage.ts';
 import {
   validateClaimStatus,
   validatePersistentVolumeClaimUpdate,
 } from './validation/persistent-volume-claim-changes.ts';
 import { validatePersistentVolumeClaim } from './validation/persistent-volume-claims.ts';
+import { classWarnings } from './warnings.ts';
 
 const UNSET = '<unset>';
 const OLDER_SOURCES = ['/PersistentVolumeClaim', 'snapshot.storage.k8s.io/VolumeSnapshot'];

@@ -2,14 +2,13 @@
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../../common/declare-kind.ts';
 import type { PersistentVolume } from '../../generated/kinds.ts';
-import { classWarnings } from './class-warnings.ts';
-import { accessModesCell, phaseCell, storageClassCell } from './columns.ts';
 import { defaultStorage } from './defaults.ts';
+import { accessModesCell, phaseCell, storageClassCell } from './storage.ts';
 import {
   validatePersistentVolume,
   validatePersistentVolumeUpdate,
 } from './validation/persistent-volumes.ts';
-import { sourceWarnings } from './warnings.ts';
+import { classWarnings, sourceWarnings } from './warnings.ts';
 
 const UNSET = '<unset>';
 

@@ -1,6 +1,7 @@
 /**
  * Annotations and finalizers of PersistentVolumes, PersistentVolumeClaims and StorageClasses: the
- * binder, the scheduler and provisioners communicate through these only. Pure.
+ * binder, the scheduler and provisioners communicate through these only. Also their shared table
+ * cells. Pure.
  */
 
 import { type Quantity, quantityOf } from '../../common/quantity.ts';
@@ -9,7 +10,7 @@ import type {
   PersistentVolumeClaim,
   StorageClass,
 } from '../../generated/kinds.ts';
-import { CLASS_ANNOTATION } from './columns.ts';
+import type { KubeObject } from '../../types.ts';
 
 /** Fields of a PersistentVolume's spec other than its source. */
 export const VOLUME_SETTINGS: ReadonlySet<string> = new Set([
@@ -46,6 +47,16 @@ export const DEFAULT_CLASS_ANNOTATIONS: readonly string[] = [
 /** The provisioner built into every node: directories on the node's disk. */
 export const LOCAL_PROVISIONER = 'skein.io/local';
 const HOSTNAME = 'kubernetes.io/hostname';
+
+/** The storage class of a claim or volume, before `storageClassName`. */
+export const CLASS_ANNOTATION = 'volume.beta.kubernetes.io/storage-class';
+
+const SHORT_MODES = [
+  ['ReadWriteOnce', 'RWO'],
+  ['ReadOnlyMany', 'ROX'],
+  ['ReadWriteMany', 'RWX'],
+  ['ReadWriteOncePod', 'RWOP'],
+] as const;
 
 /**
  * The storage class of a claim or volume, by annotation or field; undefined if unset, '' for no
@@ -88,4 +99,27 @@ export function nodeOfLocalVolume({ metadata, spec }: PersistentVolume): string 
   const [term] = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const expression = term?.matchExpressions?.find(({ key }) => key === HOSTNAME);
   return expression?.values?.[0];
+}
+
+/** Access modes as `kubectl get` shows them: `RWO,ROX`. */
+export function accessModesCell(modes: readonly string[] | undefined): string {
+  return SHORT_MODES.filter(([mode]) => modes?.includes(mode))
+    .map(([, short]) => short)
+    .join(',');
+}
+
+/** The storage class of a volume or claim, by annotation or field. */
+export function storageClassCell(
+  object: KubeObject & { spec?: { storageClassName?: string | undefined } | undefined },
+): string {
+  return object.metadata.annotations?.[CLASS_ANNOTATION] ?? object.spec?.storageClassName ?? '';
+}
+
+/** The phase of a volume or claim; Terminating once deletionTimestamp is set. */
+export function phaseCell(
+  object: KubeObject & { status?: { phase?: string | undefined } | undefined },
+): string {
+  return object.metadata.deletionTimestamp === undefined
+    ? (object.status?.phase ?? '')
+    : 'Terminating';
 }

@@ -1,7 +1,12 @@
-/** Warnings about volumes: deprecated sources, and projected files with conflicting paths. */
+/**
+ * Warnings about volumes: deprecated sources and annotations, and projected files with conflicting
+ * paths.
+ */
 
-import { fractionWarnings } from '../../common/amount-warnings.ts';
+import { fractionWarnings } from '../../common/resources-validation.ts';
 import type { KeyToPath, Volume } from '../../generated/kinds.ts';
+import type { KubeObject } from '../../types.ts';
+import { CLASS_ANNOTATION } from './storage.ts';
 
 /** Deprecated sources with upstream's messages. */
 const DEPRECATED_SOURCES: Readonly<Record<string, string>> = {
@@ -82,4 +87,11 @@ function overlapsOf(files: readonly File[]): string[] {
       )
       .map((other) => `"${file.path}"${file.origin} with "${other.path}"${other.origin}`),
   );
+}
+
+/** The warning about the annotation `volume.beta.kubernetes.io/storage-class`. */
+export function classWarnings({ annotations }: KubeObject['metadata']): string[] {
+  if (annotations?.[CLASS_ANNOTATION] === undefined) return [];
+  const why = 'deprecated since v1.8; use "storageClassName" attribute instead';
+  return [`metadata.annotations[${CLASS_ANNOTATION}]: ${why}`];
 }

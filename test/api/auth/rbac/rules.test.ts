@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { Attributes } from '../../../../src/api/auth/authorizer.ts';
-import { ruleAllows } from '../../../../src/api/auth/rbac/rules.ts';
+import { ruleAllows } from '../../../../src/api/auth/rbac/role-rules.ts';
 import type { PolicyRule } from '../../../../src/resources/generated/kinds.ts';
 import { describeRule, uncoveredRules } from '../../../../src/resources/rbac/policy-rules.ts';
 

@@ -1,8 +1,16 @@
 /** Validation of containers, init containers and ephemeral containers, with unique names. */
 
-import { duplicate, forbidden, invalid, notFound, required } from '../../../common/field-errors.ts';
+import { repeats } from '../../../common/equality.ts';
+import {
+  duplicate,
+  forbidden,
+  invalid,
+  notFound,
+  notSupported,
+  required,
+  tooMany,
+} from '../../../common/field-errors.ts';
 import { portNameProblems } from '../../../common/names-validation.ts';
-import { repeats } from '../../../common/repeats.ts';
 import { validateResources } from '../../../common/resources-validation.ts';
 import {
   validateChoice,
@@ -12,16 +20,16 @@ import {
 import type {
   Container,
   ContainerPort,
+  ContainerRestartRule,
   EphemeralContainer,
   PodSpec,
   Volume,
 } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateContainerSecurity } from './container-security.ts';
 import { validateEnv, validateEnvFrom } from './env.ts';
 import { validateMounts } from './mounts.ts';
+import { validateContainerSecurity } from './pod-security.ts';
 import { validateLifecycle, validateProbe } from './probes.ts';
-import { validateContainerRestart } from './restart-rules.ts';
 
 const PROTOCOLS: readonly string[] = ['SCTP', 'TCP', 'UDP'];
 const PULL_POLICIES: readonly string[] = ['Always', 'IfNotPresent', 'Never'];
@@ -51,6 +59,12 @@ export type ContainerScope = {
   /** True for pods, false for templates, which skip some checks. */
   readonly isPod: boolean;
 };
+
+const POLICIES: readonly string[] = ['Always', 'Never', 'OnFailure'];
+const ACTIONS: readonly string[] = ['Restart'];
+const OPERATORS: readonly string[] = ['In', 'NotIn'];
+const RULES_MAX = 20;
+const EXIT_CODES_MAX = 255;
 
 /** Validates `spec.containers`. */
 export function validateContainers(scope: ContainerScope, field: string): FieldError[] {
@@ -223,4 +237,34 @@ function isGiven(container: EphemeralContainer, name: (typeof NOT_EPHEMERAL)[num
   if (name === 'resources') return Object.keys(container.resources ?? {}).length > 0;
   const value = container[name];
   return Array.isArray(value) ? value.length > 0 : value !== undefined;
+}
+
+/** Validates a container's restart policy and its rules. Absent is valid. */
+function validateContainerRestart(container: Container, at: string): FieldError[] {
+  const { restartPolicy, restartPolicyRules: rules = [] } = container;
+  const field = `${at}.restartPolicyRules`;
+  const errors: FieldError[] = [];
+  if (restartPolicy === undefined) {
+    if (rules.length === 0) return errors;
+    const why = 'must specify restartPolicy when restart rules are used';
+    errors.push(required(`${at}.restartPolicy`, why));
+  } else if (!POLICIES.includes(restartPolicy)) {
+    errors.push(notSupported(`${at}.restartPolicy`, restartPolicy, POLICIES));
+  }
+  if (rules.length > RULES_MAX) errors.push(tooMany(field, rules.length, RULES_MAX));
+  return [...errors, ...rules.flatMap((rule, index) => ruleErrors(rule, `${field}[${index}]`))];
+}
+
+function ruleErrors({ action, exitCodes }: ContainerRestartRule, at: string): FieldError[] {
+  const errors: FieldError[] = [];
+  if (!ACTIONS.includes(action)) errors.push(notSupported(`${at}.action`, action, ACTIONS));
+  if (exitCodes === undefined) return [...errors, required(`${at}.exitCodes`, 'must be specified')];
+  const { operator, values = [] } = exitCodes;
+  if (!OPERATORS.includes(operator)) {
+    errors.push(notSupported(`${at}.exitCodes.operator`, operator, OPERATORS));
+  }
+  if (values.length > EXIT_CODES_MAX) {
+    errors.push(tooMany(`${at}.exitCodes.values`, values.length, EXIT_CODES_MAX));
+  }
+  return errors;
 }

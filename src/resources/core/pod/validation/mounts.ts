@@ -1,14 +1,17 @@
-/** Validation of `volumeMounts` and `volumeDevices`. */
+/** Validation of `volumes`, `volumeMounts` and `volumeDevices`. */
+
 import {
+  duplicate,
   forbidden,
   invalid,
   notFound,
   notSupported,
   required,
 } from '../../../common/field-errors.ts';
-import { validateLocalPath } from '../../../common/values-validation.ts';
+import { validateDnsLabel, validateLocalPath } from '../../../common/values-validation.ts';
 import type { Container, Volume, VolumeMount } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
+import { VOLUME_SOURCES, validateSource } from '../../volumes/validation/volume-sources.ts';
 
 const PROPAGATIONS: readonly string[] = ['Bidirectional', 'HostToContainer', 'None'];
 const RECURSIVE_READ_ONLY: readonly string[] = ['Disabled', 'Enabled', 'IfPossible'];
@@ -139,6 +142,20 @@ function deviceErrors(
       const why = 'must not already exist as a path in volumeMounts';
       errors.push(invalid(`${at}.devicePath`, path, why));
     }
+  });
+  return errors;
+}
+
+/** Validates a pod's volumes. */
+export function validateVolumes(volumes: readonly Volume[], field: string): FieldError[] {
+  const errors: FieldError[] = [];
+  const names = new Set<string>();
+  volumes.forEach((volume, index) => {
+    const at = `${field}[${index}]`;
+    errors.push(...validateSource(volume, VOLUME_SOURCES, at));
+    errors.push(...validateDnsLabel(volume.name, `${at}.name`));
+    if (names.has(volume.name)) errors.push(duplicate(`${at}.name`, volume.name));
+    names.add(volume.name);
   });
   return errors;
 }

@@ -1,11 +1,31 @@
-/** Validation of a pod's `securityContext`: users, groups, sysctls. */
+/**
+ * Validation of the `securityContext` of pods and containers: users, groups, sysctls, privileges,
+ * capabilities, and seccomp and AppArmor profiles.
+ */
 
-import { duplicate, forbidden, invalid, required } from '../../../common/field-errors.ts';
-import { repeats } from '../../../common/repeats.ts';
-import { validateOptionalChoice, validateUserId } from '../../../common/values-validation.ts';
-import type { PodSecurityContext, PodSpec, Sysctl } from '../../../generated/kinds.ts';
+import { repeats } from '../../../common/equality.ts';
+import {
+  duplicate,
+  forbidden,
+  invalid,
+  notSupported,
+  required,
+  tooLong,
+} from '../../../common/field-errors.ts';
+import {
+  validateLocalPath,
+  validateOptionalChoice,
+  validateUserId,
+} from '../../../common/values-validation.ts';
+import type {
+  AppArmorProfile,
+  Container,
+  PodSecurityContext,
+  PodSpec,
+  SeccompProfile,
+  Sysctl,
+} from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateAppArmorProfile, validateSeccompProfile } from './security-profiles.ts';
 import { validateWindowsOptions } from './windows.ts';
 
 const SYSCTL_LENGTH_MAX = 253;
@@ -22,6 +42,11 @@ const POLICIES = {
   seLinuxChangePolicy: ['Recursive'],
   supplementalGroupsPolicy: ['Merge', 'Strict'],
 } as const satisfies Partial<Record<keyof PodSecurityContext, readonly string[]>>;
+
+const PROC_MOUNTS: readonly string[] = ['Default', 'Unmasked'];
+
+const PROFILES = ['Localhost', 'RuntimeDefault', 'Unconfined'];
+const APP_ARMOR_NAME_BYTES_MAX = 4095;
 
 /** Validates a pod's `securityContext` and its use of host namespaces. */
 export function validatePodSecurity(spec: PodSpec, field: string): FieldError[] {
@@ -103,4 +128,87 @@ function sharedErrors(name: string, spec: PodSpec, at: string): FieldError[] {
   return (['hostNetwork', 'hostIPC'] as const)
     .filter((shared) => spec[shared] === true && SHARED_PARAMETERS[shared].test(dotted))
     .map((shared) => invalid(at, name, `may not be specified when '${shared}' is true`));
+}
+
+/** Validates a container's `securityContext`. Absent is valid. */
+export function validateContainerSecurity(
+  { securityContext: context }: Pick<Container, 'securityContext'>,
+  spec: PodSpec,
+  field: string,
+): FieldError[] {
+  if (context === undefined) return [];
+  const errors = [
+    ...validateUserId(context.runAsUser, `${field}.runAsUser`),
+    ...validateUserId(context.runAsGroup, `${field}.runAsGroup`),
+    ...procErrors(context.procMount, spec, `${field}.procMount`),
+    ...validateSeccompProfile(context.seccompProfile, `${field}.seccompProfile`),
+  ];
+  if (context.allowPrivilegeEscalation === false) {
+    const refuse = (what: string) =>
+      errors.push(
+        invalid(field, context, `cannot set \`allowPrivilegeEscalation\` to false and ${what}`),
+      );
+    if (context.privileged === true) refuse('`privileged` to true');
+    if (context.capabilities?.add?.includes('CAP_SYS_ADMIN')) {
+      refuse('`capabilities.Add` CAP_SYS_ADMIN');
+    }
+  }
+  return [
+    ...errors,
+    ...validateWindowsOptions(context.windowsOptions, `${field}.windowsOptions`),
+    ...validateAppArmorProfile(context.appArmorProfile, `${field}.appArmorProfile`),
+  ];
+}
+
+/** `procMount: Unmasked` requires a user namespace (`hostUsers: false`). */
+function procErrors(mount: string | undefined, spec: PodSpec, field: string): FieldError[] {
+  if (mount === undefined) return [];
+  if (!PROC_MOUNTS.includes(mount)) return [notSupported(field, mount, PROC_MOUNTS)];
+  if (mount === 'Default' || spec.hostUsers === false) return [];
+  return [invalid(field, mount, '`hostUsers` must be false to use `Unmasked`')];
+}
+
+/** Validates a seccomp profile. Absent is valid. */
+function validateSeccompProfile(profile: SeccompProfile | undefined, field: string): FieldError[] {
+  if (profile === undefined) return [];
+  const { type = '', localhostProfile } = profile;
+  const errors = typeErrors(type, field);
+  const at = `${field}.localhostProfile`;
+  if (type !== 'Localhost') {
+    if (localhostProfile === undefined) return errors;
+    const value = { Type: type, LocalhostProfile: localhostProfile };
+    return [...errors, invalid(at, value, 'can only be set when seccomp type is Localhost')];
+  }
+  if (localhostProfile !== undefined) return validateLocalPath(localhostProfile, at);
+  return [required(at, 'must be set when seccomp type is Localhost')];
+}
+
+/** Validates an AppArmor profile. Absent is valid. */
+export function validateAppArmorProfile(
+  profile: AppArmorProfile | undefined,
+  field: string,
+): FieldError[] {
+  if (profile === undefined) return [];
+  const { type = '', localhostProfile } = profile;
+  const errors = typeErrors(type, field);
+  const at = `${field}.localhostProfile`;
+  if (errors.length > 0) return errors;
+  if (type !== 'Localhost') {
+    if (localhostProfile === undefined) return [];
+    return [invalid(at, localhostProfile, 'can only be set when AppArmor type is Localhost')];
+  }
+  const name = localhostProfile?.trim() ?? '';
+  if (name === '' && !localhostProfile) {
+    return [required(at, 'must be set when AppArmor type is Localhost')];
+  }
+  if (name !== localhostProfile) {
+    return [invalid(at, localhostProfile, 'must not be padded with whitespace')];
+  }
+  return name.length > APP_ARMOR_NAME_BYTES_MAX ? [tooLong(at, APP_ARMOR_NAME_BYTES_MAX)] : [];
+}
+
+function typeErrors(type: string, field: string): FieldError[] {
+  const name = field.slice(field.lastIndexOf('.') + 1);
+  if (type === '') return [required(`${field}.type`, `type is required when ${name} is set`)];
+  return PROFILES.includes(type) ? [] : [notSupported(`${field}.type`, type, PROFILES)];
 }

@@ -14,7 +14,6 @@ import {
 } from '../../../common/values-validation.ts';
 import type { Pod, PodSpec, PodTemplateSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateVolumes } from '../../volumes/validation/volumes.ts';
 import { validateAffinity } from './affinity.ts';
 import {
   type ContainerScope,
@@ -22,10 +21,10 @@ import {
   validateEphemeralContainers,
   validateInitContainers,
 } from './containers.ts';
+import { validateVolumes } from './mounts.ts';
 import { validatePodNetwork, validateResolverOptions } from './pod-network.ts';
-import { validatePodResources } from './pod-resources.ts';
+import { validatePodResources, validateResourceClaims } from './pod-resources.ts';
 import { validatePodSecurity } from './pod-security.ts';
-import { validateResourceClaims } from './resource-claims.ts';
 import {
   validateSchedulingGates,
   validateSpreadConstraints,

@@ -1,8 +1,8 @@
 /** Validation of tolerations, taints, topology spread constraints and scheduling gates. */
 
+import { repeats } from '../../../common/equality.ts';
 import { duplicate, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { labelKeyProblems, labelValueProblems } from '../../../common/names-validation.ts';
-import { repeats } from '../../../common/repeats.ts';
 import { validateLabelSelector } from '../../../common/selectors-validation.ts';
 import type {
   PodSchedulingGate,

@@ -2,6 +2,7 @@
  * Validation of OS-specific fields (`spec.os`): Windows options, and fields that Windows does not
  * support.
  */
+
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../../../common/names-validation.ts';
 import type {
@@ -12,7 +13,6 @@ import type {
   WindowsSecurityContextOptions,
 } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateWindowsUser } from './windows-user.ts';
 
 const SYSTEMS = ['linux', 'windows'];
 const CREDENTIAL_BYTES_MAX = 64 * 1024;
@@ -50,6 +50,12 @@ const NOT_OF_CONTAINERS: readonly (keyof SecurityContext)[] = [
   'runAsUser',
   'runAsGroup',
 ];
+
+const DOMAIN_LENGTH_MAX = 256;
+const USER_LENGTH_MAX = 104;
+const NETBIOS = /^[^\\/:*?"<>|.][^\\/:*?"<>|]{0,14}$/;
+const DNS = /^[a-z\d]([a-z\d-]{0,61}[a-z\d])?(\.[a-z\d]([a-z\d-]{0,61}[a-z\d])?)*$/i;
+const NOT_OF_USERS = /["/\\:;|=,+*?<>@[\]]/;
 
 /** Refuses fields that the OS in `spec.os` does not support. */
 export function validateSystem(spec: PodSpec, field: string): FieldError[] {
@@ -155,4 +161,42 @@ function absentErrors<T extends object>(
   return names
     .filter((name) => given[name] !== undefined)
     .map((name) => forbidden(`${at}.${name}`, 'cannot be set for a windows pod'));
+}
+
+/** Validates `runAsUserName`. Absent is valid. */
+function validateWindowsUser(name: string | undefined, field: string): FieldError[] {
+  if (name === undefined) return [];
+  return problemsOf(name).map((problem) => invalid(field, name, `runAsUserName${problem}`));
+}
+
+function problemsOf(name: string): string[] {
+  if (name === '') return [' cannot be an empty string'];
+  if (/\p{Cc}/u.test(name)) return [' cannot contain control characters'];
+  const [domain = '', user = domain, ...more] = name.split('\\');
+  if (more.length > 0) return [' cannot contain more than one backslash'];
+  return [...(name.includes('\\') ? domainProblems(domain) : []), ...userProblems(user)];
+}
+
+function domainProblems(domain: string): string[] {
+  const problems: string[] = [];
+  if (domain.length >= DOMAIN_LENGTH_MAX) {
+    problems.push(`'s Domain length must be under ${DOMAIN_LENGTH_MAX} characters`);
+  }
+  if (!NETBIOS.test(domain) && !DNS.test(domain)) {
+    problems.push("'s Domain doesn't match the NetBios nor the DNS format");
+  }
+  return problems;
+}
+
+function userProblems(user: string): string[] {
+  if (user === '') return ["'s User cannot be empty"];
+  const problems: string[] = [];
+  if (user.length > USER_LENGTH_MAX) {
+    problems.push(`'s User length must not be longer than ${USER_LENGTH_MAX} characters`);
+  }
+  if (/^[. ]+$/.test(user)) problems.push("'s User cannot contain only periods or spaces");
+  if (NOT_OF_USERS.test(user)) {
+    problems.push(`'s User cannot contain the following characters: "/\\:;|=,+*?<>@[]`);
+  }
+  return problems;
 }

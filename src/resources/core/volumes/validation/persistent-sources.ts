@@ -7,8 +7,12 @@ import { dnsLabelProblems, dnsSubdomainProblems } from '../../../common/names-va
 import { validateNoBacksteps, validateOptionalName } from '../../../common/values-validation.ts';
 import type { PersistentVolumeSpec, SecretReference } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateDriverName } from './driver-name.ts';
-import { missingParts, type SourceChecks, VOLUME_SOURCES } from './volume-sources.ts';
+import {
+  missingParts,
+  type SourceChecks,
+  VOLUME_SOURCES,
+  validateDriverName,
+} from './volume-sources.ts';
 
 /** The sources of PersistentVolumes, in the order in which they are checked. */
 export const PERSISTENT_SOURCES: SourceChecks<PersistentVolumeSpec> = {

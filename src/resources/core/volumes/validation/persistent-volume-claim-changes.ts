@@ -10,7 +10,7 @@ import { compareQuantities, quantityOf } from '../../../common/quantity.ts';
 import { isNative } from '../../../common/resource-names.ts';
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { CLASS_ANNOTATION } from '../columns.ts';
+import { CLASS_ANNOTATION } from '../storage.ts';
 import { validateAmount } from './volume-modes.ts';
 
 const IMMUTABLE = 'field is immutable';

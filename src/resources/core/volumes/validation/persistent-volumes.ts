@@ -1,8 +1,8 @@
 /** Validation of PersistentVolumes: exactly one source, which is immutable. */
 import { sameMeaning } from '../../../common/equality.ts';
 import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
+import { RENAMED_LABELS } from '../../../common/labels.ts';
 import { dnsSubdomainProblems } from '../../../common/names-validation.ts';
-import { RENAMED_LABELS } from '../../../common/renamed-labels.ts';
 import { validateNodeSelector } from '../../../common/selectors-validation.ts';
 import { validateOptionalName } from '../../../common/values-validation.ts';
 import type {

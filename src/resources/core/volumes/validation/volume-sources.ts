@@ -1,5 +1,12 @@
 /** Validation of volume sources: the required fields of each. */
-import { forbidden, invalid, notSupported, required } from '../../../common/field-errors.ts';
+
+import {
+  forbidden,
+  invalid,
+  notSupported,
+  required,
+  tooLong,
+} from '../../../common/field-errors.ts';
 import { validateAnnotations, validateLabels } from '../../../common/metadata-validation.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../../../common/names-validation.ts';
 import { parseQuantity } from '../../../common/quantity.ts';
@@ -22,7 +29,6 @@ import type {
   Volume,
 } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
-import { validateDriverName } from './driver-name.ts';
 import { validateClaimSpec } from './persistent-volume-claims.ts';
 import { validateDownwardFiles, validateKeyFiles, validateProjected } from './volume-files.ts';
 
@@ -112,6 +118,8 @@ export const VOLUME_SOURCES: SourceChecks<Omit<Volume, 'name'>> = {
       : claimTemplateErrors(template, `${at}.volumeClaimTemplate`),
   image: (image, at) => missingParts(image, ['reference'], at),
 };
+
+const DRIVER_NAME_MAX = 63;
 
 /** Refuses an object with no source, with several, or with an incomplete one. */
 export function validateSource<T extends object>(
@@ -291,5 +299,14 @@ function claimTemplateErrors(template: PersistentVolumeClaimTemplate, at: string
     ...validateLabels(labels, `${at}.metadata.labels`),
     ...Object.keys(others).map((name) => forbidden(`${at}.metadata.${name}`, 'cannot be set')),
     ...validateClaimSpec(template.spec ?? {}, `${at}.spec`),
+  ];
+}
+
+/** Validates a CSI driver's name. */
+export function validateDriverName(name = '', at: string): FieldError[] {
+  return [
+    ...(name === '' ? [required(at)] : []),
+    ...(name.length > DRIVER_NAME_MAX ? [tooLong(at, DRIVER_NAME_MAX)] : []),
+    ...dnsSubdomainProblems(name.toLowerCase()).map((problem) => invalid(at, name, problem)),
   ];
 }

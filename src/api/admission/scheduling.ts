@@ -1,12 +1,14 @@
-/** Priority: resolves a pod's priorityClassName. */
+/**
+ * Admission plugins that affect scheduling: priority of pods, taints of new nodes, default
+ * tolerations.
+ */
 
-import type { Pod } from '../../resources/generated/kinds.ts';
+import type { Node, Pod, Toleration } from '../../resources/generated/kinds.ts';
 import { SYSTEM_PRIORITIES } from '../../resources/scheduling/priority-class.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey, resourcePrefix } from '../../store/keys.ts';
 import type { ApiContext } from '../objects/context.ts';
-import { refuse } from './refuse.ts';
-import { type AdmissionPlugin, writing } from './types.ts';
+import { type AdmissionPlugin, refuse, writing } from './types.ts';
 
 /** A PriorityClass as far as admission reads it. */
 type PriorityClass = KubeObject & {
@@ -17,6 +19,11 @@ type PriorityClass = KubeObject & {
 
 const PREEMPT = 'PreemptLowerPriority';
 
+const NOT_READY = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' } as const;
+
+const TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'] as const;
+
+/** Priority: resolves a pod's priorityClassName. */
 export const podPriority: AdmissionPlugin = {
   name: 'Priority',
   handles: writing('', 'Pod', 'create'),
@@ -64,4 +71,49 @@ function globalDefault(verbs: ApiContext): PriorityClass | undefined {
     .map((item) => item.object as PriorityClass)
     .filter((one) => one.globalDefault === true)
     .sort((a, b) => (a.value ?? 0) - (b.value ?? 0))[0];
+}
+
+/**
+ * TaintNodesByCondition: a new node gets the not-ready taint; the node lifecycle controller removes
+ * it.
+ */
+export const nodeTaint: AdmissionPlugin = {
+  name: 'TaintNodesByCondition',
+  handles: writing('', 'Node', 'create'),
+  mutate({ object }) {
+    const node = object as Node;
+    const taints = node.spec?.taints ?? [];
+    const { key, effect } = NOT_READY;
+    if (taints.some((taint) => taint.key === key && taint.effect === effect)) return;
+    node.spec = { ...node.spec, taints: [...taints, { ...NOT_READY }] };
+  },
+};
+
+/**
+ * DefaultTolerationSeconds: tolerations that keep a pod on a node during a short failure, unless
+ * the pod sets its own.
+ */
+export const podDefaults: AdmissionPlugin = {
+  name: 'DefaultTolerationSeconds',
+  handles: writing('', 'Pod', 'create', 'update'),
+  mutate({ object, verbs }) {
+    // The target's kind determines the object's type.
+    const { spec } = object as Pod;
+    const tolerations = spec.tolerations ?? [];
+    const missing = TAINTS.filter((taint) => !tolerations.some((one) => covers(one, taint)));
+    if (missing.length === 0) return;
+    const tolerationSeconds = verbs.settings.evictionTolerationSeconds;
+    const added = missing.map((key) => ({
+      key,
+      operator: 'Exists',
+      effect: 'NoExecute',
+      tolerationSeconds,
+    }));
+    spec.tolerations = [...tolerations, ...added];
+  },
+};
+
+function covers(toleration: Toleration, taint: string): boolean {
+  const { key = '', effect = '' } = toleration;
+  return (key === taint || key === '') && (effect === 'NoExecute' || effect === '');
 }

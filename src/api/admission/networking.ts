@@ -1,18 +1,25 @@
+/** Admission plugins for the external addresses of Services and the class of Ingresses. */
+
+import { whyNoServiceAddress, whyNoServicePort } from '../../lib/cluster-addresses.ts';
+import { invalid } from '../../resources/common/field-errors.ts';
+import type { Ingress, Service } from '../../resources/generated/kinds.ts';
+import type { FieldError } from '../../resources/types.ts';
+import { invalid as refusal, subjectOf } from '../status.ts';
+import { defaultClasses } from './look-up.ts';
+import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
+
+type Place = { readonly field: string; readonly address: string };
+
+const GROUP = 'networking.k8s.io';
+const CLASSES = { group: GROUP, plural: 'ingressclasses' };
+/** The class of an Ingress, before `ingressClassName`. */
+const CLASS_ANNOTATION = 'kubernetes.io/ingress.class';
+
 /**
  * External addresses of Services (externalIPs, load balancer ingress): every node sends traffic for
  * them to the Service's pods, so they must not be addresses of the cluster or its machines.
  * Addresses that a Service already has do not block other updates.
  */
-
-import { whyNoServiceAddress, whyNoServicePort } from '../../lib/cluster-addresses.ts';
-import { invalid } from '../../resources/common/field-errors.ts';
-import type { Service } from '../../resources/generated/kinds.ts';
-import type { FieldError } from '../../resources/types.ts';
-import { invalid as refusal, subjectOf } from '../status.ts';
-import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
-
-type Place = { readonly field: string; readonly address: string };
-
 export const serviceAddresses: AdmissionPlugin = {
   name: 'ServiceAddresses',
   handles: ({ kind }, operation) =>
@@ -70,3 +77,39 @@ function placesInStatus({ status }: Service): readonly Place[] {
     ip === '' ? [] : [{ field: `status.loadBalancer.ingress[${index}].ip`, address: ip }],
   );
 }
+
+/**
+ * DenyServiceExternalIPs: externalIPs can intercept foreign traffic; this plugin refuses new ones.
+ */
+export const denyExternalIps: AdmissionPlugin = {
+  name: 'DenyServiceExternalIPs',
+  handles: writing('', 'Service', 'create', 'update'),
+  validate(request) {
+    const { object, old } = request;
+    const present = (old as Service | undefined)?.spec.externalIPs ?? [];
+    const wanted = (object as Service).spec.externalIPs ?? [];
+    if (wanted.every((address) => present.includes(address))) return;
+    refuse(request, 'Use of external IPs is denied by admission control');
+  },
+};
+
+/** DefaultIngressClass: sets the class of an Ingress without one. */
+export const defaultIngressClass: AdmissionPlugin = {
+  name: 'DefaultIngressClass',
+  handles: writing(GROUP, 'Ingress', 'create'),
+  mutate(request) {
+    const { verbs, object } = request;
+    const { metadata, spec } = object as Ingress;
+    if (spec?.ingressClassName !== undefined) return;
+    if (metadata.annotations?.[CLASS_ANNOTATION] !== undefined) return;
+    const marked = ['ingressclass.kubernetes.io/is-default-class'];
+    const classes = defaultClasses(verbs, CLASSES, marked);
+    const [only] = classes;
+    if (only === undefined) return;
+    if (classes.length > 1) {
+      const why = `${classes.length} default IngressClasses were found, only 1 allowed`;
+      refuse(request, `Internal error occurred: ${why}`);
+    }
+    (object as Ingress).spec = { ...spec, ingressClassName: only.metadata.name };
+  },
+};

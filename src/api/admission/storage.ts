@@ -1,5 +1,9 @@
-/** PersistentVolumeClaims: DefaultStorageClass and PersistentVolumeClaimResize. */
+/**
+ * Admission plugins for storage: DefaultStorageClass, PersistentVolumeClaimResize and
+ * StorageObjectInUseProtection.
+ */
 
+import { PROTECTION } from '../../resources/common/protection.ts';
 import { compareQuantities } from '../../resources/common/quantity.ts';
 import {
   DEFAULT_CLASS_ANNOTATIONS,
@@ -9,10 +13,11 @@ import {
 import type { PersistentVolumeClaim, StorageClass } from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
 import { defaultClasses, findCurrent } from './look-up.ts';
-import { refuse } from './refuse.ts';
-import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
+import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
 
 const CLASSES = { group: 'storage.k8s.io', plural: 'storageclasses' };
+
+const FINALIZERS: Readonly<Record<string, string | undefined>> = PROTECTION;
 
 export const defaultStorageClass: AdmissionPlugin = {
   name: 'DefaultStorageClass',
@@ -49,3 +54,22 @@ async function checkClass(request: AdmissionRequest, name: string, before: strin
     'only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize',
   );
 }
+
+/**
+ * StorageObjectInUseProtection: adds the finalizers to PersistentVolumes, PersistentVolumeClaims
+ * and VolumeAttributesClasses; the controller `storage-protection` removes them when they are no
+ * longer in use.
+ */
+export const storageProtection: AdmissionPlugin = {
+  name: 'StorageObjectInUseProtection',
+  handles: ({ kind, subresource }, operation) =>
+    operation === 'create' &&
+    kind.custom === undefined &&
+    subresource === undefined &&
+    FINALIZERS[kind.kind] !== undefined,
+  mutate({ target, object: { metadata } }) {
+    const finalizer = FINALIZERS[target.kind.kind] ?? '';
+    const present = metadata.finalizers ?? [];
+    if (!present.includes(finalizer)) metadata.finalizers = [...present, finalizer];
+  },
+};

@@ -1,6 +1,11 @@
-/** Headers of proxied requests: hop-by-hop headers and credentials for this API are removed. */
+/**
+ * HTTP to a pod: its byte pipe as a stream, and the headers that pass. Hop-by-hop headers and
+ * credentials for this API are removed.
+ */
 
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { Duplex } from 'node:stream';
+import type { ByteDuplex } from '../../lib/container-streams.ts';
 
 /** RFC 9110, 7.6.1. */
 const HOP_BY_HOP = [
@@ -16,6 +21,46 @@ const HOP_BY_HOP = [
 ];
 /** Credentials for the API server must not reach a container; pseudo-headers belong to HTTP/2. */
 const OURS = /^(authorization|expect|impersonate-.*|x-remote-.*|:.*)$/;
+
+/** Reads and writes `pipe`, with backpressure both ways; destroying it aborts the pipe. */
+export class ByteStream extends Duplex {
+  readonly #pipe: ByteDuplex;
+  readonly #input: AsyncIterator<Uint8Array>;
+  #reading = false;
+
+  constructor(pipe: ByteDuplex) {
+    super();
+    this.#pipe = pipe;
+    this.#input = pipe.input[Symbol.asyncIterator]();
+  }
+
+  override _read(): void {
+    if (this.#reading) return;
+    this.#reading = true;
+    this.#input.next().then(
+      ({ done, value }) => {
+        this.#reading = false;
+        if (done) this.push(null);
+        else if (this.push(value)) this._read();
+      },
+      (error: Error) => this.destroy(error),
+    );
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: (error?: Error | null) => void): void {
+    this.#pipe.write(chunk).then(() => done(), done);
+  }
+
+  override _final(done: () => void): void {
+    this.#pipe.closeWrite();
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#pipe.abort();
+    done(error);
+  }
+}
 
 /** The request headers for the container. */
 export function requestHeaders(request: IncomingMessage, path: string): OutgoingHttpHeaders {

@@ -1,0 +1,102 @@
+/**
+ * Bearer tokens that are looked up, not verified by a signature: the token file and bootstrap
+ * tokens.
+ */
+
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { Clock } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import type { Secret } from '../../resources/generated/kinds.ts';
+import { objectKey } from '../../store/keys.ts';
+import type { StoreReader } from '../../store/types.ts';
+import type { UserInfo } from '../types.ts';
+import type { TokenLookup } from './authenticator.ts';
+
+const FIELD = /\s*(?:"((?:[^"]|"")*)"|([^",]*))\s*(,|$)/y;
+
+const TOKEN = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
+const EXTRA_GROUP = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
+const TYPE = 'bootstrap.kubernetes.io/token';
+
+/**
+ * Static bearer tokens from a file (--token-auth-file), one user a line: token, name, uid, and the
+ * groups as one quoted field with commas. Only hashes stay in memory, and a lookup takes the same
+ * time for every invalid token. Authenticates the tokens of a file. Throws config-invalid, naming
+ * the line, never its content.
+ */
+export function readTokenFile(text: string): TokenLookup {
+  const users = new Map<string, UserInfo>();
+  text.split(/\r?\n/).forEach((line, index) => {
+    if (line.trim() === '' || line.startsWith('#')) return;
+    const fields = fieldsOf(line);
+    const [token = '', name = '', uid = '', groups = ''] = fields ?? [];
+    if (fields === undefined || fields.length < 3 || token === '' || name === '') {
+      const expected = 'expected token,name,uid and perhaps "group1,group2"';
+      throw new SkeinError('config-invalid', `token file, line ${index + 1}: ${expected}`);
+    }
+    users.set(hashOf(token), {
+      name,
+      ...(uid === '' ? {} : { uid }),
+      groups: groups.split(',').flatMap((group) => group.trim() || []),
+    });
+  });
+  return (token) => users.get(hashOf(token));
+}
+
+/** The fields of a CSV line; undefined if a quote is not closed. */
+function fieldsOf(line: string): string[] | undefined {
+  const fields: string[] = [];
+  FIELD.lastIndex = 0;
+  for (;;) {
+    const match = FIELD.exec(line);
+    if (match === null) return undefined;
+    fields.push(match[1]?.replaceAll('""', '"') ?? match[2]?.trim() ?? '');
+    if (match[3] === '') return fields;
+  }
+}
+
+function hashOf(token: string): string {
+  return createHash('sha256').update(token).digest('hex');
+}
+
+/**
+ * Bootstrap tokens: `<id>.<secret>`, stored as Secrets of type bootstrap.kubernetes.io/token in
+ * kube-system. They expire with the Secret or at its `expiration`, and let machines join that have
+ * no certificate yet. Authenticates bootstrap tokens against the local replica.
+ */
+export function bootstrapTokens(store: Pick<StoreReader, 'get'>, clock: Clock): TokenLookup {
+  return (token) => {
+    const [, id, secret] = TOKEN.exec(token) ?? [];
+    if (id === undefined || secret === undefined) return undefined;
+    const name = `bootstrap-token-${id}`;
+    const key = objectKey({ group: '', plural: 'secrets', namespace: 'kube-system', name });
+    const found = store.get(key)?.object as Secret | undefined;
+    if (found?.type !== TYPE || found.metadata.deletionTimestamp !== undefined) return undefined;
+    return userOf(found, { id, secret }, clock.nowMs());
+  };
+}
+
+function userOf(
+  { data = {} }: Secret,
+  shown: { readonly id: string; readonly secret: string },
+  nowMs: number,
+): UserInfo | undefined {
+  const text = (key: string) => Buffer.from(data[key] ?? '', 'base64').toString();
+  if (text('token-id') !== shown.id || !sameSecret(text('token-secret'), shown.secret)) {
+    return undefined;
+  }
+  if (text('usage-bootstrap-authentication') !== 'true') return undefined;
+  const expiration = text('expiration');
+  // A malformed expiration counts as expired.
+  if (expiration !== '' && !(Date.parse(expiration) > nowMs)) return undefined;
+  const extra = text('auth-extra-groups')
+    .split(',')
+    .filter((group) => group !== '');
+  if (!extra.every((group) => EXTRA_GROUP.test(group))) return undefined;
+  return { name: `system:bootstrap:${shown.id}`, groups: ['system:bootstrappers', ...extra] };
+}
+
+function sameSecret(held: string, shown: string): boolean {
+  const [a, b] = [Buffer.from(held), Buffer.from(shown)];
+  return a.length === b.length && timingSafeEqual(a, b);
+}
