@@ -7,7 +7,7 @@ import type { Checkpoints } from './checkpoints/checkpoints.ts';
 import type { FieldContext } from './common/downward-api.ts';
 import type { EventRecorder } from './common/events.ts';
 import type { Slots } from './common/slots.ts';
-import type { RestartBackoffOptions } from './containers/restart-backoff.ts';
+import type { RestartBackoffOptions } from './containers/restart-policy.ts';
 import type { Freed } from './images/collector.ts';
 import type { Images } from './images/images.ts';
 import type { Pod } from './kinds.ts';
@@ -67,5 +67,5 @@ export type PodSettings = NodeSettings & {
 /** The values that fieldRef and the downward API can see. */
 export function fieldsOf(settings: PodSettings, pod: Pod, podIPs: readonly string[]): FieldContext {
   const { nodeName, hostIPs, allocatable } = settings;
-  return { pod, nodeName, hostIPs, allocatable, podIPs };
+  return { pod, nodeName, hostIPs, allocatable, podIPs: pod.spec.hostNetwork ? hostIPs : podIPs };
 }

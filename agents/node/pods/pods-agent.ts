@@ -21,7 +21,7 @@ import { LogLinks } from './containers/log-links.ts';
 import {
   RESTART_BACKOFF_DEFAULTS,
   type RestartBackoffOptions,
-} from './containers/restart-backoff.ts';
+} from './containers/restart-policy.ts';
 import type { PodServices, PodSettings } from './deps.ts';
 import { removeDeadContainers } from './eviction/dead-containers.ts';
 import { PressureKeeper } from './eviction/keeper.ts';
@@ -33,7 +33,6 @@ import { Keyring } from './images/keyring.ts';
 import { imagesOf } from './images/names.ts';
 import type { NodesImages } from './images/nodes-images.ts';
 import type { ImageStore } from './images/store.ts';
-import type { Pod } from './kinds.ts';
 import { type NodeFacts, readNodeFacts } from './node-object/facts.ts';
 import { type NodeMessage, nodeBehaviour } from './node-object/node-actor.ts';
 import {
@@ -50,11 +49,11 @@ import type {
   Vault,
 } from './ports.ts';
 import type { ClusterDns } from './sandbox/etc-files.ts';
-import { mirroredUid } from './static/identity.ts';
 import { keepMirrors } from './static/mirrors.ts';
 import { staticPodsBehaviour } from './static/static-actor.ts';
 import { createStreams } from './streams/streams.ts';
-import type { SupervisorMessage } from './supervisor/supervisor.ts';
+import type { SupervisorMessage } from './supervisor/pod-source.ts';
+import { apiPodSource } from './supervisor/pod-source.ts';
 import { type Supervisor, supervisorBehaviour } from './supervisor/supervisor.ts';
 import { systemMounter } from './volumes/mounter.ts';
 import { TokenKeeper } from './volumes/tokens.ts';
@@ -136,7 +135,6 @@ export interface PodsAgent {
   runtimeProblem(): string | undefined;
 }
 
-const POD_NODE_INDEX = 'node-pods/spec.nodeName';
 const DESCRIBE_DEADLINE_MS = 5_000;
 
 /** Makes the agent. Nothing happens before `start`. */
@@ -256,36 +254,15 @@ class Agent implements PodsAgent {
     const { client, clock, log, random = entropyRandom() } = this.#deps;
     const { nodeName } = this.#options;
     const { signal } = this.#stopping;
-    const pods = client.informer('Pod');
-    pods.addIndex(POD_NODE_INDEX, podNode);
-    const ofNode = () => (indexed ? pods.byIndex(POD_NODE_INDEX, nodeName) : []);
+    const source = apiPodSource(client, objects, nodeName);
     const mirrors = keepMirrors({
       ...{ client, clock, log, random, nodeName, signal },
       stateOf: (key) => this.#supervisor?.staticState(key) ?? { kind: 'unsettled' },
     });
     mirrors.stopped.catch((error) => log.error({ error: messageOf(error) }, 'mirrors not kept'));
-    // Asked before it is complete, the index would be completed at once, with the pods of the whole cluster.
-    let indexed = false;
     const base = supervisorBehaviour(services, {
-      objects,
-      podsNow: () => ofNode().filter((pod) => mirroredUid(pod) === undefined),
-      mirrorsNow: () => ofNode().filter((pod) => mirroredUid(pod) !== undefined),
+      ...source,
       onStatic: (key) => mirrors.add(key),
-      whenSynced: async (signal) => {
-        await Promise.all([pods.whenSynced(signal), objects.whenSynced(signal)]);
-        indexed = true;
-      },
-      subscribe: (tell) => {
-        const ends = [
-          pods.subscribe((event) => {
-            for (const message of podMessages(event, nodeName)) tell(message);
-          }),
-          objects.subscribe((object) => tell({ kind: 'object-changed', object })),
-        ];
-        return () => {
-          for (const end of ends) end();
-        };
-      },
       onRuntime: (problem) => {
         this.#problem = problem;
       },
@@ -314,7 +291,7 @@ class Agent implements PodsAgent {
       {
         onConnected: () => {
           links?.compare(label, signal);
-          supervisor.tell({ kind: 'relist', renewed: true });
+          supervisor.tell({ kind: 'relist', reconnected: true });
           node.tell({ kind: 'look' });
         },
         onEvent: (event) => {
@@ -411,31 +388,4 @@ class Agent implements PodsAgent {
       removalSlots: new Slots(clock),
     };
   }
-}
-
-function podNode(pod: Pod): readonly string[] {
-  return pod.spec.nodeName ? [pod.spec.nodeName] : [];
-}
-
-/** What an informer's event means for this node. */
-function podMessages(
-  event: {
-    readonly type: 'added' | 'modified' | 'deleted';
-    readonly object: Pod;
-    readonly previous?: Pod;
-  },
-  nodeName: string,
-): SupervisorMessage[] {
-  const { type, object, previous } = event;
-  const messages: SupervisorMessage[] = [];
-  const replaced = previous && previous.metadata.uid !== object.metadata.uid;
-  if (replaced && previous.spec.nodeName === nodeName) {
-    messages.push({ kind: 'pod-missing', pod: previous });
-  }
-  if (object.spec.nodeName !== nodeName) return messages;
-  if (mirroredUid(object) !== undefined) {
-    return [...messages, { kind: 'mirror-changed', mirror: object, gone: type === 'deleted' }];
-  }
-  messages.push({ kind: type === 'deleted' ? 'pod-missing' : 'pod-seen', pod: object });
-  return messages;
 }

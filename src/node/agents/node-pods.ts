@@ -5,7 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import type { PodNetworkAgent } from '../../../agents/node/network/pod-network.ts';
 import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/common/labels.ts';
-import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-backoff.ts';
+import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { createPodsAgent, type PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
 import type { ContainerRuntime, PodNetwork } from '../../../agents/node/pods/ports.ts';

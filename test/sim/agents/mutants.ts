@@ -71,8 +71,8 @@ export const clusterMutants: readonly Mutant[] = [
   ]),
   agent('the pod agent does not remove pods that were deleted', [
     'node/pods/supervisor/supervisor.ts',
-    'if (!this.#children.has(uid)) return;\n    const { client',
-    'if (uid !== "") return;\n    const { client',
+    'if (!this.#children.has(uid)) return;\n    this.#context.pipe(',
+    'if (uid !== "") return;\n    this.#context.pipe(',
   ]),
   mutant('a Service does not reserve its address', [
     'src/api/admission/allocator.ts',

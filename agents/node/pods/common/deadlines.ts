@@ -24,6 +24,9 @@ const DEADLINE_MS = {
 
 export type CallContext = { readonly clock: Clock; readonly signal: AbortSignal };
 
+/** Clocks that are merely held in step move less at a time. */
+const STEP_MS_MIN = 1_000;
+
 /** Runs one call under its deadline. */
 export function withTimeout<T>(
   call: keyof typeof DEADLINE_MS,
@@ -33,4 +36,22 @@ export function withTimeout<T>(
 ): Promise<T> {
   const deadlineMs = DEADLINE_MS[call] + extraMs;
   return withDeadline(work, { deadlineMs, clock, what: `the ${call} call`, signal });
+}
+/** Tells how far the clock was set since the last question, in milliseconds; 0 if it only went on. */
+export class ClockSteps {
+  readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
+  #offsetMs: number;
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>) {
+    this.#clock = clock;
+    this.#offsetMs = clock.nowMs() - clock.monotonicMs();
+  }
+
+  take(): number {
+    const offsetMs = this.#clock.nowMs() - this.#clock.monotonicMs();
+    const stepMs = offsetMs - this.#offsetMs;
+    if (Math.abs(stepMs) < STEP_MS_MIN) return 0;
+    this.#offsetMs = offsetMs;
+    return stepMs;
+  }
 }

@@ -10,7 +10,7 @@ import { containerSpec } from '../common/pod-spec.ts';
 import type { PodServices, PodSettings } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerInspection, RuntimeMount } from '../ports.ts';
-import type { ContainerExit } from '../record.ts';
+import type { ContainerExit } from './container-state.ts';
 
 const MESSAGE_BYTES_MAX = 4096;
 const LOG_LINES_MAX = 80;
@@ -25,7 +25,7 @@ export type EndedRun = {
 };
 
 /** The exit code of a process that got SIGKILL. */
-const KILLED = 137;
+export const SIGKILL_EXIT_CODE = 137;
 /** How long after the end the runtime may still change its mind. */
 const LATE_MS = 1_000;
 const LOOK_MS = 50;
@@ -63,18 +63,6 @@ export async function exitOf(
     ...(message ? { message } : {}),
     startedAtMs,
     finishedAtMs: finishedAtMs || clock.nowMs(),
-  };
-}
-
-/** The exit of a run that nothing is known of any more. */
-export function lostExit(containerId: string, startedAtMs: number, nowMs: number): ContainerExit {
-  return {
-    containerId,
-    exitCode: 137,
-    reason: 'ContainerStatusUnknown',
-    message: 'The container could not be located when the pod was terminated',
-    startedAtMs,
-    finishedAtMs: nowMs,
   };
 }
 
@@ -130,7 +118,7 @@ export async function ranOutOfMemory(
   // Also asked when it is known: what explains this end must not explain the next.
   const kills = await groups.oomKills(podUid, info.id);
   if (info.oomKilled) return true;
-  if (info.exitCode !== KILLED || stopped) return false;
+  if (info.exitCode !== SIGKILL_EXIT_CODE || stopped) return false;
   if (kills !== undefined) return kills > 0;
   if (info.limits.memoryBytes === 0 || clock.nowMs() - info.finishedAtMs > LATE_MS) return false;
   const untilMs = clock.monotonicMs() + LATE_MS;

@@ -3,25 +3,19 @@
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
-import {
-  type AnyContainer,
-  type ContainerRole,
-  hashOf,
-  podLabel,
-  targetOf,
-} from '../common/pod-spec.ts';
+import { type AnyContainer, hashOf, podLabel, targetOf } from '../common/pod-spec.ts';
 import { fieldsOf, type PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
 import { imageIdOf, type UsableImage } from '../images/images.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRequest } from '../ports.ts';
-import type { ContainerExit } from '../record.ts';
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
 import { seccompOf, seccompText } from '../security/profiles.ts';
 import { groupsRefusal, rootRefusal } from '../security/security-context.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { containerRequest } from './container-request.ts';
+import type { ContainerExit } from './container-state.ts';
 import { buildEnv } from './env.ts';
 import { exitOf, terminationMount } from './exits.ts';
 import { runHook } from './hooks.ts';
@@ -29,7 +23,6 @@ import { runHook } from './hooks.ts';
 export type StartRequest = {
   readonly pod: Pod;
   readonly spec: AnyContainer;
-  readonly role: ContainerRole;
   readonly restartCount: number;
   readonly sandboxId: string;
   readonly podIPs: readonly string[];
@@ -52,7 +45,6 @@ export type StartOutcome =
       readonly kind: 'waits';
       readonly reason: string;
       readonly message: string;
-      readonly created: boolean;
     }
   | { readonly kind: 'pull-failed'; readonly message: string }
   /** The pod's sandbox does not run any more: no fault of the container, and no run of it. */
@@ -80,8 +72,7 @@ export async function startContainer(
   try {
     const wanted = { pod, image: spec.image ?? '', policy: spec.imagePullPolicy };
     const got = await imageFor(services, wanted, tell, signal);
-    if (got.kind === 'pull-failed') return got;
-    if (got.kind === 'waits') return { ...got, created: false };
+    if (got.kind === 'pull-failed' || got.kind === 'waits') return got;
     const { image } = got;
     const body = await prepare(services, request, { image, tell, signal });
     return await run(services, request, { body, image, tell, signal });
@@ -91,7 +82,7 @@ export async function startContainer(
     if (await sandboxEnded(services, request.sandboxId, signal)) return { kind: 'sandbox-lost' };
     const message = messageOf(error);
     tell({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
-    return { kind: 'waits', reason: 'CreateContainerError', message, created: false };
+    return { kind: 'waits', reason: 'CreateContainerError', message };
   }
 }
 
@@ -109,7 +100,7 @@ async function prepare(
   const refuse = (message: string): never => {
     tell({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
     const reason = 'CreateContainerConfigError';
-    throw new Waits({ kind: 'waits', reason, message, created: false });
+    throw new Waits({ kind: 'waits', reason, message });
   };
   const target = targetOf(spec);
   if (target !== undefined && targetId === undefined) {
@@ -117,8 +108,7 @@ async function prepare(
   }
   const refusal = rootRefusal(pod, spec, image.user) ?? groupsRefusal(pod, spec, image.user);
   if (refusal !== undefined) return refuse(refusal);
-  const ips = pod.spec.hostNetwork ? settings.hostIPs : podIPs;
-  const fields = fieldsOf(settings, pod, ips);
+  const fields = fieldsOf(settings, pod, podIPs);
   const built = buildEnv(fields, spec, objects);
   if (built.kind === 'missing') return refuse(built.message);
   // An ephemeral container may be the first to use a volume.
@@ -250,7 +240,7 @@ async function startFailed(
   });
   const info = await withTimeout('inspect', call, (inner) => services.runtime.inspect(id, inner));
   if (info === undefined) {
-    return { kind: 'waits', reason: 'RunContainerError', message: failure, created: true };
+    return { kind: 'waits', reason: 'RunContainerError', message: failure };
   }
   const exit = await exitOf(services, pod, { name: spec.name, info }, signal);
   const message = exit.message ?? failure;

@@ -4,6 +4,7 @@ import type { ActorContext } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { podSubject } from '../common/events.ts';
 import { type AnyContainer, containerSpec } from '../common/pod-spec.ts';
+import type { ProbeUpdate } from '../containers/container-state.ts';
 import type { PodServices } from '../deps.ts';
 import type { Probe } from '../kinds.ts';
 import type { PodMessage } from '../protocol.ts';
@@ -20,17 +21,11 @@ import {
   type ProbeState,
 } from './thresholds.ts';
 
-/** What a result means for the container; undefined when nothing changes. */
-export type Conclusion =
-  | { readonly kind: 'started' }
-  | { readonly kind: 'ready'; readonly ready: boolean }
-  | { readonly kind: 'unhealthy'; readonly graceSeconds: number | undefined };
-
 type Tracked = {
   readonly id: string;
   readonly states: Map<ProbeKind, ProbeState>;
   /** When the latest check began, by the monotonic clock. */
-  readonly begunMs: Map<ProbeKind, number>;
+  readonly startedMs: Map<ProbeKind, number>;
 };
 
 const HEALTH_KINDS: readonly ProbeKind[] = ['startup', 'liveness'];
@@ -56,27 +51,27 @@ export class Prober {
         continue;
       }
       if (phase.kind !== 'running' || phase.retryStopAtMs !== undefined) {
-        if (tracked) this.#end(name);
+        if (tracked) this.#stopProbes(name);
         continue;
       }
       if (tracked?.id === phase.id) continue;
       const spec = containerSpec(record.pod, name);
       if (spec === undefined) continue;
-      this.#end(name);
-      this.#tracked.set(name, { id: phase.id, states: new Map(), begunMs: new Map() });
-      this.#begin(spec, phase);
+      this.#stopProbes(name);
+      this.#tracked.set(name, { id: phase.id, states: new Map(), startedMs: new Map() });
+      this.#startProbes(spec, phase);
     }
   }
 
   /** Performs a probe that fell due. */
-  due(record: PodRecord, message: Extract<PodMessage, { kind: 'probe-due' }>): void {
+  run(record: PodRecord, message: Extract<PodMessage, { kind: 'probe-due' }>): void {
     const { name, id, probe: kind } = message;
     const spec = containerSpec(record.pod, name);
     const probe = spec && probeOf(spec, kind);
     if (spec === undefined || probe === undefined) return;
     const tracked = this.#tracked.get(name);
     if (tracked?.id !== id || record.sandbox.kind !== 'ready') return;
-    tracked.begunMs.set(kind, this.#services.clock.monotonicMs());
+    tracked.startedMs.set(kind, this.#services.clock.monotonicMs());
     const target = { pod: record.pod, spec, id, podIPs: record.sandbox.ips };
     this.#context.pipe(
       (signal) => check(this.#services, target, probe, signal),
@@ -89,10 +84,10 @@ export class Prober {
   }
 
   /** Counts a result, plans the next probe, and answers what follows from it. */
-  conclude(
+  onResult(
     record: PodRecord,
     message: Extract<PodMessage, { kind: 'probed' }>,
-  ): Conclusion | undefined {
+  ): ProbeUpdate | undefined {
     const { name, id, probe: kind, result } = message;
     const spec = containerSpec(record.pod, name);
     const probe = spec && probeOf(spec, kind);
@@ -104,14 +99,14 @@ export class Prober {
     if (ends && kind !== 'readiness') return undefined;
     const { state, verdict } = countResult(tracked.states.get(kind) ?? FRESH, result.kind, probe);
     tracked.states.set(kind, state);
-    if (result.kind === 'failure' || result.warns) this.#complain(record, spec, kind, result);
+    if (result.kind === 'failure' || result.warns) this.#recordEvent(record, spec, kind, result);
     if (kind === 'startup' && verdict === 'success') {
-      this.#begin(spec, { ...phase, started: true });
+      this.#startProbes(spec, { ...phase, started: true });
       return { kind: 'started' };
     }
     const nowMs = this.#services.clock.monotonicMs();
-    const tookMs = nowMs - (tracked.begunMs.get(kind) ?? nowMs);
-    this.#plan({ name, id, kind, delayMs: nextDelayMs(probe, tookMs) });
+    const tookMs = nowMs - (tracked.startedMs.get(kind) ?? nowMs);
+    this.#schedule({ name, id, kind, delayMs: nextDelayMs(probe, tookMs) });
     if (verdict === undefined) return undefined;
     if (kind === 'readiness') {
       const ready = verdict === 'success';
@@ -119,10 +114,14 @@ export class Prober {
     }
     if (verdict === 'success') return undefined;
     const grace = probe.terminationGracePeriodSeconds;
-    return { kind: 'unhealthy', graceSeconds: grace === undefined ? undefined : Number(grace) };
+    return {
+      kind: 'unhealthy',
+      probe: kind,
+      graceSeconds: grace === undefined ? undefined : Number(grace),
+    };
   }
 
-  #begin(
+  #startProbes(
     spec: AnyContainer,
     phase: { readonly id: string; readonly started: boolean; readonly startedAtMs: number },
   ): void {
@@ -132,22 +131,22 @@ export class Prober {
       // Until the startup probe has passed it is the only one.
       if (probe === undefined || (kind === 'startup') === phase.started) continue;
       const delayMs = Math.max(0, Math.min(phase.startedAtMs, nowMs) + firstDelayMs(probe) - nowMs);
-      this.#plan({ name: spec.name, id: phase.id, kind, delayMs });
+      this.#schedule({ name: spec.name, id: phase.id, kind, delayMs });
     }
   }
 
-  #plan(next: { name: string; id: string; kind: ProbeKind; delayMs: number }): void {
+  #schedule(next: { name: string; id: string; kind: ProbeKind; delayMs: number }): void {
     const { name, id, kind, delayMs } = next;
     const message = { kind: 'probe-due', name, id, probe: kind } as const;
     this.#context.startTimer(`probe/${name}/${kind}`, delayMs, message);
   }
 
-  #end(name: string): void {
+  #stopProbes(name: string): void {
     this.#tracked.delete(name);
     for (const kind of PROBE_KINDS) this.#context.cancelTimer(`probe/${name}/${kind}`);
   }
 
-  #complain(record: PodRecord, spec: AnyContainer, kind: ProbeKind, result: CheckResult): void {
+  #recordEvent(record: PodRecord, spec: AnyContainer, kind: ProbeKind, result: CheckResult): void {
     const [reason, what] = result.warns ? ['ProbeWarning', 'warning'] : ['Unhealthy', 'failed'];
     const message = `${TITLES[kind]} probe ${what}: ${result.message}`;
     const subject = podSubject(record.pod, spec.name);

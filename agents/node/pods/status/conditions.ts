@@ -3,8 +3,9 @@
 import { isoSeconds } from '../../../cluster/common/times.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import { limitsOf, sameLimits } from '../common/resources.ts';
+import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import type { Pod, PodCondition } from '../kinds.ts';
-import { type ContainerRecord, isReady, type PodRecord } from '../record.ts';
+import type { PodRecord } from '../record.ts';
 
 type Verdict = { readonly ok: boolean; readonly reason?: string; readonly message?: string };
 
@@ -74,11 +75,7 @@ function conditionOf(
 
 function initializedVerdict(record: PodRecord, phase: string): Verdict {
   if (phase === 'Succeeded') return { ok: true, reason: 'PodCompleted' };
-  const incomplete = [...record.containers.values()].filter(
-    (container) =>
-      (container.role === 'init' && !endedWell(container)) ||
-      (container.role === 'sidecar' && !hasStarted(container)),
-  );
+  const incomplete = [...record.containers.values()].filter(blocksInitialization);
   if (record.initialized || incomplete.length === 0) return { ok: true };
   const names = incomplete.map(({ name }) => name).join(' ');
   return {
@@ -121,12 +118,4 @@ function readyVerdict(pod: Pod, containersReady: Verdict): Verdict {
   }
   if (problems.length === 0) return { ok: true };
   return { ok: false, reason: 'ReadinessGatesNotReady', message: problems.join(', ') };
-}
-
-function endedWell({ phase }: ContainerRecord): boolean {
-  return phase.kind === 'exited' && phase.exit.exitCode === 0;
-}
-
-function hasStarted({ phase }: ContainerRecord): boolean {
-  return phase.kind === 'running' && phase.started;
 }

@@ -1,8 +1,28 @@
 /** What streams and other readers are told about a pod. Pure. */
 
-import type { ContainerDescription, PodDescription } from '../protocol.ts';
-import type { ContainerRecord, PodRecord } from '../record.ts';
+import type { ContainerRecord } from '../containers/container-state.ts';
+import type { Pod } from '../kinds.ts';
+import type { PodRecord } from '../record.ts';
 import { stateOf } from './pod-status.ts';
+
+/** What streams need to know of a pod. */
+export type PodDescription = {
+  readonly pod: Pod;
+  readonly podIPs: readonly string[];
+  /** The container that holds the pod's network, while there is one. */
+  readonly sandboxId: string | undefined;
+  readonly containers: Readonly<Record<string, ContainerDescription>>;
+};
+
+export type ContainerDescription = {
+  /** The current run, or the latest that ended. */
+  readonly id: string | undefined;
+  /** The run before that. */
+  readonly previousId: string | undefined;
+  readonly running: boolean;
+  /** Why there is no run, when there is none. */
+  readonly waiting: string | undefined;
+};
 
 /** The pod's addresses and which run of each container is meant by its name. */
 export function describePod(record: PodRecord, hostIPs: readonly string[]): PodDescription {

@@ -4,16 +4,15 @@ import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { isoSeconds } from '../../../cluster/common/times.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import { limitsOf, sameLimits } from '../common/resources.ts';
-import { shouldRestart } from '../decide.ts';
-import { taggedName } from '../images/names.ts';
-import type { ContainerStatus, PodStatus, VolumeMount, VolumeMountStatus } from '../kinds.ts';
 import {
   type ContainerExit,
   type ContainerRecord,
   isReady,
-  type PodRecord,
-  terminalPhase,
-} from '../record.ts';
+} from '../containers/container-state.ts';
+import { shouldRestart } from '../containers/restart-policy.ts';
+import { taggedName } from '../images/names.ts';
+import type { ContainerStatus, PodStatus, VolumeMount, VolumeMountStatus } from '../kinds.ts';
+import { type PodRecord, terminalPhase } from '../record.ts';
 import { conditionsOf } from './conditions.ts';
 
 export type NodeAddresses = {

@@ -7,7 +7,7 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod, PodStatus } from '../kinds.ts';
-import type { PodMessage, WriteOutcome } from '../protocol.ts';
+import type { PodMessage } from '../protocol.ts';
 import type { PodRecord } from '../record.ts';
 import { isStatic } from '../static/identity.ts';
 import { statusOf } from './pod-status.ts';
@@ -26,6 +26,9 @@ type Compared = {
   readonly shown: PodStatus | undefined;
   readonly hostIPs: readonly string[];
 };
+
+/** `gone`: the name is free, or belongs to another pod. */
+export type WriteOutcome = 'done' | 'gone' | 'failed';
 
 export class StatusManager {
   readonly #services: PodServices;

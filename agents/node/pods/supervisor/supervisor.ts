@@ -10,53 +10,60 @@ import type {
   Behaviour,
   OverflowPolicy,
 } from '../../../../src/actors/types.ts';
-import { isNotFound } from '../../../../src/client/errors.ts';
-import { messageOf } from '../../../../src/lib/errors.ts';
+import { unreachable } from '../../../../src/lib/invariant.ts';
 import { PodAdmitter } from '../admission/pod-admitter.ts';
-import type { SavedPod } from '../checkpoints/checkpoints.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
-import type { ChangedObject, Objects } from '../checkpoints/object-source.ts';
-import { withTimeout } from '../common/deadlines.ts';
-import { groupByUid, nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
+import type { ChangedObject } from '../checkpoints/object-source.ts';
+import { groupByUid, ownedBy } from '../common/labels.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
 import type { EvictionOrder } from '../eviction/eviction.ts';
 import type { Pod } from '../kinds.ts';
 import { podBehaviour } from '../pod-actor.ts';
-import type { ContainerEvent, ContainerSummary } from '../ports.ts';
+import type { ContainerSummary } from '../ports.ts';
 import type { PodMessage } from '../protocol.ts';
 import type { StaticState } from '../static/identity.ts';
 import { compareStatic, isStatic, mirroredUid, nameKey, staticState } from '../static/identity.ts';
+import {
+  cleanUpOrphanedPodDirs,
+  type Inventory,
+  listContainers,
+  orphanedPod,
+  Relister,
+  type RuntimeListener,
+  takeInventory,
+} from './inventory.ts';
+import { lookUpPod, type PodSource, type Presence, type SupervisorMessage } from './pod-source.ts';
 
-export type SupervisorStart = {
-  readonly objects: Objects;
-  /** Pods of this node as the informer shows them now, mirrors of static ones left out. */
-  readonly podsNow: () => readonly Pod[];
-  /** The mirrors. */
-  readonly mirrorsNow: () => readonly Pod[];
-  /** Told the names (`namespace/name`) of static pods that start or have ended. */
+export type SupervisorStart = PodSource & {
+  /** Receives the `namespace/name` of each static pod whose mirror pod may need a sync. */
   readonly onStatic: (key: string) => void;
-  /** Resolves when the informers are in. */
-  readonly whenSynced: (signal: AbortSignal) => Promise<void>;
-  /** Subscribes to the informers; called once they are in. */
-  readonly subscribe: (tell: (message: SupervisorMessage) => void) => () => void;
-  /** Told of every list of the runtime: undefined when it answered. */
-  readonly onRuntime: (problem: string | undefined) => void;
+  readonly onRuntime: RuntimeListener;
 };
+
+/** No pod runs until the inventory and the manifests are in. The three arrive in any order. */
+type Starting = {
+  readonly kind: 'starting';
+  readonly inventory: Inventory | undefined;
+  readonly manifestsRead: boolean;
+  readonly synced: boolean;
+};
+
+type State =
+  | Starting
+  /** The informers have not synced: pods run from checkpoints, and none counts as orphaned. */
+  | { readonly kind: 'offline' }
+  /** The API decides which pods run here. */
+  | { readonly kind: 'online'; readonly unsubscribe: () => void };
 
 type Child = { readonly ref: ActorRef<PodMessage>; pod: Pod };
 
-/** The safety net under the event stream. */
-const RELIST_MS = 30_000;
-const RELIST_RETRY_MS = 1_000;
-/** How long the start waits for the API before it goes by what is on disk. */
-const SYNC_WAIT_MS = 3_000;
 const CONFIRM_RETRY_MS = 5_000;
 /** Uids of pods that ended here: a late informer must not bring them back. */
-const ENDED_MAX = 2_000;
+const TOMBSTONES_MAX = 2_000;
 const RESPAWN_MS = 10_000;
 /** For a pod that makes way for another, beyond its grace. */
-const END_DEADLINE_MS = 30_000;
+const EVICT_TIMEOUT_MS = 30_000;
 /** A pod whose actor cannot start, because the runtime is away say, must not take the others along. */
 const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY };
 
@@ -65,37 +72,6 @@ const REFERENCE = {
   Secret: 'secrets',
   PersistentVolumeClaim: 'claims',
 } as const;
-
-export type SupervisorMessage =
-  /** Disk and runtime have been read: what was found, and whether the API's view is in. */
-  | {
-      readonly kind: 'prepared';
-      readonly saved: readonly SavedPod[];
-      readonly containers: readonly ContainerSummary[];
-      readonly synced: boolean;
-    }
-  | { readonly kind: 'synced' }
-  | { readonly kind: 'pod-seen'; readonly pod: Pod }
-  | { readonly kind: 'pod-missing'; readonly pod: Pod }
-  /** The API has, or has no more, this mirror of a static pod. */
-  | { readonly kind: 'mirror-changed'; readonly mirror: Pod; readonly gone: boolean }
-  /** The static pods this node is to run; undefined when their manifests cannot be read. */
-  | { readonly kind: 'static-pods'; readonly pods: readonly Pod[] | undefined }
-  /** The pod's actor ended before its time. */
-  | { readonly kind: 'respawn'; readonly pod: Pod }
-  | {
-      readonly kind: 'vanish-confirmed';
-      readonly uid: string;
-      readonly verdict: 'gone' | 'present' | 'unknown';
-    }
-  | { readonly kind: 'object-changed'; readonly object: ChangedObject }
-  | { readonly kind: 'container-event'; readonly event: ContainerEvent }
-  /** `renewed`: the runtime may have been away. */
-  | { readonly kind: 'relist'; readonly renewed?: boolean }
-  | { readonly kind: 'listed'; readonly containers: readonly ContainerSummary[] }
-  | { readonly kind: 'list-failed'; readonly message: string }
-  | { readonly kind: 'forgotten'; readonly uid: string }
-  | { readonly kind: 'child-stopped'; readonly uid: string };
 
 /** The behaviour of the supervisor. */
 export function supervisorBehaviour(
@@ -128,18 +104,12 @@ export class Supervisor {
   readonly #start: SupervisorStart;
   readonly #context: ActorContext<SupervisorMessage>;
   readonly #children = new Map<string, Child>();
-  readonly #ended = new Set<string>();
-  readonly #gate: PodAdmitter;
-  /** What the manifests say; undefined until, and while, that is not known. */
+  readonly #tombstones = new Set<string>();
+  readonly #relister: Relister;
+  readonly #admitter: PodAdmitter;
+  #state: State = { kind: 'starting', inventory: undefined, manifestsRead: false, synced: false };
+  /** The static pods of the last successful read of the manifests. */
   #static: readonly Pod[] | undefined;
-  /** Disk and runtime are read before the manifests: what was found waits for them. */
-  #found: Extract<SupervisorMessage, { kind: 'prepared' }> | undefined;
-  #manifestsRead = false;
-  #prepared = false;
-  #synced = false;
-  #listing = false;
-  #renewed = false;
-  #unsubscribe: () => void = () => {};
 
   constructor(
     services: PodServices,
@@ -149,30 +119,18 @@ export class Supervisor {
     this.#services = services;
     this.#start = start;
     this.#context = context;
-    this.#gate = new PodAdmitter({
+    this.#relister = new Relister(services, context, start.onRuntime);
+    this.#admitter = new PodAdmitter({
       ...services,
-      end: (pod, order, signal) => this.#end(pod, order, signal),
+      end: (pod, order, signal) => this.#evict(pod, order, signal),
     });
   }
 
   /** Reads disk and runtime, and gives the API a moment. */
   prepare(): void {
     this.#context.pipe(
-      async (signal) => {
-        const { checkpoints, clock } = this.#services;
-        const saved = await checkpoints.load();
-        this.#start.objects.useSaved(saved);
-        const synced = this.#start.whenSynced(signal).then(() => true);
-        const patience = new Promise<boolean>((resolve) => {
-          clock.after(SYNC_WAIT_MS, () => resolve(false));
-        });
-        const [containers, inTime] = await Promise.all([
-          this.#firstList(signal),
-          Promise.race([synced, patience]),
-        ]);
-        return { kind: 'prepared', saved, containers, synced: inTime } as const;
-      },
-      (message) => message,
+      (signal) => takeInventory(this.#services, this.#start, signal),
+      (inventory) => ({ kind: 'inventory-taken', inventory }),
     );
     this.#context.pipe(
       (signal) => this.#start.whenSynced(signal),
@@ -182,7 +140,7 @@ export class Supervisor {
   }
 
   dispose(): void {
-    this.#unsubscribe();
+    if (this.#state.kind === 'online') this.#state.unsubscribe();
   }
 
   /** For streams: the actor of a pod, which may be asked for by its mirror. */
@@ -193,25 +151,27 @@ export class Supervisor {
 
   /** For mirrors: what there is of a static pod by its name. */
   staticState(key: string): StaticState {
-    return staticState(this.#prepared ? this.#static : undefined, this.#pods(), key);
+    return staticState(
+      this.#state.kind === 'starting' ? undefined : this.#static,
+      this.#pods(),
+      key,
+    );
   }
 
   /** The pods of this node, as the API or the disk has them; undefined until both were asked. */
   pods(): readonly Pod[] | undefined {
-    return this.#prepared ? [...this.#children.values()].map(({ pod }) => pod) : undefined;
+    return this.#state.kind === 'starting' ? undefined : this.#pods();
   }
 
   handle(message: SupervisorMessage): void {
     switch (message.kind) {
-      case 'prepared':
-        this.#found = message;
-        this.#begin();
+      case 'inventory-taken':
+        this.#advanceStartup({ inventory: message.inventory });
         break;
       case 'static-pods':
-        this.#manifestsRead = true;
         this.#static = message.pods ?? this.#static;
-        if (this.#prepared) this.#compareStatic();
-        else this.#begin();
+        if (this.#state.kind === 'starting') this.#advanceStartup({ manifestsRead: true });
+        else this.#reconcileStaticPods();
         break;
       case 'mirror-changed': {
         const { mirror, gone } = message;
@@ -220,23 +180,23 @@ export class Supervisor {
         break;
       }
       case 'synced':
-        this.#synced = true;
-        if (this.#prepared) this.#reconcile();
+        if (this.#state.kind === 'starting') this.#advanceStartup({ synced: true });
+        else this.#goOnline();
         break;
       case 'pod-seen':
-        this.#seen(message.pod);
+        this.#onPodSeen(message.pod);
         break;
       case 'respawn':
         this.#spawn(message.pod, undefined);
         break;
       case 'pod-missing':
-        this.#confirm(message.pod);
+        this.#confirmDeletion(message.pod);
         break;
-      case 'vanish-confirmed':
-        this.#confirmed(message.uid, message.verdict);
+      case 'pod-looked-up':
+        this.#onLookedUp(message.uid, message.presence);
         break;
       case 'object-changed':
-        this.#objectChanged(message.object);
+        this.#onObjectChanged(message.object);
         break;
       case 'container-event': {
         const { event } = message;
@@ -245,34 +205,41 @@ export class Supervisor {
         break;
       }
       case 'relist':
-        this.#renewed ||= message.renewed ?? false;
-        this.#list();
+        if (message.reconnected) this.#relister.onReconnected();
+        if (this.#state.kind !== 'starting') this.#relister.relist();
         break;
       case 'listed':
-        this.#listing = false;
-        this.#listed(message.containers);
+        this.#onListed(message.containers);
         break;
       case 'list-failed':
-        this.#listing = false;
-        this.#start.onRuntime(message.message);
-        this.#context.startTimer('relist', RELIST_RETRY_MS, { kind: 'relist' });
+        this.#relister.onFailed(message.message);
         break;
-      case 'forgotten':
-        this.#remember(message.uid);
+      case 'cleaned-up':
+        this.#addTombstone(message.uid);
         break;
       case 'child-stopped':
-        this.#childStopped(message.uid);
+        this.#onChildStopped(message.uid);
         break;
+      default:
+        unreachable(message);
     }
   }
 
-  #begin(): void {
-    const found = this.#found;
-    if (found === undefined || !this.#manifestsRead) return;
-    this.#found = undefined;
-    this.#prepared = true;
-    this.#synced ||= found.synced;
-    this.#start.onRuntime(undefined);
+  #advanceStartup(progress: Partial<Starting>): void {
+    if (this.#state.kind !== 'starting') return;
+    this.#state = { ...this.#state, ...progress };
+    const { inventory, manifestsRead, synced } = this.#state;
+    if (inventory === undefined || !manifestsRead) return;
+    const online = synced || inventory.synced;
+    // The state is set first: admission of the restored pods depends on it.
+    this.#state = online ? this.#subscribe() : { kind: 'offline' };
+    this.#relister.begin();
+    this.#restore(inventory);
+    if (online) this.#resync();
+  }
+
+  /** Starts an actor for every pod in the manifests, the checkpoints and the informer. */
+  #restore(found: Inventory): void {
     const byUid = groupByUid(found.containers);
     const seen = new Map(this.#start.podsNow().map((pod) => [uidOf(pod), pod]));
     const saved = new Map(found.saved.map(({ pod }) => [uidOf(pod), pod.status]));
@@ -290,13 +257,11 @@ export class Supervisor {
       }
     }
     for (const pod of byAge(seen.values())) this.#spawn(pod, byUid.get(uidOf(pod)) ?? []);
-    this.#compareStatic();
-    if (this.#synced) this.#reconcile();
-    this.#context.startTimer('relist', RELIST_MS, { kind: 'relist' });
+    this.#reconcileStaticPods();
   }
 
   /** Starts and ends static pods as their manifests say, and tells each which object shows it. */
-  #compareStatic(): void {
+  #reconcileStaticPods(): void {
     if (this.#static === undefined) return;
     const { start, end } = compareStatic(this.#static, this.#pods());
     for (const pod of end) {
@@ -305,7 +270,7 @@ export class Supervisor {
     }
     for (const pod of start) {
       // The same manifest may come back, and its pod with it.
-      this.#ended.delete(uidOf(pod));
+      this.#tombstones.delete(uidOf(pod));
       this.#spawn(pod, undefined);
     }
     for (const pod of this.#static) this.#start.onStatic(nameKey(pod));
@@ -318,29 +283,37 @@ export class Supervisor {
     return [...this.#children.values()].map(({ pod }) => pod);
   }
 
-  /** The API's view is in: from now on it decides what should be here. */
-  #reconcile(): void {
-    this.#unsubscribe();
-    this.#unsubscribe = this.#start.subscribe((message) => this.#context.self.tell(message));
+  #goOnline(): void {
+    if (this.#state.kind !== 'online') this.#state = this.#subscribe();
+    this.#resync();
+  }
+
+  #subscribe(): State {
+    const unsubscribe = this.#start.subscribe((message) => this.#context.self.tell(message));
+    return { kind: 'online', unsubscribe };
+  }
+
+  /** Catches up on everything that changed before the informers synced. */
+  #resync(): void {
     for (const { ref } of this.#children.values()) ref.tell({ kind: 'objects-changed' });
-    this.#compare();
-    this.#list();
+    this.#reconcilePods();
+    this.#relister.relist();
   }
 
   /** Starts what should be here and asks after what should not: a lost message is never a lost change. */
-  #compare(): void {
+  #reconcilePods(): void {
     const seen = new Set<string>();
     for (const pod of byAge(this.#start.podsNow())) {
       seen.add(uidOf(pod));
       this.#spawn(pod, []);
     }
     for (const [uid, { pod }] of this.#children) {
-      if (!seen.has(uid) && !isStatic(pod)) this.#confirm(pod);
+      if (!seen.has(uid) && !isStatic(pod)) this.#confirmDeletion(pod);
     }
-    this.#compareStatic();
+    this.#reconcileStaticPods();
   }
 
-  #seen(pod: Pod): void {
+  #onPodSeen(pod: Pod): void {
     const uid = uidOf(pod);
     const child = this.#children.get(uid);
     if (child === undefined) {
@@ -348,28 +321,31 @@ export class Supervisor {
       return;
     }
     child.pod = pod;
-    this.#gate.changed(pod);
+    this.#admitter.changed(pod);
     child.ref.tell({ kind: 'pod-changed', pod });
   }
 
   /** Starts a pod's actor; without `containers` it asks the runtime what there is of it. */
   #spawn(pod: Pod, containers: readonly ContainerSummary[] | undefined): void {
     const uid = uidOf(pod);
-    if (!this.#prepared || uid === '' || this.#children.has(uid) || this.#ended.has(uid)) return;
+    if (this.#state.kind === 'starting') return;
+    if (uid === '' || this.#children.has(uid) || this.#tombstones.has(uid)) return;
     // The list at hand serves the first start; an actor that restarts asks again.
-    let atHand = containers;
+    let cached = containers;
     const latest = () => this.#children.get(uid)?.pod ?? pod;
     const behaviour = podBehaviour(this.#services, {
       pod: latest,
       containers: async (signal) => {
-        const first = atHand;
-        atHand = undefined;
-        return first ?? (await this.#containersOf(uid, signal));
+        const first = cached;
+        cached = undefined;
+        return first ?? groupByUid(await listContainers(this.#services, signal)).get(uid) ?? [];
       },
       // Until the API is heard, whoever comes from the disk was here before.
-      verdict: this.#gate.enter(pod, { kept: !this.#synced && !isStatic(pod) }),
-      onOver: () => this.#gate.leave(uid),
-      onForgotten: () => this.#context.self.tell({ kind: 'forgotten', uid }),
+      admission: this.#admitter.enter(pod, {
+        kept: this.#state.kind === 'offline' && !isStatic(pod),
+      }),
+      onTerminated: () => this.#admitter.leave(uid),
+      onCleanedUp: () => this.#context.self.tell({ kind: 'cleaned-up', uid }),
     });
     const ref = this.#context.spawn(behaviour, { name: uid, supervision: SUPERVISION });
     this.#children.set(uid, { ref, pod });
@@ -378,46 +354,35 @@ export class Supervisor {
   }
 
   /** Ends a pod that makes way for another. */
-  async #end(pod: Pod, order: EvictionOrder, signal: AbortSignal): Promise<void> {
-    const deadlineMs = END_DEADLINE_MS + order.graceSeconds * 1000;
+  async #evict(pod: Pod, order: EvictionOrder, signal: AbortSignal): Promise<void> {
+    const deadlineMs = EVICT_TIMEOUT_MS + order.graceSeconds * 1000;
     await this.#children
       .get(uidOf(pod))
       ?.ref.ask<'ended'>((replyTo) => ({ kind: 'evict', order, replyTo }), { deadlineMs, signal });
   }
 
   /** A pod that is not in the informer may be unknown to a lagging replica only: ask. */
-  #confirm(pod: Pod): void {
+  #confirmDeletion(pod: Pod): void {
     const uid = uidOf(pod);
     if (!this.#children.has(uid)) return;
-    const { client, clock } = this.#services;
-    const { name, namespace = 'default' } = pod.metadata;
     this.#context.pipe(
-      async (signal) => {
-        try {
-          const found = await withTimeout('api', { clock, signal }, () =>
-            client.get('Pod', { namespace, name }),
-          );
-          return found.metadata.uid === uid ? 'present' : 'gone';
-        } catch (error) {
-          return isNotFound(error) ? 'gone' : 'unknown';
-        }
-      },
-      (verdict) => ({ kind: 'vanish-confirmed', uid, verdict }),
-      () => ({ kind: 'vanish-confirmed', uid, verdict: 'unknown' }),
+      (signal) => lookUpPod(this.#services, pod, signal),
+      (presence) => ({ kind: 'pod-looked-up', uid, presence }),
+      () => ({ kind: 'pod-looked-up', uid, presence: 'unknown' }),
     );
   }
 
-  #confirmed(uid: string, verdict: 'gone' | 'present' | 'unknown'): void {
+  #onLookedUp(uid: string, presence: Presence): void {
     const child = this.#children.get(uid);
-    if (child === undefined || verdict === 'present') return;
-    if (verdict === 'gone') child.ref.tell({ kind: 'pod-vanished' });
+    if (child === undefined || presence === 'present') return;
+    if (presence === 'gone') child.ref.tell({ kind: 'pod-vanished' });
     else {
       const message = { kind: 'pod-missing', pod: child.pod } as const;
       this.#context.startTimer(`confirm/${uid}`, CONFIRM_RETRY_MS, message);
     }
   }
 
-  #objectChanged({ kind, namespace, name }: ChangedObject): void {
+  #onObjectChanged({ kind, namespace, name }: ChangedObject): void {
     for (const { ref, pod } of this.#children.values()) {
       if ((pod.metadata.namespace ?? 'default') !== namespace) continue;
       if (!referencesOf(pod)[REFERENCE[kind]].has(name)) continue;
@@ -426,105 +391,44 @@ export class Supervisor {
     }
   }
 
-  #list(): void {
-    if (!this.#prepared || this.#listing) return;
-    this.#listing = true;
-    const { runtime, clock, settings } = this.#services;
-    this.#context.pipe(
-      (signal) =>
-        withTimeout('list', { clock, signal }, (inner) =>
-          runtime.list(nodeFilter(settings.nodeName), inner),
-        ),
-      (containers) => ({ kind: 'listed', containers }),
-      (error) => ({ kind: 'list-failed', message: messageOf(error) }),
-    );
-  }
-
-  #listed(containers: readonly ContainerSummary[]): void {
-    this.#start.onRuntime(undefined);
-    this.#context.startTimer('relist', RELIST_MS, { kind: 'relist' });
+  #onListed(containers: readonly ContainerSummary[]): void {
+    const { reconnected } = this.#relister.onListed();
     const byUid = groupByUid(containers);
     for (const [uid, { ref }] of this.#children) {
-      const renewed = this.#renewed;
-      ref.tell({ kind: 'observed', containers: byUid.get(uid) ?? [], renewed });
+      ref.tell({ kind: 'relisted', containers: byUid.get(uid) ?? [], reconnected });
     }
-    this.#renewed = false;
-    if (!this.#synced) return;
-    this.#compare();
+    if (this.#state.kind !== 'online') return;
+    this.#reconcilePods();
     for (const [uid, list] of byUid) {
       const owner = list[0] && ownedBy(list[0].labels);
       if (this.#children.has(uid) || owner === undefined) continue;
       // Containers of a pod that neither the API nor the disk knows: an actor takes them down.
-      this.#ended.delete(uid);
-      this.#spawn(orphan(owner), list);
+      this.#tombstones.delete(uid);
+      this.#spawn(orphanedPod(owner), list);
       this.#children.get(uid)?.ref.tell({ kind: 'pod-vanished' });
     }
-    void this.#sweep();
+    void cleanUpOrphanedPodDirs(this.#services, (uid) => this.#children.has(uid));
   }
 
-  /** Removes directories of pods that are no more. */
-  async #sweep(): Promise<void> {
-    const { checkpoints, volumes, groups, log } = this.#services;
-    for (const uid of new Set([...(await checkpoints.uids()), ...(await volumes.uids())])) {
-      if (this.#children.has(uid)) continue;
-      try {
-        await volumes.tearDown(uid);
-        await groups.remove(uid);
-        await checkpoints.remove(uid);
-      } catch (error) {
-        log.warn({ uid, error: messageOf(error) }, 'directory of an ended pod not removed');
-      }
-    }
+  #addTombstone(uid: string): void {
+    const [oldest] = this.#tombstones;
+    if (this.#tombstones.size >= TOMBSTONES_MAX && oldest !== undefined)
+      this.#tombstones.delete(oldest);
+    this.#tombstones.add(uid);
   }
 
-  #remember(uid: string): void {
-    const [oldest] = this.#ended;
-    if (this.#ended.size >= ENDED_MAX && oldest !== undefined) this.#ended.delete(oldest);
-    this.#ended.add(uid);
-  }
-
-  #childStopped(uid: string): void {
+  #onChildStopped(uid: string): void {
     const child = this.#children.get(uid);
     this.#children.delete(uid);
-    this.#gate.leave(uid);
+    this.#admitter.leave(uid);
     if (child && isStatic(child.pod)) {
       this.#start.onStatic(nameKey(child.pod));
-      if (this.#ended.has(uid)) this.#compareStatic();
+      if (this.#tombstones.has(uid)) this.#reconcileStaticPods();
     }
-    if (child === undefined || this.#ended.has(uid)) return;
-    this.#context.log.error({ uid }, 'a pod actor ended without having finished');
+    if (child === undefined || this.#tombstones.has(uid)) return;
+    this.#context.log.error({ uid }, 'pod actor stopped before its cleanup');
     const pod = this.#start.podsNow().find((other) => uidOf(other) === uid) ?? child.pod;
     this.#context.startTimer(`respawn/${uid}`, RESPAWN_MS, { kind: 'respawn', pod });
-  }
-
-  /** Keeps asking until the runtime answers. */
-  async #firstList(signal: AbortSignal): Promise<readonly ContainerSummary[]> {
-    const { runtime, clock, settings } = this.#services;
-    const call = { clock, signal };
-    for (;;) {
-      try {
-        await withTimeout('create', call, (inner) =>
-          runtime.ensureSandboxImage(settings.sandboxImage, inner),
-        );
-        return await withTimeout('list', call, (inner) =>
-          runtime.list(nodeFilter(settings.nodeName), inner),
-        );
-      } catch (error) {
-        signal.throwIfAborted();
-        this.#start.onRuntime(messageOf(error));
-        await new Promise<void>((resolve) => {
-          clock.after(RELIST_RETRY_MS, resolve);
-        });
-      }
-    }
-  }
-
-  async #containersOf(uid: string, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
-    const { runtime, clock, settings } = this.#services;
-    const all = await withTimeout('list', { clock, signal }, (inner) =>
-      runtime.list(nodeFilter(settings.nodeName), inner),
-    );
-    return all.filter(({ labels }) => ownedBy(labels)?.podUid === uid);
   }
 }
 
@@ -532,12 +436,4 @@ export class Supervisor {
 function byAge(pods: Iterable<Pod>): Pod[] {
   const ageOf = ({ metadata }: Pod) => Date.parse(metadata.creationTimestamp ?? '') || 0;
   return [...pods].sort((a, b) => ageOf(a) - ageOf(b));
-}
-
-/** A pod of which only containers are left. */
-function orphan({ podUid, podName, podNamespace }: Owned): Pod {
-  return {
-    metadata: { uid: podUid, name: podName, namespace: podNamespace },
-    spec: { containers: [], terminationGracePeriodSeconds: 1 },
-  };
 }

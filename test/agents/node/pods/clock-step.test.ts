@@ -1,10 +1,19 @@
 /** A machine whose clock is set: what a pod waits for lasts as long as it would have. */
 
 import t from 'tap';
-import { afterClockStep, ClockSteps } from '../../../../agents/node/pods/clock-step.ts';
-import { decide } from '../../../../agents/node/pods/decide.ts';
-import { newRecord, type PodRecord } from '../../../../agents/node/pods/record.ts';
-import { exited, NOW, pod, running, started, withPhase } from './support/records.ts';
+import { ClockSteps } from '../../../../agents/node/pods/common/deadlines.ts';
+import type { PodRecord } from '../../../../agents/node/pods/record.ts';
+import {
+  exited,
+  NOW,
+  newRecord,
+  pod,
+  reduceFrom,
+  running,
+  started,
+  syncOnce,
+  withPhase,
+} from './support/records.ts';
 
 const DAY = 86_400_000;
 const waiting = (reason: string) =>
@@ -43,8 +52,8 @@ const table: readonly [claim: string, record: PodRecord, step: string][] = [
 
 for (const [claim, record, step] of table) {
   t.test(`clock: set back, it does not put off ${claim}`, async (t) => {
-    const after = afterClockStep(record, -DAY);
-    const steps = (nowMs: number) => decide(after, nowMs).actions.map(({ kind }) => kind);
+    const after = reduceFrom(record, { kind: 'clock-stepped', byMs: -DAY }, NOW - DAY).record;
+    const steps = (nowMs: number) => syncOnce(after, nowMs).actions.map(({ kind }) => kind);
     t.same(steps(NOW - DAY + 9_000), []);
     t.same(steps(NOW - DAY + 10_000), [step]);
   });
@@ -53,8 +62,10 @@ for (const [claim, record, step] of table) {
 t.test('clock: a container that ended in the future is started after its delay', async (t) => {
   const backoff = { delayMs: 10_000, setAtMs: NOW - 20_000 };
   const record = withPhase(started(), 'main', exited(1, -DAY), { backoff });
-  const [action] = decide(record, NOW).actions;
-  t.match(action, { kind: 'back-off', untilMs: NOW + 10_000 });
+  t.match(reduceFrom(record, { kind: 'sync' }), {
+    actions: [{ kind: 'back-off' }],
+    wakeAtMs: NOW + 10_000,
+  });
 });
 
 t.test('clock: a pod that was begun in the future has its deadline from now on', async (t) => {
@@ -64,8 +75,10 @@ t.test('clock: a pod that was begun in the future has its deadline from now on',
     ...withPhase(started({ ...begun, status: { startTime } }), 'main', running()),
     initialized: true,
   };
-  t.same(decide(record, NOW + 59_000).actions, []);
-  t.match(decide(record, NOW + 60_000).actions, [{ kind: 'stop-pod', reason: 'DeadlineExceeded' }]);
+  t.same(syncOnce(record, NOW + 59_000).actions, []);
+  t.match(syncOnce(record, NOW + 60_000).actions, [
+    { kind: 'stop-pod', reason: 'DeadlineExceeded' },
+  ]);
 });
 
 t.test('clock: that it was set is told once, and that it went on is not', async (t) => {

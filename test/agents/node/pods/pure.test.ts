@@ -13,7 +13,7 @@ import {
   goDuration,
   RESTART_BACKOFF_DEFAULTS,
   restartBackoffUpTo,
-} from '../../../../agents/node/pods/containers/restart-backoff.ts';
+} from '../../../../agents/node/pods/containers/restart-policy.ts';
 import { serviceEnv } from '../../../../agents/node/pods/containers/service-env.ts';
 import type { Container, Pod, Service } from '../../../../agents/node/pods/kinds.ts';
 import { countResult, FRESH } from '../../../../agents/node/pods/probes/thresholds.ts';

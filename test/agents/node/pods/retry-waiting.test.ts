@@ -1,9 +1,20 @@
 /** What waits is due when what it waits for comes, also if that comes while it is being tried. */
 
 import t from 'tap';
-import { newRecord, type Volumes } from '../../../../agents/node/pods/record.ts';
-import { retryWaiting } from '../../../../agents/node/pods/retry-waiting.ts';
-import { NOW, pod, started, withPhase } from './support/records.ts';
+import { runStep } from '../../../../agents/node/pods/common/step.ts';
+import {
+  onVolumeSourcesChanged,
+  type Volumes,
+} from '../../../../agents/node/pods/volumes/volumes-state.ts';
+import {
+  NOW,
+  newRecord,
+  pod,
+  reduceFrom,
+  started,
+  summarize,
+  withPhase,
+} from './support/records.ts';
 
 t.test(
   'waiting: volumes are due at once, or as soon as the present attempt has failed',
@@ -18,18 +29,21 @@ t.test(
       [{ kind: 'released' }, { kind: 'released' }],
     ];
     for (const [before, after] of cases) {
-      t.same(retryWaiting({ ...newRecord(pod(), NOW), volumes: before }).volumes, after);
+      const record = { ...newRecord(pod(), NOW), volumes: before };
+      t.same(runStep(record, NOW, (step) => onVolumeSourcesChanged(step)).record.volumes, after);
     }
   },
 );
 
 t.test('waiting: a container is due if it lacked an object or this image', async (t) => {
-  const due = (reason: string, images?: string[]) => {
+  const due = (reason: string, images: string[] = []) => {
     const waiting = { kind: 'waiting', reason, sinceMs: 0, notBeforeMs: NOW } as const;
-    const phase = retryWaiting(withPhase(started(), 'main', waiting), images).containers.get(
-      'main',
+    const { actions } = reduceFrom(
+      withPhase(started(), 'main', waiting),
+      { kind: 'objects-changed', images },
+      NOW - 1,
     );
-    return phase?.phase.kind === 'waiting' && phase.phase.notBeforeMs === 0;
+    return summarize(actions).includes('start-container main');
   };
   t.equal(due('CreateContainerConfigError'), true);
   t.equal(due('CrashLoopBackOff'), false);

@@ -2,23 +2,31 @@
 
 import t from 'tap';
 import { limitsOf } from '../../../../agents/node/pods/common/resources.ts';
-import { type Action, decide } from '../../../../agents/node/pods/decide.ts';
+import type {
+  ContainerRecord,
+  Resize,
+} from '../../../../agents/node/pods/containers/container-state.ts';
 import type { Container, Pod } from '../../../../agents/node/pods/kinds.ts';
+import type { PodAction } from '../../../../agents/node/pods/protocol.ts';
+import type { PodRecord } from '../../../../agents/node/pods/record.ts';
 import {
-  type ContainerRecord,
+  exit,
+  exited,
+  NOW,
   newRecord,
-  type PodRecord,
-  type Resize,
+  pod,
+  reduceFrom,
+  running,
+  started,
+  summarize,
+  syncOnce,
   withContainer,
-} from '../../../../agents/node/pods/record.ts';
-import { begin, podVanished } from '../../../../agents/node/pods/transitions.ts';
-import { exit, exited, NOW, pod, running, started, withPhase } from './support/records.ts';
+  withPhase,
+} from './support/records.ts';
 
 /** The steps in short: `start-container main`. */
 function steps(record: PodRecord, nowMs = NOW): string[] {
-  return decide(record, nowMs).actions.map((action) =>
-    'name' in action ? `${action.kind} ${action.name}` : action.kind,
-  );
+  return summarize(syncOnce(record, nowMs).actions);
 }
 
 const withInit = pod({
@@ -202,7 +210,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['stop-container main'],
   ],
   ['a container gets what its definition allows by now', resized(), ['resize-container main']],
-  ['nothing while that is under way', resized({ resize: { kind: 'under-way' } }), []],
+  ['nothing while that is under way', resized({ resize: { kind: 'in-progress' } }), []],
   ['nor soon after it was refused', resized({ resize: refused(NOW + 1) }), []],
   ['later it is tried again', resized({ resize: refused(NOW) }), ['resize-container main']],
   [
@@ -256,7 +264,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
   ],
   [
     'which is waited for',
-    withPhase(stopping(started(hooked)), 'proxy', { ...running(), preStop: 'under-way' }),
+    withPhase(stopping(started(hooked)), 'proxy', { ...running(), preStop: 'in-progress' }),
     [],
   ],
   [
@@ -264,7 +272,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     withPhase(
       { ...stopping(started(hooked)), lifecycle: { ...ending, deadlineMs: NOW } },
       'proxy',
-      { ...running(), preStop: 'under-way' },
+      { ...running(), preStop: 'in-progress' },
     ),
     ['stop-container proxy'],
   ],
@@ -301,7 +309,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
   [
     'a finished pod that is gone from the API is forgotten',
     { ...started(), lifecycle: { kind: 'finished', cause: 'vanished' } },
-    ['forget'],
+    ['clean-up'],
   ],
   [
     'a pod waiting for its volumes can be deleted',
@@ -311,47 +319,46 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
 ];
 
 for (const [claim, record, expected] of table) {
-  t.test(`decide: ${claim}`, async (t) => {
+  t.test(`sync: ${claim}`, async (t) => {
     t.same(steps(record), expected);
   });
 }
 
-t.test('decide: a step that is under way is not decided again', async (t) => {
+t.test('sync: a step that is under way is not decided again', async (t) => {
   for (const [claim, record] of table) {
-    let next = record;
-    for (const action of decide(record, NOW).actions) next = begin(next, action, NOW);
-    for (const again of decide(next, NOW).actions) {
-      const twice = decide(record, NOW).actions.some((first) => same(first, again));
+    const next = syncOnce(record, NOW).record;
+    for (const again of syncOnce(next, NOW).actions) {
+      const twice = syncOnce(record, NOW).actions.some((first) => same(first, again));
       t.notOk(twice, `${claim}: ${again.kind}`);
     }
   }
 });
 
 t.test(
-  'decide: a container that comes last gets two seconds although the grace is over',
+  'sync: a container that comes last gets two seconds although the grace is over',
   async (t) => {
     const late = { ...ending, deadlineMs: NOW - 1 };
     const record = { ...withPhase(started(withInit), 'proxy', running()), lifecycle: late };
-    t.match(decide(record, NOW).actions, [
+    t.match(syncOnce(record, NOW).actions, [
       { kind: 'stop-container', name: 'proxy', graceMs: 2_000 },
     ]);
   },
 );
 
-t.test('decide: the deletion grace is what the deletion says', async (t) => {
+t.test('sync: the deletion grace is what the deletion says', async (t) => {
   const record = withPhase(started(deleted(pod())), 'main', running());
-  const [action] = decide(record, NOW).actions;
+  const [action] = syncOnce(record, NOW).actions;
   t.match(action, { kind: 'stop-pod', cause: 'deleted', deadlineMs: NOW + 7_000 });
 });
 
-t.test('decide: an active deadline wakes, then fails the pod', async (t) => {
+t.test('sync: an active deadline wakes, then fails the pod', async (t) => {
   const record = withPhase(started(pod({ activeDeadlineSeconds: 60 })), 'main', running());
-  t.equal(decide(record, NOW).wakeAtMs, NOW + 60_000);
-  const [action] = decide(record, NOW + 60_000).actions;
+  t.equal(syncOnce(record, NOW).wakeAtMs, NOW + 60_000);
+  const [action] = syncOnce(record, NOW + 60_000).actions;
   t.match(action, { kind: 'stop-pod', cause: 'failed', reason: 'DeadlineExceeded' });
 });
 
-t.test('decide: the crash-loop delay counts from the exit, doubles and is forgotten', async (t) => {
+t.test('sync: the crash-loop delay counts from the exit, doubles and is forgotten', async (t) => {
   let record = withPhase(started(), 'main', exited(1));
   const delays: number[] = [];
   let nowMs = NOW;
@@ -360,33 +367,32 @@ t.test('decide: the crash-loop delay counts from the exit, doubles and is forgot
       kind: 'exited',
       exit: { ...exit(1), finishedAtMs: nowMs },
     });
-    const [first] = decide(record, nowMs).actions;
-    if (first?.kind === 'back-off') {
-      delays.push(first.delayMs);
-      record = begin(record, first, nowMs);
-      t.equal(decide(record, nowMs).wakeAtMs, first.untilMs);
-      nowMs = first.untilMs;
+    const first = syncOnce(record, nowMs);
+    const phase = first.record.containers.get('main')?.phase;
+    if (first.actions[0]?.kind === 'back-off' && phase?.kind === 'waiting') {
+      delays.push(phase.notBeforeMs - nowMs);
+      record = first.record;
+      t.equal(syncOnce(record, nowMs).wakeAtMs, phase.notBeforeMs);
+      nowMs = phase.notBeforeMs;
     } else delays.push(0);
-    const [start] = decide(record, nowMs).actions;
-    t.match(start, { kind: 'start-container', restartCount: run + 1 });
-    if (start) record = begin(record, start, nowMs);
+    const start = syncOnce(record, nowMs);
+    t.match(start.actions, [{ kind: 'start-container', restartCount: run + 1 }]);
+    record = start.record;
     record = withContainer(record, 'main', { restartCount: run + 1 });
     nowMs += 1_000;
   }
   t.same(delays, [0, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000]);
   const late = nowMs + 601_000;
   record = withPhase(record, 'main', { kind: 'exited', exit: { ...exit(1), finishedAtMs: late } });
-  t.match(decide(record, late).actions[0], {
-    kind: 'start-container',
-    backoff: { delayMs: 10_000 },
-  });
+  t.same(steps(record, late), ['start-container main']);
+  t.match(syncOnce(record, late).record.containers.get('main')?.backoff, { delayMs: 10_000 });
 });
 
-t.test('decide: who is deleted by force gets two seconds, whatever the grace was', async (t) => {
+t.test('sync: who is deleted by force gets two seconds, whatever the grace was', async (t) => {
   const patient = pod({ terminationGracePeriodSeconds: 300 });
-  const active = podVanished(withPhase(started(patient), 'main', running()), NOW);
+  const active = forceDelete(withPhase(started(patient), 'main', running()), NOW);
   t.match(active.lifecycle, { kind: 'stopping', cause: 'vanished', deadlineMs: NOW + 2_000 });
-  const halfway = podVanished(
+  const halfway = forceDelete(
     {
       ...withPhase(started(patient), 'main', {
         kind: 'stopping',
@@ -402,11 +408,11 @@ t.test('decide: who is deleted by force gets two seconds, whatever the grace was
   );
   t.match(halfway.lifecycle, { cause: 'vanished', deadlineMs: NOW + 2_000 });
   t.match(halfway.containers.get('main')?.phase, { deadlineMs: NOW + 2_000 });
-  const hasty = podVanished(started(pod({ terminationGracePeriodSeconds: 0 })), NOW);
+  const hasty = forceDelete(started(pod({ terminationGracePeriodSeconds: 0 })), NOW);
   t.match(hasty.lifecycle, { deadlineMs: NOW });
 });
 
-t.test('decide: SIGKILL follows when the runtime does not end a container in time', async (t) => {
+t.test('sync: SIGKILL follows when the runtime does not end a container in time', async (t) => {
   const phase = {
     kind: 'stopping',
     id: 'c1',
@@ -416,14 +422,14 @@ t.test('decide: SIGKILL follows when the runtime does not end a container in tim
     killed: false,
   } as const;
   const record = withPhase(stopping(started()), 'main', phase);
-  const { actions, wakeAtMs } = decide(record, NOW);
+  const { actions, wakeAtMs } = syncOnce(record, NOW);
   t.same(actions, []);
   t.same(steps(record, wakeAtMs), ['kill-container main']);
   const killed = withPhase(record, 'main', { ...phase, killed: true });
   t.same(steps(killed, wakeAtMs), []);
 });
 
-t.test('decide: ErrImagePull turns into ImagePullBackOff while the delay runs', async (t) => {
+t.test('sync: ErrImagePull turns into ImagePullBackOff while the delay runs', async (t) => {
   const phase = {
     kind: 'waiting',
     reason: 'ErrImagePull',
@@ -432,10 +438,10 @@ t.test('decide: ErrImagePull turns into ImagePullBackOff while the delay runs', 
     notBeforeMs: NOW + 10_000,
   } as const;
   let record = withPhase(started(), 'main', phase);
-  const { wakeAtMs = 0 } = decide(record, NOW);
-  const [action] = decide(record, wakeAtMs).actions;
+  const { wakeAtMs = 0 } = syncOnce(record, NOW);
+  const [action] = syncOnce(record, wakeAtMs).actions;
   t.match(action, { kind: 'image-back-off', name: 'main' });
-  if (action) record = begin(record, action, wakeAtMs);
+  record = syncOnce(record, wakeAtMs).record;
   t.match(record.containers.get('main')?.phase, {
     reason: 'ImagePullBackOff',
     message: 'Back-off pulling image "app:1": ErrImagePull: no such image',
@@ -443,6 +449,10 @@ t.test('decide: ErrImagePull turns into ImagePullBackOff while the delay runs', 
   t.same(steps(record, NOW + 10_000), ['start-container main']);
 });
 
-function same(a: Action, b: Action): boolean {
+function same(a: PodAction, b: PodAction): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
+}
+
+function forceDelete(record: PodRecord, nowMs: number): PodRecord {
+  return reduceFrom(record, { kind: 'pod-vanished' }, nowMs).record;
 }

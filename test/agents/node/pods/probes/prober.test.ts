@@ -2,11 +2,10 @@ import t from 'tap';
 import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import { Prober } from '../../../../../agents/node/pods/probes/prober.ts';
 import type { PodMessage } from '../../../../../agents/node/pods/protocol.ts';
-import { newRecord, type PodRecord } from '../../../../../agents/node/pods/record.ts';
-import { containerRunning } from '../../../../../agents/node/pods/transitions.ts';
+import type { PodRecord } from '../../../../../agents/node/pods/record.ts';
 import type { ActorContext } from '../../../../../src/actors/types.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
-import { pod } from '../support/records.ts';
+import { newRecord, pod, running, withPhase } from '../support/records.ts';
 
 t.test('probes: periods count from start to start', async (t) => {
   const clock = new VirtualClock();
@@ -16,22 +15,22 @@ t.test('probes: periods count from start to start', async (t) => {
     cancelTimer: () => {},
     pipe: () => {},
   } as unknown as ActorContext<PodMessage>;
-  const probing = new Prober({ clock } as unknown as PodServices, context);
+  const prober = new Prober({ clock } as unknown as PodServices, context);
   const readinessProbe = { exec: { command: ['true'] }, periodSeconds: 10, timeoutSeconds: 30 };
   const made = newRecord(pod({ containers: [{ name: 'main', readinessProbe }] }), clock.nowMs());
-  const run = { id: 'c1', startedAtMs: clock.nowMs(), restartCount: 0, imageId: '', hash: '' };
+  const run = { ...running(), startedAtMs: clock.nowMs(), ready: false };
   const record: PodRecord = {
-    ...containerRunning(made, 'main', run),
+    ...withPhase(made, 'main', run),
     sandbox: { kind: 'ready', id: 's', attempt: 0, ips: ['10.0.0.1'] },
   };
   const one = { name: 'main', id: 'c1', probe: 'readiness' } as const;
   const check = (tookMs: number) => {
-    probing.due(record, { kind: 'probe-due', ...one });
+    prober.run(record, { kind: 'probe-due', ...one });
     clock.advance(tookMs);
     const result = { kind: 'success', message: '' } as const;
-    probing.conclude(record, { kind: 'probed', ...one, result });
+    prober.onResult(record, { kind: 'probed', ...one, result });
   };
-  probing.sync(record);
+  prober.sync(record);
   for (const tookMs of [0, 4_000, 25_000]) check(tookMs);
   t.same(delays, [0, 10_000, 6_000, 0], 'one that took longer is followed at once');
 });

@@ -2,11 +2,20 @@
 
 import t from 'tap';
 import type { PodRecord } from '../../../../../agents/node/pods/record.ts';
-import { newRecord, withContainer } from '../../../../../agents/node/pods/record.ts';
 import { statusOf } from '../../../../../agents/node/pods/status/pod-status.ts';
 import { merged, statusPatch } from '../../../../../agents/node/pods/status/status-patch.ts';
-import { begin } from '../../../../../agents/node/pods/transitions.ts';
-import { exit, exited, NOW, pod, running, started, withPhase } from '../support/records.ts';
+import {
+  exit,
+  exited,
+  NOW,
+  newRecord,
+  pod,
+  running,
+  started,
+  syncOnce,
+  withContainer,
+  withPhase,
+} from '../support/records.ts';
 
 const node = { hostIPs: ['192.0.2.1'] };
 const show = (record: PodRecord, previous?: ReturnType<typeof statusOf>) =>
@@ -191,16 +200,18 @@ t.test('status: what never had its turn before the end goes on waiting for it', 
   const failed = withPhase(started(pod({ initContainers })), 'one', exited(1));
   const ending: PodRecord = {
     ...failed,
+    sandbox: { kind: 'removed', ips: [] },
+    volumes: { kind: 'released' },
     lifecycle: { kind: 'stopping', cause: 'completed', deadlineMs: NOW },
   };
   const waiting = { state: { waiting: { reason: 'PodInitializing' } } };
-  const status = show(begin(ending, { kind: 'finish-pod' }, NOW));
+  const status = show(syncOnce(ending).record);
   t.match(status, {
     phase: 'Failed',
     containerStatuses: [waiting],
     initContainerStatuses: [{ state: { terminated: { exitCode: 1 } } }, waiting],
   });
-  const lost = show(begin({ ...ending, initialized: true }, { kind: 'finish-pod' }, NOW));
+  const lost = show(syncOnce({ ...ending, initialized: true }).record);
   t.match(lost.containerStatuses, [
     { state: { terminated: { reason: 'ContainerStatusUnknown' } } },
   ]);

@@ -1,13 +1,22 @@
 /** Pods and records for the tables of the pure parts. */
 
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { runStep, type StepResult } from '../../../../../agents/node/pods/common/step.ts';
 import {
   type ContainerExit,
   type ContainerRecord,
-  newRecord,
-  type PodRecord,
-  withContainer,
-} from '../../../../../agents/node/pods/record.ts';
+  updateContainer,
+} from '../../../../../agents/node/pods/containers/container-state.ts';
+import { RESTART_BACKOFF_DEFAULTS } from '../../../../../agents/node/pods/containers/restart-policy.ts';
+import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { PodAction, RecordMessage } from '../../../../../agents/node/pods/protocol.ts';
+import type { PodRecord } from '../../../../../agents/node/pods/record.ts';
+import {
+  initialRecord,
+  type ReducedRecord,
+  type Reduction,
+  reduce,
+  syncPod,
+} from '../../../../../agents/node/pods/reduce.ts';
 
 export const NOW = 1_700_000_000_000;
 
@@ -55,4 +64,36 @@ export function exit(exitCode: number, agoMs = 0, containerId = 'c1'): Container
 
 export function exited(exitCode: number, agoMs = 0): ContainerRecord['phase'] {
   return { kind: 'exited', exit: exit(exitCode, agoMs) };
+}
+
+/** The record of a pod that nothing has been done for. */
+export function newRecord(of: Pod, nowMs: number): ReducedRecord {
+  return initialRecord(of, { restartBackoff: RESTART_BACKOFF_DEFAULTS }, nowMs);
+}
+
+/** The record with fields of one container replaced. */
+export function withContainer(
+  record: PodRecord,
+  name: string,
+  change: Partial<ContainerRecord>,
+): PodRecord {
+  return runStep(record, NOW, (step) => updateContainer(step, name, change)).record;
+}
+
+/** One sync pass, where `reduce` repeats them until nothing is left to do. */
+export function syncOnce(record: PodRecord, nowMs = NOW): StepResult {
+  return runStep(record, nowMs, syncPod);
+}
+
+/** `reduce` on a handmade record, which its type forbids outside tests. */
+export function reduceFrom(record: PodRecord, message: RecordMessage, nowMs = NOW): Reduction {
+  return reduce(record as ReducedRecord, message, nowMs);
+}
+
+/** Actions in short: `start-container main`, `event FailedMount`. */
+export function summarize(actions: readonly PodAction[]): string[] {
+  return actions.map((action) => {
+    if (action.kind === 'record-event') return `event ${action.event.reason}`;
+    return 'name' in action ? `${action.kind} ${action.name}` : action.kind;
+  });
 }

@@ -3,14 +3,14 @@
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { type CallContext, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
+import type { Effects } from '../common/step.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRequest, PodNetworkTarget } from '../ports.ts';
 import { sandboxRefusal } from '../security/security-context.ts';
 import { writeEtcFiles } from './etc-writer.ts';
 import { bandwidthOf, hostPortsOf, runtimeHandlerOf, sandboxRequest } from './sandbox-request.ts';
-
-export type MadeSandbox = { readonly id: string; readonly ips: readonly string[] };
+import type { CreatedSandbox, SandboxAction } from './sandbox-state.ts';
 
 const UNDEFINED_SHAPER: EventText = {
   type: 'Warning',
@@ -19,13 +19,32 @@ const UNDEFINED_SHAPER: EventText = {
     'Pod requests bandwidth shaping, but the shaper is undefined: this node lacks the CNI plugin "bandwidth"',
 };
 
+export const SANDBOX_EFFECTS: Effects<SandboxAction> = {
+  'create-sandbox'({ attempt }, { services, context, record, terminating }) {
+    context.pipe(
+      (stopped) =>
+        createSandbox(services, record.pod, attempt, AbortSignal.any([stopped, terminating])),
+      (created) => ({ kind: 'sandbox-created', created, attempt }),
+      (error) => ({ kind: 'sandbox-create-failed', failure: messageOf(error), attempt }),
+    );
+  },
+
+  'remove-sandbox'({ id }, { services, context, record }) {
+    context.pipe(
+      (signal) => removeSandbox(services, record.pod, id, signal),
+      () => ({ kind: 'sandbox-removed' }),
+      (error) => ({ kind: 'sandbox-remove-failed', failure: messageOf(error) }),
+    );
+  },
+};
+
 /** Creates and starts the sandbox and connects it. Leaves nothing behind when it rejects. */
-export async function makeSandbox(
+async function createSandbox(
   services: PodServices,
   pod: Pod,
   attempt: number,
   signal: AbortSignal,
-): Promise<MadeSandbox> {
+): Promise<CreatedSandbox> {
   const { runtime, settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
   const { sandboxImage } = settings;
   const refusal = sandboxRefusal(pod);
@@ -66,7 +85,7 @@ export async function adoptSandbox(
   pod: Pod,
   id: string,
   signal: AbortSignal,
-): Promise<MadeSandbox> {
+): Promise<CreatedSandbox> {
   const { checkpoints, groups, clock, log } = services;
   const uid = pod.metadata.uid ?? '';
   // What runs need not wait for it; whatever starts next asks again.
@@ -87,7 +106,7 @@ export async function adoptSandbox(
 }
 
 /** Disconnects the sandbox and removes it, running or not. Idempotent. */
-export async function removeSandbox(
+async function removeSandbox(
   services: PodServices,
   pod: Pod,
   id: string,

@@ -1,6 +1,9 @@
 /** The crash-loop delay of upstream's kubelet: none, then 10 s doubling to 300 s, forgotten after 10 min. */
 
-import type { ContainerExit, RestartBackoff } from '../record.ts';
+import { containerSpec } from '../common/pod-spec.ts';
+import type { ContainerRestartRule } from '../kinds.ts';
+import type { PodRecord } from '../record.ts';
+import type { ContainerExit, ContainerRecord } from './container-state.ts';
 
 export type RestartBackoffOptions = {
   /** Delay before the second restart. Default 10 s. */
@@ -13,6 +16,9 @@ export const RESTART_BACKOFF_DEFAULTS: RestartBackoffOptions = {
   initialMs: 10_000,
   maxMs: 300_000,
 };
+
+/** Crash-loop delay: how long from the last exit, and when it was set. */
+export type RestartBackoff = { readonly delayMs: number; readonly setAtMs: number };
 
 /** The default delays, none of them longer than `maxMs`. */
 export function restartBackoffUpTo(maxMs: number): RestartBackoffOptions {
@@ -52,4 +58,28 @@ export function goDuration(ms: number): string {
   const minutes = Math.floor(seconds / 60);
   if (minutes < 60) return `${minutes}m${seconds % 60}s`;
   return `${Math.floor(minutes / 60)}h${minutes % 60}m${seconds % 60}s`;
+}
+
+/** Whether a container that ended is to run again. */
+export function shouldRestart(
+  record: PodRecord,
+  container: ContainerRecord,
+  exitCode: number,
+): boolean {
+  if (container.role === 'ephemeral') return false;
+  if (container.role === 'sidecar') return true;
+  const { pod } = record;
+  const own = containerSpec(pod, container.name);
+  if (own?.restartPolicyRules?.some((rule) => restartsOn(rule, exitCode))) return true;
+  const policy = own?.restartPolicy ?? pod.spec.restartPolicy ?? 'Always';
+  if (policy === 'Never') return false;
+  if (container.role === 'init' || policy === 'OnFailure') return exitCode !== 0;
+  return true;
+}
+
+/** After KEP 5307: a rule can only add restarts, never take one away. */
+function restartsOn({ action, exitCodes }: ContainerRestartRule, exitCode: number): boolean {
+  if (action !== 'Restart' || exitCodes === undefined) return false;
+  const listed = (exitCodes.values ?? []).includes(exitCode);
+  return exitCodes.operator === 'In' ? listed : exitCodes.operator === 'NotIn' && !listed;
 }

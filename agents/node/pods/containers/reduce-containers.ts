@@ -1,0 +1,236 @@
+/** Applies the results of container effects, probes and adoption to the record. Pure. */
+
+import { unreachable } from '../../../../src/lib/invariant.ts';
+import { containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
+import type { ContainerLimits } from '../common/resources.ts';
+import { retryDelayMs } from '../common/step.ts';
+import {
+  type ContainerExit,
+  type ContainerMessage,
+  type ContainerRecord,
+  type ContainersStep,
+  initDone,
+  type ProbeUpdate,
+  updateContainer,
+} from './container-state.ts';
+import { claimEarlyExit } from './runtime-events.ts';
+import { beginStop } from './termination.ts';
+
+/** The latest run of a container, as found in the runtime after a restart of the agent. */
+export type AdoptedContainer = Run & {
+  readonly name: string;
+  readonly limits: ContainerLimits;
+  /** Undefined while it runs. */
+  readonly exit: ContainerExit | undefined;
+  /** The exit of the run before. */
+  readonly last: ContainerExit | undefined;
+};
+
+type Run = {
+  readonly id: string;
+  readonly startedAtMs: number;
+  readonly restartCount: number;
+  readonly imageId: string;
+  readonly hash: string;
+};
+
+type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
+
+const PULL_BACKOFF = { initialMs: 10_000, maxMs: 300_000 };
+const CREATE_RETRY_MS = 10_000;
+const RESIZE_RETRY_MS = 10_000;
+const STOP_RETRY_MS = 2_000;
+/** Failed starts leave entries in `earlyExits` that no later start claims. */
+const EARLY_EXITS_MAX = 64;
+
+/** Applies a message about one container. A result for an earlier run is ignored. */
+export function reduceContainers(step: ContainersStep, message: ContainerMessage): void {
+  const container = step.record.containers.get(message.name);
+  if (container === undefined) return;
+  const { name, phase } = container;
+  switch (message.kind) {
+    case 'start-finished':
+      if (phase.kind === 'starting') onStartFinished(step, container, message);
+      break;
+    case 'resize-finished':
+      if (phase.kind === 'running' && phase.id === message.id) onResizeFinished(step, message);
+      break;
+    case 'pre-stop-finished':
+      if (phase.kind !== 'running' || phase.id !== message.id) break;
+      updateContainer(step, name, { phase: { ...phase, preStop: 'done' } });
+      break;
+    case 'stop-failed':
+      onStopFailed(step, container, message);
+      break;
+    case 'container-exited':
+      onExited(step, container, message.exit);
+      break;
+    case 'probe-updated':
+      onProbeUpdated(step, name, message.update);
+      break;
+    default:
+      unreachable(message);
+  }
+}
+
+/** Takes over containers that the runtime already has, without restarting any. */
+export function adoptContainers(step: ContainersStep, found: readonly AdoptedContainer[]): void {
+  const { containerStatuses = [], initContainerStatuses = [] } = step.record.pod.status ?? {};
+  const statuses = [...containerStatuses, ...initContainerStatuses];
+  for (const run of found) {
+    const { name, id, last, exit, restartCount, imageId, hash, limits } = run;
+    if (last) updateContainer(step, name, { last });
+    if (exit) {
+      updateContainer(step, name, { restartCount, imageId, hash });
+      setExited(step, name, exit);
+      continue;
+    }
+    updateContainer(step, name, { limits });
+    setRunning(step, name, run);
+    // Reported probe results hold until the next ones: adoption must not make a pod unready.
+    const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
+    if (status) setProbed(step, name, { started: status.started ?? false, ready: status.ready });
+  }
+  const mainCreated = [...step.record.containers.values()].some(
+    ({ role, everCreated }) => role === 'main' && everCreated,
+  );
+  step.update({ initialized: mainCreated || initDone(step.record) });
+}
+
+function onStartFinished(
+  step: ContainersStep,
+  { name, pullFailures }: ContainerRecord,
+  { outcome, restartCount }: Message<'start-finished'>,
+): void {
+  const { nowMs } = step;
+  const wait = (reason: string, message: string, retryMs: number) =>
+    updateContainer(step, name, {
+      phase: { kind: 'waiting', reason, message, sinceMs: nowMs, notBeforeMs: nowMs + retryMs },
+    });
+  if (outcome.kind !== 'running' && step.record.earlyExits.length > EARLY_EXITS_MAX) {
+    step.update({ earlyExits: [] });
+  }
+  switch (outcome.kind) {
+    case 'running':
+      setRunning(step, name, { ...outcome, restartCount });
+      claimEarlyExit(step, { name, id: outcome.id });
+      if (outcome.hookFailure === undefined) break;
+      beginStop(step, name, {
+        graceMs: graceSecondsOf(step.record.pod) * 1000,
+        reason: 'post-start',
+      });
+      break;
+    case 'cancelled':
+    case 'sandbox-lost':
+      wait('ContainerCreating', '', 0);
+      break;
+    case 'pull-failed':
+      wait('ErrImagePull', outcome.message, retryDelayMs(pullFailures, PULL_BACKOFF));
+      updateContainer(step, name, { pullFailures: pullFailures + 1 });
+      break;
+    case 'waits':
+      wait(outcome.reason, outcome.message, CREATE_RETRY_MS);
+      break;
+    case 'exited':
+      updateContainer(step, name, { restartCount, imageId: outcome.imageId });
+      setExited(step, name, outcome.exit);
+      break;
+    default:
+      unreachable(outcome);
+  }
+}
+
+function onResizeFinished(
+  step: ContainersStep,
+  { name, limits, failure }: Message<'resize-finished'>,
+): void {
+  if (failure === undefined) {
+    updateContainer(step, name, { limits, resize: undefined });
+    return;
+  }
+  const notBeforeMs = step.nowMs + RESIZE_RETRY_MS;
+  updateContainer(step, name, {
+    resize: { kind: 'failed', limits, message: failure, notBeforeMs },
+  });
+}
+
+/** The container counts as running but not ready until the retry. */
+function onStopFailed(
+  step: ContainersStep,
+  { name, phase }: ContainerRecord,
+  message: Message<'stop-failed'>,
+): void {
+  step.emit({ kind: 'log-warning', message: 'failed to stop container', facts: message });
+  if (phase.kind !== 'stopping') return;
+  const { id, startedAtMs } = phase;
+  const retryStopAtMs = step.nowMs + STOP_RETRY_MS;
+  updateContainer(step, name, {
+    phase: { kind: 'running', id, startedAtMs, started: true, ready: false, retryStopAtMs },
+  });
+}
+
+function onExited(
+  step: ContainersStep,
+  { name, phase, last }: ContainerRecord,
+  exit: ContainerExit,
+): void {
+  if (!('id' in phase) || phase.id !== exit.containerId) return;
+  // One dead container is kept for `kubectl logs --previous`.
+  const older = last?.containerId;
+  if (older && older !== exit.containerId) step.emit({ kind: 'remove-container', id: older });
+  setExited(step, name, exit);
+}
+
+function onProbeUpdated(step: ContainersStep, name: string, update: ProbeUpdate): void {
+  const { pod } = step.record;
+  switch (update.kind) {
+    case 'started': {
+      const hasReadinessProbe = containerSpec(pod, name)?.readinessProbe !== undefined;
+      setProbed(step, name, hasReadinessProbe ? { started: true } : { started: true, ready: true });
+      break;
+    }
+    case 'ready':
+      setProbed(step, name, { ready: update.ready });
+      break;
+    case 'unhealthy': {
+      const graceMs = (update.graceSeconds ?? graceSecondsOf(pod)) * 1000;
+      beginStop(step, name, { graceMs, reason: update.probe });
+      break;
+    }
+    default:
+      unreachable(update);
+  }
+}
+
+function setRunning(step: ContainersStep, name: string, run: Run): void {
+  const { id, startedAtMs, restartCount, imageId, hash } = run;
+  const spec = containerSpec(step.record.pod, name);
+  const started = spec?.startupProbe === undefined;
+  const ready = started && spec?.readinessProbe === undefined;
+  updateContainer(step, name, {
+    phase: { kind: 'running', id, startedAtMs, started, ready },
+    restartCount,
+    imageId,
+    hash,
+    everCreated: true,
+    pullFailures: 0,
+  });
+}
+
+function setExited(step: ContainersStep, name: string, exit: ContainerExit): void {
+  updateContainer(step, name, { phase: { kind: 'exited', exit }, everCreated: true });
+  if (initDone(step.record)) step.update({ initialized: true });
+}
+
+function setProbed(
+  step: ContainersStep,
+  name: string,
+  change: { readonly started?: boolean; readonly ready?: boolean },
+): void {
+  const phase = step.record.containers.get(name)?.phase;
+  if (phase?.kind === 'running') updateContainer(step, name, { phase: { ...phase, ...change } });
+  if (phase?.kind === 'stopping' && change.ready !== undefined) {
+    updateContainer(step, name, { phase: { ...phase, ready: change.ready } });
+  }
+  if (initDone(step.record)) step.update({ initialized: true });
+}

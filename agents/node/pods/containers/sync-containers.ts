@@ -1,0 +1,207 @@
+/**
+ * Decides which containers of an active pod to start, restart or resize: the kubelet's
+ * computePodActions. Pure.
+ */
+
+import { unreachable } from '../../../../src/lib/invariant.ts';
+import { containerSpec, graceSecondsOf, hashOf, podLabel } from '../common/pod-spec.ts';
+import { limitsOf, restartsFor, sameLimits } from '../common/resources.ts';
+import { canonicalName } from '../images/names.ts';
+import type { PodRecord } from '../record.ts';
+import {
+  blocksInitialization,
+  type ContainerExit,
+  type ContainerPhase,
+  type ContainerRecord,
+  type ContainersStep,
+  type RunningPhase,
+  updateContainer,
+} from './container-state.ts';
+import { decideRestart, goDuration, type RestartBackoff, shouldRestart } from './restart-policy.ts';
+import { beginStop, killIfOverdue } from './termination.ts';
+
+type WaitingPhase = Extract<ContainerPhase, { kind: 'waiting' }>;
+
+/** The status shows ErrImagePull for this long, then ImagePullBackOff. */
+const PULL_ERROR_SHOWN_MS = 2_000;
+const IMAGE_REASONS: readonly string[] = ['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull'];
+
+/** Runs the init containers in order, then keeps all others running. Needs a ready sandbox. */
+export function syncContainers(step: ContainersStep): void {
+  if (!step.record.initialized && !syncInitContainers(step)) return;
+  for (const container of step.record.containers.values()) {
+    if (container.role !== 'init') syncContainer(step, container);
+  }
+}
+
+/** True when no main container will run again, or an init container has failed permanently. */
+export function hasCompleted(record: PodRecord): boolean {
+  let mains = 0;
+  let over = true;
+  for (const container of record.containers.values()) {
+    const { phase, role } = container;
+    const ended = phase.kind === 'exited' && !shouldRestart(record, container, phase.exit.exitCode);
+    if (role === 'init' && ended && phase.exit.exitCode !== 0) return true;
+    if (role === 'main') {
+      mains++;
+      over &&= ended;
+    }
+  }
+  return over && mains > 0;
+}
+
+/** A new sandbox runs the init containers again. */
+export function resetInitContainers(step: ContainersStep): void {
+  for (const { name, role, phase } of step.record.containers.values()) {
+    if (role !== 'init' || phase.kind !== 'exited' || phase.exit.exitCode !== 0) continue;
+    updateContainer(step, name, {
+      last: phase.exit,
+      phase: { kind: 'waiting', reason: 'PodInitializing', sinceMs: step.nowMs, notBeforeMs: 0 },
+    });
+  }
+  step.update({ initialized: false });
+}
+
+/** Retries the containers that lacked a ConfigMap, a Secret or one of `images`. */
+export function onContainerSourcesChanged(step: ContainersStep, images: readonly string[]): void {
+  const arrived = new Set(images.map(canonicalName));
+  skipStartBackoff(step, (reason, name) => {
+    if (reason === 'CreateContainerConfigError') return true;
+    return IMAGE_REASONS.includes(reason) && arrived.has(canonicalName(imageOf(step, name)));
+  });
+}
+
+/** Makes the waiting containers that match due now. */
+export function skipStartBackoff(
+  step: ContainersStep,
+  matches: (reason: string, name: string) => boolean,
+): void {
+  for (const { name, phase } of step.record.containers.values()) {
+    if (phase.kind !== 'waiting' || !matches(phase.reason, name)) continue;
+    updateContainer(step, name, { phase: { ...phase, notBeforeMs: 0 } });
+  }
+}
+
+/** True when the main containers may start. */
+function syncInitContainers(step: ContainersStep): boolean {
+  for (const container of step.record.containers.values()) {
+    const blocks = blocksInitialization(container);
+    if (blocks || container.role === 'sidecar') syncContainer(step, container);
+    if (blocks) return false;
+  }
+  return true;
+}
+
+function syncContainer(step: ContainersStep, container: ContainerRecord): void {
+  const { phase } = container;
+  switch (phase.kind) {
+    case 'waiting':
+      syncWaiting(step, container, phase);
+      break;
+    case 'starting':
+      break;
+    case 'running':
+      syncRunning(step, container, phase);
+      break;
+    case 'stopping':
+      killIfOverdue(step, container);
+      break;
+    case 'exited':
+      syncExited(step, container, phase.exit);
+      break;
+    default:
+      unreachable(phase);
+  }
+}
+
+function syncWaiting(step: ContainersStep, container: ContainerRecord, phase: WaitingPhase): void {
+  const { name, last, backoff } = container;
+  if (step.isDue(phase.notBeforeMs)) {
+    // Only a start out of CrashLoopBackOff doubles the delay for the next exit.
+    const crash = phase.reason === 'CrashLoopBackOff' ? last : undefined;
+    const next = crash && decideRestart(crash, backoff, step.nowMs, step.record.restartBackoff);
+    start(step, container, next?.kind === 'start' ? next.backoff : backoff);
+  } else if (phase.reason === 'ErrImagePull' && step.isDue(phase.sinceMs + PULL_ERROR_SHOWN_MS)) {
+    const cause = phase.message ? `: ErrImagePull: ${phase.message}` : '';
+    const message = `Back-off pulling image "${imageOf(step, name)}"${cause}`;
+    updateContainer(step, name, {
+      phase: { ...phase, reason: 'ImagePullBackOff', message, sinceMs: step.nowMs },
+    });
+    step.emit({ kind: 'image-back-off', name });
+  }
+}
+
+function syncRunning(
+  step: ContainersStep,
+  container: ContainerRecord,
+  { id, retryStopAtMs }: RunningPhase,
+): void {
+  const { name, role, hash, limits, resize } = container;
+  if (retryStopAtMs !== undefined) {
+    if (step.isDue(retryStopAtMs)) beginStop(step, name, { graceMs: 0, reason: 'retry' });
+    return;
+  }
+  const spec = containerSpec(step.record.pod, name);
+  if (role === 'ephemeral' || spec === undefined) return;
+  const graceMs = graceSecondsOf(step.record.pod) * 1000;
+  if (hashOf(spec) !== hash) {
+    beginStop(step, name, { graceMs, reason: 'definition-changed' });
+    return;
+  }
+  // In-place resize (KEP 1287).
+  const desired = limitsOf(spec);
+  if (limits === undefined || resize?.kind === 'in-progress' || sameLimits(limits, desired)) return;
+  if (resize && sameLimits(resize.limits, desired) && !step.isDue(resize.notBeforeMs)) return;
+  if (restartsFor(spec, limits, desired)) {
+    beginStop(step, name, { graceMs, reason: 'resized' });
+    return;
+  }
+  updateContainer(step, name, { resize: { kind: 'in-progress' } });
+  step.emit({ kind: 'resize-container', name, id, limits: desired });
+}
+
+function syncExited(step: ContainersStep, container: ContainerRecord, exit: ContainerExit): void {
+  const { record, nowMs } = step;
+  if (!shouldRestart(record, container, exit.exitCode)) return;
+  const next = decideRestart(exit, container.backoff, nowMs, record.restartBackoff);
+  if (next.kind === 'start') {
+    start(step, container, next.backoff);
+    return;
+  }
+  const { name } = container;
+  const message = `back-off ${goDuration(next.delayMs)} restarting failed container=${name} pod=${podLabel(record.pod)}`;
+  updateContainer(step, name, {
+    last: exit,
+    phase: {
+      kind: 'waiting',
+      reason: 'CrashLoopBackOff',
+      message,
+      sinceMs: nowMs,
+      notBeforeMs: next.untilMs,
+    },
+  });
+  step.emit({ kind: 'back-off', name });
+}
+
+function start(
+  step: ContainersStep,
+  container: ContainerRecord,
+  backoff: RestartBackoff | undefined,
+): void {
+  const { name, role, phase } = container;
+  const spec = containerSpec(step.record.pod, name);
+  if (role === 'main' || role === 'ephemeral') step.update({ initialized: true });
+  updateContainer(step, name, {
+    phase: { kind: 'starting' },
+    ...(phase.kind === 'exited' && { last: phase.exit }),
+    ...(backoff && { backoff }),
+    ...(spec && { hash: hashOf(spec), limits: limitsOf(spec) }),
+    resize: undefined,
+  });
+  const restartCount = container.everCreated ? container.restartCount + 1 : 0;
+  step.emit({ kind: 'start-container', name, restartCount });
+}
+
+function imageOf({ record }: ContainersStep, name: string): string {
+  return containerSpec(record.pod, name)?.image ?? '';
+}

@@ -1,0 +1,106 @@
+/** Decides how containers are stopped: order, grace periods, preStop hooks and SIGKILL. Pure. */
+
+import { containerSpec } from '../common/pod-spec.ts';
+import {
+  type ContainerRecord,
+  type ContainersStep,
+  initDone,
+  type StopOptions,
+  unknownExit,
+  updateContainer,
+} from './container-state.ts';
+
+/** The agent sends SIGKILL itself if a container outlives its grace period by this long. */
+const KILL_MARGIN_MS = 2_000;
+/** The kubelet's minimumGracePeriodInSeconds: sidecars get it even after the pod's deadline. */
+const GRACE_MS_MIN = 2_000;
+
+/**
+ * Stops all containers by `deadlineMs`: first the regular ones in parallel, then the sidecars one by
+ * one in reverse order (KEP 753). True when none is left.
+ */
+export function tearDownContainers(
+  step: ContainersStep,
+  reason: 'pod-terminating' | 'sandbox-lost',
+  deadlineMs: number,
+): boolean {
+  const graceMs = Math.max(GRACE_MS_MIN, deadlineMs - step.nowMs);
+  const alive = [...step.record.containers.values()].filter(
+    ({ phase }) => phase.kind !== 'waiting' && phase.kind !== 'exited',
+  );
+  const regular = alive.filter(({ role }) => role !== 'sidecar');
+  const next = regular.length > 0 ? regular : alive.slice(-1);
+  for (const container of next) {
+    const { name, phase } = container;
+    killIfOverdue(step, container);
+    if (phase.kind !== 'running' || !step.isDue(phase.retryStopAtMs ?? 0)) continue;
+    if (phase.preStop === 'in-progress' && !step.isDue(deadlineMs)) continue;
+    beginStop(step, name, {
+      graceMs: phase.retryStopAtMs === undefined ? graceMs : 0,
+      reason,
+      ...(phase.preStop && { preStopped: true }),
+    });
+  }
+  for (const container of alive) {
+    if (reason === 'pod-terminating' && !next.includes(container))
+      beginPreStop(step, container, graceMs);
+  }
+  return alive.length === 0;
+}
+
+/** Stops the container if it is running. */
+export function beginStop(step: ContainersStep, name: string, options: StopOptions): void {
+  const phase = step.record.containers.get(name)?.phase;
+  if (phase?.kind !== 'running') return;
+  const { id, startedAtMs, ready } = phase;
+  const deadlineMs = step.nowMs + options.graceMs;
+  updateContainer(step, name, {
+    phase: { kind: 'stopping', id, startedAtMs, ready, deadlineMs, killed: false },
+  });
+  step.emit({ kind: 'stop-container', name, id, ...options });
+}
+
+/** Sends SIGKILL, once, to a stopping container that has outlived its grace period. */
+export function killIfOverdue(step: ContainersStep, { name, phase }: ContainerRecord): void {
+  if (phase.kind !== 'stopping' || phase.killed) return;
+  if (!step.isDue(phase.deadlineMs + KILL_MARGIN_MS)) return;
+  updateContainer(step, name, { phase: { ...phase, killed: true } });
+  step.emit({ kind: 'kill-container', name, id: phase.id });
+}
+
+/** Caps the grace period of every stopping container at `deadlineMs`. */
+export function capStopDeadlines(step: ContainersStep, deadlineMs: number): void {
+  for (const { name, phase } of step.record.containers.values()) {
+    if (phase.kind !== 'stopping' || phase.deadlineMs <= deadlineMs) continue;
+    updateContainer(step, name, { phase: { ...phase, deadlineMs } });
+  }
+}
+
+/**
+ * Marks the containers of a finished pod as terminated, like the kubelet's TerminatePod. Those that
+ * initialization never reached stay waiting.
+ */
+export function markContainersTerminated(step: ContainersStep): void {
+  const { record } = step;
+  const all = [...record.containers.values()];
+  const inits = all.filter(({ role }) => role === 'init' || role === 'sidecar');
+  const latest = inits.findLastIndex(({ everCreated }) => everCreated);
+  const reached =
+    record.initialized || initDone(record) ? all : inits.slice(0, Math.max(latest, 0) + 1);
+  for (const { name, phase, last } of reached) {
+    if (phase.kind === 'exited') continue;
+    updateContainer(step, name, { phase: { kind: 'exited', exit: last ?? unknownExit('', 0, 0) } });
+  }
+}
+
+/** The preStop hook of a sidecar starts with those of the regular containers. */
+function beginPreStop(
+  step: ContainersStep,
+  { name, phase }: ContainerRecord,
+  graceMs: number,
+): void {
+  if (phase.kind !== 'running' || phase.preStop !== undefined) return;
+  if (containerSpec(step.record.pod, name)?.lifecycle?.preStop === undefined) return;
+  updateContainer(step, name, { phase: { ...phase, preStop: 'in-progress' } });
+  step.emit({ kind: 'pre-stop', name, id: phase.id, graceMs });
+}

@@ -1,0 +1,154 @@
+/** Finds the pods that exist on the node: at startup, by periodic relists, and as orphans. */
+
+import type { ActorContext } from '../../../../src/actors/types.ts';
+import { sleep } from '../../../../src/lib/async.ts';
+import { messageOf } from '../../../../src/lib/errors.ts';
+import type { SavedPod } from '../checkpoints/checkpoints.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { nodeFilter, type Owned } from '../common/labels.ts';
+import type { PodServices } from '../deps.ts';
+import type { Pod } from '../kinds.ts';
+import { removePodResources } from '../lifecycle/lifecycle-effects.ts';
+import type { ContainerSummary } from '../ports.ts';
+import type { PodSource, SupervisorMessage } from './pod-source.ts';
+
+export type Inventory = {
+  readonly saved: readonly SavedPod[];
+  readonly containers: readonly ContainerSummary[];
+  /** The informers synced within `SYNC_WAIT_MS`. */
+  readonly synced: boolean;
+};
+
+/** Receives the error of each list call, or undefined if the runtime answered. */
+export type RuntimeListener = (problem: string | undefined) => void;
+
+const RELIST_MS = 30_000;
+const RELIST_RETRY_MS = 1_000;
+/** Startup waits this long for the informers, then runs the pods from their checkpoints. */
+const SYNC_WAIT_MS = 3_000;
+
+/** Reads the checkpoints and lists the runtime, retrying until it answers or the signal aborts. */
+export async function takeInventory(
+  services: PodServices,
+  source: PodSource & { readonly onRuntime: RuntimeListener },
+  signal: AbortSignal,
+): Promise<Inventory> {
+  const saved = await services.checkpoints.load();
+  source.objects.useSaved(saved);
+  const informers = source.whenSynced(signal).then(() => true);
+  const timeout = sleep(SYNC_WAIT_MS, services.clock, signal).then(() => false);
+  const [containers, synced] = await Promise.all([
+    firstList(services, source.onRuntime, signal),
+    Promise.race([informers, timeout]),
+  ]);
+  return { saved, containers, synced };
+}
+
+/** Lists the runtime periodically, one call at a time, in case an event was missed. */
+export class Relister {
+  readonly #services: PodServices;
+  readonly #context: ActorContext<SupervisorMessage>;
+  readonly #onRuntime: RuntimeListener;
+  #listing = false;
+  /** The event stream has reconnected since the last successful list. */
+  #reconnected = false;
+
+  constructor(
+    services: PodServices,
+    context: ActorContext<SupervisorMessage>,
+    onRuntime: RuntimeListener,
+  ) {
+    this.#services = services;
+    this.#context = context;
+    this.#onRuntime = onRuntime;
+  }
+
+  /** Starts the period; the inventory was the first list. */
+  begin(): void {
+    this.#scheduleNext(undefined);
+  }
+
+  /** Lists now. The result arrives as `listed` or `list-failed`. */
+  relist(): void {
+    if (this.#listing) return;
+    this.#listing = true;
+    this.#context.pipe(
+      (signal) => listContainers(this.#services, signal),
+      (containers) => ({ kind: 'listed', containers }),
+      (error) => ({ kind: 'list-failed', message: messageOf(error) }),
+    );
+  }
+
+  onReconnected(): void {
+    this.#reconnected = true;
+  }
+
+  onListed(): { readonly reconnected: boolean } {
+    const reconnected = this.#reconnected;
+    this.#reconnected = false;
+    this.#scheduleNext(undefined);
+    return { reconnected };
+  }
+
+  onFailed(problem: string): void {
+    this.#scheduleNext(problem);
+  }
+
+  #scheduleNext(problem: string | undefined): void {
+    this.#listing = false;
+    this.#onRuntime(problem);
+    const delayMs = problem === undefined ? RELIST_MS : RELIST_RETRY_MS;
+    this.#context.startTimer('relist', delayMs, { kind: 'relist' });
+  }
+}
+
+/** All of this node's containers in the runtime, in any state. */
+export function listContainers(
+  { runtime, clock, settings }: PodServices,
+  signal: AbortSignal,
+): Promise<readonly ContainerSummary[]> {
+  const filter = nodeFilter(settings.nodeName);
+  return withTimeout('list', { clock, signal }, (inner) => runtime.list(filter, inner));
+}
+
+/** A stand-in for a pod that is known only from the labels of its containers. */
+export function orphanedPod({ podUid, podName, podNamespace }: Owned): Pod {
+  return {
+    metadata: { uid: podUid, name: podName, namespace: podNamespace },
+    spec: { containers: [], terminationGracePeriodSeconds: 1 },
+  };
+}
+
+/** Removes the directories, mounts and cgroups of pods that have no actor. */
+export async function cleanUpOrphanedPodDirs(
+  services: PodServices,
+  hasActor: (uid: string) => boolean,
+): Promise<void> {
+  const { checkpoints, volumes, log } = services;
+  for (const uid of new Set([...(await checkpoints.uids()), ...(await volumes.uids())])) {
+    if (hasActor(uid)) continue;
+    await removePodResources(services, uid).catch((error: unknown) => {
+      log.warn({ uid, error: messageOf(error) }, 'failed to remove orphaned pod directory');
+    });
+  }
+}
+
+async function firstList(
+  services: PodServices,
+  onRuntime: RuntimeListener,
+  signal: AbortSignal,
+): Promise<readonly ContainerSummary[]> {
+  const { runtime, clock, settings } = services;
+  for (;;) {
+    try {
+      await withTimeout('create', { clock, signal }, (inner) =>
+        runtime.ensureSandboxImage(settings.sandboxImage, inner),
+      );
+      return await listContainers(services, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      onRuntime(messageOf(error));
+      await sleep(RELIST_RETRY_MS, clock, signal);
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/** Performs the actions of `volumes-state.ts` through the node's `PodVolumes`. */
+
+import { messageOf } from '../../../../src/lib/errors.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { uidOf } from '../common/pod-spec.ts';
+import type { EffectScope, Effects } from '../common/step.ts';
+import { fieldsOf } from '../deps.ts';
+import type { VolumesAction } from './volumes-state.ts';
+
+/** Files in volumes are resynced this often, besides when their sources change. */
+const REFRESH_MS = 60_000;
+
+export const VOLUME_EFFECTS: Effects<VolumesAction> = {
+  'mount-volumes'({ podIPs }, { services, context, record, terminating }) {
+    const { volumes, clock, settings } = services;
+    const fields = fieldsOf(settings, record.pod, podIPs);
+    context.pipe(
+      (stopped) => {
+        const signal = AbortSignal.any([stopped, terminating]);
+        return withTimeout('volumes', { clock, signal }, (inner) => volumes.setUp(fields, inner));
+      },
+      (result) => ({ kind: 'volumes-set-up', result }),
+      (error) => {
+        const messages = [`Unable to attach or mount volumes: ${messageOf(error)}`];
+        return { kind: 'volumes-set-up', result: { kind: 'failed', messages } };
+      },
+    );
+  },
+
+  'refresh-volumes'({ podIPs }, { services, context, record }) {
+    const { volumes, clock, settings } = services;
+    void withTimeout('volumes', { clock, signal: context.signal }, (signal) =>
+      volumes.refresh(fieldsOf(settings, record.pod, podIPs), signal),
+    ).catch(() => {});
+  },
+
+  'release-volumes'(_, { services, context, record }) {
+    const { volumes, groups, log } = services;
+    const uid = uidOf(record.pod);
+    context.pipe(
+      async () => {
+        await volumes.tearDown(uid);
+        // The pod cgroup goes last: memory-backed volumes are charged to it.
+        await groups.remove(uid);
+      },
+      () => ({ kind: 'volumes-released' }),
+      (error) => {
+        // The cleanup after the pod's deletion tries again.
+        log.warn({ uid, error: messageOf(error) }, 'failed to remove pod volumes or cgroup');
+        return { kind: 'volumes-released' };
+      },
+    );
+  },
+};
+
+/** Schedules the next periodic refresh, if the pod has a volume that needs one. */
+export function scheduleVolumeRefresh({ services, context, record }: EffectScope): void {
+  if (!services.volumes.needsRefresh(record.pod)) return;
+  const jitterMs = context.random.int(0, REFRESH_MS / 4);
+  context.startTimer('refresh', REFRESH_MS + jitterMs, { kind: 'volumes-refresh-due' });
+}
