@@ -9,7 +9,12 @@ import type { MetadataPart } from './common/declare-kind.ts';
 import type { StructureProblem } from './common/decode.ts';
 import type { MergeType } from './common/merge-types.ts';
 import type { SchemaNode } from './custom/schema.ts';
-import type { JSONSchemaProps, WebhookConversion } from './generated/kinds.ts';
+import type {
+  CustomResourceDefinition,
+  CustomResourceDefinitionVersion,
+  JSONSchemaProps,
+  WebhookConversion,
+} from './generated/kinds.ts';
 
 export type OwnerReference = {
   apiVersion: string;
@@ -171,6 +176,7 @@ export type CustomForm = {
   readonly schema: SchemaNode;
   /** The schema as the definition has it. Read from the definition, not copied. */
   readonly source: () => JSONSchemaProps;
+  readonly origin: () => CustomSource;
   /**
    * Prunes unknown fields and coerces metadata; returns problems as checkStructure does. Mutates.
    */
@@ -180,6 +186,13 @@ export type CustomForm = {
    * nothing differs. Does not modify it.
    */
   readonly fromStored: (object: KubeObject) => KubeObject;
+};
+
+/** The arguments of `customKind` as JSON, from which another thread makes the same kind. */
+export type CustomSource = {
+  readonly definition: CustomResourceDefinition;
+  readonly version: CustomResourceDefinitionVersion;
+  readonly schema: JSONSchemaProps;
 };
 
 export type ResourceKind<T extends KubeObject = KubeObject> = Validators<T> & {

@@ -10,7 +10,7 @@ import { internalKey, objectKey } from '../../store/keys.ts';
 import { definitionOutlines, outlineOf } from '../custom/outline.ts';
 import { nowIso } from '../objects/context.ts';
 import { failure, notFound, subjectOf } from '../status.ts';
-import { validateAhead } from './definitions/thread.ts';
+import { validateAhead } from './large-definitions.ts';
 import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
 
 /**
@@ -20,8 +20,12 @@ import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts
 export const definitionsAhead: AdmissionPlugin = {
   name: 'CustomResourceDefinitionsAhead',
   handles: writing('apiextensions.k8s.io', 'CustomResourceDefinition', 'create', 'update'),
-  mutate: ({ object, old }) =>
-    validateAhead(object as CustomResourceDefinition, old as CustomResourceDefinition | undefined),
+  mutate: ({ context, object, old }) =>
+    validateAhead(
+      context.user,
+      object as CustomResourceDefinition,
+      old as CustomResourceDefinition | undefined,
+    ),
 };
 
 /** Accepts the names of definitions. */

@@ -149,7 +149,7 @@ async function draftOf(
   };
   await runMutatingPlugins(admission);
   if (slices.isOver) await slices.rest();
-  validateNew(request, object);
+  await validateNew(request, object);
   if (slices.isOver) await slices.rest();
   await runValidatingPlugins(admission);
   if (slices.isOver) await slices.rest();

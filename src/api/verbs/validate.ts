@@ -4,22 +4,19 @@
  */
 
 import { Slices } from '../../lib/slices.ts';
-import { fieldErrorText, forbidden } from '../../resources/common/field-errors.ts';
-import { validateObjectMetaUpdate } from '../../resources/common/metadata-validation.ts';
+import { fieldErrorText } from '../../resources/common/field-errors.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
+import { findErrors } from '../evaluation/evaluate.ts';
+import { collectErrors } from '../evaluation/tasks.ts';
 import { warnOnce } from '../objects/context.ts';
 import { invalid, subjectOf } from '../status.ts';
 import type { Target } from '../types.ts';
 
-/** Throws 422 with one cause per error of a new object; warns if the kind has no controller. */
-export function validateNew(request: VerbRequest, object: KubeObject): void {
+/** Rejects with 422, one cause per error of a new object; warns if the kind has no controller. */
+export async function validateNew(request: VerbRequest, object: KubeObject): Promise<void> {
   const { context, target } = request;
-  refuse(
-    target,
-    object,
-    collectErrors(() => validatorsOf(target).validate(object)),
-  );
+  refuse(target, object, await findErrors(context.user, target, { validator: 'validate', object }));
   warn(request, object);
   const { unattended } = target.kind;
   if (unattended !== undefined) warnOnce(context, unattended);
@@ -30,14 +27,7 @@ export function validateNew(request: VerbRequest, object: KubeObject): void {
  * metadata and the whole object.
  */
 export async function validateChange(request: VerbRequest, change: ObjectChange): Promise<void> {
-  const { validate, validateUpdate } = validatorsOf(request.target);
-  const validator: ChangeValidator =
-    validateUpdate ??
-    ((object, old) => [
-      ...validateObjectMetaUpdate(object.metadata, old.metadata),
-      ...validate(object),
-    ]);
-  await refuseChange(request, validator, change);
+  await refuseChange(request, 'validateUpdate', change);
   warn(request, change.object);
 }
 
@@ -46,15 +36,13 @@ export async function validateStatusChange(
   request: VerbRequest,
   change: ObjectChange,
 ): Promise<void> {
-  const validator: ChangeValidator =
-    validatorsOf(request.target).validateStatusUpdate ??
-    ((object, old) => validateObjectMetaUpdate(object.metadata, old.metadata));
-  await refuseChange(request, validator, change);
+  await refuseChange(request, 'validateStatusUpdate', change);
 }
 
-const validatorsOf = ({ kind, served }: Target): Validators => served?.validators ?? kind;
-
-type ChangeValidator = (object: KubeObject, old: KubeObject) => readonly FieldError[];
+/** A validator of the kind by its name, or that of a subresource. */
+type ChangeValidator =
+  | keyof Validators
+  | ((object: KubeObject, old: KubeObject) => readonly FieldError[]);
 
 /** An object before and after a change. */
 export type ObjectChange = { readonly object: KubeObject; readonly old: KubeObject };
@@ -65,30 +53,24 @@ export type ObjectChange = { readonly object: KubeObject; readonly old: KubeObje
  * accepted could not even lose its finalizers.
  */
 export async function refuseChange(
-  { verbs, target }: VerbRequest,
+  { verbs, context, target }: VerbRequest,
   validator: ChangeValidator,
   { object, old }: ObjectChange,
 ): Promise<void> {
   const slices = new Slices(verbs.clock);
-  const errors = collectErrors(() => validator(object, old));
+  const errorsOf = (state: KubeObject) =>
+    typeof validator === 'string'
+      ? findErrors(context.user, target, { validator, object: state, old })
+      : collectErrors(() => validator(state, old));
+  const errors = await errorsOf(object);
   if (errors.length === 0) return;
   if (slices.isOver) await slices.rest();
-  const before = new Set(collectErrors(() => validator(old, old)).map(fieldErrorText));
+  const before = new Set((await errorsOf(old)).map(fieldErrorText));
   refuse(
     target,
     object,
     errors.filter((error) => !before.has(fieldErrorText(error))),
   );
-}
-
-/** Validators spread lists of errors as arguments; a hundred thousand of them exceed the stack. */
-function collectErrors(find: () => readonly FieldError[]): readonly FieldError[] {
-  try {
-    return find();
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    return [forbidden('', 'the object has more faults than can be listed')];
-  }
 }
 
 /** Throws 422 with one cause per error, if there are any. */

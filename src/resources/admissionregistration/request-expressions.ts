@@ -3,7 +3,9 @@
  * `object`, `oldObject` and `request` are those of the AdmissionReview. Policies have more
  * variables.
  */
+
 import { messageOf } from '../../lib/errors.ts';
+import { hasBudget, spend } from '../../lib/work-budget.ts';
 import {
   type AskPermission,
   AUTHORIZER,
@@ -14,16 +16,16 @@ import type { CelEnvironment, CelProgram } from '../cel/language.ts';
 import { dynamic } from '../cel/language.ts';
 import { kubernetesEnvironment } from '../cel/library.ts';
 import { messagesToMaps, plainJson } from '../cel/message-literals.ts';
-import { withOwnPatterns } from '../cel/own-patterns.ts';
+import { instrument, metered } from '../cel/meter.ts';
+import { weigh } from '../cel/operations.ts';
 import { parseExpression } from '../cel/parse-expression.ts';
 import type { MatchCondition } from '../generated/kinds.ts';
-import { limited } from '../patterns/time-limit.ts';
 
 /** The variables of expressions, as plain JSON. */
 export type RequestFacts = {
   readonly object: unknown;
   readonly oldObject: unknown;
-  /** The `request` of the AdmissionReview. */
+  /** The `request` of the AdmissionReview, without its objects. */
   readonly request: Readonly<Record<string, unknown>>;
   /** Checks permissions for `authorizer`. Default: everything is denied. */
   readonly ask?: AskPermission;
@@ -33,7 +35,7 @@ export type RequestFacts = {
 };
 
 /** Variables in the form that CEL evaluates, with the policy's `variables`. */
-export type SeenFacts = Readonly<Record<string, unknown>>;
+export type BoundFacts = Readonly<Record<string, unknown>>;
 
 /** The result of match conditions. */
 export type Outcome =
@@ -47,6 +49,9 @@ export type Verdict =
   | { readonly kind: 'failed'; readonly why: string };
 
 const NAMES = ['object', 'oldObject', 'request', 'params', 'namespaceObject', 'variables'];
+
+/** For the budget on the event loop. */
+const STEPS_PER_EXPRESSION = 200;
 
 let environment: CelEnvironment | undefined;
 
@@ -63,11 +68,14 @@ function requestEnvironment(): CelEnvironment {
  * Compiles the expression of a mutation. Its value is JSON: a JSON patch, or an apply configuration
  * to merge.
  */
-export function compileMutation(expression: string): (facts: SeenFacts) => Outcome {
-  const evaluate = compileExpression(messagesToMaps(expression));
+export function compileMutation(expression: string): (facts: BoundFacts) => Outcome {
+  let evaluate: ((facts: BoundFacts) => Outcome) | undefined;
   return (facts) => {
+    spend(expression.length);
+    evaluate ??= compileExpression(messagesToMaps(expression));
     const outcome = evaluate(facts);
     if (outcome.kind === 'failed') return outcome;
+    if (hasBudget()) spend(weigh(outcome.value));
     try {
       return { kind: 'value', value: plainJson(outcome.value) };
     } catch (error) {
@@ -77,9 +85,9 @@ export function compileMutation(expression: string): (facts: SeenFacts) => Outco
 }
 
 /** Converts the variables to the form that CEL evaluates. */
-export function seen(facts: RequestFacts, variables: ReadonlyMap<string, unknown> = new Map()) {
+export function bindFacts(facts: RequestFacts): BoundFacts {
   const plain = NAMES.map((name) => [name, dynamic(facts[name as keyof RequestFacts] ?? null)]);
-  return { ...Object.fromEntries(plain), variables, authorizer: authorizerOf(facts) } as SeenFacts;
+  return { ...Object.fromEntries(plain), variables: new Map(), authorizer: authorizerOf(facts) };
 }
 
 function authorizerOf({ ask = nobodyMay, request }: RequestFacts): AuthorizerValue {
@@ -92,26 +100,33 @@ function authorizerOf({ ask = nobodyMay, request }: RequestFacts): AuthorizerVal
 const nobodyMay: AskPermission = () => ({ allowed: false, reason: '' });
 
 /** Compiles an expression that has passed validation. */
-export function compileExpression(expression: string): (facts: SeenFacts) => Outcome {
+export function compileExpression(expression: string): (facts: BoundFacts) => Outcome {
   let program: CelProgram | undefined;
   return (facts) => {
-    try {
-      program ??= withOwnPatterns(parseExpression(requestEnvironment(), expression));
-      const run = program;
-      const done = limited(() => run(facts));
-      return done.kind === 'cut-off'
-        ? { kind: 'failed', why: 'it takes too long' }
-        : { kind: 'value', value: done.value };
-    } catch (error) {
-      return { kind: 'failed', why: messageOf(error) };
-    }
+    spend(STEPS_PER_EXPRESSION);
+    const { isComplete, value, error } = metered(() => {
+      program ??= compileProgram(expression);
+      return program(facts);
+    });
+    if (!isComplete)
+      return { kind: 'failed', why: 'operation cancelled: actual cost limit exceeded' };
+    return error === undefined
+      ? { kind: 'value', value }
+      : { kind: 'failed', why: messageOf(error) };
   };
+}
+
+function compileProgram(expression: string): CelProgram {
+  const program = parseExpression(requestEnvironment(), expression);
+  const { valid, error } = program.check();
+  if (!valid) throw error;
+  return instrument(program);
 }
 
 /** Compiles `matchConditions`: one that is false decides, even if others fail to evaluate. */
 export function compileConditions(
   conditions: readonly MatchCondition[],
-): (facts: SeenFacts) => Verdict {
+): (facts: BoundFacts) => Verdict {
   const compiled = conditions.map(({ name, expression }) => {
     return { name, evaluate: compileExpression(expression) };
   });

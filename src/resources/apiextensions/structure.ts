@@ -2,12 +2,11 @@
  * Structural schemas: every field is described exactly once, with a type; schemas under `allOf`,
  * `anyOf`, `oneOf` and `not` only restrict values. Pruning and defaulting depend on it.
  */
-import { messageOf } from '../../lib/errors.ts';
 import { sameJson } from '../common/equality.ts';
 import { fieldErrorText, forbidden, invalid, required } from '../common/field-errors.ts';
 import { isSchema } from '../custom/schema.ts';
 import type { JSONSchemaProps } from '../generated/kinds.ts';
-import { goPattern } from '../patterns/go-pattern.ts';
+import { patternError } from '../patterns/pattern.ts';
 import type { FieldError } from '../types.ts';
 
 type Level = 'root' | 'item' | 'field';
@@ -168,13 +167,10 @@ function restrictions(schema: JSONSchemaProps, path: string, intOrString: boolea
     errors.push(...restricting(inner, `${path}.oneOf[${at}]`, false));
   });
   if (not !== undefined) errors.push(...restricting(not, `${path}.not`, false));
-  if (pattern !== '') {
-    try {
-      goPattern(pattern);
-    } catch (error) {
-      const why = `must be a valid regular expression, but isn't: ${messageOf(error)}`;
-      errors.push(invalid(`${path}.pattern`, pattern, why));
-    }
+  const syntaxError = pattern === '' ? undefined : patternError(pattern);
+  if (syntaxError !== undefined) {
+    const why = `must be a valid regular expression, but isn't: ${syntaxError}`;
+    errors.push(invalid(`${path}.pattern`, pattern, why));
   }
   return errors;
 }

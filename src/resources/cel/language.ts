@@ -2,8 +2,10 @@
  * Typed interface to the library that parses, checks and evaluates CEL. It is loaded for the first
  * rule: most clusters have none and do not pay for it.
  */
+
 import { createRequire } from 'node:module';
 import { toBigInt } from '../../lib/exact-json.ts';
+import { spend } from '../../lib/work-budget.ts';
 
 /** A node of a parsed expression: an operator and its arguments. */
 export type CelNode = {
@@ -18,6 +20,8 @@ export type CelNode = {
     readonly alternate?: CelNode;
     readonly macro?: { evaluate: Evaluate };
   };
+  /** Of a checked call or operator: computes the result from the values of the operands. */
+  handle?: Evaluate;
   setMeta(name: 'evaluate', evaluate: Evaluate): unknown;
 };
 
@@ -58,8 +62,14 @@ export interface CelEnvironment {
 type CelLibrary = {
   readonly Environment: new (options: object) => CelEnvironment;
   readonly evaluate: (expression: string) => unknown;
-  readonly Optional: { of(value: unknown): unknown; none(): unknown };
+  readonly Optional: {
+    new (): { orValue(otherwise: unknown): unknown };
+    of(value: unknown): unknown;
+    none(): unknown;
+  };
 };
+
+const STEPS_PER_VALUE = 4;
 
 let library: CelLibrary | undefined;
 
@@ -90,10 +100,17 @@ export function optional(value: unknown): unknown {
   return value === undefined ? Optional.none() : Optional.of(value);
 }
 
+/** The content of a CEL optional; undefined for an empty one, and for any other value. */
+export function unwrapOptional(value: unknown): unknown {
+  return value instanceof load().Optional ? value.orValue(undefined) : undefined;
+}
+
 /** A CEL value of type dyn: whole numbers become integers. */
 export function dynamic(value: unknown): unknown {
+  spend(STEPS_PER_VALUE);
   if (typeof value === 'number') return Number.isInteger(value) ? toBigInt(value) : value;
   if (Array.isArray(value)) return value.map(dynamic);
   if (typeof value !== 'object' || value === null) return value;
-  return new Map(Object.entries(value).map(([key, inner]) => [key, dynamic(inner)]));
+  const members = value as Readonly<Record<string, unknown>>;
+  return new Map(Object.keys(members).map((key) => [key, dynamic(members[key])]));
 }

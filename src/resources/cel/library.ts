@@ -22,8 +22,7 @@ import {
   unitsOf,
 } from '../common/quantity.ts';
 import { hasFormat } from '../patterns/formats.ts';
-import { expressionOf } from '../patterns/pattern.ts';
-import { limited } from '../patterns/time-limit.ts';
+import { patternOf } from '../patterns/pattern.ts';
 import { addressLibrary } from './addresses.ts';
 import { authorizerLibrary } from './authorizer.ts';
 import { type CelEnvironment, createEnvironment, optional } from './language.ts';
@@ -132,16 +131,11 @@ function listFunctions(env: CelEnvironment): void {
 }
 
 function textFunctions(env: CelEnvironment): void {
-  const all = (text: string, pattern: string, limit = -1n) => {
-    const { source, flags } = expressionOf(pattern);
-    const expression = new RegExp(source, `${flags}g`);
-    const found = inTime(() => Array.from(text.matchAll(expression), ([whole]) => whole));
-    return limit < 0n ? found : found.slice(0, Number(limit));
-  };
+  const all = (text: string, pattern: string, limit = -1n) =>
+    patternOf(pattern).findAll(text, limit < 0n ? Number.POSITIVE_INFINITY : Number(limit));
   env
     .registerFunction('string.find(string): string', (text: string, pattern: string) => {
-      const expression = expressionOf(pattern);
-      return inTime(() => expression.exec(text)?.[0] ?? '');
+      return all(text, pattern, 1n)[0] ?? '';
     })
     .registerFunction('string.findAll(string): list<string>', all)
     .registerFunction('string.findAll(string, int): list<string>', all)
@@ -166,12 +160,6 @@ function textFunctions(env: CelEnvironment): void {
     )
     .registerFunction('string.reverse(): string', (text: string) => [...text].reverse().join(''))
     .registerFunction('string.format(list): string', formatted);
-}
-
-function inTime<T>(work: () => T): T {
-  const result = limited(work);
-  if (result.kind === 'done') return result.value;
-  throw new Error('the pattern takes too long to match');
 }
 
 /** `format()` of strings, with the verbs that messages use. */

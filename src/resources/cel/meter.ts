@@ -2,7 +2,9 @@
  * Run-time cost of CEL rules. Only loops can make a rule expensive, so each iteration is counted,
  * with the lower bound of upstream's cost: a rule that is stopped here is stopped upstream as well.
  */
+import { maySpend } from '../../lib/work-budget.ts';
 import { type CelNode, type CelProgram, type Evaluate, isNode } from './language.ts';
+import { hookOperation } from './operations.ts';
 
 /** Cost limit of one evaluation: upstream's limit, about a tenth of a second. */
 const CALL_COST_MAX = 1_000_000;
@@ -23,6 +25,8 @@ const LOOPS: Readonly<Record<string, { readonly turn: number; readonly end?: boo
   transformMapEntry: { turn: 2 },
 };
 
+/** For the budget on the event loop. An iteration that throws takes as long as this. */
+const STEPS_PER_ITERATION = 100;
 const CHARACTERS_PER_COST = 10;
 const THROUGH_TEXT: ReadonlySet<string> = new Set(
   'contains matches find findAll lowerAscii upperAscii substring trim replace split format'.split(
@@ -41,12 +45,10 @@ export type Metered = {
   readonly error?: unknown;
 };
 
-/**
- * Instruments the loops of a checked program to count their iterations. Returns whether there are
- * any.
- */
-export function countLoops({ ast }: CelProgram): boolean {
-  return count(ast);
+/** Instruments a checked program to count its cost, and returns it. Run it with `metered`. */
+export function instrument(program: CelProgram): CelProgram {
+  visit(program.ast);
+  return program;
 }
 
 /** Runs an instrumented program. */
@@ -61,25 +63,43 @@ export function metered(run: () => unknown): Metered {
   }
 }
 
-function count(ast: unknown): boolean {
-  if (Array.isArray(ast)) return ast.map(count).includes(true);
-  if (!isNode(ast)) return false;
-  const isInside = count(ast.args);
+function visit(ast: unknown): void {
+  if (Array.isArray(ast)) ast.forEach(visit);
+  if (!isNode(ast)) return;
+  visit(ast.args);
+  hookOperation(ast);
   meterScan(ast);
-  const [name, , given] = ast.op === 'rcall' ? (ast.args as [string, unknown, CelNode[]]) : [''];
+  meterLoop(ast);
+}
+
+function meterLoop(ast: CelNode): void {
+  const [name, range, given] =
+    ast.op === 'rcall' ? (ast.args as [string, unknown, CelNode[]]) : [''];
   const loop = LOOPS[name];
-  const body = given?.[given.length > 2 && name === 'map' ? 1 : given.length - 1];
-  if (loop === undefined || body === undefined || (given?.length ?? 0) < 2) return isInside;
+  const body = given?.[isFiltered(name, given) ? given.length - 2 : given.length - 1];
+  if (loop === undefined || body === undefined || (given?.length ?? 0) < 2) return;
+  // Keys and pairs are copied before the first iteration, however early the loop ends.
+  intercept(range as CelNode, (evaluate) => {
+    return function copy(this: unknown, ...args) {
+      const value = evaluate.apply(this, args);
+      const size = Array.isArray(value) ? value.length : value instanceof Map ? value.size : 0;
+      return maySpend(size) ? value : [];
+    };
+  });
   const cost = loop.turn + minimumCost(body);
   intercept(body, (evaluate) => {
     return function turn(this: unknown, ...args) {
       left -= cost;
-      if (left >= 0) return evaluate.apply(this, args);
+      if (left >= 0 && maySpend(STEPS_PER_ITERATION)) return evaluate.apply(this, args);
       if (loop.end === undefined) throw new Error('actual cost limit exceeded');
       return loop.end;
     };
   });
-  return true;
+}
+
+/** With a filter, that runs in each iteration, and the last argument only in some. */
+function isFiltered(name: string, given: readonly CelNode[]): boolean {
+  return given.length === (name === 'map' ? 3 : 4);
 }
 
 /**

@@ -1,7 +1,8 @@
 /**
- * `has()` of any path that ends in a field: the library wants names all the way, where the language allows an index, a key or a call before the field. Its
- * macro evaluates them all the same, once their check lets them pass.
+ * Parses and checks CEL. `has()` takes any path that ends in a field: the library's check accepts
+ * only names, where the language allows an index, a key or a call before the field.
  */
+import { spend } from '../../lib/work-budget.ts';
 import {
   type CelCheck,
   type CelEnvironment,
@@ -16,22 +17,29 @@ interface Checker {
   getType(name: string): unknown;
 }
 
-/** What the library makes of a call; `macroHasProps` is the path from its end, with what it starts from last. */
+/** The library's expansion of `has()`; `macroHasProps` is the path, from its last field to its root. */
 type HasMacro = {
   readonly args: readonly CelNode[];
   macroHasProps?: readonly CelNode[];
   typeCheck: (checker: Checker, macro: HasMacro, scope: unknown) => unknown;
 };
 
-/** The program of an expression, which has yet to be checked. Throws what the library says of one that is none. */
+/** Of parsing and checking; an environment is often cloned for it. */
+const STEPS_PER_EXPRESSION = 1_000;
+const STEPS_PER_CHARACTER = 40;
+
+/** The unchecked program of an expression. Throws the library's syntax errors. */
 export function parseExpression(environment: CelEnvironment, expression: string): CelProgram {
+  spend(STEPS_PER_EXPRESSION + expression.length * STEPS_PER_CHARACTER);
   const program = environment.parse(expression);
   if (/\bhas\s*\(/.test(expression)) allowPaths(program.ast);
   return program;
 }
 
-/** What is wrong with an expression, or the type of its result. */
+/** The syntax or type error of an expression, or the type of its result. */
 export function checkExpression(environment: CelEnvironment, expression: string): CelCheck {
+  // Outside of `try`, so that the caller's loop over expressions ends with the budget.
+  spend(1);
   try {
     return parseExpression(environment, expression).check();
   } catch (error) {

@@ -88,13 +88,15 @@ export function customKind(
 }
 
 function customForm(
-  { metadata, spec }: CustomResourceDefinition,
-  { name }: CustomResourceDefinitionVersion,
+  definition: CustomResourceDefinition,
+  version: CustomResourceDefinitionVersion,
   { source, root }: { readonly source: () => JSONSchemaProps; readonly root: () => SchemaNode },
 ): CustomForm {
+  const { metadata, spec } = definition;
+  const { name } = version;
   const { group, versions, preserveUnknownFields, conversion } = spec;
   const webhook = conversion?.strategy === 'Webhook' ? conversion.webhook : undefined;
-  const storage = versions.find((version) => version.storage)?.name ?? name;
+  const storage = versions.find((one) => one.storage)?.name ?? name;
   const apiVersion = `${group}/${name}`;
   const pruneAll = (object: KubeObject): string[] =>
     preserveUnknownFields === true ? [] : prune(object, root());
@@ -107,6 +109,7 @@ function customForm(
       return root();
     },
     source,
+    origin: () => ({ definition, version, schema: root().source }),
     decode: (object) => {
       const problems = coerceMetadata(object, root());
       const unknown = pruneAll(object).map((path) => {

@@ -29,8 +29,6 @@ export type SchemaNode = {
   readonly listType: 'atomic' | 'set' | 'map';
   readonly listMapKeys: readonly string[];
   readonly atomicMap: boolean;
-  /** True if this schema or a subschema has a default. */
-  readonly hasDefaults: boolean;
   /** True if this schema or a subschema is an embedded resource. */
   readonly hasEmbedded: boolean;
   /** True if this schema or a subschema has CEL rules. */
@@ -55,11 +53,10 @@ export function compileSchema(source: JSONSchemaProps): SchemaNode {
 }
 
 /**
- * The schemas of one tree that contain rare features (defaults, embedded resources, rules).
+ * The schemas of one tree that contain rare features (embedded resources, rules).
  * Traversals skip all others.
  */
 type Marks = {
-  readonly defaults: ReadonlySet<JSONSchemaProps>;
   readonly embedded: ReadonlySet<JSONSchemaProps>;
   readonly rules: ReadonlySet<JSONSchemaProps>;
 };
@@ -132,9 +129,6 @@ class LazyNode implements SchemaNode {
   get atomicMap(): boolean {
     return this.source['x-kubernetes-map-type'] === 'atomic';
   }
-  get hasDefaults(): boolean {
-    return this.#marked.defaults.has(this.source);
-  }
   get hasEmbedded(): boolean {
     return this.#marked.embedded.has(this.source);
   }
@@ -171,7 +165,7 @@ class LazyNode implements SchemaNode {
   #list(name: 'allOf' | 'anyOf' | 'oneOf'): readonly SchemaNode[] {
     const sources = this.source[name];
     if (sources === undefined || sources.length === 0) return NONE;
-    // Schemas under `allOf` and the like have neither defaults nor rules, and are not covered by
+    // Schemas under `allOf` and the like have no rules, and are not covered by
     // the marks of the tree.
     this.#combinations[name] ??= sources.map(compileSchema);
     return this.#combinations[name];
@@ -182,25 +176,23 @@ const NONE: readonly SchemaNode[] = [];
 
 /** Traverses a whole schema once. */
 function marksOf(root: JSONSchemaProps): Marks {
-  const defaults = new Set<JSONSchemaProps>();
   const embedded = new Set<JSONSchemaProps>();
   const rules = new Set<JSONSchemaProps>();
   /** Returns the features of a schema and its subschemas, as bits. */
   const look = (schema: JSONSchemaProps): number => {
-    let found = schema.default === undefined ? 0 : 1;
-    if (schema['x-kubernetes-embedded-resource'] === true) found |= 2;
-    if ((schema['x-kubernetes-validations']?.length ?? 0) > 0) found |= 4;
+    let found = 0;
+    if (schema['x-kubernetes-embedded-resource'] === true) found |= 1;
+    if ((schema['x-kubernetes-validations']?.length ?? 0) > 0) found |= 2;
     const { properties, items, additionalProperties } = schema;
     for (const name in properties) found |= look(properties[name] as JSONSchemaProps);
     if (isSchema(items)) found |= look(items);
     if (isSchema(additionalProperties)) found |= look(additionalProperties);
-    if ((found & 1) !== 0) defaults.add(schema);
-    if ((found & 2) !== 0) embedded.add(schema);
-    if ((found & 4) !== 0) rules.add(schema);
+    if ((found & 1) !== 0) embedded.add(schema);
+    if ((found & 2) !== 0) rules.add(schema);
     return found;
   };
   look(root);
-  return { defaults, embedded, rules };
+  return { embedded, rules };
 }
 
 /** The node of an object's member; undefined if the schema has none. */

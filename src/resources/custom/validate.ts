@@ -5,6 +5,7 @@
  */
 
 import { isJsonNumber, parseJson, toBigInt, withSortedKeys } from '../../lib/exact-json.ts';
+import { spend } from '../../lib/work-budget.ts';
 import { sameJson } from '../common/equality.ts';
 import {
   duplicate,
@@ -23,6 +24,10 @@ type Json = Readonly<Record<string, unknown>>;
 /** Go's integers end before this. */
 const INT64 = 2 ** 63;
 
+/** For the budget on the event loop. */
+const STEPS_PER_SCALAR = 10;
+const STEPS_PER_CONTAINER = 200;
+
 /** Upstream's name for the object itself, in errors without a field. */
 export const ROOT_FIELD = '<nil>';
 
@@ -36,6 +41,7 @@ export function validateValue(
   path: string,
   old?: unknown,
 ): FieldError[] {
+  spend(typeof value === 'object' ? STEPS_PER_CONTAINER : STEPS_PER_SCALAR);
   if (old !== undefined && sameJson(value, old)) return [];
   if (value === null && node.nullable) return [];
   const errors: FieldError[] = [];
@@ -79,6 +85,7 @@ function typeInvalid(path: string, badValue: string, wanted: string): FieldError
 
 function checkEnum(value: unknown, node: SchemaNode, path: string, errors: FieldError[]): void {
   const values = node.source.enum;
+  spend(values?.length ?? 0);
   if (values === undefined || values.some((one) => sameJson(one, value))) return;
   const known = values.map((one) => (typeof one === 'string' ? one : JSON.stringify(one)));
   errors.push(notSupported(path || ROOT_FIELD, value, known));
@@ -86,6 +93,7 @@ function checkEnum(value: unknown, node: SchemaNode, path: string, errors: Field
 
 function checkString(value: string, node: SchemaNode, path: string, errors: FieldError[]): void {
   const { minLength, maxLength, pattern, format } = node.source;
+  if (minLength !== undefined || maxLength !== undefined) spend(value.length);
   // Counts characters, not UTF-16 code units.
   const length = minLength === undefined && maxLength === undefined ? 0 : [...value].length;
   if (maxLength !== undefined && length > maxLength) errors.push(tooLong(path, Number(maxLength)));
@@ -157,7 +165,6 @@ export function correlated(
   old: readonly unknown[],
   node: SchemaNode,
 ): (item: unknown) => unknown | undefined {
-  if (node.listType !== 'map') return (item) => old.find((one) => sameJson(one, item));
   const byKey = new Map(old.map((item) => [keyOf(item, node), item]));
   return (item) => byKey.get(keyOf(item, node));
 }
@@ -177,6 +184,7 @@ function checkObject(
   if (minProperties !== undefined && names.length < minProperties) {
     errors.push(said(path, names.length, `should have at least ${minProperties} properties`));
   }
+  spend(names.length + node.required.length * STEPS_PER_SCALAR);
   for (const name of node.required) {
     if (!Object.hasOwn(value, name)) errors.push(required(join(path, name)));
   }
@@ -241,6 +249,7 @@ function nearest(failures: readonly FieldError[][]): readonly FieldError[] {
 /** Duplicate items of lists with type set or map, in `value` and below. */
 export function findDuplicates(value: unknown, node: SchemaNode, path: string): FieldError[] {
   if (typeof value !== 'object' || value === null) return [];
+  spend(STEPS_PER_CONTAINER);
   if (!Array.isArray(value)) {
     return Object.entries(value).flatMap(([name, inner]) => {
       const below = memberNode(node, name);
@@ -276,7 +285,9 @@ function keyOf(item: unknown, { listType, listMapKeys, items }: SchemaNode): str
 
 /** JSON with sorted keys. */
 function canonical(value: unknown): string {
-  return JSON.stringify(value ?? null, withSortedKeys);
+  const text = JSON.stringify(value ?? null, withSortedKeys);
+  spend(STEPS_PER_SCALAR + text.length);
+  return text;
 }
 
 function said(path: string, badValue: unknown, sentence: string): FieldError {

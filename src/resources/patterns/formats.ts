@@ -3,7 +3,9 @@
  * narrower than their standards. Unknown formats are ignored, as in OpenAPI; upstream does not
  * check formats of numbers, either.
  */
+
 import { isIPv4, isIPv6 } from 'node:net';
+import { spend } from '../../lib/work-budget.ts';
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})$/;
 const DATE = /^\d{4}-\d{2}-\d{2}$/;
@@ -58,6 +60,7 @@ const OF_NUMBERS: ReadonlySet<string> = new Set(['int32', 'int64', 'float', 'dou
 
 /** True if `value` matches the format, or the format is unknown. */
 export function hasFormat(value: string, format: string): boolean {
+  spend(value.length);
   return CHECKS[format]?.(value) ?? true;
 }
 
@@ -76,16 +79,17 @@ const UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^(?:d|day.*)$/, 86_400_000],
   [/^(?:w|wk|week.*)$/, 604_800_000],
 ];
-const GO_DURATION = /^[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/;
+const GO_DURATION = /^[-+]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/;
 
 /**
  * Parses a duration into milliseconds: `1h30m`, or in words: `2 days`; undefined if it is
  * malformed.
  */
 export function durationMs(value: string): number | undefined {
+  spend(value.length * UNITS_MS.length);
   if (/^[-+]?0$/.test(value)) return 0;
   const isPlain = GO_DURATION.test(value);
-  const parts = value.matchAll(isPlain ? /([\d.]+)([a-zµμ]+)/g : /(\d+)\s*([a-zµ]+)/gi);
+  const parts = value.matchAll(isPlain ? /([\d.]+)([a-zµμ]+)/g : /(?<!\d)(\d+)\s*([a-zµ]+)/gi);
   let total: number | undefined;
   for (const [, amount, unit = ''] of parts) {
     const ms = UNITS_MS.find(([names]) => names.test(unit.toLowerCase()))?.[1];

@@ -1,89 +1,137 @@
 /**
- * Patterns of schemas and CEL rules. JavaScript's engine is several times as fast as the linear
- * one, but takes exponential time with some patterns: it only runs where its worst case is fast.
+ * Regular expressions of schemas and CEL, by re2js: a port of Go's `regexp`, with its syntax, its
+ * messages and its linear time. The library is loaded for the first pattern.
  */
-import { goPattern, translated } from './go-pattern.ts';
-import { LinearPattern } from './linear-pattern.ts';
-import { limited } from './time-limit.ts';
+import { createRequire } from 'node:module';
+import type { RE2JS } from 're2js';
+import { messageOf } from '../../lib/errors.ts';
+import { spend } from '../../lib/work-budget.ts';
 
-/** Tests whether a text has a match. */
-export type Pattern = { test(text: string): boolean };
+export interface Pattern {
+  /** True if the text has a match. */
+  test(text: string): boolean;
+  /** The first `limit` matches that do not overlap. */
+  findAll(text: string, limit: number): string[];
+}
 
-/** Maximum of backtracking attempts for JavaScript's engine: about a millisecond. */
-const TRIES_MAX = 100_000;
-const REMEMBERED_MAX = 500;
+/** The cache is cleared at this many instructions, of about 100 bytes each. */
+const CACHED_INSTRUCTIONS_MAX = 100_000;
+/** The memory of a pattern besides its program, counted in instructions. */
+const INSTRUCTIONS_PER_PATTERN = 200;
+const COMPILE_STEPS_PER_INSTRUCTION = 30;
+/** A Unicode class has hundreds of ranges. */
+const INSTRUCTIONS_PER_UNICODE_CLASS = 20;
+/** A literal text, an escape, a class, a count, the start of a named group, or any other character. */
+const TOKEN =
+  /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\[pP]?.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?|\{(?:\d+,)?(\d+),?\}|\(\?P?<\w+>|./gs;
 
-const remembered = new Map<string, Pattern>();
+let library: typeof import('re2js') | undefined;
+const cache = new Map<string, Pattern>();
+let cachedInstructions = 0;
+
+/** Go's message if `source` is not in RE2 syntax. */
+export function patternError(source: string): string | undefined {
+  const compiled = compile(source);
+  return typeof compiled === 'string' ? compiled : undefined;
+}
 
 /**
  * Compiles a pattern in RE2 syntax. Patterns that only JavaScript accepts are still supported,
- * since earlier versions stored them. Throws SyntaxError if neither accepts it.
+ * since earlier releases stored them. Throws SyntaxError if neither accepts it.
  */
-export function patternOf(text: string): Pattern {
-  const known = remembered.get(text);
-  if (known !== undefined) return known;
-  const made = makePattern(text);
-  if (remembered.size >= REMEMBERED_MAX) remembered.clear();
-  remembered.set(text, made);
-  return made;
-}
-
-/**
- * The pattern as a RegExp, for callers that need more than `test`; run it with `limited`. Throws
- * SyntaxError as `patternOf` does.
- */
-export function expressionOf(text: string): RegExp {
+export function patternOf(source: string): Pattern {
+  const compiled = compile(source);
+  if (typeof compiled !== 'string') return compiled;
   try {
-    return goPattern(text);
+    return backtracking(new RegExp(source, 'g'));
   } catch {
-    return new RegExp(text);
+    throw new SyntaxError(compiled);
   }
 }
 
-function makePattern(text: string): Pattern {
-  const expression = expressionOf(text);
-  const tries = triesOf(text);
-  let thorough: Pattern | undefined;
-  return {
-    test: (value) => {
-      if (tries(value.length) <= TRIES_MAX) return expression.test(value);
-      thorough ??= linearOf(text) ?? watched(expression);
-      return thorough.test(value);
-    },
-  };
-}
-
-function linearOf(text: string): Pattern | undefined {
+/** The pattern, or the message of its syntax error. */
+function compile(source: string): Pattern | string {
+  const cached = cache.get(source);
+  if (cached !== undefined) return cached;
+  spend(source.length * COMPILE_STEPS_PER_INSTRUCTION);
+  spend(estimateInstructions(source) * COMPILE_STEPS_PER_INSTRUCTION);
+  let program: RE2JS;
   try {
-    return new LinearPattern(translated(text));
-  } catch {
-    // Too large, or not in Go's syntax.
-    return undefined;
+    program = compileProgram(source);
+  } catch (error) {
+    // Go quotes the offending part even if it is empty.
+    return messageOf(error).replace(/at end of expression$/, '$&: ``');
   }
+  if (cachedInstructions > CACHED_INSTRUCTIONS_MAX) {
+    cache.clear();
+    cachedInstructions = 0;
+  }
+  cachedInstructions += program.programSize() + INSTRUCTIONS_PER_PATTERN;
+  const pattern = linear(program);
+  cache.set(source, pattern);
+  return pattern;
 }
 
-/** Runs the expression with a time limit; a timeout counts as no match. */
-function watched(expression: RegExp): Pattern {
-  return {
-    test: (value) => {
-      const result = limited(() => expression.test(value));
-      return result.kind === 'done' && result.value;
-    },
+/** Go lets groups share a name, the library does not. Nothing here reads groups. */
+function compileProgram(source: string): RE2JS {
+  library ??= createRequire(import.meta.url)('re2js') as typeof import('re2js');
+  const names = new Set<string>();
+  const distinct = source.replaceAll(TOKEN, (token) => {
+    if (!token.startsWith('(?')) return token;
+    const name = token.slice(token.indexOf('<'));
+    if (names.has(name)) return '(';
+    names.add(name);
+    return token;
+  });
+  return library.RE2JS.compile(distinct);
+}
+
+/** The size of a pattern's program, in which counted repetitions are written out. */
+function estimateInstructions(source: string): number {
+  // Ignoring case, a range beyond ASCII is folded character by character.
+  if (/\(\?[msU]*i/.test(source) && /-(?:\\x\{|[^ -~])/.test(source)) {
+    return Number.POSITIVE_INFINITY;
+  }
+  const groupStarts: number[] = [];
+  let total = 0;
+  let operand = 0;
+  for (const [token, count] of source.matchAll(TOKEN)) {
+    if (token.startsWith('(')) groupStarts.push(total);
+    else if (token === ')') operand = Math.max(operand, total - (groupStarts.pop() ?? 0));
+    else if (count !== undefined) total += (operand + 1) * Number(count);
+    else {
+      const classes = token.split(/\\p/i).length - 1;
+      operand = token.startsWith('\\Q') ? token.length : 1;
+      operand += classes * INSTRUCTIONS_PER_UNICODE_CLASS;
+      total += operand;
+    }
+  }
+  return total;
+}
+
+/** Uses `matcher`: the library's `test` keeps a DFA of up to 8 MiB for each pattern. */
+function linear(program: RE2JS): Pattern {
+  const findAll = (text: string, limit: number): string[] => {
+    const matcher = program.matcher(text);
+    const found: string[] = [];
+    let end = -1;
+    while (found.length < limit) {
+      spend((text.length - end) * program.programSize());
+      if (!matcher.find()) break;
+      // Go skips an empty match right behind another match.
+      if (matcher.end() > end) found.push(text.slice(matcher.start(), matcher.end()));
+      end = matcher.end();
+    }
+    return found;
   };
+  return { findAll, test: (text) => findAll(text, 1).length > 0 };
 }
 
-/** The worst-case number of backtracking attempts, by the length of the text. */
-function triesOf(text: string): (length: number) => number {
-  // Without classes and escapes, in which these characters are literal.
-  const plain = text.replaceAll(/\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]/gs, 'x');
-  // V8 bug: behind a repeated group that ignores case, case is still ignored.
-  if (/\)[*+{]|\(\?\w*i/.test(plain) || text.includes('\\Q')) {
-    return () => Number.POSITIVE_INFINITY;
-  }
-  const open = plain.match(/[*+]|\{\d+,\d*\}/g)?.length ?? 0;
-  const optional = plain.match(/\?/g)?.length ?? 0;
-  const choices = plain.match(/\|/g)?.length ?? 0;
-  // A match may begin at any position, unless the pattern is anchored.
-  const starts = plain.startsWith('^') && choices === 0 ? 0 : 1;
-  return (length) => (length + 1) ** (open + starts) * 2 ** (optional + choices);
+/** JavaScript's engine may take exponential time, so no budget on the event loop suffices. */
+function backtracking(expression: RegExp): Pattern {
+  const findAll = (text: string, limit: number): string[] => {
+    spend(Number.POSITIVE_INFINITY);
+    return Array.from(text.matchAll(expression), ([whole]) => whole).slice(0, limit);
+  };
+  return { findAll, test: (text) => findAll(text, 1).length > 0 };
 }

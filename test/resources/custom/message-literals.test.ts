@@ -1,8 +1,8 @@
 import t from 'tap';
 import { ExpressionScope } from '../../../src/resources/admissionregistration/expression-scope.ts';
 import {
+  bindFacts,
   compileMutation,
-  seen,
 } from '../../../src/resources/admissionregistration/request-expressions.ts';
 import { messagesToMaps, plainJson } from '../../../src/resources/cel/message-literals.ts';
 
@@ -26,7 +26,7 @@ t.test('messages: message literals become maps, other text is unchanged', async 
 
 t.test('messages: expressions with message literals yield JSON', async (t) => {
   const facts = { object: { spec: { replicas: 2 } }, oldObject: null, request: {} };
-  const value = (expression: string) => compileMutation(expression)(seen(facts));
+  const value = (expression: string) => compileMutation(expression)(bindFacts(facts));
   t.strictSame(
     value('Object{spec: Object.spec{replicas: object.spec.replicas + 1, ?gone: optional.none()}}'),
     { kind: 'value', value: { spec: { replicas: 3 } } },

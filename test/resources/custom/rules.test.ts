@@ -269,7 +269,7 @@ t.test('rules and patterns: evaluation always terminates', async (t) => {
   t.match(errorsOf(matching, evil), [/failed rule/]);
   t.same(errorsOf(matching, 'aaa'), []);
   t.match(errorsOf({ ...text, pattern: '^(a+)+$' }, evil), [/should match/]);
-  t.match(errorsOf({ ...text, ...rule('self.find("^(a+)+$") == ""') }, evil), [/takes too long/]);
+  t.strictSame(errorsOf({ ...text, ...rule('self.find("^(a+)+$") == ""') }, evil), []);
 });
 
 t.test('rules: evaluation stops at the cost limit of upstream', async (t) => {

@@ -3,6 +3,7 @@
  * variables of the policy's expressions. Shared by both kinds of policy.
  */
 
+import type { Objection } from '../../../resources/admissionregistration/policy-evaluation.ts';
 import type { RequestFacts } from '../../../resources/admissionregistration/request-expressions.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type {
@@ -29,14 +30,6 @@ const CODES: Readonly<Record<string, number>> = {
   Invalid: 422,
   RequestEntityTooLarge: 413,
   Unauthorized: 401,
-};
-
-/** A violation, with the reason for the Status. */
-export type Objection = {
-  readonly message: string;
-  readonly reason: string;
-  /** Index of the policy's validation; absent if it has none. */
-  readonly index?: number;
 };
 
 type Binding = KubeObject & {
@@ -90,8 +83,7 @@ export function boundPolicy(
     policy,
     form,
     facts: () => {
-      const request = requestOf(subject, form, '');
-      const { object, oldObject } = request;
+      const { object, oldObject, ...request } = requestOf(subject, form, '');
       const ask = askPermission(verbs, subject.context.user);
       const facts = { object, oldObject, request, ask, namespaceObject: namespace };
       return parameters.map((params) => ({ ...facts, params }));

@@ -5,23 +5,18 @@
  */
 
 import { messageOf } from '../../../lib/errors.ts';
-import {
-  compileConditions,
-  compileMutation,
-  type Outcome,
-  type RequestFacts,
-  type SeenFacts,
-  seen,
-} from '../../../resources/admissionregistration/request-expressions.ts';
+import { Slices } from '../../../lib/slices.ts';
+import type { RequestFacts } from '../../../resources/admissionregistration/request-expressions.ts';
 import { type MergeType, mergeTypeOf } from '../../../resources/common/merge-types.ts';
 import type {
   MutatingAdmissionPolicy,
   MutatingAdmissionPolicyBinding,
 } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import type { StoredObject } from '../../../store/types.ts';
 import { mergeConfiguration } from '../../apply/merge.ts';
 import { fieldType } from '../../apply/ownership.ts';
+import { evaluateExpressions } from '../../evaluation/evaluate.ts';
+import { asFailed } from '../../evaluation/thread.ts';
 import { isRecord } from '../../objects/json.ts';
 import { patchIfTestsHold } from '../../patch/json-patch.ts';
 import { ApiError } from '../../status.ts';
@@ -32,7 +27,6 @@ import { subjectOf } from '../webhooks/plugins.ts';
 import type { Form, Subject } from '../webhooks/subject.ts';
 import { changeIn } from '../webhooks/subject.ts';
 import { type Bound, boundPolicy, deniedError } from './bound.ts';
-import { definitionsOf } from './evaluate.ts';
 
 const POLICIES = 'mutatingadmissionpolicies';
 const BINDINGS = {
@@ -46,11 +40,9 @@ export const mutatingPolicies: AdmissionPlugin = {
   mutate(request) {
     const bindings = objectsOf(request.verbs, BINDINGS);
     const subject = bindings.length === 0 ? undefined : subjectOf(request);
-    if (subject === undefined) return;
+    if (subject === undefined) return undefined;
     const all = bindings.map(({ object }) => object as MutatingAdmissionPolicyBinding);
-    if (request.reinvocation !== true)
-      for (const binding of all) applyBinding(request, subject, binding);
-    for (const binding of all) applyBinding({ ...request, reinvocation: true }, subject, binding);
+    return applyBindings(request, subject, all);
   },
   mutateSubresource: (request) => mutatingPolicies.mutate?.(request),
 };
@@ -58,11 +50,27 @@ export const mutatingPolicies: AdmissionPlugin = {
 /** Each object as the bindings left it, by binding: an unchanged object needs no reinvocation. */
 const left = new WeakMap<KubeObject, Map<string, string>>();
 
-function applyBinding(
+async function applyBindings(
+  request: AdmissionRequest,
+  subject: Subject,
+  bindings: readonly MutatingAdmissionPolicyBinding[],
+): Promise<void> {
+  const passes =
+    request.reinvocation === true ? [request] : [request, { ...request, reinvocation: true }];
+  const slices = new Slices(request.verbs.clock);
+  for (const pass of passes) {
+    for (const binding of bindings) {
+      await applyBinding(pass, subject, binding);
+      if (slices.isOver) await slices.rest();
+    }
+  }
+}
+
+async function applyBinding(
   request: AdmissionRequest,
   subject: Subject,
   binding: MutatingAdmissionPolicyBinding,
-): void {
+): Promise<void> {
   const { object, verbs } = request;
   const { name } = binding.metadata;
   const bound = boundPolicy(verbs, subject, binding, POLICIES);
@@ -74,7 +82,7 @@ function applyBinding(
     const isNeeded = states.get(name) !== JSON.stringify(object);
     if (spec.reinvocationPolicy !== 'IfNeeded' || !isNeeded) return;
   }
-  const fault = bound.missing?.message ?? changeByAll(bound, subject, object);
+  const fault = bound.missing?.message ?? (await changeByAll(bound, subject, request));
   if (fault !== undefined && spec.failurePolicy !== 'Ignore') {
     const who = `policy '${binding.spec?.policyName}' with binding '${name}'`;
     throw deniedError(request, who, { message: fault, reason: 'Invalid' });
@@ -86,17 +94,25 @@ function applyBinding(
  * Applies the policy's mutations for each of its parameter objects. Returns the error if one fails;
  * earlier mutations are kept.
  */
-function changeByAll(bound: Bound, subject: Subject, object: KubeObject): string | undefined {
-  const { match, define, mutations } = compilePolicy(bound.policy);
+async function changeByAll(
+  bound: Bound,
+  subject: Subject,
+  { verbs, context, object }: AdmissionRequest,
+): Promise<string | undefined> {
+  const policy = bound.policy.object as MutatingAdmissionPolicy;
+  const conditions = { compiler: 'conditions', source: policy.spec.matchConditions ?? [] } as const;
+  const mutations = { compiler: 'mutation', source: policy } as const;
+  const slices = new Slices(verbs.clock);
   for (const at of bound.facts().keys()) {
     // Each mutation sees the result of the previous ones.
     const factsNow = () => bound.facts()[at] as RequestFacts;
-    const verdict = match(seen(factsNow()));
+    const verdict = await evaluateExpressions(context.user, conditions, factsNow()).catch(asFailed);
     if (verdict.kind === 'unmet') continue;
     if (verdict.kind === 'failed') return verdict.why;
-    for (const { patchType, evaluate } of mutations) {
-      const facts = factsNow();
-      const outcome = evaluate(seen(facts, define(facts)));
+    for (const [mutation, { patchType }] of (policy.spec.mutations ?? []).entries()) {
+      const facts = { ...factsNow(), mutation };
+      const outcome = await evaluateExpressions(context.user, mutations, facts).catch(asFailed);
+      if (slices.isOver) await slices.rest();
       if (outcome.kind === 'failed') return outcome.why;
       try {
         const make = patchType === 'JSONPatch' ? patchValue : mergeValue;
@@ -115,35 +131,6 @@ function changeByAll(bound: Bound, subject: Subject, object: KubeObject): string
 function whyOf(error: unknown): string {
   const [cause] = error instanceof ApiError ? (error.status.details?.causes ?? []) : [];
   return cause?.message ?? messageOf(error);
-}
-
-type Compiled = {
-  readonly match: ReturnType<typeof compileConditions>;
-  readonly define: ReturnType<typeof definitionsOf>;
-  readonly mutations: readonly {
-    readonly patchType: string;
-    readonly evaluate: (facts: SeenFacts) => Outcome;
-  }[];
-};
-
-const known = new WeakMap<StoredObject, Compiled>();
-
-function compilePolicy(policy: StoredObject): Compiled {
-  let found = known.get(policy);
-  if (found === undefined) {
-    const { spec } = policy.object as MutatingAdmissionPolicy;
-    const { matchConditions = [], variables = [], mutations = [] } = spec;
-    found = {
-      match: compileConditions(matchConditions),
-      define: definitionsOf(variables),
-      mutations: mutations.map(({ patchType, jsonPatch, applyConfiguration }) => {
-        const { expression = '' } = jsonPatch ?? applyConfiguration ?? {};
-        return { patchType, evaluate: compileMutation(expression) };
-      }),
-    };
-    known.set(policy, found);
-  }
-  return found;
 }
 
 function typeIn({ own, target }: Subject, { served }: Form): MergeType {

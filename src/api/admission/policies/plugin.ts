@@ -1,22 +1,22 @@
 /** ValidatingAdmissionPolicies: validations in CEL, without a webhook server. */
 
+import {
+  applyFailurePolicy,
+  type Objection,
+} from '../../../resources/admissionregistration/policy-evaluation.ts';
 import type {
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
 } from '../../../resources/generated/kinds.ts';
 import type { StoredObject } from '../../../store/types.ts';
+import { evaluateExpressions } from '../../evaluation/evaluate.ts';
+import { asFailed } from '../../evaluation/thread.ts';
 import { objectsOf } from '../look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import { isExempt } from '../webhooks/ask.ts';
 import { subjectOf } from '../webhooks/plugins.ts';
 import type { Subject } from '../webhooks/subject.ts';
-import { boundPolicy, deniedError, type Objection } from './bound.ts';
-import {
-  type AuditAnnotations,
-  compileAuditAnnotations,
-  compileValidations,
-  type ValidationCheck,
-} from './evaluate.ts';
+import { type Bound, boundPolicy, deniedError } from './bound.ts';
 
 const GROUP = 'admissionregistration.k8s.io';
 const POLICIES = 'validatingadmissionpolicies';
@@ -28,15 +28,8 @@ export const validatingPolicies: AdmissionPlugin = {
   validate(request) {
     const bindings = objectsOf(request.verbs, BINDINGS);
     const subject = bindings.length === 0 ? undefined : subjectOf(request);
-    if (subject === undefined) return;
-    const failures: Failure[] = [];
-    try {
-      for (const { object } of bindings) {
-        applyBinding(request, subject, object as ValidatingAdmissionPolicyBinding, failures);
-      }
-    } finally {
-      if (failures.length > 0) request.context.annotate?.(FAILURES, JSON.stringify(failures));
-    }
+    if (subject === undefined) return undefined;
+    return applyBindings(request, subject, bindings);
   },
   validateSubresource: (request) => validatingPolicies.validate?.(request),
 };
@@ -52,35 +45,54 @@ type Failure = {
 
 const FAILURES = 'validation.policy.admission.k8s.io/validation_failure';
 
-type Compiled = { readonly validate: ValidationCheck; readonly notes: AuditAnnotations };
-const compiled = new WeakMap<StoredObject, Compiled>();
-
-function compile(stored: StoredObject): Compiled {
-  const found = compiled.get(stored);
-  if (found !== undefined) return found;
-  const policy = stored.object as ValidatingAdmissionPolicy;
-  const made = { validate: compileValidations(policy), notes: compileAuditAnnotations(policy) };
-  compiled.set(stored, made);
-  return made;
+async function applyBindings(
+  request: AdmissionRequest,
+  subject: Subject,
+  bindings: readonly StoredObject[],
+): Promise<void> {
+  const failures: Failure[] = [];
+  try {
+    for (const { object } of bindings) {
+      await applyBinding(request, subject, object as ValidatingAdmissionPolicyBinding, failures);
+    }
+  } finally {
+    if (failures.length > 0) request.context.annotate?.(FAILURES, JSON.stringify(failures));
+  }
 }
 
-function applyBinding(
+/** The violations for each parameter object; adds the policy's audit annotations. */
+async function evaluatePolicy({ context }: AdmissionRequest, bound: Bound): Promise<Objection[]> {
+  const { user, annotate } = context;
+  const source = bound.policy.object as ValidatingAdmissionPolicy;
+  const objections = bound.missing === undefined ? [] : [bound.missing];
+  for (const facts of bound.facts()) {
+    try {
+      const found = await evaluateExpressions(user, { compiler: 'validations', source }, facts);
+      objections.push(...found);
+      if (annotate === undefined) continue;
+      const notes = await evaluateExpressions(
+        user,
+        { compiler: 'auditAnnotations', source },
+        facts,
+      );
+      for (const [name, text] of notes) annotate(name, text);
+    } catch (error) {
+      objections.push(...applyFailurePolicy(source.spec.failurePolicy, asFailed(error).why));
+    }
+  }
+  return objections;
+}
+
+async function applyBinding(
   request: AdmissionRequest,
   subject: Subject,
   binding: ValidatingAdmissionPolicyBinding,
   failures: Failure[],
-): void {
+): Promise<void> {
   const { verbs, context } = request;
   const bound = boundPolicy(verbs, subject, binding, POLICIES);
   if (bound === undefined) return;
-  const { missing } = bound;
-  const { validate, notes } = compile(bound.policy);
-  const facts = bound.facts();
-  const objections = [...(missing === undefined ? [] : [missing]), ...facts.flatMap(validate)];
-  const { annotate } = context;
-  if (annotate !== undefined) {
-    for (const [name, text] of facts.flatMap(notes)) annotate(name, text);
-  }
+  const objections = await evaluatePolicy(request, bound);
   const { policyName = '', validationActions } = binding.spec;
   if (validationActions.includes('Audit')) {
     const from = { policy: policyName, binding: binding.metadata.name, validationActions };

@@ -2,19 +2,16 @@
 
 import { randomUUID } from 'node:crypto';
 import { messageOf } from '../../../lib/errors.ts';
-import {
-  compileConditions,
-  seen,
-} from '../../../resources/admissionregistration/request-expressions.ts';
-import type { AskPermission } from '../../../resources/cel/authorizer.ts';
 import type { MutatingWebhook, ValidatingWebhook } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { StoredObject } from '../../../store/types.ts';
+import { evaluateExpressions } from '../../evaluation/evaluate.ts';
+import { asFailed } from '../../evaluation/thread.ts';
 import type { ApiContext, ApiRequest } from '../../objects/context.ts';
 import { requiredName } from '../../objects/keys.ts';
 import { ApiError, badRequest, failure } from '../../status.ts';
-import type { Connection } from '../../types.ts';
+import type { Connection, UserInfo } from '../../types.ts';
 import { callWebhook } from '../../webhooks/client.ts';
 import { objectsOf } from '../look-up.ts';
 import { wantedForm } from './matching.ts';
@@ -77,7 +74,7 @@ export async function ask(
   const { name } = hook;
   let answer: Answer | undefined;
   try {
-    if (!meetsConditions(hook, request, askPermission(verbs, subject.context.user))) {
+    if (!(await meetsConditions(verbs, hook, { user: subject.context.user, request }))) {
       return undefined;
     }
     if (subject.context.dryRun === true && !isHarmless(hook)) {
@@ -110,22 +107,16 @@ function isHarmless({ sideEffects }: Webhook): boolean {
   return sideEffects === 'None' || sideEffects === 'NoneOnDryRun';
 }
 
-const compiled = new WeakMap<Webhook, ReturnType<typeof compileConditions>>();
-
-function meetsConditions(
-  hook: Webhook,
-  request: ReturnType<typeof requestOf>,
-  ask: AskPermission,
-): boolean {
-  const { matchConditions = [] } = hook;
-  if (matchConditions.length === 0) return true;
-  let judge = compiled.get(hook);
-  if (judge === undefined) {
-    judge = compileConditions(matchConditions);
-    compiled.set(hook, judge);
-  }
-  const { object, oldObject } = request;
-  const verdict = judge(seen({ object, oldObject, request, ask }));
+async function meetsConditions(
+  verbs: ApiContext,
+  { matchConditions: source = [] }: Webhook,
+  sent: { readonly user: UserInfo; readonly request: ReturnType<typeof requestOf> },
+): Promise<boolean> {
+  if (source.length === 0) return true;
+  const { object, oldObject, ...request } = sent.request;
+  const facts = { object, oldObject, request, ask: askPermission(verbs, sent.user) };
+  const conditions = { compiler: 'conditions', source } as const;
+  const verdict = await evaluateExpressions(sent.user, conditions, facts).catch(asFailed);
   if (verdict.kind === 'failed') throw new Error(verdict.why);
   return verdict.kind === 'met';
 }

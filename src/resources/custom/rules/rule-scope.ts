@@ -2,7 +2,7 @@
 
 import { type CelEnvironment, type CelProgram, isNode } from '../../cel/language.ts';
 import { kubernetesEnvironment } from '../../cel/library.ts';
-import { withOwnPatterns } from '../../cel/own-patterns.ts';
+import { instrument } from '../../cel/meter.ts';
 import { parseExpression } from '../../cel/parse-expression.ts';
 import type { ValidationRule } from '../../generated/kinds.ts';
 import type { SchemaNode } from '../schema.ts';
@@ -56,7 +56,7 @@ export function compileRule(root: SchemaNode, node: SchemaNode, rule: Validation
     const program = parseExpression(environment, text);
     rename(program.ast, names);
     program.check();
-    return withOwnPatterns(program);
+    return instrument(program);
   };
   return {
     self,

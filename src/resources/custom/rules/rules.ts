@@ -3,13 +3,14 @@
  * value. Rules are compiled for the first object; errors in the rules themselves are reported when
  * the definition is written (rule-errors.ts).
  */
+
 import { messageOf } from '../../../lib/errors.ts';
+import { spend } from '../../../lib/work-budget.ts';
 import { optional } from '../../cel/language.ts';
-import { countLoops, type Metered, metered } from '../../cel/meter.ts';
+import { metered } from '../../cel/meter.ts';
 import { sameJson } from '../../common/equality.ts';
 import { duplicate, forbidden, invalid, required } from '../../common/field-errors.ts';
 import type { ValidationRule } from '../../generated/kinds.ts';
-import { limited } from '../../patterns/time-limit.ts';
 import type { FieldError } from '../../types.ts';
 import { memberNode, type SchemaNode } from '../schema.ts';
 import { correlated, ROOT_FIELD } from '../validate.ts';
@@ -19,16 +20,12 @@ type Compiled = RuleProgram & {
   readonly rule: ValidationRule;
   /** A transition rule: uses `oldSelf`. */
   readonly isTransition: boolean;
-  readonly hasLoops: boolean;
 };
 
 /** Upstream's limit on the cost of all rules for one object. */
 const OBJECT_COST_MAX = 10_000_000;
-/**
- * Time limit, since some functions scan long strings at no cost. It far exceeds the time of a rule
- * at its cost limit, so that a busy machine does not refuse it.
- */
-const RULE_MS_MAX = 3_000;
+/** For the budget on the event loop: a rule may first compare the whole object with its old state. */
+const STEPS_PER_RULE = 500;
 const OUT_OF_BUDGET =
   'validation failed due to running out of cost budget, no further validation rules will be run';
 const OUT_OF_CALL =
@@ -37,7 +34,7 @@ const OUT_OF_CALL =
 /** The rules of one schema. */
 export class Rules {
   readonly #root: SchemaNode;
-  readonly #compiled = new Map<SchemaNode, readonly Compiled[]>();
+  readonly #compiled = new Map<SchemaNode, Compiled[]>();
 
   constructor(root: SchemaNode) {
     this.#root = root;
@@ -52,14 +49,12 @@ export class Rules {
   }
 
   #rulesOf(node: SchemaNode): readonly Compiled[] {
-    let compiled = this.#compiled.get(node);
-    if (compiled === undefined) {
-      compiled = node.rules.map((rule) => {
-        const made = compileRule(this.#root, node, rule);
-        const hasLoops = countLoops(made.program);
-        return { ...made, rule, hasLoops, isTransition: speaksOfOld(rule.rule) };
-      });
-      this.#compiled.set(node, compiled);
+    const compiled = this.#compiled.get(node) ?? [];
+    this.#compiled.set(node, compiled);
+    // One by one: an attempt that runs out of time leaves less to do for the next.
+    for (const rule of node.rules.slice(compiled.length)) {
+      const made = compileRule(this.#root, node, rule);
+      compiled.push({ ...made, rule, isTransition: speaksOfOld(rule.rule) });
     }
     return compiled;
   }
@@ -69,6 +64,7 @@ export class Rules {
     if (!node.hasRules || value === null || value === undefined) return;
     for (const rule of this.#rulesOf(node)) {
       if (run.left < 0) return;
+      spend(STEPS_PER_RULE);
       const error = check(rule, states, { node, path }, run);
       if (error !== undefined) run.errors.push(error);
     }
@@ -115,7 +111,7 @@ function check(
   if (!isTransition && old !== undefined && sameJson(value, old)) return undefined;
   const before = old === undefined || old === null ? undefined : self.convert(old);
   const context = compiled.context(self.convert(value), isOptional ? optional(before) : before);
-  const done = evaluate(compiled, context);
+  const done = metered(() => compiled.program(context));
   const text = rule.message?.trim() || rule.rule.trim();
   const failed = (detail: string) => invalid(path || ROOT_FIELD, typeName(node), detail);
   run.left -= done.cost;
@@ -128,24 +124,14 @@ function check(
   return done.value === true ? undefined : refusal(rule, messageFor(compiled, context), node, path);
 }
 
-/** Loops are metered and have a time limit, too: one iteration may take long. */
-function evaluate({ program, hasLoops }: Compiled, context: Context): Metered {
-  const run = () => program(context);
-  if (!hasLoops) return metered(run);
-  const result = limited(() => metered(run), RULE_MS_MAX);
-  return result.kind === 'done' ? result.value : { cost: 0, isComplete: false };
-}
-
 type Context = Readonly<Record<string, unknown>>;
 
 function messageFor({ rule, message }: Compiled, context: Context): string {
-  try {
-    const text = message === undefined ? '' : message(context);
-    // A message must be a single line.
-    if (typeof text === 'string' && text.trim() !== '' && !/[\r\n]/.test(text)) return text.trim();
-  } catch {
-    // If the messageExpression fails, the rule's failure must still be reported.
-  }
+  // If the messageExpression fails, the rule's failure must still be reported.
+  const { value, isComplete } = metered(() => message?.(context));
+  const text = isComplete && typeof value === 'string' ? value : '';
+  // A message must be a single line.
+  if (text.trim() !== '' && !/[\r\n]/.test(text)) return text.trim();
   return rule.message?.trim() || `failed rule: ${rule.rule.trim()}`;
 }
 

@@ -8,6 +8,7 @@
  */
 
 import { toBigInt } from '../../../lib/exact-json.ts';
+import { spend } from '../../../lib/work-budget.ts';
 import { type CelEnvironment, duration, dynamic } from '../../cel/language.ts';
 import { kubernetesEnvironment } from '../../cel/library.ts';
 import { escapedName, unescapedName } from '../../cel/names.ts';
@@ -35,6 +36,9 @@ const DYNAMIC: CelType = { name: 'dyn', convert: dynamic };
 const METADATA_FIELDS = ['name', 'generateName'];
 /** Maximum number of types for one expression; deeper fields are only checked at run time. */
 const TYPES_MAX = 500;
+/** For the budget on the event loop: declaring a type or comparing its values; converting a value. */
+const STEPS_PER_TYPE = 1_000;
+const STEPS_PER_VALUE = 10;
 
 /** The CEL types that one expression about a schema can use, declared in an environment. */
 export class CelTypes {
@@ -69,7 +73,8 @@ export class CelTypes {
         return this.#objectType(node, words);
       case 'array': {
         const items = node.items === undefined ? DYNAMIC : this.#typeOf(node.items, words);
-        const convert = (value: unknown) => (value as readonly unknown[]).map(items.convert);
+        const convert = (value: unknown) =>
+          (value as readonly unknown[]).map((item) => convertMember(items, item));
         return { name: `list<${items.name}>`, convert };
       }
       case 'string':
@@ -95,11 +100,17 @@ export class CelTypes {
     if (additional !== undefined) {
       const values = additional === 'any' ? DYNAMIC : this.#typeOf(additional, words);
       const convert = (value: unknown) =>
-        new Map(Object.entries(value as Json).map(([key, inner]) => [key, values.convert(inner)]));
+        new Map(
+          Object.keys(value as Json).map((key) => [
+            key,
+            convertMember(values, (value as Json)[key]),
+          ]),
+        );
       return { name: `map<string, ${values.name}>`, convert };
     }
     if (properties.size === 0 && !isResource) return DYNAMIC;
     if (this.#count >= TYPES_MAX) return DYNAMIC;
+    spend(STEPS_PER_TYPE);
     this.#count += 1;
     const name = `${this.#prefix}Object${this.#count}`;
     const fields = new Map<string, CelType>();
@@ -107,6 +118,7 @@ export class CelTypes {
       const field = unescapedName(word);
       const inner = times > 0 ? properties.get(field) : undefined;
       if (inner === undefined || escapedName(field) !== word) continue;
+      spend(words.size);
       // An expression can only descend as deep as it has identifiers: each occurrence resolves one
       // field.
       fields.set(field, this.#typeOf(inner, new Map(words).set(word, times - 1)));
@@ -136,6 +148,7 @@ export class CelTypes {
         }
       }
       static areSame(a: Value, b: Value): boolean {
+        spend(STEPS_PER_TYPE);
         return sameJson(a.#source, b.#source);
       }
     }
@@ -148,7 +161,13 @@ export class CelTypes {
   }
 }
 
+function convertMember(type: CelType, value: unknown): unknown {
+  spend(STEPS_PER_VALUE);
+  return type.convert(value);
+}
+
 function wordsOf(expressions: string): Words {
+  spend(expressions.length);
   const words = new Map<string, number>();
   for (const [word] of expressions.matchAll(/[A-Za-z_]\w*/g)) {
     words.set(word, (words.get(word) ?? 0) + 1);

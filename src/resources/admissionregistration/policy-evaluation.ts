@@ -1,26 +1,37 @@
-/** Evaluates a ValidatingAdmissionPolicy. Pure. */
+/** Evaluates the expressions of validating and mutating admission policies. Pure. */
 
-import {
-  compileConditions,
-  compileExpression,
-  type Outcome,
-  type RequestFacts,
-  seen,
-} from '../../../resources/admissionregistration/request-expressions.ts';
+import { invariant } from '../../lib/invariant.ts';
 import type {
+  MutatingAdmissionPolicy,
   ValidatingAdmissionPolicy,
   Validation,
   Variable,
-} from '../../../resources/generated/kinds.ts';
-import type { Objection } from './bound.ts';
+} from '../generated/kinds.ts';
+import {
+  type BoundFacts,
+  bindFacts,
+  compileConditions,
+  compileExpression,
+  compileMutation,
+  type Outcome,
+  type RequestFacts,
+} from './request-expressions.ts';
+
+/** A violation, with the reason for the Status. */
+export type Objection = {
+  readonly message: string;
+  readonly reason: string;
+  /** Index of the policy's validation; absent if it has none. */
+  readonly index?: number;
+};
 
 /** Returns the violations of a request, given the variables of expressions. */
-export type ValidationCheck = (facts: RequestFacts) => readonly Objection[];
+type ValidationCheck = (facts: RequestFacts) => readonly Objection[];
 
 type Compiled = {
   readonly rule: Validation;
-  readonly holds: (facts: ReturnType<typeof seen>) => Outcome;
-  readonly message: ((facts: ReturnType<typeof seen>) => Outcome) | undefined;
+  readonly holds: (facts: BoundFacts) => Outcome;
+  readonly message: ((facts: BoundFacts) => Outcome) | undefined;
 };
 
 /** Compiles the validations of a policy. */
@@ -33,17 +44,19 @@ export function compileValidations({ spec }: ValidatingAdmissionPolicy): Validat
     const message = messageExpression === '' ? undefined : compileExpression(messageExpression);
     return { rule, holds: compileExpression(expression), message };
   });
-  const unsettled = (why: string): Objection[] =>
-    failurePolicy === 'Ignore' ? [] : [{ message: why, reason: 'Invalid' }];
   return (facts) => {
-    const verdict = match(seen(facts));
+    const bound = bindFacts(facts);
+    const verdict = match(bound);
     if (verdict.kind === 'unmet') return [];
-    if (verdict.kind === 'failed') return unsettled(verdict.why);
-    const known = seen(facts, define(facts));
+    if (verdict.kind === 'failed') return applyFailurePolicy(failurePolicy, verdict.why);
+    const known = define(bound);
     return rules.flatMap(({ rule, holds, message }, index) => {
       const outcome = holds(known);
       if (outcome.kind === 'failed') {
-        return unsettled(`expression '${rule.expression}' resulted in error: ${outcome.why}`);
+        return applyFailurePolicy(
+          failurePolicy,
+          `expression '${rule.expression}' resulted in error: ${outcome.why}`,
+        );
       }
       if (outcome.value === true) return [];
       const { reason = 'Invalid' } = rule;
@@ -52,10 +65,13 @@ export function compileValidations({ spec }: ValidatingAdmissionPolicy): Validat
   };
 }
 
+/** The violations of a policy that could not be evaluated. */
+export function applyFailurePolicy(failurePolicy: string | undefined, why: string): Objection[] {
+  return failurePolicy === 'Ignore' ? [] : [{ message: why, reason: 'Invalid' }];
+}
+
 /** Returns a policy's audit annotations for a request: keys and values. */
-export type AuditAnnotations = (
-  facts: RequestFacts,
-) => readonly (readonly [name: string, text: string])[];
+type AuditAnnotations = (facts: RequestFacts) => readonly (readonly [name: string, text: string])[];
 
 /**
  * Compiles a policy's `auditAnnotations`. An expression that fails or does not return a string adds
@@ -73,8 +89,10 @@ export function compileAuditAnnotations({
     evaluate: compileExpression(valueExpression),
   }));
   return (facts) => {
-    if (compiled.length === 0 || match(seen(facts)).kind !== 'met') return [];
-    const known = seen(facts, define(facts));
+    if (compiled.length === 0) return [];
+    const bound = bindFacts(facts);
+    if (match(bound).kind !== 'met') return [];
+    const known = define(bound);
     return compiled.flatMap(({ name, evaluate }) => {
       const outcome = evaluate(known);
       const text = outcome.kind === 'value' && typeof outcome.value === 'string' && outcome.value;
@@ -83,21 +101,35 @@ export function compileAuditAnnotations({
   };
 }
 
+/** Compiles the mutations of a policy; `facts.mutation` is the index of the one to evaluate. */
+export function compileMutations({ spec }: MutatingAdmissionPolicy) {
+  const define = definitionsOf(spec.variables ?? []);
+  const compiled = (spec.mutations ?? []).map(({ jsonPatch, applyConfiguration }) =>
+    compileMutation((jsonPatch ?? applyConfiguration)?.expression ?? ''),
+  );
+  return (facts: RequestFacts & { readonly mutation: number }): Outcome => {
+    const evaluate = compiled[facts.mutation];
+    invariant(evaluate !== undefined, 'the policy has the mutation', { index: facts.mutation });
+    return evaluate(define(bindFacts(facts)));
+  };
+}
+
 /**
  * Evaluates a policy's `variables`. Each may use those before it; one whose expression fails is
  * absent.
  */
-export function definitionsOf(variables: readonly Variable[]) {
+function definitionsOf(variables: readonly Variable[]) {
   const compiled = variables.map(({ name, expression }) => {
     return { name, evaluate: compileExpression(expression) };
   });
-  return (facts: RequestFacts): ReadonlyMap<string, unknown> => {
+  return (facts: BoundFacts): BoundFacts => {
     const values = new Map<string, unknown>();
+    const withVariables = { ...facts, variables: values };
     for (const { name, evaluate } of compiled) {
-      const outcome = evaluate(seen(facts, values));
+      const outcome = evaluate(withVariables);
       if (outcome.kind === 'value') values.set(name, outcome.value);
     }
-    return values;
+    return withVariables;
   };
 }
 

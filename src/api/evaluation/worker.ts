@@ -1,0 +1,65 @@
+/** The worker side of thread.ts: receives a task as JSON, and replies with its result. */
+
+import { type MessagePort, parentPort, receiveMessageOnPort } from 'node:worker_threads';
+import { messageOf } from '../../lib/errors.ts';
+import { parseJson } from '../../lib/exact-json.ts';
+import { invariant } from '../../lib/invariant.ts';
+import type { AskPermission } from '../../resources/cel/authorizer.ts';
+import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
+import type { FieldError } from '../../resources/types.ts';
+import { COMPILERS, runValidator, type Task } from './tasks.ts';
+import type { Reply, WorkerMessage } from './thread.ts';
+
+/** The event loop has to decode them all. */
+const ERRORS_MAX = 10_000;
+
+const port = parentPort as MessagePort;
+const send = (message: WorkerMessage): void => port.postMessage(message);
+
+port.on('message', async (text: string) => {
+  try {
+    send({ value: await run(parseJson(text) as Task) });
+  } catch (error) {
+    send({ error: messageOf(error) });
+  }
+});
+
+async function run(task: Task): Promise<unknown> {
+  if (task.do !== 'expressions') return (await validate(task)).slice(0, ERRORS_MAX);
+  return COMPILERS[task.compiler](task.source as never)({ ...task.facts, ask } as never);
+}
+
+/** Kinds are loaded on demand: all of them take longer than most tasks. */
+async function validate(
+  task: Exclude<Task, { do: 'expressions' }>,
+): Promise<readonly FieldError[]> {
+  switch (task.do) {
+    case 'definition': {
+      const { validateDefinition } = await import('../../resources/apiextensions/validate.ts');
+      return validateDefinition(task.definition as CustomResourceDefinition);
+    }
+    case 'custom': {
+      const { customKind } = await import('../../resources/custom/kind.ts');
+      const { definition, version, schema } = task.source;
+      const kind = customKind(definition, version, () => schema);
+      return runValidator(kind, task.validation);
+    }
+    case 'built-in': {
+      const { createKindRegistry } = await import('../../resources/registry.ts');
+      const { group, version, plural } = task.resource;
+      const found = createKindRegistry().byGroupVersionResource(group, version, plural);
+      invariant(found !== undefined, 'both threads have the same built-in kinds', task.resource);
+      return runValidator(found.served?.validators ?? found.kind, task.validation);
+    }
+  }
+}
+
+/** CEL is synchronous, and the authorizer lives on the event loop: sleep until it has decided. */
+const ask: AskPermission = (question) => {
+  const answered = new Int32Array(new SharedArrayBuffer(4));
+  send({ question, answered });
+  Atomics.wait(answered, 0, 0);
+  const reply = receiveMessageOnPort(port)?.message as Reply;
+  if ('error' in reply) throw new Error(reply.error);
+  return reply.value as ReturnType<AskPermission>;
+};

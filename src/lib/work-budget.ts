@@ -1,0 +1,68 @@
+/**
+ * A budget for synchronous work whose size a user controls: schemas, patterns, CEL. The work
+ * announces its steps with `spend`; under `withinBudget` it is abandoned when it gets too long, and
+ * the caller repeats it in a worker thread. So the work must have no effects but on caches.
+ */
+
+export type Attempt<T> =
+  | { readonly kind: 'done'; readonly value: T }
+  /** The time is over. With warm caches, another attempt may succeed. */
+  | { readonly kind: 'out-of-time' }
+  /** One operation that cannot be interrupted might take longer than the whole budget. */
+  | { readonly kind: 'too-large' };
+
+type Budget = {
+  readonly isTimeOver: () => boolean;
+  stepsUntilCheck: number;
+  exceeded?: 'out-of-time' | 'too-large';
+};
+
+/** A step is some 50 ns: about 15 ms. */
+const OPERATION_STEPS_MAX = 300_000;
+/** Reading the time costs as much as twenty steps. */
+const STEPS_PER_CHECK = 1_000;
+/** Allocated once: CEL catches errors, so that it may be thrown many times. */
+const EXCEEDED = new Error('the budget on the event loop is exceeded');
+
+/** Of the running work; being synchronous, there is one at a time. */
+let running: Budget | undefined;
+
+/**
+ * Runs `work` until `isTimeOver`. Once the budget is exceeded, the work's result or error is
+ * discarded, so it may catch what `spend` throws. Otherwise rethrows its errors.
+ */
+export function withinBudget<T>(work: () => T, isTimeOver: () => boolean): Attempt<T> {
+  const budget: Budget = { isTimeOver, stepsUntilCheck: STEPS_PER_CHECK };
+  running = budget;
+  try {
+    const value = work();
+    if (budget.exceeded === undefined) return { kind: 'done', value };
+  } catch (error) {
+    if (budget.exceeded === undefined) throw error;
+  } finally {
+    running = undefined;
+  }
+  return { kind: budget.exceeded };
+}
+
+/** Announces an operation of at most `steps`. Returns false if it must not run. */
+export function maySpend(steps: number): boolean {
+  if (running === undefined) return true;
+  running.stepsUntilCheck -= steps;
+  if (running.stepsUntilCheck > 0) return true;
+  if (steps > OPERATION_STEPS_MAX) running.exceeded ??= 'too-large';
+  else if (running.exceeded === undefined && running.isTimeOver()) running.exceeded = 'out-of-time';
+  if (running.exceeded !== undefined) return false;
+  running.stepsUntilCheck = STEPS_PER_CHECK;
+  return true;
+}
+
+/** As `maySpend`, but throws if the operation must not run. */
+export function spend(steps: number): void {
+  if (!maySpend(steps)) throw EXCEEDED;
+}
+
+/** True under `withinBudget`; elsewhere, estimates of steps need not be made. */
+export function hasBudget(): boolean {
+  return running !== undefined;
+}
