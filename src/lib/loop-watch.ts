@@ -2,14 +2,14 @@
  * The watchdog of an event loop. A stalled loop answers no request, and other metrics do not
  * explain it: CPU time looks like work. Each loop beats, 20 times a second while it is busy; a late
  * beat shows how long the stall was, and whether the thread computed, was blocked or had no
- * processor. Loops of one process watch each other (`loop-beats.ts`): when one is silent, another
+ * processor. The two loops watch each other (`loop-beats.ts`): when one is silent, the other
  * samples its stack (`loop-samples.ts`).
  *
  * Alternatives, measured on Node 24 with a node's code loaded: V8's CPU profiler, running all the
  * time so that it can be read after a stall, costs an idle process 0.2 to 0.9 % of a core and 5
  * MiB, and stops it for 80 to 250 ms at each start; a debugger's pause first receives every script.
  * Beats of an idle loop cost a fifth of prom-client's event loop lag metric, a sample 0.1 ms of a
- * stall. A thread only for sampling costs 8 MiB: it exists only while no other loop is watched.
+ * stall. A thread only for sampling would cost 8 MiB.
  *
  * Limits: a stall is measured to within one beat; the first after an idle time may go unnoticed
  * below 300 ms, and unsampled below 500. A sample is taken when native code returns (JSON.parse,
@@ -18,9 +18,9 @@
 
 import { threadId } from 'node:worker_threads';
 import type { Logger } from './logger.ts';
-import { LoopBeats } from './loop-beats.ts';
+import { BEAT_MS, LoopBeats, type LoopName } from './loop-beats.ts';
 import { LoopMeter } from './loop-meter.ts';
-import { LoopSamples } from './loop-samples.ts';
+import { LoopSampler, LoopSamples } from './loop-samples.ts';
 import {
   detectStall,
   type Gap,
@@ -30,14 +30,14 @@ import {
   StallLimiter,
   summarize,
 } from './loop-stall.ts';
-import { BEAT_MS, beatOf, LoopWitness, WitnessThread } from './loop-witness.ts';
 import { Histogram, type Registry } from './metrics.ts';
 
 export type LoopWatchComponents = { readonly log: Logger; readonly metrics: Registry };
 
 export type LoopWatchOptions = {
-  /** Name of the loop in the log and in metrics: one of a few fixed words. */
-  readonly name: string;
+  readonly name: LoopName;
+  /** From `createBeatTable`; the same for both loops. */
+  readonly beats: SharedArrayBuffer;
 };
 
 export interface LoopWatch {
@@ -64,7 +64,11 @@ export type StallFacts = {
 /** The shortest stall that is logged and counted. */
 const STALL_MS = 100;
 /** A loop that is busy for a smaller share of its time counts as idle. */
-const WORKING_SHARE = 0.1;
+const BUSY_SHARE = 0.1;
+/** A loop that is overdue by more is sampled: early enough for a stall of 100 ms. */
+const OVERDUE_MS = 10;
+/** Interval between samples: short at first, longer during a long stall. */
+const SAMPLE_MS = { first: 10, most: 250, growth: 1.05 };
 const METRIC = 'skein_event_loop_stall_seconds';
 const WHY: Readonly<Record<StallCause, string>> = {
   code: 'while it ran code',
@@ -73,10 +77,7 @@ const WHY: Readonly<Record<StallCause, string>> = {
   paused: 'because the process or the machine was paused',
 };
 
-/**
- * Watches the event loop of the calling thread until stopped: once per thread, in the main thread
- * first. Does not keep the process alive.
- */
+/** Watches the event loop of the calling thread until stopped. Does not keep the process alive. */
 export function watchLoop(components: LoopWatchComponents, options: LoopWatchOptions): LoopWatch {
   return new Watch(components, options);
 }
@@ -85,27 +86,27 @@ class Watch implements LoopWatch {
   readonly #log: Logger;
   readonly #name: string;
   readonly #seconds: Histogram;
-  readonly #beats = LoopBeats.take(threadId);
+  readonly #beats: LoopBeats;
   readonly #samples = new LoopSamples();
   readonly #limiter = new StallLimiter();
   readonly #meter = new LoopMeter(STALL_MS);
-  readonly #witness = new LoopWitness(this.#beats);
-  readonly #thread = new WitnessThread(this.#beats);
+  /** Present while the other loop stalls. */
+  #sampling: { readonly sampler: LoopSampler; readonly timer: NodeJS.Timeout } | undefined;
   #timer: NodeJS.Timeout;
-  #intervalMs: number = BEAT_MS.working;
+  #intervalMs: number = BEAT_MS.busy;
 
-  constructor({ log, metrics }: LoopWatchComponents, { name }: LoopWatchOptions) {
+  constructor({ log, metrics }: LoopWatchComponents, { name, beats }: LoopWatchOptions) {
     this.#log = log;
     this.#name = name;
     this.#seconds = stallHistogram(metrics);
-    this.#timer = this.#beatIn(BEAT_MS.working);
+    this.#beats = new LoopBeats(beats, { name, threadId });
+    this.#timer = this.#beatIn(this.#beats.beat(true));
   }
 
   stop(): void {
     clearTimeout(this.#timer);
-    this.#thread.stop();
-    this.#witness.stop();
-    this.#beats.release();
+    this.#stopSampling();
+    this.#beats.stop();
     this.#samples.close();
     this.#meter.close();
   }
@@ -119,13 +120,31 @@ class Watch implements LoopWatch {
     const gap = this.#meter.read();
     const samples = this.#samples.take();
     const intervalMs = this.#intervalMs;
-    const works = gap.wallMs - gap.idleMs > gap.wallMs * WORKING_SHARE;
-    this.#timer = this.#beatIn(beatOf(this.#beats, works));
+    const busy = gap.wallMs - gap.idleMs > gap.wallMs * BUSY_SHARE;
+    this.#timer = this.#beatIn(this.#beats.beat(busy));
     const limits = { intervalMs, limitMs: STALL_MS, sampled: samples.length > 0 };
     const stall = detectStall(gap, limits);
     if (stall !== undefined) this.#report(stall, gap, samples);
-    this.#witness.look();
-    this.#thread.startOrStop();
+    if (this.#sampling === undefined) this.#sampleOther(SAMPLE_MS.first);
+  }
+
+  /** Samples the stack of the other loop for as long as it stalls. */
+  #sampleOther(waitMs: number): void {
+    const thread = this.#beats.stalledThread(OVERDUE_MS);
+    if (thread === undefined) {
+      this.#stopSampling();
+      return;
+    }
+    const sampler = this.#sampling?.sampler ?? new LoopSampler(thread);
+    void sampler.sample();
+    const next = () => this.#sampleOther(Math.min(SAMPLE_MS.most, waitMs * SAMPLE_MS.growth));
+    this.#sampling = { sampler, timer: setTimeout(next, waitMs).unref() };
+  }
+
+  #stopSampling(): void {
+    clearTimeout(this.#sampling?.timer);
+    this.#sampling?.sampler.close();
+    this.#sampling = undefined;
   }
 
   #report({ stallMs, cause }: Stall, { cpuMs, waitedMs }: Gap, samples: readonly Sample[]): void {
@@ -146,10 +165,7 @@ class Watch implements LoopWatch {
   }
 }
 
-/** Loops of one thread share the registry, and so this histogram. */
 function stallHistogram(metrics: Registry): Histogram {
-  const existing = metrics.getSingleMetric(METRIC);
-  if (existing instanceof Histogram) return existing;
   return new Histogram({
     name: METRIC,
     help: `How long event loops stood still, from ${STALL_MS} ms on, by loop and cause.`,

@@ -8,6 +8,7 @@ import type { Consensus, StateMachine } from '../consensus/types.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
+import { createBeatTable } from '../lib/loop-beats.ts';
 import { ThreadCalls } from '../lib/thread-calls.ts';
 import { threadPort } from '../lib/thread-port.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
@@ -26,6 +27,8 @@ export interface ConsensusThread {
    * then.
    */
   readonly failed: Promise<unknown>;
+  /** The table by which the event loops of both threads watch each other. */
+  readonly beats: SharedArrayBuffer;
   startMesh(settings: MeshStart): Promise<RelayedMesh>;
   /**
    * Joins the Raft group; the mesh must be running. Rejects with data-damaged if the log is
@@ -51,7 +54,8 @@ export interface ConsensusThread {
 export function startConsensusThread(options: ConsensusThreadOptions): ConsensusThread {
   const { log, logLevel, logBindings = {} } = options;
   const { port1, port2 } = new MessageChannel();
-  const data: WorkerData = { port: port2, log: { level: logLevel, bindings: logBindings } };
+  const beats = createBeatTable();
+  const data: WorkerData = { port: port2, beats, log: { level: logLevel, bindings: logBindings } };
   const worker = new Worker(new URL('./consensus-worker.ts', import.meta.url), {
     name: 'consensus',
     workerData: data,
@@ -79,6 +83,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
   });
   return {
     failed: failed.promise,
+    beats,
     startMesh: async (settings) => {
       const self = (await calls.call('start.mesh', [settings])) as MeshSelf;
       return new RelayedMesh(calls, log, self);

@@ -31,6 +31,7 @@ import { releaseLoadingMemory } from './machine/release-memory.ts';
 
 export type WorkerData = {
   readonly port: MessagePort;
+  readonly beats: SharedArrayBuffer;
   readonly log: { readonly level: LogLevel; readonly bindings: object };
 };
 
@@ -58,7 +59,7 @@ export type ConsensusStart = Pick<ConsensusOptions, 'bootstrap' | 'reads' | 'sna
   readonly votersMax?: number | undefined;
 };
 
-const { port, log } = workerData as WorkerData;
+const { port, beats, log } = workerData as WorkerData;
 const logger = createLogger(log.level, log.bindings);
 const random = entropyRandom();
 const metrics = new Registry();
@@ -69,7 +70,7 @@ const calls = new ThreadCalls(threadPort(port), (error, method) => {
 releaseLoadingMemory(logger);
 // A missing permission was logged by the main thread.
 raiseThreadPriority();
-watchLoop({ log: logger, metrics }, { name: 'consensus' });
+watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
 let zones: ReadonlyMap<string, { readonly zone: string | undefined }> = new Map();
 

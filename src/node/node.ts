@@ -76,7 +76,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   };
   const failed = Promise.withResolvers<Error>();
   const stops = new StopList(log, shared.clock);
-  const loopWatch = watchLoop(shared, { name: 'api' });
+  const loopWatch = watchLoop(shared, { name: 'api', beats: options.thread.beats });
   stops.add('event loop watch', async () => loopWatch.stop());
   const removal = new AbortController();
   const onRemoved = (error: SkeinError) => removal.abort(error);

@@ -5,8 +5,9 @@
  */
 
 import { createInterface } from 'node:readline';
-import { isMainThread, parentPort, Worker } from 'node:worker_threads';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import type { Logger } from '../../src/lib/logger.ts';
+import { createBeatTable } from '../../src/lib/loop-beats.ts';
 import { watchLoop } from '../../src/lib/loop-watch.ts';
 import { Registry } from '../../src/lib/metrics.ts';
 
@@ -31,9 +32,10 @@ function waitForLong(): void {
 }
 
 const metrics = new Registry();
-watchLoop({ log, metrics }, { name: isMainThread ? 'api' : 'consensus' });
+const beats = isMainThread ? createBeatTable() : (workerData as SharedArrayBuffer);
+watchLoop({ log, metrics }, { name: isMainThread ? 'api' : 'consensus', beats });
 if (isMainThread) {
-  const worker = new Worker(new URL(import.meta.url));
+  const worker = new Worker(new URL(import.meta.url), { workerData: beats });
   worker.on('message', (line: object) => process.stdout.write(`${JSON.stringify(line)}\n`));
   createInterface(process.stdin).on('line', async (line) => {
     if (line === 'consensus compute') worker.postMessage('compute');
