@@ -168,7 +168,7 @@ async function sendAnswer(
   if (statusCode < 200) throw new Error(`it answered with status ${statusCode}`);
   const headers = responseHeaders(answer, base);
   const site = { base, host: request.headers.host };
-  const page = request.method === 'HEAD' ? undefined : rewriteLinks(answer, site);
+  const page = request.method === 'HEAD' ? undefined : await rewriteLinks(answer, site);
   if (page !== undefined) {
     delete headers['content-length'];
     delete headers['content-encoding'];

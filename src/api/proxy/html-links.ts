@@ -6,7 +6,6 @@
 import type { IncomingMessage } from 'node:http';
 import { PassThrough, pipeline, type Readable } from 'node:stream';
 import { createBrotliDecompress, createGunzip, createInflate } from 'node:zlib';
-import { RewritingStream } from 'parse5-html-rewriting-stream';
 
 const URL_ATTRIBUTES =
   /^(action|background|cite|classid|codebase|data|formaction|href|icon|longdesc|manifest|poster|profile|src|usemap)$/;
@@ -38,11 +37,16 @@ export type Site = {
  * The decompressed page of `answer` with its links below `site`; undefined if it is not HTML, or in
  * an unknown encoding.
  */
-export function rewriteLinks(answer: IncomingMessage, site: Site): Readable | undefined {
+export async function rewriteLinks(
+  answer: IncomingMessage,
+  site: Site,
+): Promise<Readable | undefined> {
   const { 'content-type': type = '', 'content-encoding': encoding = '' } = answer.headers;
   if (!/^text\/html\b/i.test(type)) return undefined;
   const decoder = DECODERS[encoding.toLowerCase() as keyof typeof DECODERS];
   if (decoder === undefined) return undefined;
+  // On first use: few nodes ever proxy a page.
+  const { RewritingStream } = await import('parse5-html-rewriting-stream');
   const page = new RewritingStream();
   page.on('startTag', ({ attrs, sourceCodeLocation }, raw) => {
     const tag = sourceCodeLocation as TagPlace | undefined;
