@@ -13,6 +13,7 @@ import { ThreadCalls } from '../lib/thread-calls.ts';
 import { threadPort } from '../lib/thread-port.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
+import { releaseMemory } from './machine/release-memory.ts';
 
 export type ConsensusThreadOptions = {
   readonly log: Logger;
@@ -43,6 +44,8 @@ export interface ConsensusThread {
   tellZones(zones: Zones): void;
   /** Returns its metrics as Prometheus text. */
   metrics(): Promise<string>;
+  /** Shrinks the heaps of both threads. Never rejects. */
+  releaseHeaps(): Promise<void>;
   /** Stops the thread; consensus and mesh must be stopped, or not started. */
   stop(): Promise<void>;
 }
@@ -96,6 +99,10 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
     },
     tellZones: (zones) => calls.tell('zones', zones),
     metrics: async () => (await calls.call('metrics', [])) as string,
+    releaseHeaps: () => {
+      calls.tell('memory.release');
+      return releaseMemory({ clock, log });
+    },
     stop: async () => {
       stopping = true;
       calls.end();

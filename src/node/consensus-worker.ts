@@ -4,6 +4,7 @@
  * consensus-thread.ts starts it.
  */
 
+import { flushCompileCache } from 'node:module';
 import { type MessagePort, workerData } from 'node:worker_threads';
 import { createConsensus } from '../consensus/consensus.ts';
 import { observeGroupCommits } from '../consensus/consensus-metrics.ts';
@@ -27,7 +28,7 @@ import { createMesh, type MeshNode } from '../mesh/mesh.ts';
 import { relayMesh } from '../mesh/relay/mesh-relay.ts';
 import type { MeshSelf } from '../mesh/relay/relayed-mesh.ts';
 import { unusable } from './disk/data-dir.ts';
-import { releaseLoadingMemory } from './machine/release-memory.ts';
+import { releaseMemory } from './machine/release-memory.ts';
 
 export type WorkerData = {
   readonly port: MessagePort;
@@ -67,7 +68,7 @@ const calls = new ThreadCalls(threadPort(port), (error, method) => {
   logger.error({ method, error }, 'a message of the other thread could not be handled');
 });
 // Now, before this thread has heartbeats to serve.
-releaseLoadingMemory(logger);
+flushCompileCache();
 // A missing permission was logged by the main thread.
 raiseThreadPriority();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
@@ -122,6 +123,7 @@ calls.serve('start.consensus', async ([settings]) => {
   }
   relayConsensus(member, calls);
 });
+calls.hear('memory.release', () => void releaseMemory({ clock, log: logger }));
 calls.serve('metrics', () => metrics.metrics());
 
 function tellFatal(error: unknown): void {

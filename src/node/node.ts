@@ -5,6 +5,7 @@
  * return.
  */
 
+import { flushCompileCache } from 'node:module';
 import { checkSocketPath } from '../control/server.ts';
 import { systemClock } from '../lib/clock.ts';
 import { forbidCoreDumps } from '../lib/core-dumps.ts';
@@ -23,7 +24,6 @@ import { checkPorts } from './machine/free-ports.ts';
 import { keepIdleMemoryLow } from './machine/idle-memory.ts';
 import { raiseOwnPriority } from './machine/own-priority.ts';
 import { checkPrerequisites } from './machine/prerequisites.ts';
-import { keepCompiledCode, releaseStartupMemory } from './machine/release-memory.ts';
 import { type Shared, startServices } from './services.ts';
 import { rehearse } from './serving/rehearsal.ts';
 import type { NodeConfig, SettingKey } from './settings/settings.ts';
@@ -64,7 +64,9 @@ const SETTLED_MS = 5000;
 export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
   const { log, signal } = options;
   if (!forbidCoreDumps()) log.warn({}, 'a crash may leave a core file, with secrets in it');
-  keepCompiledCode();
+  // Node saves compiled code at an orderly exit only; without it the next start loads TypeScript's
+  // compiler, some 10 MiB for each thread.
+  flushCompileCache();
   await checkPrerequisites(config);
   const shared: Shared = {
     clock: systemClock,
@@ -98,17 +100,17 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   removal.signal.addEventListener('abort', () => {
     void endAsRemoved().finally(() => failed.resolve(removal.signal.reason));
   });
-  stops.add('settling', settle(shared));
+  stops.add('settling', settle(shared, options.thread));
   log.info({ api: `https://${config.advertiseAddress}:${config.apiPort}` }, 'the node is up');
   return { failed: failed.promise, stop: () => stops.run() };
 }
 
 /** After the start: warms up the API's code, then releases memory. Returns what stops it. */
-function settle(shared: Shared): () => Promise<void> {
+function settle(shared: Shared, thread: ConsensusThread): () => Promise<void> {
   const { clock, log } = shared;
   const ended = new AbortController();
   const upMs = clock.monotonicMs();
-  const release = () => void releaseStartupMemory(shared);
+  const release = () => void thread.releaseHeaps();
   let timer = clock.after(REHEARSAL_DELAY_MS, async () => {
     await rehearse(shared, { signal: ended.signal }).catch((error: unknown) => {
       log.debug({ error: messageOf(error) }, "the API's code could not be warmed up");
@@ -151,7 +153,13 @@ async function start(config: NodeConfig, starting: Starting): Promise<void> {
   stops.add('mesh', () => core.mesh.stop());
   stops.add('consensus', () => core.consensus.stop());
   stops.add('disk space', async () => core.freeSpace.stop());
-  const endIdleMemory = keepIdleMemoryLow({ ...shared, history: core.state });
+  const endIdleMemory = keepIdleMemoryLow({
+    clock: shared.clock,
+    log: shared.log,
+    history: core.state,
+    consensus: core.consensus,
+    releaseHeaps: thread.releaseHeaps,
+  });
   stops.add('memory of an idle node', async () => endIdleMemory());
   const membership = startMembership({
     ...shared,

@@ -9,7 +9,8 @@ import type { ThreadCalls } from '../../lib/thread-calls.ts';
 import type { StoredEntries } from '../stored-entries.ts';
 import type { CommittedEntry, LeanData, OnLean, SnapshotSource, StateMachine } from '../types.ts';
 
-/** Bytes of recently applied entries kept in memory, for members that lag a little. */
+/** Recently applied entries kept in memory, for members that lag a little. */
+const RECENT_ENTRIES = 2048;
 const RECENT_BYTES = 4 * 1024 * 1024;
 /** Interval of probes whether the other thread answers. */
 const PROBE_MS = 500;
@@ -56,7 +57,8 @@ export class MachineRelay implements StateMachine {
     }
     let released = 0;
     for (const { entry, data } of this.#recent) {
-      if (this.#recentBytes <= RECENT_BYTES) break;
+      const left = this.#recent.length - released;
+      if (left <= RECENT_ENTRIES && this.#recentBytes <= RECENT_BYTES) break;
       onLean(entry, data);
       this.#recentBytes -= data.length;
       released++;

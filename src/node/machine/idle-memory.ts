@@ -1,73 +1,86 @@
 /**
- * Releases memory after a busy time. The window of events shrinks by age, even without writes; then
- * the heap is mostly garbage, which V8 would keep until memory is requested. First V8 is made to
- * mark incrementally; the remaining work is short enough for one full collection.
+ * Releases memory after a busy time: expired events of the watch window, parsed objects, the Raft
+ * log before a new snapshot, and then the garbage of both threads.
  */
 
+import type { Consensus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { forgetParsed } from '../../store/stored-version.ts';
-import { releaseStartupMemory } from './release-memory.ts';
+import { residentMib } from './release-memory.ts';
 
 export type IdleMemoryComponents = {
   readonly clock: Clock;
   readonly log: Logger;
   /** Drops expired events. */
   readonly history: { dropOld(): void };
+  readonly consensus: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
+  /** Collects the garbage of both threads. */
+  readonly releaseHeaps: () => Promise<void>;
 };
 
-const LOOK_MS = 30_000;
-/** Share of its time that the event loop is busy on a node in use, and on an idle one. */
-const SHARE = { busy: 0.3, calm: 0.1 };
+/** One measurement: the event loop's utilization since the last, 0 to 1, and resident memory. */
+export type Usage = { readonly utilization: number; readonly residentMib: number };
+
+const SAMPLE_MS = 30_000;
+const IDLE_UTILIZATION = 0.1;
 /** By then the events of the busy time have expired, if the window has its default age. */
-const CALM_LOOKS = 22;
-/**
- * V8 starts marking after this much external memory was allocated; it is never written, so it costs
- * no physical memory.
- */
-const PRESSURE_BYTES = 96 * 1024 ** 2;
-const MARKED_MS = 10_000;
+const IDLE_SAMPLES = 22;
+/** Less growth since the last release is not worth another. */
+const GROWTH_MIB = 8;
+/** A shorter log is not worth a snapshot. */
+const LOG_ENTRIES_MIN = 5000;
 
-/**
- * Decides when to release memory: once, when an event loop that was busy has been idle for long
- * enough.
- */
+/** Decides when to release memory: it has grown, and the event loop has been idle for long. */
 export class IdleDetector {
-  #worked = false;
-  #calm = 0;
+  /** The least memory since the last release. Zero at first: a start replays the log. */
+  #lowestMib = 0;
+  #idleSamples = 0;
 
-  /** @param share of the time since the last call in which the event loop was busy, 0 to 1. */
-  look(share: number): boolean {
-    if (share >= SHARE.busy) this.#worked = true;
-    this.#calm = share < SHARE.calm ? this.#calm + 1 : 0;
-    if (!this.#worked || this.#calm < CALM_LOOKS) return false;
-    this.#worked = false;
+  isDue({ utilization, residentMib }: Usage): boolean {
+    this.#lowestMib = Math.min(this.#lowestMib, residentMib);
+    this.#idleSamples = utilization < IDLE_UTILIZATION ? this.#idleSamples + 1 : 0;
+    if (this.#idleSamples < IDLE_SAMPLES || residentMib < this.#lowestMib + GROWTH_MIB)
+      return false;
+    this.#lowestMib = residentMib;
+    this.#idleSamples = 0;
     return true;
   }
 }
 
 /** Releases memory after busy times until the returned function is called. */
-export function keepIdleMemoryLow({ clock, log, history }: IdleMemoryComponents): () => void {
-  const calm = new IdleDetector();
-  let before = performance.eventLoopUtilization();
-  const look = () => {
+export function keepIdleMemoryLow(
+  components: IdleMemoryComponents,
+  measure = usageMeter(),
+): () => void {
+  const { clock, log, history } = components;
+  const idle = new IdleDetector();
+  const sample = () => {
+    timer = clock.after(SAMPLE_MS, sample);
     history.dropOld();
-    const now = performance.eventLoopUtilization();
-    const { utilization } = performance.eventLoopUtilization(now, before);
-    before = now;
-    const due = calm.look(utilization);
-    if (due) askForMemory();
-    timer = due ? clock.after(MARKED_MS, release) : clock.after(LOOK_MS, look);
+    if (!idle.isDue(measure())) return;
+    release(components).catch((error: unknown) => {
+      log.debug({ error: messageOf(error) }, 'memory of an idle node could not be released');
+    });
   };
-  const release = () => {
-    void releaseStartupMemory({ clock, log });
-    timer = clock.after(LOOK_MS, look);
-  };
-  let timer = clock.after(LOOK_MS, look);
+  let timer = clock.after(SAMPLE_MS, sample);
   return () => timer.cancel();
 }
 
-function askForMemory(): void {
+async function release({ consensus, releaseHeaps }: IdleMemoryComponents): Promise<void> {
   forgetParsed();
-  void new ArrayBuffer(PRESSURE_BYTES);
+  const { applied } = consensus.status();
+  const { entry = applied } = await consensus.oldestStored();
+  if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
+  await releaseHeaps();
+}
+
+function usageMeter(): () => Usage {
+  let before = performance.eventLoopUtilization();
+  return () => {
+    const { utilization } = performance.eventLoopUtilization(before);
+    before = performance.eventLoopUtilization();
+    return { utilization, residentMib: residentMib() };
+  };
 }

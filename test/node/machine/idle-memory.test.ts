@@ -1,37 +1,74 @@
 /** Memory after a busy time, and when it is released. */
 
 import t from 'tap';
+import type { LogIndex } from '../../../raft/types.ts';
+import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { IdleDetector, keepIdleMemoryLow } from '../../../src/node/machine/idle-memory.ts';
 
-const looks = (calm: IdleDetector, share: number, count: number) =>
-  Array.from({ length: count }, () => calm.look(share)).filter(Boolean).length;
-
 t.test(
-  'memory: given back once after each busy time, when it has been calm for long',
+  'memory: released once after it has grown, when the node has been idle for long',
   async (t) => {
-    const calm = new IdleDetector();
-    t.equal(looks(calm, 0.02, 100), 0, 'a node that never worked has nothing to give');
-    t.equal(looks(calm, 0.8, 5), 0);
-    t.equal(looks(calm, 0.02, 21), 0);
-    t.equal(looks(calm, 0.15, 1), 0, 'a little work begins the calm anew');
-    t.equal(looks(calm, 0.02, 21), 0);
-    t.equal(looks(calm, 0.02, 1), 1);
-    t.equal(looks(calm, 0.02, 100), 0);
+    const idle = new IdleDetector();
+    const releases = (samples: number, utilization: number, residentMib: number) =>
+      Array.from({ length: samples }, () => idle.isDue({ utilization, residentMib })).filter(
+        Boolean,
+      ).length;
+    t.equal(releases(100, 0.02, 200), 1, 'once after the start');
+    t.equal(releases(100, 0.02, 150), 0, 'not without growth');
+    t.equal(releases(5, 0.8, 400), 0);
+    t.equal(releases(21, 0.02, 400), 0);
+    t.equal(releases(1, 0.15, 400), 0, 'a little work restarts the wait');
+    t.equal(releases(21, 0.02, 400), 0);
+    t.equal(releases(1, 0.02, 400), 1);
+    t.equal(releases(100, 0.02, 160), 0);
+    t.equal(releases(100, 0.02, 190), 1, 'a follower grows without ever being busy');
   },
 );
 
-t.test('memory: old events are dropped on a node where nothing is written', async (t) => {
+/** An idle node whose log holds `entries`. */
+function idleNode(entries: number) {
   const clock = new VirtualClock();
-  let drops = 0;
-  const end = keepIdleMemoryLow({
-    ...{ clock, log: silentLogger },
-    history: { dropOld: () => void drops++ },
-  });
+  const node = { drops: 0, oldest: 1, oldestAtCollection: 0 };
+  const end = keepIdleMemoryLow(
+    {
+      clock,
+      log: silentLogger,
+      history: { dropOld: () => void node.drops++ },
+      consensus: {
+        status: () => ({ applied: entries }) as ConsensusStatus,
+        oldestStored: async () => ({ entry: node.oldest as LogIndex, snapshot: undefined }),
+        discardOld: async (upTo) => {
+          node.oldest = upTo + 1;
+        },
+      },
+      releaseHeaps: async () => {
+        node.oldestAtCollection = node.oldest;
+      },
+    },
+    () => ({ utilization: 0, residentMib: 300 }),
+  );
+  return { clock, node, end };
+}
+
+t.test('memory: old events are dropped on a node where nothing is written', async (t) => {
+  const { clock, node, end } = idleNode(10);
   clock.advance(60_000);
-  t.equal(drops, 2);
+  t.equal(node.drops, 2);
   end();
   clock.advance(60_000);
-  t.equal(drops, 2);
+  t.equal(node.drops, 2);
+});
+
+t.test('memory: a long log is compacted before the collection, a short one stays', async (t) => {
+  for (const [entries, oldest] of [
+    [40_000, 40_001],
+    [300, 1],
+  ] as const) {
+    const { clock, node } = idleNode(entries);
+    clock.advance(11 * 60_000);
+    await new Promise(setImmediate);
+    t.equal(node.oldestAtCollection, oldest);
+  }
 });
