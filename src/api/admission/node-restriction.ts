@@ -1,13 +1,19 @@
 /**
  * NodeRestriction: the checks of a node's writes that need the object: its own Node without changes
  * of taints, ownerReferences or restricted labels, mirror pods only, and only the status fields
- * that a node reports. The node authorizer does the rest.
+ * that a node reports. Unlike the node authorizer's limits, they hold whatever roles grant.
  */
 
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
-import type { Node, PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
+import type {
+  CertificateSigningRequest,
+  Node,
+  PersistentVolumeClaim,
+  Pod,
+} from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
+import { readCertificateRequest } from '../auth/certificate-requests.ts';
 import { nodeOf } from '../auth/nodes/authorizer.ts';
 import { referencesOf } from '../auth/nodes/pod-references.ts';
 import { findCurrent } from './look-up.ts';
@@ -18,18 +24,26 @@ import { refuse } from './types.ts';
 const OWN_LABELS =
   /^(kubernetes\.io\/(hostname|arch|os)|beta\.kubernetes\.io\/(arch|os|instance-type)|(topology|failure-domain\.beta)\.kubernetes\.io\/(region|zone)|node\.kubernetes\.io\/.+|kubelet\.kubernetes\.io\/.+)$/;
 const RESERVED = /(^|\.)(kubernetes|k8s)\.io\//;
+const KUBELET_SIGNERS = [
+  'kubernetes.io/kube-apiserver-client-kubelet',
+  'kubernetes.io/kubelet-serving',
+];
 
 type Check = (request: AdmissionRequest, node: string) => void | Promise<void>;
 
 /** Checks by group, kind and subresource, and the operations that each applies to. */
 const CHECKS: Readonly<Record<string, readonly [Check, ...AdmissionRequest['operation'][]]>> = {
-  '/Node': [checkNode, 'create', 'update'],
+  '/Node': [checkNode, 'create', 'update', 'delete'],
   '/Node/status': [checkNode, 'update'],
-  '/Pod': [checkPod, 'create'],
+  '/Pod': [checkPod, 'create', 'update', 'delete'],
+  '/Pod/binding': [refusePodChange, 'create'],
+  '/Pod/ephemeralcontainers': [refusePodChange, 'update'],
+  '/Pod/resize': [refusePodChange, 'update'],
   '/Pod/status': [checkPodStatus, 'update'],
   '/PersistentVolumeClaim/status': [checkClaimStatus, 'update'],
-  'coordination.k8s.io/Lease': [checkOwnName, 'create'],
-  'storage.k8s.io/CSINode': [checkOwnName, 'create'],
+  'certificates.k8s.io/CertificateSigningRequest': [checkSigningRequest, 'create'],
+  'coordination.k8s.io/Lease': [checkOwnName, 'create', 'update', 'delete'],
+  'storage.k8s.io/CSINode': [checkOwnName, 'create', 'update', 'delete'],
 };
 
 export const nodeRestriction: AdmissionPlugin = {
@@ -50,16 +64,36 @@ function review(request: AdmissionRequest): void | Promise<void> {
 
 /** For kinds with one object per node. The authorizer sees no name when an object is created. */
 function checkOwnName(request: AdmissionRequest, node: string): void {
-  if (request.object.metadata.name === node) return;
+  const { name, namespace } = request.object.metadata;
   const { kind } = request.target.kind;
+  if (kind === 'Lease' && namespace !== 'kube-node-lease') {
+    refuse(request, 'can only access leases in the "kube-node-lease" system namespace');
+  }
+  if (name === node) return;
   const what = kind === 'Lease' ? 'node lease' : kind;
   refuse(request, `can only access ${what} with the same name as the requesting node`);
+}
+
+/** An approver that trusts nodes would otherwise give one the identity of another. */
+async function checkSigningRequest(request: AdmissionRequest, node: string): Promise<void> {
+  const { spec } = request.object as CertificateSigningRequest;
+  if (!KUBELET_SIGNERS.includes(spec.signerName)) return;
+  const pem = Buffer.from(spec.request, 'base64').toString();
+  const subject = await readCertificateRequest(pem).catch(() => undefined);
+  if (subject?.commonName === request.context.user.name) return;
+  refuse(request, `can only create a node CSR with CN=system:node:${node}`);
 }
 
 /** Labels decide which Services and policies select a pod. */
 function checkPodStatus(request: AdmissionRequest, node: string): void {
   const { metadata, status } = request.object as Pod;
   const old = request.old as Pod;
+  if (old.spec.nodeName !== node) {
+    refuse(
+      request,
+      `node "${node}" can only update pod status for pods with spec.nodeName set to itself`,
+    );
+  }
   if (!sameMeaning(metadata.labels ?? {}, old.metadata.labels ?? {})) {
     refuse(request, `node "${node}" cannot update labels through pod status`);
   }
@@ -87,6 +121,7 @@ function checkNode(request: AdmissionRequest, node: string): void {
   const old = request.old as Node | undefined;
   const { name, labels = {} } = object.metadata;
   if (name !== node) refuse(request, `node "${node}" is not allowed to modify node "${name}"`);
+  if (request.operation === 'delete') return;
   if (old !== undefined && !sameMeaning(object.spec?.taints, old.spec?.taints)) {
     refuse(request, `node "${node}" is not allowed to modify taints`);
   }
@@ -106,7 +141,19 @@ function checkNode(request: AdmissionRequest, node: string): void {
   }
 }
 
-async function checkPod(request: AdmissionRequest, node: string): Promise<void> {
+/** An eviction is checked as the delete that it makes. */
+function checkPod(request: AdmissionRequest, node: string): void | Promise<void> {
+  if (request.operation === 'create') return checkMirrorPod(request, node);
+  if (request.operation === 'update') refusePodChange(request, node);
+  if ((request.object as Pod).spec.nodeName === node) return;
+  refuse(request, `node "${node}" can only delete pods with spec.nodeName set to itself`);
+}
+
+function refusePodChange(request: AdmissionRequest, node: string): never {
+  refuse(request, `node "${node}" can only change the status of pods`);
+}
+
+async function checkMirrorPod(request: AdmissionRequest, node: string): Promise<void> {
   const pod = request.object as Pod;
   if (pod.metadata.annotations?.[MIRROR_ANNOTATION] === undefined) {
     refuse(
@@ -118,10 +165,23 @@ async function checkPod(request: AdmissionRequest, node: string): Promise<void> 
     refuse(request, `node "${node}" can only create pods with spec.nodeName set to itself`);
   }
   await checkOwner(request, node);
-  const needs = [...referencesOf(pod)].some((one) => !one.startsWith('serviceaccounts/'));
-  if (needs || (pod.spec.serviceAccountName ?? '') !== '') {
+  if (refersToObjects(pod)) {
     refuse(request, `node "${node}" can not create pods that reference other objects`);
   }
+}
+
+function refersToObjects(pod: Pod): boolean {
+  const { serviceAccountName = '', resourceClaims = [], volumes = [] } = pod.spec;
+  const sources = volumes.flatMap(({ projected }) => projected?.sources ?? []);
+  return (
+    serviceAccountName !== '' ||
+    resourceClaims.length > 0 ||
+    volumes.some(({ csi, glusterfs }) => csi ?? glusterfs) ||
+    sources.some(
+      (one) => one.serviceAccountToken ?? one.clusterTrustBundle ?? one.podCertificate,
+    ) ||
+    [...referencesOf(pod)].some((one) => !one.startsWith('serviceaccounts/'))
+  );
 }
 
 /** A mirror pod must be owned by its Node, by uid, so that it is deleted with it. */

@@ -59,6 +59,13 @@ export async function createToken(request: VerbRequest, body: unknown): Promise<
   const audiences = tokenRequest.spec?.audiences ?? [];
   const boundObject = boundObjectOf(verbs, namespace, tokenRequest);
   checkNode(request, account, { bound: boundObject, spec: tokenRequest.spec });
+  const pod =
+    boundObject?.kind === 'Pod' ? podAt(verbs.store, namespace, boundObject.name) : undefined;
+  if (pod !== undefined && (pod.spec.serviceAccountName || 'default') !== name) {
+    throw badRequest(
+      `cannot bind token for serviceaccount "${name}" to pod running with different serviceaccount name.`,
+    );
+  }
   const issued = await tokens.issue({
     namespace,
     serviceAccount: name,
@@ -66,7 +73,7 @@ export async function createToken(request: VerbRequest, body: unknown): Promise<
     audiences,
     expirationSeconds,
     ...(boundObject === undefined ? {} : { boundObject }),
-    ...nodeOfPod(verbs, namespace, boundObject),
+    ...nodeOfPod(verbs, pod),
   });
   const answer = {
     kind: 'TokenRequest',
@@ -149,14 +156,9 @@ function checkNode(
  * The node of the bound pod; undefined if the token is not bound to a pod, or the pod is not
  * scheduled.
  */
-function nodeOfPod(
-  { store }: ApiContext,
-  namespace: string,
-  bound: TokenRequest['boundObject'],
-): Pick<TokenRequest, 'node'> {
-  if (bound?.kind !== 'Pod') return {};
-  const pod = podAt(store, namespace, bound.name);
-  const name = pod?.spec.nodeName ?? '';
+function nodeOfPod({ store }: ApiContext, pod: Pod | undefined): Pick<TokenRequest, 'node'> {
+  if (pod === undefined) return {};
+  const name = pod.spec.nodeName ?? '';
   const node = store.get(objectKey({ group: '', plural: 'nodes', name }))?.object;
   const uid = (node as KubeObject | undefined)?.metadata.uid;
   return uid === undefined ? {} : { node: { name, uid } };

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { referencesOf } from '../../../src/api/auth/nodes/pod-references.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
+import { certificateRequest } from '../../support/certificate-request.ts';
 import { type Harness, startServer } from '../http/harness.ts';
 
 const API = '/api/v1/namespaces/default';
@@ -76,6 +77,10 @@ t.test('nodes: may read what their pods refer to, and nothing else', async (t) =
   });
   t.equal(await code(`${API}/pods/on-n1`), 200);
   t.equal(await code(`${API}/pods/on-n2`), 403);
+  const named = 'pods?fieldSelector=metadata.name%3D';
+  t.equal(await code(`${API}/${named}on-n1`), 200);
+  t.equal(await code(`/api/v1/${named}on-n2`), 403, 'not by name in all namespaces');
+  t.equal(await code(`${API}/${named}later`), 403, 'nor one that may come to another node');
   t.equal(await code(`${API}/secrets/of-n1`), 200);
   t.equal(await code(`${API}/secrets?fieldSelector=metadata.name%3Dof-n1`), 200);
   t.match(await server.ask(`${API}/secrets/of-n2`, { as }), {
@@ -211,6 +216,14 @@ t.test('nodes: a mirror pod is owned by its node, and refers to no API objects',
       post([owner], { imagePullSecrets: [{ name: 's' }] }),
     ],
     [/can not create pods that reference other objects$/, post([owner], { volumes })],
+    [
+      /reference other objects$/,
+      post([owner], { resourceClaims: [{ name: 'a', resourceClaimName: 'a' }] }),
+    ],
+    [
+      /reference other objects$/,
+      post([owner], { volumes: [{ name: 'v', csi: { driver: 'a.b' } }] }),
+    ],
   ];
   for (const [message, answer] of refusals) {
     t.match(await answer, { code: 403, body: { message } }, String(message));
@@ -225,5 +238,92 @@ t.test('nodes: a mirror pod is owned by its node, and refers to no API objects',
   t.match(await server.ask(`${API}/pods/on-n1`, { method: 'PATCH', body: changed, headers }), {
     code: 422,
     body: { message: /may not add mirror pod annotation/ },
+  });
+});
+
+t.test('nodes: no role lets them change the objects of other nodes', async (t) => {
+  const server = await start(t);
+  const rbac = '/apis/rbac.authorization.k8s.io/v1';
+  const metadata = { name: 'all' };
+  await server.create(`${rbac}/clusterroles`, {
+    metadata,
+    rules: [{ apiGroups: ['*'], resources: ['*'], verbs: ['*'] }],
+  });
+  await server.create(`${rbac}/clusterrolebindings`, {
+    metadata,
+    roleRef: { kind: 'ClusterRole', name: 'all' },
+    subjects: [{ kind: 'Group', name: 'system:nodes' }],
+  });
+  await server.createNamespace('kube-node-lease');
+  const leases = (namespace: string) =>
+    `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+  await server.create(leases('kube-node-lease'), { metadata: { name: 'n2' } });
+  await server.create('/apis/storage.k8s.io/v1/csinodes', {
+    metadata: { name: 'n2' },
+    spec: { drivers: [] },
+  });
+  const as = await server.user('system:node:n1', ['system:nodes']);
+  const code = async (method: string, path: string, body: object = {}) => {
+    const headers = {
+      'Content-Type': `application/${method === 'PATCH' ? 'merge-patch+' : ''}json`,
+    };
+    return (await server.ask(`${path}?dryRun=All`, { as, method, body, headers })).code;
+  };
+  const note = { metadata: { annotations: { a: 'b' } } };
+  for (const path of [
+    `${API}/pods/on-n2`,
+    '/api/v1/nodes/n2',
+    `${leases('kube-node-lease')}/n2`,
+    '/apis/storage.k8s.io/v1/csinodes/n2',
+  ]) {
+    t.same([await code('PATCH', path, note), await code('DELETE', path)], [403, 403], path);
+  }
+  t.equal(await code('PATCH', `${API}/pods/on-n2/status`, { status: { phase: 'Failed' } }), 403);
+  t.equal(await code('PATCH', `${API}/pods/on-n1`, note), 403, 'of its own pods only the status');
+  t.equal(await code('POST', leases('default'), { metadata: { name: 'n1' } }), 403);
+  const evict = (name: string) =>
+    code('POST', `${API}/pods/${name}/eviction`, { metadata: { name } });
+  t.same([await evict('on-n1'), await evict('on-n2')], [201, 403]);
+  await server.create(`${API}/pods`, { metadata: { name: 'free' }, spec: { containers: [image] } });
+  t.equal(
+    await code('POST', `${API}/pods/free/binding`, {
+      metadata: { name: 'free' },
+      target: { name: 'n1' },
+    }),
+    403,
+  );
+  t.equal(await code('DELETE', `${API}/pods/on-n1`), 200);
+});
+
+t.test('nodes: ask for kubelet certificates in their own name only', async (t) => {
+  const server = await start(t);
+  const as = await server.user('system:node:n1', ['system:nodes']);
+  const ask = async (name: string) => {
+    const request = await certificateRequest({
+      name: `system:node:${name}`,
+      groups: ['system:nodes'],
+    });
+    const spec = {
+      request,
+      signerName: 'kubernetes.io/kube-apiserver-client-kubelet',
+      usages: ['digital signature', 'client auth'],
+    };
+    return server.ask('/apis/certificates.k8s.io/v1/certificatesigningrequests', {
+      as,
+      method: 'POST',
+      body: { metadata: { name }, spec },
+    });
+  };
+  t.match(await ask('n1'), { code: 201 });
+  t.match(await ask('n2'), { code: 403, body: { message: /with CN=system:node:n1$/ } });
+});
+
+t.test('nodes: a token is bound only to a pod of its service account', async (t) => {
+  const server = await start(t);
+  await server.create(`${API}/serviceaccounts`, { metadata: { name: 'robot' } });
+  const body = { spec: { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: 'on-n1' } } };
+  t.match(await server.ask(`${API}/serviceaccounts/robot/token`, { method: 'POST', body }), {
+    code: 400,
+    body: { message: /different serviceaccount name/ },
   });
 });

@@ -109,7 +109,10 @@ export function createNodeAuthorizer(
     const isOwn = selector.some(
       (one) => one.field === field && one.operator === '=' && one.value === node,
     );
-    return isOwn || (asked.name !== '' && isOwnPod(node, asked));
+    if (isOwn) return true;
+    // A missing pod does not count here: the name may select pods of any namespace, or later ones.
+    const { namespace, name } = asked;
+    return name !== '' && pods.has(node, objectKey({ group: '', plural: 'pods', namespace, name }));
   }
 
   function isAttachedTo(node: string, { name }: Asked): boolean {
