@@ -2,6 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import type Docker from 'dockerode';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import type {
   ExecExit,
   ExecOptions,
@@ -18,6 +19,8 @@ const OUTPUT_BYTES_MAX = 10 * 1024;
 /** Docker may report a command as running for a moment after its streams ended. */
 const EXIT_LOOKS_MAX = 50;
 const EXIT_LOOK_MS = 20;
+/** Time for a command whose client left to finish with the input that it has. */
+const HANG_UP_MS = 2_000;
 
 /** Runs a command to its end and answers its exit code and (bounded) output. One that is given up is killed. */
 export async function execToEnd(
@@ -44,8 +47,8 @@ export async function execToEnd(
 }
 
 /**
- * Starts a command with live streams. When its client leaves, its input ends; a terminal hangs up. A command that heeds neither goes on,
- * as it does under containerd: it may be a long job whose client lost the network.
+ * Starts a command with live streams. When its client leaves, its input ends and it gets SIGHUP: at
+ * once with a terminal, else after HANG_UP_MS. A job under `nohup` goes on.
  */
 export async function execSession(
   docker: Docker,
@@ -53,7 +56,7 @@ export async function execSession(
   options: ExecOptions,
   signal: AbortSignal,
 ): Promise<ExecSession> {
-  const how = options.tty ? { signal, givenUp: 'SIGHUP' as const } : { signal };
+  const how = { signal, givenUp: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
   const { exec, stream } = await startExec(docker, id, options, how);
   return new DockerSession(stream, {
     tty: options.tty,
@@ -148,11 +151,13 @@ async function startExec(
   options: ExecOptions,
   how: {
     readonly signal: AbortSignal;
-    /** What the command gets when the signal fires, or its stream is cut, before it has ended. Default nothing. */
-    readonly givenUp?: 'SIGKILL' | 'SIGHUP';
+    /** What the command gets when the signal fires, or its stream is cut, before it has ended. */
+    readonly givenUp: 'SIGKILL' | 'SIGHUP';
+    /** Delay of that signal. Default 0. */
+    readonly graceMs?: number;
   },
 ): Promise<{ exec: Docker.Exec; stream: Duplex }> {
-  const { signal, givenUp } = how;
+  const { signal, givenUp, graceMs = 0 } = how;
   const exec = await docker.getContainer(id).exec({
     Cmd: [...options.command],
     AttachStdin: options.stdin,
@@ -162,7 +167,7 @@ async function startExec(
     abortSignal: signal,
   });
   const giveUp = () => {
-    if (givenUp !== undefined) void signalCommand(exec, givenUp);
+    systemClock.after(graceMs, () => void signalCommand(exec, givenUp));
   };
   try {
     const start = { hijack: true, stdin: true, Tty: options.tty, abortSignal: signal };

@@ -67,12 +67,15 @@ t.test('exec: a terminal whose client is gone hangs up', async (t) => {
   t.pass('nothing is left of it');
 });
 
-t.test('exec: without a terminal only the input ends when the client is gone', async (t) => {
-  const options = { ...streams, tty: false };
-  const reader = { ...options, command: ['sh', '-c', 'cat; sleep 741'] };
-  const session = await runtime.exec(id, reader, signal);
-  await session.writeStdin(Buffer.from('half of it'));
-  session.abort();
+t.test('exec: without a terminal the input ends first, and then SIGHUP follows', async (t) => {
+  for (const script of ['trap "" HUP; cat; sleep $((740 + 1))', 'sleep 751; true']) {
+    const options = { ...streams, tty: false, command: ['sh', '-c', script] };
+    const session = await runtime.exec(id, options, signal);
+    await session.writeStdin(Buffer.from('half of it'));
+    await until('it runs', 5_000, () => runs(script));
+    session.abort();
+  }
   await until('its input has ended', 5_000, () => runs('sleep 741'));
-  t.ok(await runs('sleep 741'), 'what it does afterwards is not disturbed');
+  await until('the other has ended', 15_000, async () => !(await runs('sleep 751')));
+  t.ok(await runs('sleep 741'), 'one that ignores SIGHUP, as under nohup, is not disturbed');
 });
