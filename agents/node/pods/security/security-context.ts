@@ -1,5 +1,6 @@
 /** securityContext of pod and container, as the runtime takes it. Pure. */
 
+import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
 import type { Pod } from '../kinds.ts';
 import type { RuntimeSecurity } from '../ports.ts';
@@ -78,10 +79,14 @@ export function rootRefusal(pod: Pod, spec: AnyContainer, imageUser: string): st
   if (runAsUser === 0) return `container's runAsUser breaks non-root policy ${where}`;
   if (runAsUser !== undefined) return undefined;
   const user = imageUser.split(':')[0] ?? '';
-  if (user === '' || user === '0') {
+  if (/^0*$/.test(user)) {
     return `container has runAsNonRoot and image will run as root ${where}`;
   }
-  if (/^\d+$/.test(user)) return undefined;
+  if (/^\d+$/.test(user)) {
+    // Some runtimes cut a user id to 32 bits, which makes root of 4294967296.
+    if (Number(user) <= INT32_MAX) return undefined;
+    return `container has runAsNonRoot and image has an invalid user (${user}), above ${INT32_MAX} ${where}`;
+  }
   return `container has runAsNonRoot and image has non-numeric user (${user}), cannot verify user is non-root ${where}`;
 }
 

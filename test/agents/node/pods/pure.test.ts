@@ -275,6 +275,8 @@ t.test('security: non-root is checked against the spec and the image', async (t)
   const spec = { name: 'main', securityContext: { runAsNonRoot: true } };
   t.match(rootRefusal(pod(), spec, ''), 'image will run as root');
   t.match(rootRefusal(pod(), spec, 'www-data'), 'image has non-numeric user (www-data)');
+  t.match(rootRefusal(pod(), spec, '00:1'), 'image will run as root');
+  t.match(rootRefusal(pod(), spec, '4294967296'), 'invalid user (4294967296)', '0 in 32 bits');
   t.equal(rootRefusal(pod(), spec, '1000'), undefined);
   const zero = { name: 'main', securityContext: { runAsNonRoot: true, runAsUser: 0 } };
   t.match(rootRefusal(pod(), zero, '1000'), "container's runAsUser breaks non-root policy");
