@@ -11,6 +11,7 @@ import type {
   Pod,
 } from '../common/kinds.ts';
 import { podCondition } from '../common/pods.ts';
+import { sinceMs } from '../common/stamps.ts';
 
 /** Usage of a pod's containers by name, in thousandths of the resource's unit. */
 export type PodFigures = {
@@ -182,12 +183,12 @@ function groupPods(measured: Measured, resource: Resource, container: string | u
 /** True while a pod's CPU metrics cover its initialization, or are missing. */
 function isStarting(pod: Pod, { figures, nowMs }: Measured): boolean {
   const ready = podCondition(pod, 'Ready');
-  const startMs = Date.parse(pod.status?.startTime ?? '');
+  const startMs = sinceMs(pod, pod.status?.startTime, nowMs);
   if (ready === undefined || Number.isNaN(startMs)) return true;
-  const turnedMs = Date.parse(ready.lastTransitionTime ?? '') || startMs;
+  const turnedMs = sinceMs(pod, ready.lastTransitionTime, nowMs) || startMs;
   if (nowMs < startMs + CPU_INITIALIZATION_MS) {
-    const sinceMs = figures.get(pod.metadata.name)?.sinceMs ?? 0;
-    return ready.status !== 'True' || sinceMs < turnedMs;
+    const windowStartMs = figures.get(pod.metadata.name)?.sinceMs ?? 0;
+    return ready.status !== 'True' || windowStartMs < turnedMs;
   }
   return ready.status !== 'True' && turnedMs < startMs + FIRST_READINESS_MS;
 }

@@ -8,6 +8,7 @@ import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../common/kinds.ts';
 import { admitsNode } from '../common/node-selectors.ts';
 import { isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
+import { pastMs } from '../common/stamps.ts';
 import { firstUntolerated } from '../common/taints.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 
@@ -93,7 +94,7 @@ function surplusPods(place: Place, { hash, nowMs }: DaemonInputs, surges: boolea
   const staying = place.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   if (!place.mayStay) return staying;
   const over = staying.filter(
-    (pod) => !isRunning(pod) && nowMs - createdMs(pod) >= FAILED_REPLACED_MS,
+    (pod) => !isRunning(pod) && nowMs - pastMs(pod, createdMs(pod), nowMs) >= FAILED_REPLACED_MS,
   );
   if (!surges) return [...over, ...place.running.slice(1)];
   // With maxSurge, an old and a new pod may run side by side.
@@ -160,7 +161,9 @@ function describe(
     waits.push(...until.filter((ms) => ms !== undefined && ms > 0).map(Number));
   }
   const failed = places.flatMap(({ pods }) => pods.filter((pod) => !isRunning(pod)));
-  waits.push(...failed.map((pod) => createdMs(pod) + FAILED_REPLACED_MS - nowMs));
+  waits.push(
+    ...failed.map((pod) => pastMs(pod, createdMs(pod), nowMs) + FAILED_REPLACED_MS - nowMs),
+  );
   const due = waits.filter((ms) => ms > 0);
   const { collisionCount, conditions } = daemonSet.status ?? {};
   const status: DaemonSetStatus = {

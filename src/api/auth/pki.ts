@@ -80,6 +80,8 @@ export async function createAuthority(options: AuthorityOptions = {}): Promise<K
     serialNumber: newSerial(),
     name: [{ CN: [commonName] }],
     ...validity(lifetimeMs, options.clock),
+    // The CA is never renewed: a founder's clock that was ahead must not lock every client out.
+    notBefore: new Date(0),
     signingAlgorithm: SIGNING,
     keys,
     extensions: [

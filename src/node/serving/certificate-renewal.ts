@@ -16,8 +16,8 @@ export type RenewalComponents = {
 
 /** A twelfth of their lifetime: many consecutive failures do no harm. */
 export const RENEW_AFTER_MS = 30 * 86_400_000;
-/** Timers of months do not exist, and a suspended machine stops them. */
-export const CHECK_MS = 3_600_000;
+/** No timer tells that the clock was set, after which clients may refuse the certificates. */
+export const CHECK_MS = 60_000;
 
 /** Starts renewing; returns the function that stops it. */
 export function startRenewal({ clock, log, renew }: RenewalComponents): () => void {

@@ -1,10 +1,12 @@
 /** Times on objects that lie ahead, since the clock that wrote them was ahead, stop nothing. */
 
 import t from 'tap';
+import { propose } from '../../../agents/cluster/autoscaler/measure.ts';
 import type { Deployment, Job, Pod } from '../../../agents/cluster/common/kinds.ts';
 import { msUntilAvailable } from '../../../agents/cluster/common/pods.ts';
 import { sinceMs } from '../../../agents/cluster/common/stamps.ts';
 import { decideCron } from '../../../agents/cluster/cronjob/decide-cronjob.ts';
+import { decideDaemons } from '../../../agents/cluster/daemonset/decide-daemonset.ts';
 import { msToDeadline } from '../../../agents/cluster/deployment/conditions.ts';
 import { decideBudget } from '../../../agents/cluster/disruption/decide-disruption.ts';
 import { decideJob } from '../../../agents/cluster/job/decide-job.ts';
@@ -99,4 +101,34 @@ t.test('stamps: a Job that ended or failed in the future goes on and goes away',
   const failing = job('failing', { status: { startTime: '2026-01-01T09:00:00Z', failed: 1 } });
   t.equal(decideJob(failing, [failed], NOW).create.length, 0);
   t.equal(decideJob(failing, [failed], NOW + 10 * SECOND).create.length, 1);
+});
+
+t.test('stamps: a failed daemon pod that was created in the future is replaced', async (t) => {
+  const pod: Pod = {
+    metadata: { ...metadata('daemon'), creationTimestamp: AHEAD },
+    spec: { ...template.spec, nodeName: 'a' },
+    status: { phase: 'Failed' },
+  };
+  const daemonSet = { metadata: metadata('set'), spec: { selector: {}, template } };
+  const nodes = [{ metadata: { name: 'a' }, spec: {} }];
+  const at = (nowMs: number) => decideDaemons({ daemonSet, nodes, pods: [pod], hash: 'h', nowMs });
+  t.equal(at(NOW).againMs, 10 * SECOND);
+  t.same(at(NOW + 10 * SECOND).delete, [pod]);
+});
+
+t.test('stamps: the load of a pod that started in the future is scaled for', async (t) => {
+  const conditions = [{ type: 'Ready', status: 'True', lastTransitionTime: AHEAD }];
+  const pod: Pod = {
+    metadata: metadata('busy'),
+    spec: template.spec,
+    status: { phase: 'Running', startTime: AHEAD, conditions },
+  };
+  const resource = { name: 'cpu', target: { type: 'AverageValue', averageValue: '100m' } };
+  const at = (nowMs: number) => {
+    const used = { cpu: new Map([['a', 300]]), memory: new Map(), sinceMs: nowMs - 10 * SECOND };
+    const figures = new Map([['a', used]]);
+    return propose({ type: 'Resource', resource }, { replicas: 1, pods: [pod], figures, nowMs });
+  };
+  t.match(at(NOW), { kind: 'failed' });
+  t.match(at(NOW + 15 * SECOND), { replicas: 3 });
 });

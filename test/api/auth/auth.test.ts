@@ -55,6 +55,12 @@ t.test('pki: certificates chain to the CA and have their usages', async (t) => {
   });
 });
 
+t.test('auth: a CA that was created by a clock years ahead is valid today', async (t) => {
+  const todayMs = new VirtualClock().nowMs();
+  const authority = await createAuthority({ clock: new VirtualClock(todayMs + 7000 * DAY_MS) });
+  t.ok(Date.parse(new X509Certificate(authority.certificatePem).validFrom) < todayMs);
+});
+
 t.test('auth: a fresh certificate is valid by a clock that is hours behind', async (t) => {
   const clock = new VirtualClock();
   const authority = await createAuthority({ clock });

@@ -106,3 +106,13 @@ t.test(
     t.equal(renewed, 2, 'not after the end');
   },
 );
+
+t.test('certificates: they are renewed within a minute after the clock was set back', async (t) => {
+  const clock = new VirtualClock();
+  let renewed = 0;
+  t.teardown(startRenewal({ clock, log: silentLogger, renew: async () => void renewed++ }));
+  const rightMs = clock.nowMs() - 7 * 86_400_000;
+  clock.nowMs = () => rightMs;
+  clock.advance(60_000);
+  t.equal(renewed, 1);
+});
