@@ -2,14 +2,18 @@
  * Admission of CertificateSigningRequests (CertificateApproval, CertificateSigning and
  * CertificateSubjectRestriction): approving and signing need the verb `approve` or `sign` on the
  * request's signerName, or on all signers of its domain. Certificates for administrators' groups
- * are refused.
+ * are refused. A signer's ClusterTrustBundles need the verb `attest` (ClusterTrustBundleAttest).
  */
 
-import type { CertificateSigningRequest } from '../../resources/generated/kinds.ts';
+import { sameMeaning } from '../../resources/common/equality.ts';
+import type {
+  CertificateSigningRequest,
+  ClusterTrustBundle,
+} from '../../resources/generated/kinds.ts';
 import { readCertificateRequest } from '../auth/certificate-requests.ts';
 import { forbidden, subjectOf } from '../status.ts';
 import type { Target } from '../types.ts';
-import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
+import { type AdmissionPlugin, type AdmissionRequest, writing } from './types.ts';
 
 const GROUP = 'certificates.k8s.io';
 const CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client';
@@ -55,11 +59,35 @@ export const certificateSubjectRestriction: AdmissionPlugin = {
   },
 };
 
+/** Pods trust every ClusterTrustBundle of a signer that has the labels they select. */
+export const trustBundleAttest: AdmissionPlugin = {
+  name: 'ClusterTrustBundleAttest',
+  handles: writing(GROUP, 'ClusterTrustBundle', 'create', 'update'),
+  validate: (request) => {
+    const { spec, metadata } = request.object as ClusterTrustBundle;
+    const old = request.old as ClusterTrustBundle | undefined;
+    // The garbage collector changes finalizers and owners without this permission.
+    if (sameMeaning([spec, metadata.labels], [old?.spec, old?.metadata.labels])) return;
+    if (!spec.signerName || mayUseSigner(request, 'attest', spec.signerName)) return;
+    const why = `user not permitted to attest for signerName ${JSON.stringify(spec.signerName)}`;
+    throw forbidden(subjectOf(request.target), metadata.name, why);
+  },
+};
+
 function checkVerb(request: AdmissionRequest, verb: 'approve' | 'sign'): void {
-  const { verbs, context, target, old } = request;
-  const { signerName } = (old as CertificateSigningRequest).spec;
+  const { signerName } = (request.old as CertificateSigningRequest).spec;
+  if (mayUseSigner(request, verb, signerName)) return;
+  const why = `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`;
+  throw forbidden(subjectOf(request.target), request.object.metadata.name, why);
+}
+
+function mayUseSigner(
+  { verbs, context }: AdmissionRequest,
+  verb: string,
+  signerName: string,
+): boolean {
   const [domain] = signerName.split('/');
-  const allowed = [signerName, `${domain}/*`].some(
+  return [signerName, `${domain}/*`].some(
     (name) =>
       verbs.permissions?.authorizer.authorize({
         user: context.user,
@@ -71,7 +99,4 @@ function checkVerb(request: AdmissionRequest, verb: 'approve' | 'sign'): void {
         name,
       }).allowed ?? true,
   );
-  if (allowed) return;
-  const why = `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`;
-  throw forbidden(subjectOf(target), request.object.metadata.name, why);
 }

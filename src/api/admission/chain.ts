@@ -11,6 +11,7 @@ import {
   certificateApproval,
   certificateSigning,
   certificateSubjectRestriction,
+  trustBundleAttest,
 } from './certificates.ts';
 import { customResourceLifecycle, definitionNames, definitionsAhead } from './custom-resources.ts';
 import { granting } from './granting.ts';
@@ -54,6 +55,7 @@ const PLUGINS: readonly (readonly [AdmissionPlugin, 'on' | 'off'])[] = [
   [runtimeClass, 'on'],
   [certificateApproval, 'on'],
   [certificateSigning, 'on'],
+  [trustBundleAttest, 'on'],
   [certificateSubjectRestriction, 'on'],
   [defaultIngressClass, 'on'],
   [denyExternalIps, 'off'],

@@ -1,6 +1,7 @@
 /** Who may decide about certificate requests, with real kubectl. */
 
 import t from 'tap';
+import { createAuthority } from '../../../src/api/auth/pki.ts';
 import { certificateRequest } from '../../support/certificate-request.ts';
 import { startServer } from '../http/harness.ts';
 
@@ -93,4 +94,43 @@ t.test('certificates: requests for the group of administrators are refused', asy
     body: { metadata: { name: 'x' }, spec: { request, signerName, usages: ['client auth'] } },
   });
   t.match(answer, { code: 403, body: { message: /with system:masters group is not allowed$/ } });
+});
+
+t.test('trust bundles: those of a signer need the verb attest on it', async (t) => {
+  const server = await startServer(t);
+  const apiGroups = ['certificates.k8s.io'];
+  const metadata = { name: 'bundles' };
+  await server.create(`${RBAC}/clusterroles`, {
+    metadata,
+    rules: [
+      { apiGroups, resources: ['clustertrustbundles'], verbs: ['*'] },
+      { apiGroups, resources: ['signers'], resourceNames: ['own.example/*'], verbs: ['attest'] },
+    ],
+  });
+  await server.create(`${RBAC}/clusterrolebindings`, {
+    metadata,
+    roleRef: { kind: 'ClusterRole', ...metadata },
+    subjects: [{ kind: 'User', name: 'ann' }],
+  });
+  const as = await server.user('ann', []);
+  const path = '/apis/certificates.k8s.io/v1beta1/clustertrustbundles';
+  const trustBundle = (await createAuthority()).certificatePem;
+  const of = (domain: string) => ({
+    metadata: { name: `${domain}:ca:a` },
+    spec: { signerName: `${domain}/ca`, trustBundle },
+  });
+  const post = (body: object) => server.ask(path, { as, method: 'POST', body });
+  t.match(await post({ metadata, spec: { trustBundle } }), { code: 201 }, 'without a signer');
+  t.match(await post(of('own.example')), { code: 201 });
+  t.match(await post(of('other.example')), {
+    code: 403,
+    body: { message: /not permitted to attest/ },
+  });
+  await server.create(path, of('third.example'));
+  const headers = { 'Content-Type': 'application/merge-patch+json' };
+  const patch = async (body: object) =>
+    (await server.ask(`${path}/third.example:ca:a`, { as, method: 'PATCH', body, headers })).code;
+  t.equal(await patch({ spec: { trustBundle: (await createAuthority()).certificatePem } }), 403);
+  t.equal(await patch({ metadata: { labels: { live: 'true' } } }), 403, 'pods select by labels');
+  t.equal(await patch({ metadata: { finalizers: ['example.com/a'] } }), 200);
 });
