@@ -7,7 +7,7 @@ import type { ActorContext } from '../../../../../src/actors/types.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { newRecord, pod, running, withPhase } from '../support/records.ts';
 
-t.test('probes: periods count from start to start', async (t) => {
+t.test('probes: periods count from start to start, and a warning becomes an event', async (t) => {
   const clock = new VirtualClock();
   const delays: number[] = [];
   const context = {
@@ -15,7 +15,9 @@ t.test('probes: periods count from start to start', async (t) => {
     cancelTimer: () => {},
     pipe: () => {},
   } as unknown as ActorContext<PodMessage>;
-  const prober = new Prober({ clock } as unknown as PodServices, context);
+  const recorded: object[] = [];
+  const events = { record: (_subject: unknown, event: object) => void recorded.push(event) };
+  const prober = new Prober({ clock, events } as unknown as PodServices, context);
   const readinessProbe = { exec: { command: ['true'] }, periodSeconds: 10, timeoutSeconds: 30 };
   const made = newRecord(pod({ containers: [{ name: 'main', readinessProbe }] }), clock.nowMs());
   const run = { ...running(), startedAtMs: clock.nowMs(), ready: false };
@@ -33,4 +35,9 @@ t.test('probes: periods count from start to start', async (t) => {
   prober.sync(record);
   for (const tookMs of [0, 4_000, 25_000]) check(tookMs);
   t.same(delays, [0, 10_000, 6_000, 0], 'one that took longer is followed at once');
+  const result = { kind: 'success', message: 'redirected', warns: true } as const;
+  prober.onResult(record, { kind: 'probed', ...one, result });
+  t.same(recorded, [
+    { type: 'Warning', reason: 'ProbeWarning', message: 'Readiness probe warning: redirected' },
+  ]);
 });
