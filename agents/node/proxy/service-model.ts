@@ -6,6 +6,7 @@
 
 import { isIPv4 } from 'node:net';
 import { containsIpv4, formatIpv4, parseIpv4Range } from '../../../src/lib/ipv4.ts';
+import { SOURCE_RANGES_ANNOTATION } from '../../../src/resources/core/service/service-validation.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 
 export type Protocol = 'tcp' | 'udp';
@@ -72,7 +73,7 @@ export function modelService(
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== 'Proxy');
   const balancerIps = ingress.map(({ ip = '' }) => ip).filter((ip) => isIPv4(ip));
   const externalIps = [...(spec.externalIPs ?? []).filter((ip) => isIPv4(ip)), ...balancerIps];
-  const guard = guardOf(spec.loadBalancerSourceRanges ?? [], balancerIps, from);
+  const guard = guardOf(sourceRangesOf(service), balancerIps, from);
   const affinity = spec.sessionAffinity === 'ClientIP';
   const models: ServicePortModel[] = [];
   for (const port of spec.ports ?? []) {
@@ -165,3 +166,9 @@ const isReady = ({ conditions }: Endpoint): boolean => conditions?.ready ?? true
 
 const isServing = ({ conditions }: Endpoint): boolean =>
   (conditions?.terminating ?? false) && (conditions?.serving ?? false);
+
+function sourceRangesOf({ metadata, spec }: Service): readonly string[] {
+  const ranges = spec.loadBalancerSourceRanges ?? [];
+  const annotation = metadata.annotations?.[SOURCE_RANGES_ANNOTATION]?.trim();
+  return ranges.length === 0 && annotation ? annotation.split(',') : ranges;
+}

@@ -35,7 +35,8 @@ const TRAFFIC_DISTRIBUTIONS: readonly string[] = [
   'PreferSameZone',
   'PreferSameNode',
 ];
-const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges';
+/** The older form of `loadBalancerSourceRanges`, separated by commas. */
+export const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges';
 const TOPOLOGY_HINTS = 'service.kubernetes.io/topology-aware-hints';
 const TOPOLOGY_MODE = 'service.kubernetes.io/topology-mode';
 const BALANCER_ONLY = "may only be used when `type` is 'LoadBalancer'";

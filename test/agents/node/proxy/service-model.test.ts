@@ -291,3 +291,14 @@ t.test('service-model: traffic to a load balancer that is a proxy passes through
     t.strictSame(model?.externalIps, expected, ipMode);
   }
 });
+
+t.test('service-model: the annotation of source ranges counts without the field', async (t) => {
+  const sourcesOf = (text: string, loadBalancerSourceRanges: string[] = []) => {
+    const given = service({ loadBalancerSourceRanges }, balancerAt('203.0.113.8'));
+    given.metadata.annotations = { 'service.beta.kubernetes.io/load-balancer-source-ranges': text };
+    return modelService(given, [slice([LOCAL])], HERE)[0]?.guard?.sources;
+  };
+  t.strictSame(sourcesOf('192.0.2.0/24, 10.0.0.0/8'), ['192.0.2.0/24', '10.0.0.0/8']);
+  t.strictSame(sourcesOf('192.0.2.0/24', ['10.0.0.0/8']), ['10.0.0.0/8']);
+  t.equal(sourcesOf(' '), undefined);
+});
