@@ -1,4 +1,4 @@
-/** What every pod actor of a node shares. */
+/** The services and settings that all pod actors of a node share. */
 
 import type { Client } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
@@ -22,17 +22,17 @@ import type {
   TrustSource,
 } from './ports.ts';
 import type { NodeSettings } from './sandbox/sandbox-request.ts';
-import type { PodVolumes } from './volumes/volumes.ts';
+import type { VolumeManager } from './volumes/volume-manager.ts';
 
 export type PodServices = {
   readonly runtime: ContainerRuntime;
   readonly network: PodNetwork;
   readonly groups: ControlGroups;
-  readonly volumes: PodVolumes;
+  readonly volumes: VolumeManager;
   readonly images: Images;
-  /** Why this node does not take a new pod now; undefined when it does. */
+  /** The eviction manager's admission check: rejects new pods under node pressure. */
   readonly refusal: (pod: Pod) => { readonly reason: string; readonly message: string } | undefined;
-  /** For pressure on the disk: removes every image that nothing needs, and answers how much that was. */
+  /** Removes all unused images under DiskPressure and returns the amount freed. */
   readonly collectImages: (signal: AbortSignal) => Promise<Freed>;
   readonly runtimeClasses: RuntimeClasses;
   readonly objects: ObjectSource & ClaimSource & TrustSource;
@@ -41,7 +41,7 @@ export type PodServices = {
   readonly events: EventRecorder;
   readonly checkpoints: Checkpoints;
   readonly slots: Slots;
-  /** For taking containers and networks away: a hundred at once would outlast their deadlines. */
+  /** Limits concurrent removals: a hundred at once would time out. */
   readonly removalSlots: Slots;
   readonly clock: Clock;
   readonly log: Logger;
@@ -60,11 +60,11 @@ export type PodSettings = NodeSettings & {
   readonly hostsPath: string;
   /** Holds the node's seccomp profiles. */
   readonly seccompRoot: string;
-  /** Whether the kernel has AppArmor switched on. */
+  /** Whether AppArmor is enabled in the kernel. */
   readonly appArmor: boolean;
 };
 
-/** The values that fieldRef and the downward API can see. */
+/** The downward API context. A hostNetwork pod gets the node's IPs. */
 export function fieldsOf(settings: PodSettings, pod: Pod, podIPs: readonly string[]): FieldContext {
   const { nodeName, hostIPs, allocatable } = settings;
   return { pod, nodeName, hostIPs, allocatable, podIPs: pod.spec.hostNetwork ? hostIPs : podIPs };

@@ -4,7 +4,7 @@
  */
 
 import type { ActorContext, Behaviour, ReplyRef } from '../../../src/actors/types.ts';
-import { type Refusal, refusalOf, type Verdict } from './admission/pod-admitter.ts';
+import { type Admission, admitPod, type Rejection } from './admission/pod-admitter.ts';
 import { ClockSteps } from './common/deadlines.ts';
 import { podSubject } from './common/events.ts';
 import type { EffectScope, Effects } from './common/step.ts';
@@ -27,7 +27,7 @@ export type PodStart = {
   readonly pod: () => Pod;
   /** Lists the pod's containers in the runtime. */
   readonly containers: (signal: AbortSignal) => Promise<readonly ContainerSummary[]>;
-  readonly admission: Verdict;
+  readonly admission: Admission;
   /** Called when the pod has terminated, before its final status is written. Idempotent. */
   readonly onTerminated: () => void;
   /** Called when nothing of the pod is left on the node; the actor then stops. */
@@ -61,7 +61,7 @@ export function podBehaviour(
       const adopted = await inspectPod(services, pod, listed, signal);
       const restartBackoff = services.settings.backoff;
       const record = initialRecord(pod, { restartBackoff, adopted }, services.clock.nowMs());
-      const rejection = await refusalOf(services, record, start.admission, signal);
+      const rejection = await admitPod(services, record, start.admission, signal);
       const worker = new PodWorker({ services, context, start }, record);
       worker.begin(rejection);
       return worker;
@@ -98,7 +98,7 @@ class PodWorker {
     this.#clockSteps = new ClockSteps(services.clock);
   }
 
-  begin(rejection: Refusal | undefined): void {
+  begin(rejection: Rejection | undefined): void {
     scheduleVolumeRefresh(this.#scope());
     this.#dispatch(rejection ? { kind: 'rejected', rejection } : { kind: 'sync' });
   }

@@ -1,4 +1,4 @@
-/** The pod agent of one node: wires its parts and starts and stops them. */
+/** The pod agent, Skein's kubelet: wires its parts, starts and stops them. */
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -49,15 +49,15 @@ import type {
   Vault,
 } from './ports.ts';
 import type { ClusterDns } from './sandbox/etc-files.ts';
-import { keepMirrors } from './static/mirrors.ts';
+import { runMirrorReconciler } from './static/mirrors.ts';
 import { staticPodsBehaviour } from './static/static-actor.ts';
 import { createStreams } from './streams/streams.ts';
 import type { SupervisorMessage } from './supervisor/pod-source.ts';
 import { apiPodSource } from './supervisor/pod-source.ts';
 import { type Supervisor, supervisorBehaviour } from './supervisor/supervisor.ts';
 import { systemMounter } from './volumes/mounter.ts';
-import { TokenKeeper } from './volumes/tokens.ts';
-import { PodVolumes } from './volumes/volumes.ts';
+import { TokenManager } from './volumes/tokens.ts';
+import { VolumeManager } from './volumes/volume-manager.ts';
 
 export type PodsAgentDeps = {
   readonly client: Client;
@@ -66,15 +66,15 @@ export type PodsAgentDeps = {
   readonly network: PodNetwork;
   readonly tokens: ServiceAccountTokens;
   readonly vault: Vault;
-  /** The runtime's images. Default none: they are left alone. */
+  /** For image garbage collection. Default none: no image is removed. */
   readonly imageStore?: ImageStore;
   /** Images of other nodes. Default none: registries only. */
   readonly nodesImages?: NodesImages;
-  /** What the node and its pods use (usage/details.ts). */
+  /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Default: the machine's. */
+  /** Default: system entropy. */
   readonly random?: Random;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
@@ -90,23 +90,23 @@ export type PodsAgentOptions = ResourceOptions & {
   readonly root: string;
   /** As nodeInfo.kubeletVersion: v1.32.0-skein.1. */
   readonly version: string;
-  /** Further labels of the node object. Default none. */
+  /** Additional Node labels. Default none. */
   readonly nodeLabels?: Readonly<Record<string, string>>;
-  /** Most pods on this node. Default 110. */
+  /** The kubelet's maxPods. Default 110. */
   readonly podsMax?: number;
   /** Default local: an image that is present is used when no registry answers. */
   readonly imagePullFallback?: ImagePullFallback;
-  /** Most pulls at once; 1: one after another. Default 3. */
+  /** The kubelet's maxParallelImagePulls. Default 3. */
   readonly imagePullsMax?: number;
   /** The node's own credentials for registries. Default /root/.docker/config.json. */
   readonly registryConfigPath?: string;
-  /** When unused images go. Default upstream's: above 85 % of the disk, down to 80 %, after 2 min. */
+  /** Image GC policy. Default upstream's: thresholds 85 % and 80 %, minimum age 2 min. */
   readonly imageCollection?: Partial<CollectionPolicy>;
-  /** Ended containers that only their logs are kept of go after this long. Default: not for their age. */
+  /** Maximum age of dead containers. Default unlimited. */
   readonly deadContainerMsMax?: number;
-  /** Crash-loop delays. Default upstream's: 10 s doubling to 300 s. */
+  /** CrashLoopBackOff delays. Default upstream's: 10 s doubling to 300 s. */
   readonly restartBackoff?: RestartBackoffOptions;
-  /** Most containers starting at once. Default 8. */
+  /** Maximum concurrent container starts. Default 8. */
   readonly startsMax?: number;
   /** Default skein/pause:1. */
   readonly sandboxImage?: string;
@@ -114,7 +114,7 @@ export type PodsAgentOptions = ResourceOptions & {
   readonly clusterDns?: ClusterDns;
   /** Directory of manifests of static pods, or one such file. Default: `manifests` below `root`. */
   readonly manifestPath?: string;
-  /** The machine's logs, where those of containers get names for log shippers. Default: they get none. */
+  /** The directory for container log symlinks, such as /var/log. Default: no symlinks. */
   readonly logDirectory?: string;
   /** Directory of seccomp profiles that pods may ask for (type Localhost). Default: `seccomp` below `root`. */
   readonly seccompRoot?: string;
@@ -124,20 +124,20 @@ export type PodsAgentOptions = ResourceOptions & {
 };
 
 export interface PodsAgent {
-  /** Resolves when the agent runs; pods follow on their own. */
+  /** Resolves when the agent runs; pods start asynchronously. */
   start(): Promise<void>;
-  /** Ends the agent; containers go on running. */
+  /** Stops the agent; containers keep running. */
   stop(): Promise<void>;
   readonly streams: ContainerStreams;
-  /** Images came into the cluster: pods that wait for them try again at once. */
+  /** These images became available: pods that need them skip their pull backoff. */
   imagesArrived(images: readonly string[]): void;
-  /** Why the container runtime cannot be used now; undefined when well. */
+  /** The runtime's current error; undefined while it is healthy. */
   runtimeProblem(): string | undefined;
 }
 
 const DESCRIBE_DEADLINE_MS = 5_000;
 
-/** Makes the agent. Nothing happens before `start`. */
+/** Creates the agent. Nothing happens before `start`. */
 export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions): PodsAgent {
   return new Agent(deps, options);
 }
@@ -186,8 +186,8 @@ class Agent implements PodsAgent {
     const settings = this.#settings(resources, facts);
     const collector = this.#imageCollector(events, settings);
     void collector?.run(signal);
-    // Told of pressure, the node's object shows it at once.
-    const pressure = new PressureKeeper(() => node.tell({ kind: 'look' }));
+    // A change of pressure updates the Node's conditions immediately.
+    const pressure = new PressureKeeper(() => node.tell({ kind: 'sync' }));
     const services: PodServices = {
       ...this.#services(objects, events, settings),
       groups: resources.groups,
@@ -255,11 +255,13 @@ class Agent implements PodsAgent {
     const { nodeName } = this.#options;
     const { signal } = this.#stopping;
     const source = apiPodSource(client, objects, nodeName);
-    const mirrors = keepMirrors({
+    const mirrors = runMirrorReconciler({
       ...{ client, clock, log, random, nodeName, signal },
       stateOf: (key) => this.#supervisor?.staticState(key) ?? { kind: 'unsettled' },
     });
-    mirrors.stopped.catch((error) => log.error({ error: messageOf(error) }, 'mirrors not kept'));
+    mirrors.stopped.catch((error) =>
+      log.error({ error: messageOf(error) }, 'mirror pod reconciler failed'),
+    );
     const base = supervisorBehaviour(services, {
       ...source,
       onStatic: (key) => mirrors.add(key),
@@ -277,7 +279,7 @@ class Agent implements PodsAgent {
     };
   }
 
-  /** Events of the runtime reach the supervisor at once; after a gap it lists. */
+  /** Forwards runtime events to the supervisor, and triggers a relist after each reconnect. */
   async #watchRuntime(
     supervisor: ActorRef<SupervisorMessage>,
     node: ActorRef<NodeMessage>,
@@ -290,13 +292,13 @@ class Agent implements PodsAgent {
       label,
       {
         onConnected: () => {
-          links?.compare(label, signal);
+          links?.resync(label, signal);
           supervisor.tell({ kind: 'relist', reconnected: true });
-          node.tell({ kind: 'look' });
+          node.tell({ kind: 'sync' });
         },
         onEvent: (event) => {
           supervisor.tell({ kind: 'container-event', event });
-          links?.heard(event, signal);
+          links?.onEvent(event, signal);
         },
       },
       signal,
@@ -358,7 +360,7 @@ class Agent implements PodsAgent {
     const { root, startsMax, imagePullFallback, imagePullsMax } = this.#options;
     const { nodesImages: nodes } = this.#deps;
     const { registryConfigPath: configPath = '/root/.docker/config.json' } = this.#options;
-    const keeper = new TokenKeeper(tokens, clock);
+    const keeper = new TokenManager(tokens, clock);
     return {
       runtime,
       network,
@@ -370,7 +372,7 @@ class Agent implements PodsAgent {
       dialer,
       settings,
       events: recorderOn(events),
-      volumes: new PodVolumes({ mounter, objects, tokens: keeper, log }, root),
+      volumes: new VolumeManager({ mounter, objects, tokens: keeper, log }, root),
       images: new Images(
         {
           runtime,

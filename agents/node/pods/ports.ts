@@ -1,6 +1,6 @@
 /**
- * What the pod agent needs from the world, as narrow interfaces. Each has a real implementation and
- * an in-memory twin; both pass one conformance suite.
+ * The pod agent's interfaces to the runtime, CNI, cgroups, mounts and the API. Tests use in-memory
+ * fakes; the runtime's fake passes the same conformance suite as Docker.
  */
 
 import type {
@@ -47,13 +47,13 @@ export type PodNetworkTarget = {
 export type PodNetworkAttachment = {
   /** The pod's addresses, the primary one first; at least one. */
   readonly ips: readonly string[];
-  /** True if limits were asked for that this node cannot keep. */
+  /** True if the pod requests bandwidth shaping that this node cannot provide. */
   readonly unshaped?: boolean;
 };
 
 /** Connects a pod's network namespace. Never called for pods on the host's network. */
 export interface PodNetwork {
-  /** Idempotent: attaching the same containerId again answers the same addresses. Rejects with network-failed. */
+  /** Idempotent: the same containerId gets the same IPs. Rejects with network-failed. */
   attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment>;
   /** Idempotent: releases addresses and rules even when the namespace is gone or was never attached. */
   detach(target: PodNetworkTarget, signal: AbortSignal): Promise<void>;
@@ -72,7 +72,7 @@ export type NamespaceMode = 'private' | 'host' | 'sandbox';
 
 export type RuntimeResources = Partial<ContainerLimits> & {
   readonly oomScoreAdj?: number;
-  /** The control group to make the container's in, as the runtime's driver names it. Default: the runtime's own. */
+  /** The cgroup parent, in the format of the runtime's cgroup driver. Default: the runtime's. */
   readonly parentGroup?: string;
 };
 
@@ -91,7 +91,7 @@ export type RuntimeSecurity = {
   readonly seLinux?: readonly string[];
 };
 
-/** Everything the runtime must know to make one container, sandbox or not. */
+/** The configuration of one container or sandbox. */
 export type ContainerRequest = {
   readonly name: string;
   readonly image: string;
@@ -117,13 +117,13 @@ export type ContainerRequest = {
   readonly sysctls?: Readonly<Record<string, string>>;
   readonly resources?: RuntimeResources;
   readonly security?: RuntimeSecurity;
-  /** The OCI runtime that runs it, by the name the daemon knows it under. Default: the daemon's default. */
+  /** The name of the OCI runtime in the daemon. Default: the daemon's default. */
   readonly runtime?: string;
 };
 
 export type RuntimeContainerState = 'created' | 'running' | 'exited';
 
-/** One line of the runtime's list. */
+/** One entry of the runtime's container list. */
 export type ContainerSummary = {
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -141,7 +141,7 @@ export type ContainerInspection = {
   readonly pid: number;
   readonly exitCode: number;
   readonly oomKilled: boolean;
-  /** The runtime's own complaint, for a container that never started. */
+  /** The runtime's error for a container that never started. */
   readonly error: string;
   readonly imageId: string;
   readonly tty: boolean;
@@ -150,12 +150,12 @@ export type ContainerInspection = {
   /** 0 when never. */
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
-  /** For figures; absent where the runtime keeps nothing on disk. */
+  /** For usage statistics; absent if the runtime stores nothing on disk. */
   readonly kept?: {
-    /** The runtime's name for the container, and the image it was asked for. */
+    /** The runtime's name for the container, and the requested image. */
     readonly name: string;
     readonly image: string;
-    /** The newest file of its log, and the directory of what it wrote into its root file system. */
+    /** The current log file, and the directory of the writable layer. */
     readonly logPath: string;
     readonly layerPath: string;
   };
@@ -191,15 +191,15 @@ export type RegistryAuth = {
 };
 
 /**
- * `unreachable`: nobody answered, or no longer; `refused`: the registry answered no. `answered`: it had answered before the pull broke
- * off, which says nothing of other images. Default false.
+ * `unreachable`: the connection failed; `refused`: the registry returned an error. `answered`: the
+ * registry responded before the pull broke off, so other images may work. Default false.
  */
 export type PullOutcome =
   | { readonly kind: 'pulled' }
   | { readonly kind: 'unreachable'; readonly message: string; readonly answered?: boolean }
   | { readonly kind: 'refused'; readonly message: string };
 
-/** Of the layers that have been begun: the total may still grow. */
+/** Covers the layers started so far: the total may still grow. */
 export type PullProgress = { readonly doneBytes: number; readonly totalBytes: number };
 
 export type ExecResult = { readonly exitCode: number; readonly output: string };
@@ -209,23 +209,23 @@ export type RuntimeInfo = {
   readonly version: string;
   /** Where images and container layers are stored. */
   readonly rootDir: string;
-  /** Who makes control groups: the runtime itself, or systemd for it. */
+  /** The runtime's cgroup driver. */
   readonly groupDriver: 'cgroupfs' | 'systemd';
 };
 
 /**
- * A container runtime. Every call rejects with runtime-failed (retryable when the daemon is away)
- * and ends early when its signal fires; the caller sets the deadline.
+ * A container runtime. Every call rejects with runtime-failed (retryable while the daemon is down)
+ * and aborts with its signal; the caller sets the timeout.
  */
 export interface ContainerRuntime {
   info(signal: AbortSignal): Promise<RuntimeInfo>;
-  /** Makes the image of the sandbox container if it is not there, without a registry. */
+  /** Builds the pause image locally if it is missing. */
   ensureSandboxImage(image: string, signal: AbortSignal): Promise<void>;
   /** All containers, in any state, that carry the label. */
   list(label: string, signal: AbortSignal): Promise<readonly ContainerSummary[]>;
   /**
-   * Streams the events of containers with the label until the signal fires. `onConnected` is called
-   * whenever the stream is (again) in place: events before it may have been missed.
+   * Streams the events of containers with the label until the signal aborts. `onConnected` is
+   * called on every (re)connect: earlier events may have been missed.
    */
   watch(
     label: string,
@@ -236,14 +236,17 @@ export interface ContainerRuntime {
   create(request: ContainerRequest, signal: AbortSignal): Promise<string>;
   start(id: string, signal: AbortSignal): Promise<void>;
   inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined>;
-  /** Changes what a container may use while it runs. Rejects if the kernel refuses, say because more memory is in use. */
+  /**
+   * Updates the limits of a running container. Rejects if the kernel refuses, for example a memory
+   * limit below the usage.
+   */
   resize(id: string, limits: ContainerLimits, signal: AbortSignal): Promise<void>;
-  /** Stop signal, then SIGKILL after the grace. Resolves when the container has ended (or is gone). */
+  /** Sends the stop signal, then SIGKILL after the grace period. Resolves on exit or if absent. */
   stop(id: string, graceSeconds: number, signal: AbortSignal): Promise<void>;
   kill(id: string, signal: AbortSignal): Promise<void>;
-  /** Lets a frozen container go on. Fine if it is not frozen, or gone. */
+  /** Succeeds also if the container is not paused or absent. */
   unpause(id: string, signal: AbortSignal): Promise<void>;
-  /** Kills if need be, and removes. Absent is fine. */
+  /** Force-removes the container. Succeeds if it is absent. */
   remove(id: string, signal: AbortSignal): Promise<void>;
   image(name: string, signal: AbortSignal): Promise<ImageInfo | undefined>;
   images(signal: AbortSignal): Promise<readonly ImageSummary[]>;
@@ -253,7 +256,7 @@ export interface ContainerRuntime {
     signal: AbortSignal,
     onProgress?: (progress: PullProgress) => void,
   ): Promise<PullOutcome>;
-  /** Runs a command to its end; output is cut at `outputBytesMax` (default 10 KiB). */
+  /** Runs a command to completion; output is truncated at `outputBytesMax` (default 10 KiB). */
   execSync(
     id: string,
     command: readonly string[],
@@ -273,27 +276,27 @@ export interface ContainerRuntime {
   ): Promise<AsyncIterable<Uint8Array>>;
 }
 
-/** The control groups that hold a node's pods, one for each: what its containers may use together. */
+/** The pod-level cgroups, which limit a pod's containers together. */
 export interface ControlGroups {
   /**
-   * Makes the pod's group, or fits it to the pod's definition; cheap when nothing changed. Answers the parent that the
-   * runtime is to be given for the pod's containers; undefined where there are no groups. `widen`: nothing gets
-   * smaller yet. Rejects with runtime-failed.
+   * Creates or updates the pod cgroup; cheap if nothing changed. Returns the cgroup parent for the
+   * pod's containers, or undefined without pod cgroups. `widen`: only raise limits. Rejects with
+   * runtime-failed.
    */
   ensure(pod: Pod, how?: { readonly widen?: boolean }): Promise<string | undefined>;
-  /** What is left of the memory that all pods may use together; undefined where that is not limited. */
+  /** The memory of the cgroup of all pods; undefined if it is unlimited. */
   memory(): Promise<{ readonly available: number; readonly capacity: number } | undefined>;
   /**
-   * Processes of the pod that the kernel has killed for want of memory and that no other container's end has explained; to be asked
-   * at each end. Undefined where that is not known.
+   * The OOM kills in the pod cgroup not yet attributed to another container. Call it at every exit.
+   * Undefined if unknown.
    */
   oomKills(podUid: string, containerId: string): Promise<number | undefined>;
   /**
-   * Lets the kernel end all processes of a running container when it ends one for want of memory (version 2), as a kubelet asks its
-   * runtime to. Never rejects: the container may have ended.
+   * Sets memory.oom.group on a running container (cgroup v2), as the kubelet does. Never rejects:
+   * the container may have exited.
    */
   killTogether(podUid: string, containerId: string): Promise<void>;
-  /** Removes the group, once nothing runs in it. Absent is fine; rejects while it is in use. */
+  /** Removes the pod cgroup. Succeeds if it is absent; rejects while it has processes. */
   remove(podUid: string): Promise<void>;
 }
 
@@ -306,21 +309,21 @@ export type NfsShare = {
   readonly options: readonly string[];
 };
 
-/** Mounts on the node, beyond what a container brings along. */
+/** Mounts in the node's mount namespace. */
 export interface Mounter {
   /** Mounts a tmpfs at an existing directory; nothing happens if one is mounted there already. */
   mountTmpfs(
     path: string,
     options: { readonly sizeBytes?: number; readonly mode: number },
   ): Promise<void>;
-  /** Mounts memory in pages of this size at an existing directory; nothing happens if that has been done. */
+  /** Mounts hugetlbfs at an existing directory. Idempotent. */
   mountHugePages(
     path: string,
     options: { readonly pageBytes: number; readonly sizeBytes?: number; readonly mode: number },
   ): Promise<void>;
   /**
-   * Shows at `path`, an existing file or directory like it, what lies at `source`. The source is taken as it
-   * stands: the path of an open descriptor names what is open, wherever that has been moved.
+   * Bind-mounts `source` at the existing `path`. `source` is not canonicalized, so a /proc/<pid>/fd
+   * path mounts the open file even after a rename.
    */
   bind(source: string, path: string): Promise<void>;
   /** Mounts a share at an existing directory; nothing happens if something is mounted there already. */
@@ -338,7 +341,7 @@ export type TokenRequest = {
   readonly pod: { readonly name: string; readonly uid: string };
 };
 
-/** serviceaccounts/token of the API. */
+/** The TokenRequest API. */
 export interface ServiceAccountTokens {
   create(
     request: TokenRequest,
@@ -346,14 +349,14 @@ export interface ServiceAccountTokens {
   ): Promise<{ readonly token: string; readonly expiresAtMs: number }>;
 }
 
-/** Seals what the agent keeps on disk: Secrets are in it. What was sealed for one place opens at no other. */
+/** Encrypts checkpoints, which contain Secrets. A ciphertext is bound to its `place`. */
 export interface Vault {
   seal(place: string, value: Uint8Array): Uint8Array;
-  /** Undefined when it was changed, or sealed elsewhere. */
+  /** Undefined if the ciphertext was modified or belongs to another place or key. */
   open(place: string, sealed: Uint8Array): Uint8Array | undefined;
 }
 
-/** What pods refer to, as this node knows it: the informers, or what was saved while cut off. */
+/** The objects that pods reference, from the informers or from checkpoints. */
 export interface ObjectSource {
   configMap(namespace: string, name: string): ConfigMap | undefined;
   secret(namespace: string, name: string): Secret | undefined;
@@ -364,14 +367,14 @@ export interface RuntimeClasses {
   runtimeClass(name: string): RuntimeClass | undefined;
 }
 
-/** What leads from a pod's claims to the volumes behind them; from the same sources. */
+/** The objects needed to resolve a PersistentVolumeClaim. */
 export interface ClaimSource {
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   persistentVolume(name: string): PersistentVolume | undefined;
   node(name: string): Node | undefined;
 }
 
-/** Roots of trust of the cluster. */
+/** The cluster's ClusterTrustBundles. */
 export interface TrustSource {
   trustBundles(): readonly ClusterTrustBundle[];
 }

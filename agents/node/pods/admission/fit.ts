@@ -1,6 +1,6 @@
 /**
- * Whether a pod fits on a node beside those that it has: the scheduler's filters that a kubelet applies once more, since a pod may name
- * its node itself. Pure; rules, order and words are upstream's.
+ * The kubelet's admission predicates: the scheduler's filters, applied again because a pod can set
+ * spec.nodeName itself. Pure; rules, order and messages are upstream's.
  */
 
 import { addAmounts, podAmounts, readAmounts } from '../../../../src/resources/common/amounts.ts';
@@ -15,20 +15,20 @@ import { firstUntolerated } from '../../../cluster/common/taints.ts';
 import type { Node, Pod } from '../kinds.ts';
 import { isStatic } from '../static/identity.ts';
 
-/** Cpu in thousandths, everything else in its own unit. */
+/** CPU in millicores, every other resource in its base unit. */
 export type Requests = ReadonlyMap<string, number>;
 
-/** A pod with what it takes of its node. */
-export type Tenant = {
+/** A pod with its requests and host ports. */
+export type PodInfo = {
   readonly pod: Pod;
   readonly requests: Requests;
   readonly hostPorts: readonly HostPort[];
 };
 
-/** The node as far as it is known. Of one that the API has not shown yet, only the amounts at hand count, and no labels or taints. */
-export type Room = { readonly node: Node | undefined; readonly allocatable: Requests };
+/** Until the informer has the Node, only the local allocatable is checked, not labels or taints. */
+export type NodeInfo = { readonly node: Node | undefined; readonly allocatable: Requests };
 
-export type Misfit =
+export type PredicateFailure =
   | {
       readonly kind: 'resource';
       readonly name: string;
@@ -43,30 +43,34 @@ export type Misfit =
     };
 
 const PODS = 'pods';
-/** Named first, in this order. */
+/** Reported first, in this order. */
 const FIRST = ['cpu', 'memory', 'ephemeral-storage'];
 const NATIVE = /^(?:cpu|memory|ephemeral-storage|hugepages-.+)$/;
 
-export function tenantOf(pod: Pod): Tenant {
+export function podInfoOf(pod: Pod): PodInfo {
   const { spec } = pod;
   const amounts = addAmounts(podAmounts(spec, 'requests'), readAmounts(spec.overhead));
   return { pod, requests: requestsOf(amounts), hostPorts: hostPortsOf(spec) };
 }
 
-/** Amounts in the units of requests. */
+/** Converts quantities to `Requests`. */
 export function requestsOf(amounts: ReadonlyMap<string, Quantity>): Requests {
   const numberOf = (name: string, amount: Quantity) =>
     name === 'cpu' ? milliOf(amount) : unitsOf(amount);
   return new Map([...amounts].map(([name, amount]) => [name, numberOf(name, amount)]));
 }
 
-/** Every reason why `tenant` does not fit, the one to name first. */
-export function misfitsOf(tenant: Tenant, others: readonly Tenant[], room: Room): Misfit[] {
-  const { pod, hostPorts } = tenant;
-  const { node } = room;
-  const misfits = resourceMisfits(tenant, others, room);
-  const add = (name: Extract<Misfit, { kind: 'predicate' }>['name'], why: string) =>
-    misfits.push({ kind: 'predicate', name, why });
+/** All predicates that `podInfo` fails; the first one is reported. */
+export function failedPredicates(
+  podInfo: PodInfo,
+  others: readonly PodInfo[],
+  nodeInfo: NodeInfo,
+): PredicateFailure[] {
+  const { pod, hostPorts } = podInfo;
+  const { node } = nodeInfo;
+  const failures = insufficientResources(podInfo, others, nodeInfo);
+  const add = (name: Extract<PredicateFailure, { kind: 'predicate' }>['name'], why: string) =>
+    failures.push({ kind: 'predicate', name, why });
   if (node !== undefined && !admitsNode(pod.spec, node)) {
     add('NodeAffinity', "node(s) didn't match Pod's node affinity/selector");
   }
@@ -79,42 +83,45 @@ export function misfitsOf(tenant: Tenant, others: readonly Tenant[], room: Room)
   if (firstUntolerated(taints, tolerations, ['NoExecute']) !== undefined) {
     add('TaintToleration', "node(s) had taints that the pod didn't tolerate");
   }
-  return misfits;
+  return failures;
 }
 
-/** A misfit as reason and message of the pod's status. */
-export function refusalText(misfit: Misfit): { readonly reason: string; readonly message: string } {
-  if (misfit.kind === 'predicate') {
-    const { name, why } = misfit;
+/** The status.reason and status.message for a failed predicate. */
+export function rejectionFor(failure: PredicateFailure): {
+  readonly reason: string;
+  readonly message: string;
+} {
+  if (failure.kind === 'predicate') {
+    const { name, why } = failure;
     return { reason: name, message: `Predicate ${name} failed: ${why}` };
   }
-  const { name, requested, used, capacity } = misfit;
+  const { name, requested, used, capacity } = failure;
   const message = `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`;
   return { reason: `OutOf${name}`, message };
 }
 
-function resourceMisfits(
-  { requests }: Tenant,
-  others: readonly Tenant[],
-  { node, allocatable }: Room,
-): Misfit[] {
-  const misfits: Misfit[] = [];
+function insufficientResources(
+  { requests }: PodInfo,
+  others: readonly PodInfo[],
+  { node, allocatable }: NodeInfo,
+): PredicateFailure[] {
+  const failures: PredicateFailure[] = [];
   const podsMax = allocatable.get(PODS);
   if (podsMax !== undefined && others.length + 1 > podsMax) {
     const used = others.length;
-    misfits.push({ kind: 'resource', name: PODS, requested: 1, used, capacity: podsMax });
+    failures.push({ kind: 'resource', name: PODS, requested: 1, used, capacity: podsMax });
   }
   const names = new Set([...FIRST, ...requests.keys()]);
   for (const name of names) {
     const requested = requests.get(name) ?? 0;
-    // An extended resource that the node does not know is the cluster's, and none of its business.
+    // An extended resource that the node does not advertise is a cluster-level resource.
     const counts = allocatable.has(name) || (node !== undefined && NATIVE.test(name));
     if (requested === 0 || !counts) continue;
     const capacity = allocatable.get(name) ?? 0;
     const used = others.reduce((sum, other) => sum + (other.requests.get(name) ?? 0), 0);
     if (requested > capacity - used) {
-      misfits.push({ kind: 'resource', name, requested, used, capacity });
+      failures.push({ kind: 'resource', name, requested, used, capacity });
     }
   }
-  return misfits;
+  return failures;
 }

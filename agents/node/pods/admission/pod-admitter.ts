@@ -1,6 +1,6 @@
 /**
- * The node's own word on the pods that name it: each is judged when it comes, beside those that are there already, and again when the
- * agent starts anew, the oldest first. A critical pod that lacks only room makes others end.
+ * Kubelet admission. Each pod is checked against those already admitted, and again, oldest first,
+ * when the agent restarts. A critical pod that lacks only resources preempts others.
  */
 
 import { quantityOf } from '../../../../src/resources/common/quantity.ts';
@@ -11,114 +11,121 @@ import type { EvictionOrder } from '../eviction/eviction.ts';
 import { isSpared } from '../eviction/rank.ts';
 import type { Node, Pod } from '../kinds.ts';
 import type { PodRecord } from '../record.ts';
-import { podRefusal } from '../security/security-context.ts';
+import { checkPodSupported } from '../security/security-context.ts';
 import {
-  type Misfit,
-  misfitsOf,
-  type Room,
-  refusalText,
+  failedPredicates,
+  type NodeInfo,
+  type PodInfo,
+  type PredicateFailure,
+  podInfoOf,
+  rejectionFor,
   requestsOf,
-  type Tenant,
-  tenantOf,
 } from './fit.ts';
-import { preemptedFor } from './preemption.ts';
+import { selectVictims } from './preemption.ts';
 
-/** Reason and message of the pod's status. */
-export type Refusal = { readonly reason: string; readonly message: string };
+/** The status.reason and status.message of a rejected pod. */
+export type Rejection = { readonly reason: string; readonly message: string };
 
-/** Resolves with why the pod is not taken on, or undefined once there is room for it. Rejects when the signal fires. */
-export type Verdict = (signal: AbortSignal) => Promise<Refusal | undefined>;
+/** Resolves with the rejection, or undefined once the pod is admitted. Rejects on abort. */
+export type Admission = (signal: AbortSignal) => Promise<Rejection | undefined>;
 
 export type AdmitterPorts = Pick<PodServices, 'objects' | 'client' | 'clock' | 'settings'> & {
-  /** Resolves when the pod has ended, or will not in time. */
-  readonly end: (pod: Pod, order: EvictionOrder, signal: AbortSignal) => Promise<void>;
+  /** Evicts a pod and waits until it has terminated or the wait times out. */
+  readonly evict: (pod: Pod, order: EvictionOrder, signal: AbortSignal) => Promise<void>;
 };
 
-const TAKEN: Verdict = async () => undefined;
+const ADMITTED: Admission = async () => undefined;
 const PREEMPTED = 'Preempted in order to admit critical pod';
 const PREEMPTED_CONDITION = 'Pod was preempted by Kubelet to accommodate a critical pod.';
 
 export class PodAdmitter {
   readonly #ports: AdmitterPorts;
-  /** Pods that hold a place, by uid. */
-  readonly #tenants = new Map<string, Tenant>();
+  /** Admitted pods by uid. */
+  readonly #admitted = new Map<string, PodInfo>();
 
   constructor(ports: AdmitterPorts) {
     this.#ports = ports;
   }
 
-  /** Judges a pod at once, so that those that came earlier go before it. `kept`: it was taken on before, and goes on whatever has changed. */
-  enter(pod: Pod, { kept = false }: { readonly kept?: boolean } = {}): Verdict {
+  /**
+   * Checks a pod synchronously, so that earlier pods win. `kept`: the pod was admitted before and
+   * is not checked again.
+   */
+  admit(pod: Pod, { kept = false }: { readonly kept?: boolean } = {}): Admission {
     const phase = pod.status?.phase;
-    if (phase === 'Succeeded' || phase === 'Failed') return TAKEN;
-    const tenant = tenantOf(pod);
+    if (phase === 'Succeeded' || phase === 'Failed') return ADMITTED;
+    const podInfo = podInfoOf(pod);
     const node = this.#ports.objects.node(this.#ports.settings.nodeName);
-    const isLeft = kept || pod.metadata.deletionTimestamp !== undefined;
-    const misfits = isLeft ? [] : this.#misfits(tenant, this.#room(node));
-    if (misfits.length === 0) {
-      this.#tenants.set(uidOf(pod), tenant);
-      return TAKEN;
+    const skipChecks = kept || pod.metadata.deletionTimestamp !== undefined;
+    const failures = skipChecks ? [] : this.#failures(podInfo, this.#nodeInfo(node));
+    if (failures.length === 0) {
+      this.#admitted.set(uidOf(pod), podInfo);
+      return ADMITTED;
     }
-    let verdict: Promise<Refusal | undefined> | undefined;
+    let admission: Promise<Rejection | undefined> | undefined;
     return (signal) => {
-      verdict ??= this.#settle(tenant, misfits, signal).catch((error: unknown) => {
-        verdict = undefined;
+      admission ??= this.#recover(podInfo, failures, signal).catch((error: unknown) => {
+        admission = undefined;
         throw error;
       });
-      return verdict;
+      return admission;
     };
   }
 
-  /** A newer version of a pod, which may ask for more or less. */
+  /** Tracks the requests of a resized pod. */
   changed(pod: Pod): void {
     const uid = uidOf(pod);
-    if (this.#tenants.has(uid)) this.#tenants.set(uid, tenantOf(pod));
+    if (this.#admitted.has(uid)) this.#admitted.set(uid, podInfoOf(pod));
   }
 
-  /** Nothing of the pod runs any more. To be told before the API is: the scheduler gives its place away at once. */
-  leave(uid: string): void {
-    this.#tenants.delete(uid);
+  /**
+   * Releases a terminated pod's resources. Call it before the final status is written, after which
+   * the scheduler reuses them.
+   */
+  release(uid: string): void {
+    this.#admitted.delete(uid);
   }
 
-  async #settle(
-    tenant: Tenant,
-    found: readonly Misfit[],
+  async #recover(
+    podInfo: PodInfo,
+    found: readonly PredicateFailure[],
     signal: AbortSignal,
-  ): Promise<Refusal | undefined> {
-    const { pod } = tenant;
-    let misfits = found;
-    if (misfits.every((one) => one.kind === 'predicate' && one.name === 'NodeAffinity')) {
-      // 1. The node gets a label. 2. A pod comes here for it. 3. The pod is heard of before the label.
-      misfits = this.#misfits(tenant, this.#room(await this.#latestNode(signal)));
+  ): Promise<Rejection | undefined> {
+    const { pod } = podInfo;
+    let failures = found;
+    if (failures.every((one) => one.kind === 'predicate' && one.name === 'NodeAffinity')) {
+      // 1. The Node gets a label. 2. A pod is bound because of it. 3. The pod informer is ahead of
+      // the Node informer.
+      failures = this.#failures(podInfo, this.#nodeInfo(await this.#latestNode(signal)));
     }
-    const lacks = misfits.flatMap((one) => (one.kind === 'resource' ? one : []));
-    const others = misfits.filter(({ kind }) => kind !== 'resource');
-    // Room is made for a critical pod; only what else stands against it counts.
-    const [first] = isSpared(pod) ? others : misfits;
-    if (first !== undefined) return refusalText(first);
-    const ended = preemptedFor(pod, this.#beside(pod), lacks);
-    if (ended === undefined) return unrecovered(lacks);
-    this.#tenants.set(uidOf(pod), tenant);
-    await Promise.all(ended.map((one) => this.#preempt(one.pod, signal)));
+    const shortages = failures.flatMap((one) => (one.kind === 'resource' ? one : []));
+    const others = failures.filter(({ kind }) => kind !== 'resource');
+    // A critical pod gets resources by preemption, so only the other predicates reject it.
+    const [first] = isSpared(pod) ? others : failures;
+    if (first !== undefined) return rejectionFor(first);
+    const victims = selectVictims(pod, this.#otherPods(pod), shortages);
+    if (victims === undefined) return preemptionFailure(shortages);
+    this.#admitted.set(uidOf(pod), podInfo);
+    await Promise.all(victims.map((one) => this.#preempt(one.pod, signal)));
     return undefined;
   }
 
   #preempt(pod: Pod, signal: AbortSignal): Promise<void> {
     const graceSeconds = graceSecondsOf(pod);
     const order = { reason: 'Preempting', message: PREEMPTED, disruption: PREEMPTED_CONDITION };
-    return this.#ports.end(pod, { ...order, graceSeconds }, signal);
+    return this.#ports.evict(pod, { ...order, graceSeconds }, signal);
   }
 
-  #misfits(tenant: Tenant, room: Room): Misfit[] {
-    return misfitsOf(tenant, this.#beside(tenant.pod), room);
+  #failures(podInfo: PodInfo, nodeInfo: NodeInfo): PredicateFailure[] {
+    return failedPredicates(podInfo, this.#otherPods(podInfo.pod), nodeInfo);
   }
 
-  #beside(pod: Pod): readonly Tenant[] {
+  #otherPods(pod: Pod): readonly PodInfo[] {
     const uid = uidOf(pod);
-    return [...this.#tenants].flatMap(([other, tenant]) => (other === uid ? [] : tenant));
+    return [...this.#admitted].flatMap(([other, podInfo]) => (other === uid ? [] : podInfo));
   }
 
-  #room(node: Node | undefined): Room {
+  #nodeInfo(node: Node | undefined): NodeInfo {
     const { cpuMilli, memoryBytes } = this.#ports.settings.allocatable;
     const own = { cpu: `${cpuMilli}m`, memory: memoryBytes };
     const texts = Object.entries(node?.status?.allocatable ?? own);
@@ -137,8 +144,10 @@ export class PodAdmitter {
   }
 }
 
-function unrecovered(lacks: readonly Extract<Misfit, { kind: 'resource' }>[]): Refusal {
-  const missing = lacks.map(
+function preemptionFailure(
+  shortages: readonly Extract<PredicateFailure, { kind: 'resource' }>[],
+): Rejection {
+  const missing = shortages.map(
     ({ name, requested, used, capacity }) =>
       `(res: ${name}, q: ${requested - (capacity - used)}), `,
   );
@@ -148,17 +157,18 @@ function unrecovered(lacks: readonly Extract<Misfit, { kind: 'resource' }>[]): R
 }
 
 /**
- * Why it does not; undefined when it does, and for a pod that is over or ends. What cannot be run here is refused before room is made for it.
- * Rejects when the signal fires.
+ * Runs all admission checks; undefined for an admitted or terminal pod. Preemption comes last, so
+ * that an unsupported pod evicts nobody. Rejects on abort.
  */
-export async function refusalOf(
+export async function admitPod(
   services: Pick<PodServices, 'refusal' | 'settings'>,
   { pod, lifecycle }: PodRecord,
-  verdict: Verdict,
+  admission: Admission,
   signal: AbortSignal,
-): Promise<Refusal | undefined> {
+): Promise<Rejection | undefined> {
   if (lifecycle.kind !== 'active') return undefined;
   const isNew = pod.status?.startTime === undefined;
-  const refusal = podRefusal(pod, services.settings) ?? (isNew ? services.refusal(pod) : undefined);
-  return refusal ?? (await verdict(signal));
+  const refusal =
+    checkPodSupported(pod, services.settings) ?? (isNew ? services.refusal(pod) : undefined);
+  return refusal ?? (await admission(signal));
 }

@@ -1,7 +1,7 @@
 /**
- * The node's desired pods on its own disk, readable by root alone: each pod, the ConfigMaps and Secrets
- * it needs (sealed), and where its sandbox is. With them a node that is cut off from the cluster, or that
- * reboots while cut off, goes on running what it should.
+ * Pod checkpoints on the node's disk, readable only by root: each pod with the objects it
+ * references (encrypted), and its sandbox IPs. They keep pods running on a partitioned node, even
+ * across a reboot.
  */
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -19,14 +19,14 @@ export type SavedPod = {
   readonly pod: Pod;
   readonly configMaps: readonly ConfigMap[];
   readonly secrets: readonly Secret[];
-  /** Absent in what earlier versions saved. */
+  /** Absent in checkpoints of earlier versions. */
   readonly claims?: readonly PersistentVolumeClaim[];
   readonly persistentVolumes?: readonly PersistentVolume[];
 };
 
 const MODE = 0o600;
 const POD_FILE = 'pod.sealed';
-/** Where the pod was before pods were sealed. */
+/** The unencrypted checkpoint of earlier versions. */
 const PLAIN_POD_FILE = 'pod.json';
 const SANDBOX_FILE = 'sandbox.json';
 
@@ -41,8 +41,8 @@ export class Checkpoints {
   readonly #vault: Vault;
   readonly #log: Logger;
   readonly #written = new Map<string, string>();
-  /** Work per pod, in order: a save must not overtake a removal, nor another save. */
-  readonly #turns = new Map<string, Promise<void>>();
+  /** Serializes the writes and the removal of each pod's checkpoint. */
+  readonly #queues = new Map<string, Promise<void>>();
 
   /** Pods are saved below pods/<uid> in `root`, the agent's directory. */
   constructor({ root, vault, log }: CheckpointComponents) {
@@ -51,20 +51,23 @@ export class Checkpoints {
     this.#log = log;
   }
 
-  /** Saves the pod and what it refers to, if anything in it changed. Never rejects: a full disk must not stop pods. */
+  /**
+   * Saves the pod and its referenced objects if they changed. Never rejects: a full disk must not
+   * stop pods.
+   */
   async save(pod: Pod, objects: ObjectSource & ClaimSource): Promise<void> {
     const uid = pod.metadata.uid ?? '';
     const text = JSON.stringify(savedPod(pod, objects));
     if (this.#written.get(uid) === text) return;
     this.#written.set(uid, text);
-    await this.#inTurn(uid, async () => {
+    await this.#serialize(uid, async () => {
       const written = await this.#write(uid, POD_FILE, this.#vault.seal(uid, Buffer.from(text)));
       if (written) await rm(join(this.#directory(uid), PLAIN_POD_FILE), { force: true });
     });
   }
 
   async saveSandbox(uid: string, sandbox: SavedSandbox): Promise<void> {
-    await this.#inTurn(uid, () => this.#write(uid, SANDBOX_FILE, JSON.stringify(sandbox)));
+    await this.#serialize(uid, () => this.#write(uid, SANDBOX_FILE, JSON.stringify(sandbox)));
   }
 
   /** The sandbox saved last; undefined if none was, or it cannot be read. */
@@ -79,32 +82,32 @@ export class Checkpoints {
     return found.filter((saved) => saved !== undefined);
   }
 
-  /** Directories of pods, saved or not: what a sweep compares with the pods that exist. */
+  /** The uids of all pod directories, with or without a checkpoint. */
   async uids(): Promise<string[]> {
     return readdir(join(this.#root, 'pods')).catch((): string[] => []);
   }
 
-  /** Removes everything of the pod. */
+  /** Removes the pod's directory. */
   async remove(uid: string): Promise<void> {
     this.#written.delete(uid);
-    await this.#inTurn(uid, () => rm(this.#directory(uid), { recursive: true, force: true }));
+    await this.#serialize(uid, () => rm(this.#directory(uid), { recursive: true, force: true }));
   }
 
-  async #inTurn(uid: string, work: () => Promise<unknown>): Promise<void> {
-    const before = this.#turns.get(uid) ?? Promise.resolve();
-    const turn = before
+  async #serialize(uid: string, work: () => Promise<unknown>): Promise<void> {
+    const before = this.#queues.get(uid) ?? Promise.resolve();
+    const task = before
       .catch(() => {})
       .then(work)
       .then(() => {});
-    this.#turns.set(uid, turn);
+    this.#queues.set(uid, task);
     try {
-      await turn;
+      await task;
     } finally {
-      if (this.#turns.get(uid) === turn) this.#turns.delete(uid);
+      if (this.#queues.get(uid) === task) this.#queues.delete(uid);
     }
   }
 
-  /** Resolves with false when it cannot. */
+  /** Writes atomically; resolves with false on failure. */
   async #write(uid: string, file: string, content: string | Uint8Array): Promise<boolean> {
     const path = join(this.#directory(uid), file);
     try {
@@ -113,7 +116,7 @@ export class Checkpoints {
       await rename(`${path}.next`, path);
       return true;
     } catch (error) {
-      this.#log.warn({ uid, error: messageOf(error) }, 'pod not saved on disk');
+      this.#log.warn({ uid, error: messageOf(error) }, 'failed to write pod checkpoint');
       return false;
     }
   }
@@ -123,8 +126,8 @@ export class Checkpoints {
     if (sealed === undefined) return this.#parse(uid, await this.#bytes(uid, PLAIN_POD_FILE));
     const text = this.#vault.open(uid, sealed);
     if (text === undefined) {
-      const error = 'it was changed, or sealed under the key of another cluster';
-      this.#log.warn({ uid, error }, 'saved pod is unreadable');
+      const error = 'it is corrupt, or encrypted with the key of another cluster';
+      this.#log.warn({ uid, error }, 'failed to read pod checkpoint');
     }
     return this.#parse(uid, text);
   }
@@ -134,7 +137,7 @@ export class Checkpoints {
     try {
       return JSON.parse(Buffer.from(text).toString('utf8')) as T;
     } catch (error) {
-      this.#log.warn({ uid, error: messageOf(error) }, 'saved pod is unreadable');
+      this.#log.warn({ uid, error: messageOf(error) }, 'failed to read pod checkpoint');
       return undefined;
     }
   }
@@ -186,7 +189,7 @@ export function referencesOf(pod: Pod): References {
   return { configMaps, secrets, claims };
 }
 
-/** What is written: without the parts that change with every heartbeat of the object. */
+/** The checkpoint omits volatile fields, so that a status update causes no write. */
 function savedPod(pod: Pod, objects: ObjectSource & ClaimSource): SavedPod {
   const namespace = pod.metadata.namespace ?? 'default';
   const { configMaps, secrets, claims: names } = referencesOf(pod);

@@ -1,4 +1,4 @@
-/** What pods refer to: from the informers, or as saved while these are not in. */
+/** The objects that pods reference: from the informers, or from checkpoints until those sync. */
 
 import type { Client, Informer, ObjectKey } from '../../../../src/client/types.ts';
 import type {
@@ -14,7 +14,7 @@ import type {
 import type { ClaimSource, ObjectSource, RuntimeClasses, TrustSource } from '../ports.ts';
 import type { SavedPod } from './checkpoints.ts';
 
-/** What a pod refers to by name; a volume counts as a change of the claim that it is for. */
+/** A change of a PersistentVolume is reported as a change of its claim. */
 export type ChangedObject = {
   readonly kind: 'ConfigMap' | 'Secret' | 'PersistentVolumeClaim';
   readonly namespace: string;
@@ -46,7 +46,7 @@ export class Objects implements ObjectSource, ClaimSource, RuntimeClasses, Trust
     this.#trustBundles = client.informer('ClusterTrustBundle');
   }
 
-  /** Resolves when all caches are in. */
+  /** Resolves when the informers have synced. */
   async whenSynced(signal: AbortSignal): Promise<void> {
     const ofPods = [this.#configMaps, this.#secrets, this.#services, this.#runtimeClasses];
     const ofVolumes = [this.#claims, this.#volumes];
@@ -54,7 +54,7 @@ export class Objects implements ObjectSource, ClaimSource, RuntimeClasses, Trust
     await Promise.all(all.map((informer) => informer.whenSynced(signal)));
   }
 
-  /** What to answer until the caches are in. */
+  /** Serves these checkpoints until the informers have synced. */
   useSaved(pods: readonly SavedPod[]): void {
     this.#savedConfigMaps = byKey(pods.flatMap(({ configMaps }) => configMaps));
     this.#savedSecrets = byKey(pods.flatMap(({ secrets }) => secrets));
@@ -78,7 +78,7 @@ export class Objects implements ObjectSource, ClaimSource, RuntimeClasses, Trust
     return namespace === 'default' ? own : [...own, ...this.#services.list('default')];
   }
 
-  /** Answers before the cache is in as well, with what this node knew last. */
+  /** Possibly stale before the informer has synced. */
   runtimeClass(name: string): RuntimeClass | undefined {
     return this.#runtimeClasses.get({ name });
   }
@@ -96,12 +96,12 @@ export class Objects implements ObjectSource, ClaimSource, RuntimeClasses, Trust
     return this.#nodes.get({ name });
   }
 
-  /** What this node knew last, also before the cache is in. */
+  /** Possibly stale before the informer has synced. */
   trustBundles(): readonly ClusterTrustBundle[] {
     return this.#trustBundles.list();
   }
 
-  /** Calls `listener` for every later change; returns how to end that. */
+  /** Calls `listener` for every later change; returns the function that unsubscribes. */
   subscribe(listener: (changed: ChangedObject) => void): () => void {
     const tell = (kind: ChangedObject['kind']) => (event: { readonly key: ObjectKey }) => {
       const { namespace = 'default', name } = event.key;

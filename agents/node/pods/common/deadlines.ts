@@ -1,4 +1,4 @@
-/** How long each call of the runtime and the network may take. A call that exceeds its deadline fails alone. */
+/** Timeouts for calls to the runtime, CNI and the API, and detection of wall clock steps. */
 
 import { withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
@@ -9,13 +9,13 @@ const DEADLINE_MS = {
   inspect: 10_000,
   list: 20_000,
   remove: 30_000,
-  /** Beyond the grace period. */
+  /** Added to the grace period. */
   stop: 15_000,
   kill: 10_000,
   resize: 10_000,
   attach: 30_000,
   detach: 30_000,
-  /** Clones, file servers and large volumes that change their group take their time. */
+  /** git clones, NFS mounts and fsGroup changes can be slow. */
   volumes: 120_000,
   groups: 15_000,
   logsTail: 5_000,
@@ -24,10 +24,10 @@ const DEADLINE_MS = {
 
 export type CallContext = { readonly clock: Clock; readonly signal: AbortSignal };
 
-/** Clocks that are merely held in step move less at a time. */
+/** Smaller differences are NTP slewing. */
 const STEP_MS_MIN = 1_000;
 
-/** Runs one call under its deadline. */
+/** Runs `work` under the timeout for its kind of call. Rejects with deadline-exceeded. */
 export function withTimeout<T>(
   call: keyof typeof DEADLINE_MS,
   { clock, signal }: CallContext,
@@ -37,7 +37,7 @@ export function withTimeout<T>(
   const deadlineMs = DEADLINE_MS[call] + extraMs;
   return withDeadline(work, { deadlineMs, clock, what: `the ${call} call`, signal });
 }
-/** Tells how far the clock was set since the last question, in milliseconds; 0 if it only went on. */
+/** `take` returns how many milliseconds the wall clock was stepped since the last call, or 0. */
 export class ClockSteps {
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   #offsetMs: number;

@@ -6,7 +6,7 @@ import { SkeinError } from '../../../../src/lib/errors.ts';
 import { tcpSocketIn } from '../../../../src/lib/network-namespace.ts';
 import type { Dialer } from '../ports.ts';
 
-/** Dials from the process's own network namespace, or from another's. */
+/** Dials from the node's network namespace or from a pod's. */
 export const tcpDialer: Dialer = {
   connect: (host, port, signal) =>
     dial(() => connect({ host, port, allowHalfOpen: true }), { host, port }, signal),

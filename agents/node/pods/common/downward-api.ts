@@ -1,4 +1,6 @@
-/** fieldRef and resourceFieldRef: values of the pod itself for env and downward API files. Pure. */
+/**
+ * The downward API (fieldRef, resourceFieldRef) and $(VAR) expansion, for env and volumes. Pure.
+ */
 
 import { milliOf, quantityOf } from '../../../../src/resources/common/quantity.ts';
 import type { EnvVar, Pod } from '../kinds.ts';
@@ -8,13 +10,13 @@ type EnvSource = NonNullable<EnvVar['valueFrom']>;
 type FieldRef = NonNullable<EnvSource['fieldRef']>;
 type ResourceFieldRef = NonNullable<EnvSource['resourceFieldRef']>;
 
-/** What is known of the pod's place besides its object. */
+/** The sources of downward API values. */
 export type FieldContext = {
   readonly pod: Pod;
   readonly nodeName: string;
   readonly podIPs: readonly string[];
   readonly hostIPs: readonly string[];
-  /** Stand in for limits that a container does not state. */
+  /** The defaults for limits that a container does not set. */
   readonly allocatable: { readonly cpuMilli: number; readonly memoryBytes: number };
 };
 

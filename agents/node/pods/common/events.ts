@@ -1,4 +1,4 @@
-/** Events about pods, as kubectl describe shows them: the subject of each, and the port they go to. */
+/** The involvedObject of pod and node events, and the recorder interface. */
 
 import type { EventRecorder as ClientEvents, EventSubject } from '../../../../src/client/events.ts';
 import type { Pod } from '../kinds.ts';
@@ -9,12 +9,12 @@ export type EventText = {
   readonly message: string;
 };
 
-/** Takes events; never waits, never throws. */
+/** Records events; never blocks or throws. */
 export interface EventRecorder {
   record(subject: EventSubject, event: EventText): void;
 }
 
-/** An event's subject for a pod, or for its container of a name. */
+/** The involvedObject for a pod, with the fieldPath of `container` if given. */
 export function podSubject(pod: Pod, container?: string): EventSubject {
   const { name, namespace, uid } = pod.metadata;
   return {
@@ -25,19 +25,19 @@ export function podSubject(pod: Pod, container?: string): EventSubject {
   };
 }
 
-/** The list of the spec that defines a container. */
+/** The field of the pod spec that lists the container. */
 function listOf({ spec }: Pod, container: string): string {
   const isNamed = ({ name }: { readonly name: string }) => name === container;
   if (spec.initContainers?.some(isNamed)) return 'initContainers';
   return spec.ephemeralContainers?.some(isNamed) ? 'ephemeralContainers' : 'containers';
 }
 
-/** A node as the subject of its own events; kubectl looks for them under its name in place of its uid. */
+/** The involvedObject for a node. kubectl expects the node's name as its uid. */
 export function nodeSubject(nodeName: string): EventSubject {
   return { kind: 'Node', apiVersion: 'v1', metadata: { name: nodeName, uid: nodeName } };
 }
 
-/** The port on the client's recorder. */
+/** Adapts the client's recorder. */
 export function recorderOn(events: Pick<ClientEvents, 'event'>): EventRecorder {
   return {
     record: (subject, { type, reason, message }) => events.event(subject, type, reason, message),

@@ -1,6 +1,6 @@
 /**
- * Labels on every container the agent makes. They are all that a later process needs to find and adopt
- * it; the io.kubernetes ones are those that log shippers and monitors read from Docker.
+ * The labels on every container that the agent creates. They suffice to adopt it after a restart;
+ * log shippers and monitors read the io.kubernetes ones from Docker.
  */
 
 import type { ContainerSummary } from '../ports.ts';
@@ -20,7 +20,7 @@ export const LABEL = {
 export const TYPE_SANDBOX = 'podsandbox';
 export const TYPE_CONTAINER = 'container';
 
-/** What the labels say of a container of ours; undefined for any other. */
+/** The parsed labels of a managed container. */
 export type Owned = {
   readonly podUid: string;
   readonly podName: string;
@@ -32,7 +32,7 @@ export type Owned = {
   readonly sandboxId: string;
 };
 
-/** Reads the labels back. */
+/** Parses the labels; undefined for a container that the agent does not manage. */
 export function ownedBy(labels: Readonly<Record<string, string>>): Owned | undefined {
   const podUid = labels[LABEL.podUid];
   const podName = labels[LABEL.podName];

@@ -5,7 +5,7 @@ import type { Container, EphemeralContainer, Pod } from '../kinds.ts';
 
 export type ContainerRole = 'init' | 'sidecar' | 'main' | 'ephemeral';
 
-/** A container of any role, seen through what all of them have. */
+/** A regular, init or ephemeral container. */
 export type AnyContainer = Container | EphemeralContainer;
 
 /** Every container of the pod with its role: init and sidecars in order, then main, then ephemeral. */
@@ -21,25 +21,25 @@ export function containersOf(pod: Pod): { spec: AnyContainer; role: ContainerRol
   ];
 }
 
-/** The definition of the container with this name. */
+/** The spec of the container with this name. */
 export function containerSpec(pod: Pod, name: string): AnyContainer | undefined {
   return containersOf(pod).find(({ spec }) => spec.name === name)?.spec;
 }
 
-/** Hash of what a change of makes a running container out of date: its name and image. */
+/** The hash of the fields whose change restarts a container: name and image. */
 export function hashOf(spec: AnyContainer): string {
   const text = JSON.stringify([spec.name, spec.image ?? '']);
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** Grace period in seconds for ending the pod: what the deletion says, else what the spec says. */
+/** deletionGracePeriodSeconds if set, else terminationGracePeriodSeconds. */
 export function graceSecondsOf(pod: Pod): number {
   return (
     pod.metadata.deletionGracePeriodSeconds ?? Number(pod.spec.terminationGracePeriodSeconds ?? 30)
   );
 }
 
-/** `name_namespace(uid)`, as messages name a pod. */
+/** `name_namespace(uid)`, the kubelet's format for a pod in messages. */
 export function podLabel(pod: Pod): string {
   const { name, namespace = 'default', uid = '' } = pod.metadata;
   return `${name}_${namespace}(${uid})`;
@@ -49,7 +49,7 @@ export function uidOf(pod: Pod): string {
   return pod.metadata.uid ?? '';
 }
 
-/** The name of the container an ephemeral one debugs. */
+/** The targetContainerName of an ephemeral container. */
 export function targetOf(spec: AnyContainer): string | undefined {
   return (spec as EphemeralContainer).targetContainerName || undefined;
 }

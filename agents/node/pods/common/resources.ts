@@ -1,15 +1,15 @@
-/** What a container may use of processor and memory, which can be changed while it runs. Pure; after KEP 1287. */
+/** Converts requests and limits to CPU shares, CFS quota, memory limit and oom_score_adj. Pure. */
 
 import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type { Container, Pod } from '../kinds.ts';
 import type { AnyContainer } from './pod-spec.ts';
 
-/** As the runtime has it; 0 stands for no limit. */
+/** In the runtime's units; 0 means unlimited. */
 export type ContainerLimits = {
-  /** Its weight among others, 1024 for one processor requested. */
+  /** 1024 per requested CPU. */
   readonly cpuShares: number;
-  /** Microseconds of each period. */
+  /** The CFS quota per `CPU_PERIOD_US`. */
   readonly cpuQuotaUs: number;
   readonly memoryBytes: number;
 };
@@ -21,17 +21,17 @@ const CPU_QUOTA_US_MIN = 1_000;
 
 const OOM_SCORE_BEST_EFFORT = 1000;
 const OOM_SCORE_GUARANTEED = -997;
-/** Of the class system-node-critical. */
+/** The value of the PriorityClass system-node-critical. */
 const NODE_CRITICAL_PRIORITY = 2_000_001_000;
 
-/** What decides how readily a node ends containers when memory runs out. */
+/** The node's inputs to oom_score_adj. */
 export type OomSettings = {
   readonly memoryBytes: number;
-  /** The lowest score that this node may give; a negative one needs a right that not every node has. */
+  /** The lowest oom_score_adj allowed here; a negative one needs CAP_SYS_RESOURCE. */
   readonly oomScoreMin: number;
 };
 
-/** What the definition of a container allows it. */
+/** The limits for a container's spec.resources. */
 export function limitsOf(spec: AnyContainer): ContainerLimits {
   const request = cpuMilli(spec, 'requests') ?? cpuMilli(spec, 'limits') ?? 0;
   return {
@@ -41,24 +41,24 @@ export function limitsOf(spec: AnyContainer): ContainerLimits {
   };
 }
 
-/** The weight for so many thousandths of a processor asked for. */
+/** Converts millicores to CPU shares. */
 export function cpuSharesOf(milli: number): number {
   return Math.max(CPU_SHARES_MIN, Math.floor((milli * CPU_SHARES_PER_CPU) / 1000));
 }
 
-/** Microseconds of each period for so many thousandths of a processor allowed; 0 for 0, which is no limit. */
+/** Converts millicores to a CFS quota in microseconds; 0 stays unlimited. */
 export function cpuQuotaOf(milli: number): number {
   const quota = Math.floor((milli * CPU_PERIOD_US) / 1000);
   return milli === 0 ? 0 : Math.max(CPU_QUOTA_US_MIN, quota);
 }
 
-/** True if both allow the same. */
+/** True if CPU shares, quota and memory limit are equal. */
 export function sameLimits(one: ContainerLimits, other: ContainerLimits): boolean {
   return sameCpu(one, other) && one.memoryBytes === other.memoryBytes;
 }
 
-/** Whether the container wants to be started anew for this change. */
-export function restartsFor(
+/** True if resizePolicy requires a restart for this resize. */
+export function resizeNeedsRestart(
   spec: AnyContainer,
   from: ContainerLimits,
   to: ContainerLimits,
@@ -74,21 +74,21 @@ function sameCpu(one: ContainerLimits, other: ContainerLimits): boolean {
   return one.cpuShares === other.cpuShares && one.cpuQuotaUs === other.cpuQuotaUs;
 }
 
-/** Milli-CPU asked for or allowed; undefined when not stated. */
+/** The CPU request or limit in millicores; undefined if unset. */
 function cpuMilli(spec: AnyContainer, which: 'requests' | 'limits'): number | undefined {
   const value = spec.resources?.[which]?.['cpu'];
   return value === undefined ? undefined : milliOf(quantityOf(value));
 }
 
-/** Bytes of memory asked for or allowed; undefined when not stated. */
+/** The memory request or limit in bytes; undefined if unset. */
 export function memoryBytes(spec: AnyContainer, which: 'requests' | 'limits'): number | undefined {
   const value = spec.resources?.[which]?.['memory'];
   return value === undefined ? undefined : unitsOf(quantityOf(value));
 }
 
 /**
- * How readily the kernel ends a container when memory runs out, by upstream's formula: the less of the memory it asked
- * for, the sooner. A sidecar lives at least as long as the most modest of the containers it serves.
+ * oom_score_adj by upstream's formula: the smaller the memory request, the higher the score. A
+ * sidecar never scores higher than the main container with the smallest request.
  */
 export function oomScoreAdj(pod: Pod, spec: AnyContainer, settings: OomSettings): number {
   const { memoryBytes: nodeBytes, oomScoreMin } = settings;

@@ -1,13 +1,13 @@
 /**
- * Bounds how many containers start at once. A slot that is held too long is given to the next in line
- * although its holder goes on: one hung start must not delay other pods.
+ * A FIFO semaphore for starts, removals and pulls. A slot that is held too long is released while
+ * its holder continues, so that one hung call does not delay other pods.
  */
 
 import { abortError } from '../../../../src/lib/async.ts';
 import type { Clock, Timer } from '../../../../src/lib/clock.ts';
 
 export type SlotsOptions = {
-  /** Most at once. Default 8. */
+  /** Maximum concurrency. Default 8. */
   readonly slotsMax?: number;
   /** A slot counts as free after this long. Default 10 s. */
   readonly heldMsMax?: number;
@@ -63,7 +63,7 @@ export class Slots {
     });
   }
 
-  /** Hands the slot to whoever waits longest. */
+  /** Hands the slot to the first waiter. */
   #release(): void {
     const [next] = this.#waiting;
     if (next === undefined) {

@@ -1,4 +1,4 @@
-/** What the runtime is asked to make for a pod: its sandbox and its containers. Pure. */
+/** Builds the runtime request for a container (the kubelet's ContainerConfig). Pure. */
 
 import { expand } from '../common/downward-api.ts';
 import { LABEL, TYPE_CONTAINER } from '../common/labels.ts';
@@ -6,7 +6,12 @@ import { type AnyContainer, hashOf } from '../common/pod-spec.ts';
 import { limitsOf, oomScoreAdj } from '../common/resources.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRequest, RuntimeMount, RuntimeResources } from '../ports.ts';
-import { inGroup, type NodeSettings, podLabels, runtimeName } from '../sandbox/sandbox-request.ts';
+import {
+  cgroupParent,
+  type NodeSettings,
+  podLabels,
+  runtimeName,
+} from '../sandbox/sandbox-request.ts';
 import { type SecurityFacts, securityOf } from '../security/security-context.ts';
 
 /** One container of the pod, in the sandbox's namespaces. */
@@ -55,7 +60,7 @@ export function containerRequest(
     ipc: hostIPC ? 'host' : 'sandbox',
     pid: targetId !== undefined && pid === 'private' ? { containerId: targetId } : pid,
     mounts,
-    resources: { ...resourcesOf(pod, spec, settings), ...inGroup(how.parentGroup) },
+    resources: { ...resourcesOf(pod, spec, settings), ...cgroupParent(how.parentGroup) },
     security: securityOf(pod, spec, security),
     ...(runtime ? { runtime } : {}),
   };

@@ -11,7 +11,7 @@ import type { PodRecord } from '../record.ts';
 import type { RestartBackoff } from './restart-policy.ts';
 import type { StartOutcome } from './start-container.ts';
 
-/** How a container's run ended. Times in milliseconds since the epoch, 0 when unknown. */
+/** The terminated state of a run. Times in milliseconds since the epoch, 0 if unknown. */
 export type ContainerExit = {
   readonly containerId: string;
   readonly exitCode: number;
@@ -23,7 +23,7 @@ export type ContainerExit = {
 };
 
 export type ContainerPhase =
-  /** Nothing is under way; may be started from `notBeforeMs` on. */
+  /** May be started from `notBeforeMs` on. */
   | {
       readonly kind: 'waiting';
       readonly reason: string;
@@ -31,7 +31,7 @@ export type ContainerPhase =
       readonly sinceMs: number;
       readonly notBeforeMs: number;
     }
-  /** Image, create, start and the postStart hook are under way. */
+  /** The image pull, create, start or postStart hook is in progress. */
   | { readonly kind: 'starting' }
   | {
       readonly kind: 'running';
@@ -40,9 +40,9 @@ export type ContainerPhase =
       /** The startup probe has passed, or there is none. */
       readonly started: boolean;
       readonly ready: boolean;
-      /** Set when an attempt to stop it failed: when to try again. */
+      /** The time to retry a failed stop. */
       readonly retryStopAtMs?: number;
-      /** A sidecar's preStop hook runs as soon as its pod ends, its process only after the others have ended. */
+      /** A sidecar runs its preStop hook when the pod starts terminating, but is stopped last. */
       readonly preStop?: 'in-progress' | 'done';
     }
   | {
@@ -57,7 +57,7 @@ export type ContainerPhase =
     }
   | { readonly kind: 'exited'; readonly exit: ContainerExit };
 
-/** A change of limits that is under way, or was refused and is tried again. */
+/** An in-place resize that is in progress, or that failed and will be retried. */
 export type Resize =
   | { readonly kind: 'in-progress' }
   | {
@@ -71,20 +71,20 @@ export type ContainerRecord = {
   readonly name: string;
   readonly role: ContainerRole;
   readonly phase: ContainerPhase;
-  /** Runs so far minus one: the restartCount of the current or latest run. */
+  /** The restartCount of the current or latest run. */
   readonly restartCount: number;
   /** True once any run was created: the next one counts as a restart. */
   readonly everCreated: boolean;
-  /** The latest ended run before the current phase. */
+  /** For lastState.terminated. */
   readonly last?: ContainerExit;
   readonly imageId: string;
-  /** Hash of the definition that the current run was made from. */
+  /** `hashOf` the spec that the current run was created from. */
   readonly hash: string;
-  /** What the current run may use; undefined while that is not known. */
+  /** The actual limits of the current run; undefined if unknown. */
   readonly limits?: ContainerLimits;
   readonly resize?: Resize | undefined;
   readonly backoff?: RestartBackoff;
-  /** Failed pulls in a row. */
+  /** Consecutive failed pulls. */
   readonly pullFailures: number;
 };
 

@@ -12,7 +12,7 @@ import type { ConfigMap, EnvVar, Secret } from '../kinds.ts';
 import type { ObjectSource } from '../ports.ts';
 import { serviceEnv } from './service-env.ts';
 
-/** The variables, or what is missing for them, as CreateContainerConfigError says it. */
+/** The variables, or the message of a CreateContainerConfigError. */
 export type EnvResult =
   | { readonly kind: 'built'; readonly env: ReadonlyMap<string, string> }
   | { readonly kind: 'missing'; readonly message: string };

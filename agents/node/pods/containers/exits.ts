@@ -1,4 +1,4 @@
-/** How a container's run ended, from the runtime's facts and its termination message. */
+/** Reads a container's terminated state: exit code, OOM kill and termination message. */
 
 import { chmod, mkdir, open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,33 +16,33 @@ const MESSAGE_BYTES_MAX = 4096;
 const LOG_LINES_MAX = 80;
 const LOG_BYTES_MAX = 2048;
 
-/** A run that the runtime reports as ended. */
-export type EndedRun = {
+/** A container that the runtime reports as exited. */
+export type ExitedRun = {
   readonly name: string;
   readonly info: ContainerInspection;
-  /** This node ended it. Default false. */
+  /** The agent stopped it. Default false. */
   readonly stopped?: boolean;
 };
 
 /** The exit code of a process that got SIGKILL. */
 export const SIGKILL_EXIT_CODE = 137;
-/** How long after the end the runtime may still change its mind. */
-const LATE_MS = 1_000;
-const LOOK_MS = 50;
+/** Docker may set OOMKilled this long after it reported the exit. */
+const OOM_FLAG_DELAY_MS = 1_000;
+const OOM_POLL_MS = 50;
 
 const TERMINATION_LOG = '/dev/termination-log';
 
-/** How it ended. */
+/** The exit of a run, with its reason and termination message. */
 export async function exitOf(
   services: PodServices,
   pod: Pod,
-  { name, info, stopped = false }: EndedRun,
+  { name, info, stopped = false }: ExitedRun,
   signal: AbortSignal,
 ): Promise<ContainerExit> {
   const { clock } = services;
   const { id, exitCode, startedAtMs, finishedAtMs } = info;
   if (startedAtMs === 0) {
-    // Created, but its process never came up.
+    // Created, but never started.
     return {
       containerId: id,
       exitCode: exitCode || 128,
@@ -53,8 +53,8 @@ export async function exitOf(
     };
   }
   const { uid = '' } = pod.metadata;
-  const starved = await ranOutOfMemory(services, uid, { info, stopped }, signal);
-  const reason = starved ? 'OOMKilled' : exitCode === 0 ? 'Completed' : 'Error';
+  const oomKilled = await wasOomKilled(services, uid, { info, stopped }, signal);
+  const reason = oomKilled ? 'OOMKilled' : exitCode === 0 ? 'Completed' : 'Error';
   const message = await terminationMessage(services, pod, name, info, signal).catch(() => '');
   return {
     containerId: id,
@@ -104,10 +104,11 @@ async function head(path: string): Promise<string> {
 }
 
 /**
- * True if the container ran out of memory. `stopped`: this node ended it, which nobody has to explain. The pod's group counts kills
- * where it outlasts its containers' (version 2); elsewhere the count went with the container, and the runtime is asked again.
+ * True if the container was OOM-killed. `stopped`: the agent stopped it, which explains a SIGKILL.
+ * With cgroup v2 the pod cgroup counts OOM kills; with v1 the counter disappears with the
+ * container, so the runtime is polled.
  */
-export async function ranOutOfMemory(
+export async function wasOomKilled(
   services: Pick<PodServices, 'groups' | 'runtime' | 'clock'>,
   podUid: string,
   end: { readonly info: ContainerInspection; readonly stopped: boolean },
@@ -115,15 +116,16 @@ export async function ranOutOfMemory(
 ): Promise<boolean> {
   const { groups, runtime, clock } = services;
   const { info, stopped } = end;
-  // Also asked when it is known: what explains this end must not explain the next.
+  // Always consumes the counter, so that this kill is not attributed to the next exit.
   const kills = await groups.oomKills(podUid, info.id);
   if (info.oomKilled) return true;
   if (info.exitCode !== SIGKILL_EXIT_CODE || stopped) return false;
   if (kills !== undefined) return kills > 0;
-  if (info.limits.memoryBytes === 0 || clock.nowMs() - info.finishedAtMs > LATE_MS) return false;
-  const untilMs = clock.monotonicMs() + LATE_MS;
+  if (info.limits.memoryBytes === 0 || clock.nowMs() - info.finishedAtMs > OOM_FLAG_DELAY_MS)
+    return false;
+  const untilMs = clock.monotonicMs() + OOM_FLAG_DELAY_MS;
   while (clock.monotonicMs() < untilMs) {
-    await sleep(LOOK_MS, clock, signal);
+    await sleep(OOM_POLL_MS, clock, signal);
     const now = await withTimeout('inspect', { clock, signal }, (inner) =>
       runtime.inspect(info.id, inner),
     );
@@ -133,7 +135,7 @@ export async function ranOutOfMemory(
   return false;
 }
 
-/** Makes an empty termination log that every user may write, and mounts it. */
+/** Creates an empty, world-writable file for terminationMessagePath and returns its mount. */
 export async function terminationMount(
   settings: PodSettings,
   pod: Pod,
@@ -148,7 +150,7 @@ export async function terminationMount(
   return { hostPath: path, containerPath, readOnly: false };
 }
 
-/** Where the termination message of one run lies on the node. */
+/** The host path of one run's termination log. */
 function terminationLogPath(
   settings: PodSettings,
   pod: Pod,

@@ -34,7 +34,7 @@ export async function runHook(
       const command = exec.command ?? [];
       const { exitCode } = await services.runtime.execSync(target.id, command, {}, signal);
       if (exitCode === 0) return PASSED;
-      // Neither words nor output: they may hold secrets, and this is logged.
+      // The message is logged, so it omits command and output, which may contain secrets.
       return { kind: 'failed', message: `its command exited with ${exitCode}` };
     }
     if (get) {
@@ -42,9 +42,9 @@ export async function runHook(
       if (port === undefined) return { kind: 'failed', message: `unknown port ${get.port}` };
       const podIP = podIPOf(services, target);
       const where = httpTarget(get, { podIP, port });
-      const answer = await httpGet(where, { userAgent: USER_AGENT, signal });
-      // Any answer counts, as upstream.
-      return answer.kind === 'answered' ? PASSED : { kind: 'failed', message: answer.message };
+      const response = await httpGet(where, { userAgent: USER_AGENT, signal });
+      // Any status code counts as success, as upstream.
+      return response.kind === 'answered' ? PASSED : { kind: 'failed', message: response.message };
     }
     if (pause) {
       await sleep(Number(pause.seconds) * 1000, services.clock, signal);
@@ -58,7 +58,7 @@ export async function runHook(
   }
 }
 
-/** A port by number or by the name it has in the container. */
+/** Resolves a numeric or named container port. */
 export function portNumber(spec: AnyContainer, port: number | string): number | undefined {
   if (typeof port === 'number') return port;
   const named = spec.ports?.find(({ name }) => name === port)?.containerPort;
@@ -66,7 +66,7 @@ export function portNumber(spec: AnyContainer, port: number | string): number | 
   return /^\d+$/.test(port) ? Number(port) : undefined;
 }
 
-/** The address a pod answers at. */
+/** The pod's primary IP; the node's for a hostNetwork pod. */
 export function podIPOf(services: PodServices, { pod, podIPs }: HookTarget): string {
   const { hostIPs } = services.settings;
   return (pod.spec.hostNetwork ? hostIPs[0] : podIPs[0]) ?? '127.0.0.1';

@@ -12,7 +12,7 @@ export type HttpTarget = {
   readonly headers: readonly { readonly name: string; readonly value: string }[];
 };
 
-export type HttpAnswer =
+export type HttpResult =
   | {
       readonly kind: 'answered';
       readonly status: number;
@@ -21,10 +21,10 @@ export type HttpAnswer =
     }
   | { readonly kind: 'failed'; readonly message: string };
 
-/** Bytes of an answer that are read. */
+/** The response body is truncated here. */
 const BODY_BYTES_MAX = 10 * 1024;
 
-/** The target of an httpGet action against a pod; undefined if the port's name is unknown. */
+/** The target of an httpGet action, with defaults applied. */
 export function httpTarget(
   action: HttpGetAction,
   how: { readonly podIP: string; readonly port: number },
@@ -49,7 +49,7 @@ export function urlOf({ scheme, host, port, path }: HttpTarget): string {
 export function httpGet(
   target: HttpTarget,
   how: { readonly userAgent: string; readonly signal: AbortSignal },
-): Promise<HttpAnswer> {
+): Promise<HttpResult> {
   const { host, port, path, scheme } = target;
   const headers: Record<string, string | string[]> = {
     'user-agent': how.userAgent,
@@ -66,13 +66,13 @@ export function httpGet(
   return new Promise((resolve) => {
     const fail = (error: Error) => resolve({ kind: 'failed', message: failureText(target, error) });
     try {
-      const onAnswer = (message: IncomingMessage) => {
+      const onResponse = (message: IncomingMessage) => {
         read(message).then(resolve, fail);
       };
       const sent =
         scheme === 'HTTPS'
-          ? httpsRequest({ ...options, rejectUnauthorized: false }, onAnswer)
-          : httpRequest(options, onAnswer);
+          ? httpsRequest({ ...options, rejectUnauthorized: false }, onResponse)
+          : httpRequest(options, onResponse);
       sent.on('error', fail);
       sent.end();
     } catch (error) {
@@ -81,7 +81,7 @@ export function httpGet(
   });
 }
 
-async function read(message: IncomingMessage): Promise<HttpAnswer> {
+async function read(message: IncomingMessage): Promise<HttpResult> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of message) {
@@ -98,7 +98,7 @@ async function read(message: IncomingMessage): Promise<HttpAnswer> {
   };
 }
 
-/** Connection failures in the words upstream's users know. */
+/** Formats connection errors like Go's net/http. */
 function failureText(target: HttpTarget, error: Error & { code?: string }): string {
   const prefix = `Get "${urlOf(target)}"`;
   const dial = `dial tcp ${target.host.includes(':') ? `[${target.host}]` : target.host}:${target.port}`;

@@ -1,7 +1,8 @@
 /**
- * Names for the logs of containers where log shippers of any cluster look for them:
- * `/var/log/containers/<pod>_<namespace>_<container>-<id>.log` -> `/var/log/pods/<namespace>_<pod>_<uid>/<container>/<restarts>.log`
- * -> the file of the runtime. They follow what the runtime says of its containers, and nothing else depends on them.
+ * The kubelet's log symlinks, for log shippers:
+ * `/var/log/containers/<pod>_<namespace>_<container>-<id>.log` ->
+ * `/var/log/pods/<namespace>_<pod>_<uid>/<container>/<restarts>.log` -> the runtime's log file.
+ * They follow runtime events; nothing in the agent depends on them.
  */
 
 import { lstat, mkdir, readdir, readlink, rm, rmdir, symlink } from 'node:fs/promises';
@@ -20,19 +21,19 @@ export type LogLinksDeps = {
 };
 
 type Container = Pick<ContainerSummary, 'id' | 'labels'>;
-/** The two names of a log, the one that shippers read first. */
+/** `flat` is in /var/log/containers and points to `nested` in /var/log/pods. */
 type Names = { readonly flat: string; readonly nested: string };
 
-/** Ids of Docker end our names; others' files are left alone. */
-const OURS = /_[^_]+-[0-9a-f]{64}\.log$/;
+/** Managed symlinks end in a Docker id; other files are left alone. */
+const MANAGED_LINK = /_[^_]+-[0-9a-f]{64}\.log$/;
 const SUFFIX = '.log';
 const ID_END = 64 + SUFFIX.length;
 
 export class LogLinks {
   readonly #deps: LogLinksDeps;
   readonly #root: string;
-  /** One change after another: the last word of the runtime must win. */
-  #turn: Promise<void> = Promise.resolve();
+  /** Serializes changes, so that the latest event wins. */
+  #queue: Promise<void> = Promise.resolve();
 
   /** @param root the directory of the machine's logs: /var/log. */
   constructor(deps: LogLinksDeps, root: string) {
@@ -40,15 +41,15 @@ export class LogLinks {
     this.#root = root;
   }
 
-  /** Takes an event of the runtime. */
-  heard({ kind, ...container }: ContainerEvent, signal: AbortSignal): void {
-    if (kind === 'started') this.#next(() => this.#add(container, signal));
-    else if (kind === 'removed') this.#next(() => this.#remove(container));
+  /** Adds or removes the symlinks of one container. */
+  onEvent({ kind, ...container }: ContainerEvent, signal: AbortSignal): void {
+    if (kind === 'started') this.#enqueue(() => this.#add(container, signal));
+    else if (kind === 'removed') this.#enqueue(() => this.#remove(container));
   }
 
-  /** Events may have been missed: compares with everything there is. */
-  compare(label: string, signal: AbortSignal): void {
-    this.#next(async () => {
+  /** Reconciles all symlinks with the runtime, after events may have been missed. */
+  resync(label: string, signal: AbortSignal): void {
+    this.#enqueue(async () => {
       const { runtime, clock } = this.#deps;
       const call = { clock, signal };
       const found = await withTimeout('list', call, (inner) => runtime.list(label, inner));
@@ -57,17 +58,14 @@ export class LogLinks {
     });
   }
 
-  /** Resolves when everything heard so far is done. */
-  settled(): Promise<void> {
-    return this.#turn;
+  /** Resolves when all queued changes are done. */
+  drained(): Promise<void> {
+    return this.#queue;
   }
 
-  #next(work: () => Promise<void>): void {
-    this.#turn = this.#turn.then(work).catch((error: unknown) => {
-      this.#deps.log.debug(
-        { error: messageOf(error) },
-        'names of container logs are not up to date',
-      );
+  #enqueue(work: () => Promise<void>): void {
+    this.#queue = this.#queue.then(work).catch((error: unknown) => {
+      this.#deps.log.debug({ error: messageOf(error) }, 'failed to update container log symlinks');
     });
   }
 
@@ -93,7 +91,7 @@ export class LogLinks {
     await removeNested(names.nested);
   }
 
-  /** Undefined for sandboxes, which say nothing, and for containers of others. */
+  /** Undefined for sandboxes and unmanaged containers. */
   #namesOf({ id, labels }: Container): Names | undefined {
     const owner = ownedBy(labels);
     if (owner?.container === undefined) return undefined;
@@ -111,14 +109,14 @@ export class LogLinks {
   }
 }
 
-/** Removes the names of all containers but those with these ids. */
+/** Removes the symlinks of all containers except those in `alive`. */
 export async function removeLogLinks(
   root: string,
   alive: ReadonlySet<string> = new Set(),
 ): Promise<void> {
   const directory = join(root, 'containers');
   for (const name of await readdir(directory).catch((): string[] => [])) {
-    if (!OURS.test(name) || alive.has(name.slice(-ID_END, -SUFFIX.length))) continue;
+    if (!MANAGED_LINK.test(name) || alive.has(name.slice(-ID_END, -SUFFIX.length))) continue;
     const flat = join(directory, name);
     const nested = await readlink(flat).catch(() => undefined);
     if (!nested?.startsWith(join(root, 'pods/'))) continue;
@@ -127,7 +125,7 @@ export async function removeLogLinks(
   }
 }
 
-/** With the directories of container and pod, once they are empty. */
+/** Also removes the container and pod directories once they are empty. */
 async function removeNested(path: string): Promise<void> {
   await rm(path, { force: true });
   await rmdir(dirname(path)).catch(() => {});

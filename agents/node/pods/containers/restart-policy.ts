@@ -1,4 +1,7 @@
-/** The crash-loop delay of upstream's kubelet: none, then 10 s doubling to 300 s, forgotten after 10 min. */
+/**
+ * restartPolicy, and the kubelet's CrashLoopBackOff: no delay at first, then 10 s doubling to 300
+ * s, reset after 10 min. Pure.
+ */
 
 import { containerSpec } from '../common/pod-spec.ts';
 import type { ContainerRestartRule } from '../kinds.ts';
@@ -17,31 +20,31 @@ export const RESTART_BACKOFF_DEFAULTS: RestartBackoffOptions = {
   maxMs: 300_000,
 };
 
-/** Crash-loop delay: how long from the last exit, and when it was set. */
+/** The delay between the next exit and its restart, and when it was set. */
 export type RestartBackoff = { readonly delayMs: number; readonly setAtMs: number };
 
-/** The default delays, none of them longer than `maxMs`. */
+/** The default backoff, capped at `maxMs`. */
 export function restartBackoffUpTo(maxMs: number): RestartBackoffOptions {
   return { initialMs: Math.min(RESTART_BACKOFF_DEFAULTS.initialMs, maxMs), maxMs };
 }
 
-/** `start` now, with the delay the next exit will meet; or `wait` until a time. */
+/** `start` carries the backoff for the next exit. */
 export type RestartDecision =
   | { readonly kind: 'start'; readonly backoff: RestartBackoff }
   | { readonly kind: 'wait'; readonly untilMs: number; readonly delayMs: number };
 
-/** Whether a container that ended with `exit` may be started again at `nowMs`. */
+/** Whether the backoff allows a restart at `nowMs`. */
 export function decideRestart(
   exit: ContainerExit,
   backoff: RestartBackoff | undefined,
   nowMs: number,
   options: RestartBackoffOptions,
 ): RestartDecision {
-  // What lies ahead was noted by a clock that was ahead.
+  // An exit time in the future comes from a clock that was ahead.
   const endedAtMs = Math.min(exit.finishedAtMs, nowMs);
   // A run that lasted longer than twice the maximum since the delay was set counts as healthy.
-  const forgotten = backoff === undefined || endedAtMs - backoff.setAtMs > 2 * options.maxMs;
-  if (forgotten) {
+  const expired = backoff === undefined || endedAtMs - backoff.setAtMs > 2 * options.maxMs;
+  if (expired) {
     return { kind: 'start', backoff: { delayMs: options.initialMs, setAtMs: nowMs } };
   }
   const untilMs = endedAtMs + backoff.delayMs;
@@ -60,7 +63,7 @@ export function goDuration(ms: number): string {
   return `${Math.floor(minutes / 60)}h${minutes % 60}m${seconds % 60}s`;
 }
 
-/** Whether a container that ended is to run again. */
+/** Applies restartPolicyRules, then the container's restartPolicy, then the pod's. */
 export function shouldRestart(
   record: PodRecord,
   container: ContainerRecord,
@@ -77,7 +80,7 @@ export function shouldRestart(
   return true;
 }
 
-/** After KEP 5307: a rule can only add restarts, never take one away. */
+/** KEP 5307: a rule can only add restarts. */
 function restartsOn({ action, exitCodes }: ContainerRestartRule, exitCode: number): boolean {
   if (action !== 'Restart' || exitCodes === undefined) return false;
   const listed = (exitCodes.values ?? []).includes(exitCode);

@@ -1,13 +1,13 @@
-/** Docker-style variables of the Services a pod can reach by environment. Pure. */
+/** The Docker-link environment variables for Services (enableServiceLinks). Pure. */
 
 import type { Service } from '../kinds.ts';
 
-/** Always present, whatever enableServiceLinks says: programs find the API by it. */
+/** Injected regardless of enableServiceLinks: in-cluster clients find the API through it. */
 const MASTER_SERVICE = { namespace: 'default', name: 'kubernetes' } as const;
 
 /**
- * NAME_SERVICE_HOST, NAME_SERVICE_PORT and the link variables of each Service with an address: those
- * of the pod's namespace if `links`, and always the API's own.
+ * NAME_SERVICE_HOST, NAME_SERVICE_PORT and the link variables of each Service with a cluster IP:
+ * those of the pod's namespace if `links`, and always default/kubernetes.
  */
 export function serviceEnv(
   services: readonly Service[],

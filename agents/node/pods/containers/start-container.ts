@@ -12,7 +12,7 @@ import type { ContainerRequest } from '../ports.ts';
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
 import { seccompOf, seccompText } from '../security/profiles.ts';
-import { groupsRefusal, rootRefusal } from '../security/security-context.ts';
+import { verifyGroupsPolicy, verifyRunAsNonRoot } from '../security/security-context.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { containerRequest } from './container-request.ts';
 import type { ContainerExit } from './container-state.ts';
@@ -37,23 +37,23 @@ export type StartOutcome =
       readonly startedAtMs: number;
       readonly imageId: string;
       readonly hash: string;
-      /** Set when the postStart hook failed: the container must be ended. */
+      /** Set if the postStart hook failed: the container must be stopped. */
       readonly hookFailure?: string;
     }
-  /** Not started, for a reason that may pass. */
+  /** Not started; retried later, with this waiting reason. */
   | {
       readonly kind: 'waits';
       readonly reason: string;
       readonly message: string;
     }
   | { readonly kind: 'pull-failed'; readonly message: string }
-  /** The pod's sandbox does not run any more: no fault of the container, and no run of it. */
+  /** The sandbox died; the attempt does not count as a restart. */
   | { readonly kind: 'sandbox-lost' }
   /** Created, but its process could not be run. */
   | { readonly kind: 'exited'; readonly exit: ContainerExit; readonly imageId: string };
 
-/** An error that ends the start with a waiting reason. */
-class Waits extends Error {
+/** Aborts the start with a waiting reason. */
+class WaitingError extends Error {
   readonly outcome: StartOutcome;
   constructor(outcome: StartOutcome) {
     super(outcome.kind);
@@ -67,46 +67,51 @@ export async function startContainer(
   request: StartRequest,
   signal: AbortSignal,
 ): Promise<StartOutcome> {
-  const tell = teller(services, request);
+  const recordEvent = eventRecorderFor(services, request);
   const { pod, spec } = request;
   try {
     const wanted = { pod, image: spec.image ?? '', policy: spec.imagePullPolicy };
-    const got = await imageFor(services, wanted, tell, signal);
+    const got = await imageFor(services, wanted, recordEvent, signal);
     if (got.kind === 'pull-failed' || got.kind === 'waits') return got;
     const { image } = got;
-    const body = await prepare(services, request, { image, tell, signal });
-    return await run(services, request, { body, image, tell, signal });
+    const body = await prepare(services, request, { image, recordEvent, signal });
+    return await run(services, request, { body, image, recordEvent, signal });
   } catch (error) {
-    if (error instanceof Waits) return error.outcome;
+    if (error instanceof WaitingError) return error.outcome;
     if (hasCode(error, 'aborted')) throw error;
-    if (await sandboxEnded(services, request.sandboxId, signal)) return { kind: 'sandbox-lost' };
+    if (await isSandboxDead(services, request.sandboxId, signal)) return { kind: 'sandbox-lost' };
     const message = messageOf(error);
-    tell({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
+    recordEvent({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
     return { kind: 'waits', reason: 'CreateContainerError', message };
   }
 }
 
-type Tell = (event: EventText) => void;
+type RecordEvent = (event: EventText) => void;
 
-/** Builds what the runtime is asked for; what is missing shows as CreateContainerConfigError. */
+/** Builds the runtime request. Throws `WaitingError` with CreateContainerConfigError. */
 async function prepare(
   services: PodServices,
   request: StartRequest,
-  how: { readonly image: UsableImage; readonly tell: Tell; readonly signal: AbortSignal },
+  how: {
+    readonly image: UsableImage;
+    readonly recordEvent: RecordEvent;
+    readonly signal: AbortSignal;
+  },
 ): Promise<ContainerRequest> {
   const { settings, objects, volumes, groups, clock } = services;
   const { pod, spec, restartCount, sandboxId, podIPs, targetId } = request;
-  const { image, tell, signal } = how;
+  const { image, recordEvent, signal } = how;
   const refuse = (message: string): never => {
-    tell({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
+    recordEvent({ type: 'Warning', reason: 'Failed', message: `Error: ${message}` });
     const reason = 'CreateContainerConfigError';
-    throw new Waits({ kind: 'waits', reason, message });
+    throw new WaitingError({ kind: 'waits', reason, message });
   };
   const target = targetOf(spec);
   if (target !== undefined && targetId === undefined) {
     return refuse(`unable to find target container ${target}`);
   }
-  const refusal = rootRefusal(pod, spec, image.user) ?? groupsRefusal(pod, spec, image.user);
+  const refusal =
+    verifyRunAsNonRoot(pod, spec, image.user) ?? verifyGroupsPolicy(pod, spec, image.user);
   if (refusal !== undefined) return refuse(refusal);
   const fields = fieldsOf(settings, pod, podIPs);
   const built = buildEnv(fields, spec, objects);
@@ -146,18 +151,18 @@ async function run(
   how: {
     readonly body: ContainerRequest;
     readonly image: UsableImage;
-    readonly tell: Tell;
+    readonly recordEvent: RecordEvent;
     readonly signal: AbortSignal;
   },
 ): Promise<StartOutcome> {
   const { runtime, groups, clock, slots } = services;
   const { pod, spec } = request;
-  const { body, image, tell, signal } = how;
+  const { body, image, recordEvent, signal } = how;
   const call = { clock, signal };
   const imageId = imageIdOf(image);
   const started = await slots.run(async () => {
     const id = await withTimeout('create', call, (inner) => runtime.create(body, inner));
-    tell({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
+    recordEvent({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
     try {
       await withTimeout('start', call, (inner) => runtime.start(id, inner));
       await groups.killTogether(pod.metadata.uid ?? '', id);
@@ -171,7 +176,7 @@ async function run(
   if (failure !== undefined)
     return startFailed(services, request, { ...how, id, failure, imageId });
   const startedAtMs = clock.nowMs();
-  tell({ type: 'Normal', reason: 'Started', message: `Started container ${spec.name}` });
+  recordEvent({ type: 'Normal', reason: 'Started', message: `Started container ${spec.name}` });
   const running = { kind: 'running', id, startedAtMs, imageId, hash: hashOf(spec) } as const;
   const hook = spec.lifecycle?.postStart;
   if (hook === undefined) return running;
@@ -181,7 +186,7 @@ async function run(
     hook,
     signal,
   ).catch(
-    // The pod ends while its hook runs: the container is ended with the rest.
+    // The pod is terminating: report the container as running, so that it is stopped.
     () => ({ kind: 'passed' as const }),
   );
   if (result.kind === 'passed') return running;
@@ -190,17 +195,17 @@ async function run(
     { pod: podLabel(pod), container: spec.name, problem },
     'a postStart hook failed',
   );
-  // As upstream, without the answer: it may hold what is not for everybody who reads events.
-  tell({ type: 'Warning', reason: 'FailedPostStartHook', message: 'PostStartHook failed' });
+  // As upstream, the event omits the hook's output, which may contain secrets.
+  recordEvent({ type: 'Warning', reason: 'FailedPostStartHook', message: 'PostStartHook failed' });
   return { ...running, hookFailure: result.message };
 }
 
 /**
- * True if the sandbox is known not to run. Its end and those of the containers in it are told one by
- * one: 1. the runtime dies with both; 2. the container's end is told; 3. it is started again, in a
- * sandbox that is dead; 4. the sandbox's end is told.
+ * True if the sandbox is known to be dead. 1. The runtime dies with sandbox and container. 2. The
+ * container's exit event arrives. 3. It is restarted in the dead sandbox. 4. The sandbox's exit
+ * event arrives.
  */
-async function sandboxEnded(
+async function isSandboxDead(
   { runtime, clock }: PodServices,
   sandboxId: string,
   signal: AbortSignal,
@@ -212,7 +217,7 @@ async function sandboxEnded(
     return info?.state !== 'running';
   } catch (error) {
     if (hasCode(error, 'aborted')) throw error;
-    return false; // Not known: the failure speaks for itself.
+    return false; // Unknown: report the original failure.
   }
 }
 
@@ -223,17 +228,17 @@ async function startFailed(
     readonly id: string;
     readonly failure: string;
     readonly imageId: string;
-    readonly tell: Tell;
+    readonly recordEvent: RecordEvent;
     readonly signal: AbortSignal;
   },
 ): Promise<StartOutcome> {
-  const { id, failure, imageId, tell, signal } = how;
+  const { id, failure, imageId, recordEvent, signal } = how;
   const call = { clock: services.clock, signal };
-  if (await sandboxEnded(services, sandboxId, signal)) {
+  if (await isSandboxDead(services, sandboxId, signal)) {
     await withTimeout('remove', call, (inner) => services.runtime.remove(id, inner));
     return { kind: 'sandbox-lost' };
   }
-  tell({
+  recordEvent({
     type: 'Warning',
     reason: 'Failed',
     message: `Error: failed to start container "${spec.name}": ${failure}`,
@@ -247,7 +252,7 @@ async function startFailed(
   return { kind: 'exited', imageId, exit: { ...exit, message } };
 }
 
-function teller(services: PodServices, { pod, spec }: StartRequest): Tell {
+function eventRecorderFor(services: PodServices, { pod, spec }: StartRequest): RecordEvent {
   const subject = podSubject(pod, spec.name);
   return (event) => services.events.record(subject, event);
 }

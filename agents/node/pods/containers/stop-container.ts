@@ -1,4 +1,4 @@
-/** Ends one container: preStop hook within the grace, stop signal, SIGKILL. */
+/** Stops one container: preStop hook, stop signal, SIGKILL after the grace period. */
 
 import { withDeadline } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
@@ -8,10 +8,10 @@ import { podLabel } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
 import { type HookTarget, runHook } from './hooks.ts';
 
-/** After a preStop hook that used the whole grace, the process still gets this long. */
+/** The minimum grace period after a preStop hook. */
 const GRACE_MS_AFTER_HOOK = 2_000;
 
-/** Resolves when the container has ended. Rejects when the runtime could not end it in time. */
+/** Resolves when the container has exited. Rejects if the runtime fails or times out. */
 export async function stopContainer(
   services: PodServices,
   target: HookTarget,
@@ -30,7 +30,7 @@ export async function stopContainer(
   );
 }
 
-/** Runs the preStop hook, if any; answers what remains of the grace. Rejects only when the signal fires. */
+/** Runs the preStop hook, if any, and returns the remaining grace period. Rejects only on abort. */
 export async function runPreStop(
   services: PodServices,
   target: HookTarget,
@@ -41,10 +41,10 @@ export async function runPreStop(
   if (hook === undefined) return graceMs;
   const { clock, events, log } = services;
   const startedMs = clock.monotonicMs();
-  const complain = (problem: string) => {
+  const reportFailure = (problem: string) => {
     const { pod, spec } = target;
     log.info({ pod: podLabel(pod), container: spec.name, problem }, 'a preStop hook failed');
-    // As upstream, without the answer: it may hold what is not for everybody who reads events.
+    // As upstream, the event omits the hook's output, which may contain secrets.
     events.record(podSubject(pod, spec.name), {
       type: 'Warning',
       reason: 'FailedPreStopHook',
@@ -58,10 +58,10 @@ export async function runPreStop(
       what: 'the preStop hook',
       signal,
     });
-    if (result.kind === 'failed') complain(result.message);
+    if (result.kind === 'failed') reportFailure(result.message);
   } catch (error) {
     if (hasCode(error, 'aborted')) throw error;
-    complain(messageOf(error));
+    reportFailure(messageOf(error));
   }
   const usedMs = clock.monotonicMs() - startedMs;
   return Math.max(GRACE_MS_AFTER_HOOK, graceMs - usedMs);

@@ -5,7 +5,7 @@
 
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { containerSpec, graceSecondsOf, hashOf, podLabel } from '../common/pod-spec.ts';
-import { limitsOf, restartsFor, sameLimits } from '../common/resources.ts';
+import { limitsOf, resizeNeedsRestart, sameLimits } from '../common/resources.ts';
 import { canonicalName } from '../images/names.ts';
 import type { PodRecord } from '../record.ts';
 import {
@@ -152,7 +152,7 @@ function syncRunning(
   const desired = limitsOf(spec);
   if (limits === undefined || resize?.kind === 'in-progress' || sameLimits(limits, desired)) return;
   if (resize && sameLimits(resize.limits, desired) && !step.isDue(resize.notBeforeMs)) return;
-  if (restartsFor(spec, limits, desired)) {
+  if (resizeNeedsRestart(spec, limits, desired)) {
     beginStop(step, name, { graceMs, reason: 'resized' });
     return;
   }

@@ -5,7 +5,7 @@
  */
 
 import { unreachable } from '../../../../src/lib/invariant.ts';
-import type { Refusal } from '../admission/pod-admitter.ts';
+import type { Rejection } from '../admission/pod-admitter.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import type { Step } from '../common/step.ts';
 import type { ContainersStep } from '../containers/container-state.ts';
@@ -60,7 +60,7 @@ export type LifecycleAction =
   | { readonly kind: 'clean-up' };
 
 export type LifecycleMessage =
-  | { readonly kind: 'rejected'; readonly rejection: Refusal }
+  | { readonly kind: 'rejected'; readonly rejection: Rejection }
   | { readonly kind: 'evicted'; readonly order: EvictionOrder }
   /** The API confirmed that the Pod object no longer exists. */
   | { readonly kind: 'pod-vanished' }

@@ -1,4 +1,4 @@
-/** What a node has, and what of it pods may have: capacity without what is reserved. Pure. */
+/** Node capacity and allocatable. Pure. */
 
 import { type Amounts, addAmounts, readAmounts } from '../../../../src/resources/common/amounts.ts';
 import {
@@ -17,11 +17,11 @@ import type { NodeFacts } from './facts.ts';
 /** Quantities by resource: cpu, memory, ephemeral-storage, pid. */
 export type ResourceTexts = Readonly<Record<string, string>>;
 
-/** Set aside, added up: for Skein and Docker, for the rest of the system, and for the thresholds of eviction. */
+/** The amounts subtracted from capacity. */
 export type Reservations = {
   readonly kubeReserved: ResourceTexts;
   readonly systemReserved: ResourceTexts;
-  /** What the hard thresholds keep free. */
+  /** The hard eviction thresholds. */
   readonly eviction: ResourceTexts;
 };
 
@@ -29,10 +29,10 @@ const PODS_MAX = 110;
 const HUGE_PAGES = 'hugepages-';
 const HUGE_PAGE_SIZES = ['1Gi', '2Mi'];
 const MEMORY = 'memory';
-/** Processes are reserved by this name; a node shows no such resource. */
+/** Can be reserved, but is not part of the Node's capacity. */
 const PID = 'pid';
 
-/** The node's own resources. */
+/** status.capacity, without extended resources. */
 export function capacityOf(facts: NodeFacts, podsMax = PODS_MAX): Amounts {
   const { hugePages } = facts;
   const sizes = new Set([...HUGE_PAGE_SIZES, ...Object.keys(hugePages)]);
@@ -48,19 +48,19 @@ export function capacityOf(facts: NodeFacts, podsMax = PODS_MAX): Amounts {
   ]);
 }
 
-/** What is left for pods. Huge pages are taken from memory: whoever asks for memory does not get them. */
+/** status.allocatable: capacity minus reservations. Huge pages are subtracted from memory. */
 export function allocatableOf(capacity: Amounts, reserved: Reservations): Amounts {
-  const aside = addAmounts(held(reserved), readAmounts(reserved.eviction));
-  return less(capacity, aside);
+  const reservedAmounts = addAmounts(totalReserved(reserved), readAmounts(reserved.eviction));
+  return subtractReserved(capacity, reservedAmounts);
 }
 
 /**
- * Limits of the group of all pods. The thresholds of eviction are not taken off: pods that come near the end of the
- * memory are to be evicted by rank, not ended by the kernel.
+ * The limits of the cgroup of all pods. Eviction thresholds are not subtracted, so that eviction
+ * acts before the OOM killer.
  */
 export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): GroupLimits {
-  const left = less(capacityOf(facts), held(reserved));
-  const pids = held(reserved).get(PID);
+  const left = subtractReserved(capacityOf(facts), totalReserved(reserved));
+  const pids = totalReserved(reserved).get(PID);
   return {
     cpuShares: cpuSharesOf(milliOf(left.get('cpu') ?? ZERO)),
     memoryBytes: unitsOf(left.get(MEMORY) ?? ZERO),
@@ -68,11 +68,11 @@ export function nodeGroupLimits(facts: NodeFacts, reserved: Reservations): Group
   };
 }
 
-function held({ kubeReserved, systemReserved }: Reservations): Amounts {
+function totalReserved({ kubeReserved, systemReserved }: Reservations): Amounts {
   return addAmounts(readAmounts(kubeReserved), readAmounts(systemReserved));
 }
 
-function less(capacity: Amounts, aside: Amounts): Amounts {
+function subtractReserved(capacity: Amounts, reservedAmounts: Amounts): Amounts {
   const left = new Map(capacity);
   const take = (name: string, amount: Quantity) => {
     const present = left.get(name);
@@ -80,7 +80,7 @@ function less(capacity: Amounts, aside: Amounts): Amounts {
     const rest = subtractQuantities(present, amount);
     left.set(name, rest.nanos < 0n ? ZERO : rest);
   };
-  for (const [name, amount] of aside) take(name, amount);
+  for (const [name, amount] of reservedAmounts) take(name, amount);
   for (const [name, amount] of capacity) if (name.startsWith(HUGE_PAGES)) take(MEMORY, amount);
   return left;
 }
@@ -89,10 +89,10 @@ function kibibytes(bytes: number): Quantity {
   return quantityFromUnits(Math.floor(bytes / 1024) * 1024, 'BinarySI');
 }
 
-/** Resources that the API shows for the node and that are none of its own: someone gave them to it by hand. */
-export function extendedResources(shown: ResourceTexts | undefined, own: Amounts): ResourceTexts {
-  const given = Object.entries(shown ?? {}).filter(([name]) => !own.has(name));
-  return Object.fromEntries(given.map(([name, text]) => [name, canonical(text)]));
+/** The extended resources that were patched into the Node's capacity. */
+export function extendedResources(current: ResourceTexts | undefined, own: Amounts): ResourceTexts {
+  const extended = Object.entries(current ?? {}).filter(([name]) => !own.has(name));
+  return Object.fromEntries(extended.map(([name, text]) => [name, canonical(text)]));
 }
 
 function canonical(text: string): string {

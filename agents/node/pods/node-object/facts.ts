@@ -1,4 +1,4 @@
-/** What this machine is: size, system, identity. Read once at the start. */
+/** Machine information: size, operating system and ids. Read once at startup. */
 
 import { readdir, readFile, statfs, writeFile } from 'node:fs/promises';
 import { arch, availableParallelism, release, totalmem } from 'node:os';
@@ -7,20 +7,20 @@ export type NodeFacts = {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly diskBytes: number;
-  /** Bytes set aside for huge pages, by their size: 2Mi. */
+  /** Preallocated bytes by page size, such as 2Mi. */
   readonly hugePages: Readonly<Record<string, number>>;
-  /** Most processes and threads at once. */
+  /** The maximum number of tasks. */
   readonly pidsMax: number;
-  /** The lowest out-of-memory score that may be given here: -1000, or 0 without the right to protect processes. */
+  /** The lowest oom_score_adj allowed: -1000, or 0 without CAP_SYS_RESOURCE. */
   readonly oomScoreMin: number;
   readonly machineId: string;
   readonly bootId: string;
   readonly systemUuid: string;
   readonly kernelVersion: string;
   readonly osImage: string;
-  /** As Go and image manifests name it. */
+  /** As GOARCH. */
   readonly architecture: string;
-  /** Whether the kernel has AppArmor switched on. */
+  /** Whether AppArmor is enabled in the kernel. */
   readonly appArmor: boolean;
 };
 
@@ -61,7 +61,7 @@ export async function readNodeFacts(directory: string): Promise<NodeFacts> {
   };
 }
 
-/** The kernel numbers processes up to one limit and counts threads up to another. */
+/** The smaller of kernel.pid_max and kernel.threads-max. */
 async function readPidsMax(): Promise<number> {
   const limits = await Promise.all(
     ['pid_max', 'threads-max'].map((name) => textOf(`/proc/sys/kernel/${name}`)),
@@ -69,7 +69,7 @@ async function readPidsMax(): Promise<number> {
   return Math.min(...limits.map((text) => Number(text) || Number.POSITIVE_INFINITY));
 }
 
-/** Finds out by lowering the score of this process for a moment. */
+/** Tests the capability by briefly lowering this process's oom_score_adj. */
 async function tryOomScore(): Promise<number> {
   const own = Number(await textOf(OOM_SCORE));
   try {

@@ -1,4 +1,4 @@
-/** Registers this machine's Node object and keeps what it says of the machine true. Writes changes only. */
+/** Registers the Node and syncs its labels and status. Writes only changes. */
 
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import { isNotFound } from '../../../../src/client/errors.ts';
@@ -12,7 +12,7 @@ import type { ContainerRuntime } from '../ports.ts';
 import type { NodeFacts } from './facts.ts';
 import {
   type NodeIdentity,
-  type NodeSight,
+  type NodeObservation,
   newNode,
   nodeLabels,
   nodeStatus,
@@ -20,24 +20,24 @@ import {
 } from './node-object.ts';
 
 export type NodeMessage =
-  | { readonly kind: 'look' }
-  | { readonly kind: 'looked'; readonly written: boolean };
+  | { readonly kind: 'sync' }
+  | { readonly kind: 'synced'; readonly written: boolean };
 
 export type NodeActorDeps = {
   readonly client: Client;
   readonly runtime: ContainerRuntime;
   readonly clock: Clock;
   readonly facts: NodeFacts;
-  /** What the node is short of; undefined until it was looked at. */
+  /** The pressure conditions; undefined before the eviction manager's first observation. */
   readonly pressures: () => readonly Pressure[] | undefined;
 };
 
-const LOOK_MS = 20_000;
+const SYNC_PERIOD_MS = 20_000;
 const RETRY_MS = 1_000;
 
 type State = {
-  readonly looking: boolean;
-  /** Something changed while the last look was under way. */
+  readonly syncing: boolean;
+  /** Another sync was requested during the current one. */
   readonly again: boolean;
   readonly unsubscribe: () => void;
 };
@@ -52,50 +52,50 @@ export function nodeBehaviour(
     init(context) {
       const unsubscribe = deps.client.informer('Node').subscribe(({ type, object }) => {
         const own = type !== 'deleted' && object.metadata.name === options.nodeName;
-        if (own && hasNewResources(object)) context.self.tell({ kind: 'look' });
+        if (own && hasNewResources(object)) context.self.tell({ kind: 'sync' });
       });
-      context.self.tell({ kind: 'look' });
-      return { looking: false, again: false, unsubscribe };
+      context.self.tell({ kind: 'sync' });
+      return { syncing: false, again: false, unsubscribe };
     },
     receive(state, message, context) {
-      if (message.kind === 'looked') {
-        const pauseMs = message.written ? LOOK_MS : RETRY_MS;
-        context.startTimer('look', state.again ? 0 : pauseMs, { kind: 'look' });
-        return { ...state, looking: false, again: false };
+      if (message.kind === 'synced') {
+        const pauseMs = message.written ? SYNC_PERIOD_MS : RETRY_MS;
+        context.startTimer('sync', state.again ? 0 : pauseMs, { kind: 'sync' });
+        return { ...state, syncing: false, again: false };
       }
-      if (state.looking) return { ...state, again: true };
-      look(deps, options, context);
-      return { ...state, looking: true };
+      if (state.syncing) return { ...state, again: true };
+      syncNode(deps, options, context);
+      return { ...state, syncing: true };
     },
     dispose: ({ unsubscribe }) => unsubscribe(),
   };
 }
 
-/** Someone gave the node resources by hand; pods can have them once they are allocatable. */
+/** True if an extended resource is in capacity but not yet in allocatable. */
 function hasNewResources({ status }: Node): boolean {
   const { capacity = {}, allocatable = {} } = status ?? {};
   return Object.keys(capacity).some((name) => !(name in allocatable));
 }
 
-function look(
+function syncNode(
   deps: NodeActorDeps,
   options: NodeIdentity,
   context: ActorContext<NodeMessage>,
 ): void {
   context.pipe(
     async (signal) => {
-      const sight = await see(deps, signal);
-      await show(deps, options, sight, signal);
+      const observation = await observeNode(deps, signal);
+      await updateNode(deps, options, observation, signal);
     },
-    () => ({ kind: 'looked', written: true }),
+    () => ({ kind: 'synced', written: true }),
     (error) => {
-      context.log.debug({ error: messageOf(error) }, 'the node object is not up to date');
-      return { kind: 'looked', written: false };
+      context.log.debug({ error: messageOf(error) }, 'failed to update the Node');
+      return { kind: 'synced', written: false };
     },
   );
 }
 
-async function see(deps: NodeActorDeps, signal: AbortSignal): Promise<NodeSight> {
+async function observeNode(deps: NodeActorDeps, signal: AbortSignal): Promise<NodeObservation> {
   const { runtime, clock, facts } = deps;
   const call = { clock, signal };
   const [info, images] = await Promise.all([
@@ -105,10 +105,10 @@ async function see(deps: NodeActorDeps, signal: AbortSignal): Promise<NodeSight>
   return { facts, runtimeVersion: info.version, images, pressures: deps.pressures() };
 }
 
-async function show(
+async function updateNode(
   deps: NodeActorDeps,
   options: NodeIdentity,
-  sight: NodeSight,
+  observation: NodeObservation,
   signal: AbortSignal,
 ): Promise<void> {
   const { client, clock, facts } = deps;
@@ -122,18 +122,20 @@ async function show(
     },
   );
   if (node === undefined) {
-    await withTimeout('api', call, () => client.create('Node', newNode(options, sight, nowMs)));
+    await withTimeout('api', call, () =>
+      client.create('Node', newNode(options, observation, nowMs)),
+    );
   }
-  const shown = node ?? (await withTimeout('api', call, () => client.get('Node', key)));
-  const labels = missingLabels(shown, nodeLabels(options, facts));
+  const current = node ?? (await withTimeout('api', call, () => client.get('Node', key)));
+  const labels = missingLabels(current, nodeLabels(options, facts));
   if (labels !== undefined) {
     const body = { metadata: { labels } };
     await withTimeout('api', call, () => client.patch('Node', key, { type: 'merge', body }));
   }
-  const reported = (shown.status?.conditions ?? []).some(({ type }) => type === 'Ready');
-  const previous = reported ? shown.status : undefined;
-  const wanted = nodeStatus(options, sight, { shown: shown.status, previous, nowMs });
-  const body = nodeStatusPatch(shown.status, wanted);
+  const reported = (current.status?.conditions ?? []).some(({ type }) => type === 'Ready');
+  const previous = reported ? current.status : undefined;
+  const desired = nodeStatus(options, observation, { current: current.status, previous, nowMs });
+  const body = nodeStatusPatch(current.status, desired);
   if (body === undefined) return;
   await withTimeout('api', call, () =>
     client.patch('Node', key, { type: 'strategic', body }, { subresource: 'status' }),
@@ -142,9 +144,9 @@ async function show(
 
 function missingLabels(
   node: Node,
-  wanted: Readonly<Record<string, string>>,
+  desired: Readonly<Record<string, string>>,
 ): Record<string, string> | undefined {
-  const differing = Object.entries(wanted).filter(
+  const differing = Object.entries(desired).filter(
     ([key, value]) => node.metadata.labels?.[key] !== value,
   );
   return differing.length === 0 ? undefined : Object.fromEntries(differing);

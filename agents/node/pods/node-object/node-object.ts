@@ -1,4 +1,4 @@
-/** The Node object of this machine: what it should say, and the difference to what it says. Pure. */
+/** Computes the desired Node object and its status patch. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
@@ -18,19 +18,19 @@ export type NodeIdentity = {
   readonly reserved: Reservations;
 };
 
-/** What was seen at the latest look. */
-export type NodeSight = {
+/** The inputs of one status sync. */
+export type NodeObservation = {
   readonly facts: NodeFacts;
   readonly runtimeVersion: string;
   readonly images: readonly ImageSummary[];
-  /** What the node is short of; undefined while that is not known. */
+  /** The pressure conditions; undefined if not yet known. */
   readonly pressures: readonly Pressure[] | undefined;
 };
 
 const IMAGES_MAX = 50;
 const NAMES_MAX = 5;
 
-/** Labels that the node keeps on its object. */
+/** The labels that the kubelet reconciles. */
 export function nodeLabels(identity: NodeIdentity, facts: NodeFacts): Record<string, string> {
   return {
     ...identity.nodeLabels,
@@ -43,38 +43,38 @@ export function nodeLabels(identity: NodeIdentity, facts: NodeFacts): Record<str
 }
 
 /** The object to register. */
-export function newNode(identity: NodeIdentity, sight: NodeSight, nowMs: number): Node {
+export function newNode(identity: NodeIdentity, observation: NodeObservation, nowMs: number): Node {
   return {
     apiVersion: 'v1',
     kind: 'Node',
-    metadata: { name: identity.nodeName, labels: nodeLabels(identity, sight.facts) },
+    metadata: { name: identity.nodeName, labels: nodeLabels(identity, observation.facts) },
     spec: {},
-    status: nodeStatus(identity, sight, { previous: undefined, nowMs }),
+    status: nodeStatus(identity, observation, { previous: undefined, nowMs }),
   };
 }
 
 /**
- * The part of the status that this node reports. The Ready condition is reported once, at the
- * registration: afterwards it belongs to the node-lifecycle controller, which hears the heartbeats.
+ * The status fields that the node reports. It sets Ready only at registration; afterwards the node
+ * lifecycle controller, which receives the heartbeats, owns it.
  */
 export function nodeStatus(
   identity: NodeIdentity,
-  sight: NodeSight,
+  observation: NodeObservation,
   context: {
-    /** What the API shows now. */
-    readonly shown?: NodeStatus | undefined;
-    /** The same, once it was this node that said it. */
+    /** The status in the API. */
+    readonly current?: NodeStatus | undefined;
+    /** The same status, if this node has reported one before. */
     readonly previous: NodeStatus | undefined;
     readonly nowMs: number;
   },
 ): NodeStatus {
-  const { facts } = sight;
+  const { facts } = observation;
   const own = capacityOf(facts, identity.podsMax);
-  // Nothing of them is reserved: whoever gave them knows how many there are.
-  const given = extendedResources(context.shown?.capacity, own);
+  // Extended resources have no reservations.
+  const extended = extendedResources(context.current?.capacity, own);
   return {
-    capacity: { ...writeAmounts(own), ...given },
-    allocatable: { ...writeAmounts(allocatableOf(own, identity.reserved)), ...given },
+    capacity: { ...writeAmounts(own), ...extended },
+    allocatable: { ...writeAmounts(allocatableOf(own, identity.reserved)), ...extended },
     addresses: [
       ...identity.hostIPs.map((address) => ({ type: 'InternalIP', address })),
       { type: 'Hostname', address: identity.nodeName },
@@ -86,40 +86,40 @@ export function nodeStatus(
       bootID: facts.bootId,
       kernelVersion: facts.kernelVersion,
       osImage: facts.osImage,
-      containerRuntimeVersion: sight.runtimeVersion,
+      containerRuntimeVersion: observation.runtimeVersion,
       kubeletVersion: identity.version,
       kubeProxyVersion: '',
       operatingSystem: 'linux',
       architecture: facts.architecture,
     },
-    images: shownImages(sight.images),
-    conditions: conditions(sight, context),
+    images: statusImages(observation.images),
+    conditions: conditions(observation, context),
   };
 }
 
 /** Body of a strategic merge patch of the status; undefined when nothing differs. */
 export function nodeStatusPatch(
-  shown: NodeStatus | undefined,
-  wanted: NodeStatus,
+  current: NodeStatus | undefined,
+  desired: NodeStatus,
 ): object | undefined {
   const status: Record<string, unknown> = {};
   for (const field of ['capacity', 'allocatable'] as const) {
-    if (isDeepStrictEqual(plain(shown?.[field]), plain(wanted[field]))) continue;
-    // A merge keeps what is not named.
-    const gone = Object.keys(shown?.[field] ?? {}).filter(
-      (name) => !(name in (wanted[field] ?? {})),
+    if (isDeepStrictEqual(plain(current?.[field]), plain(desired[field]))) continue;
+    // A merge patch removes a key only with an explicit null.
+    const gone = Object.keys(current?.[field] ?? {}).filter(
+      (name) => !(name in (desired[field] ?? {})),
     );
-    status[field] = { ...wanted[field], ...Object.fromEntries(gone.map((name) => [name, null])) };
+    status[field] = { ...desired[field], ...Object.fromEntries(gone.map((name) => [name, null])) };
   }
   for (const field of ['nodeInfo', 'images', 'daemonEndpoints'] as const) {
-    if (!isDeepStrictEqual(plain(shown?.[field]), plain(wanted[field])))
-      status[field] = wanted[field];
+    if (!isDeepStrictEqual(plain(current?.[field]), plain(desired[field])))
+      status[field] = desired[field];
   }
-  if (!isDeepStrictEqual(plain(shown?.addresses), plain(wanted.addresses))) {
-    status['addresses'] = [{ $patch: 'replace' }, ...(wanted.addresses ?? [])];
+  if (!isDeepStrictEqual(plain(current?.addresses), plain(desired.addresses))) {
+    status['addresses'] = [{ $patch: 'replace' }, ...(desired.addresses ?? [])];
   }
-  const changed = (wanted.conditions ?? []).filter((next) => {
-    const old = shown?.conditions?.find(({ type }) => type === next.type);
+  const changed = (desired.conditions ?? []).filter((next) => {
+    const old = current?.conditions?.find(({ type }) => type === next.type);
     return old?.status !== next.status || old.reason !== next.reason;
   });
   if (changed.length > 0) status['conditions'] = changed;
@@ -127,12 +127,12 @@ export function nodeStatusPatch(
 }
 
 function conditions(
-  sight: NodeSight,
+  observation: NodeObservation,
   context: { readonly previous: NodeStatus | undefined; readonly nowMs: number },
 ): NodeCondition[] {
-  // After a restart the node shows what it did until it was looked at again.
+  // After a restart, the previous conditions hold until the first observation.
   const has = (type: Pressure) =>
-    sight.pressures?.includes(type) ??
+    observation.pressures?.includes(type) ??
     context.previous?.conditions?.some((old) => old.type === type && old.status === 'True') ??
     false;
   const shared = [
@@ -181,7 +181,7 @@ function pressure(
 }
 
 /** The largest images first, as the scheduler reads them. */
-function shownImages(images: readonly ImageSummary[]): NonNullable<NodeStatus['images']> {
+function statusImages(images: readonly ImageSummary[]): NonNullable<NodeStatus['images']> {
   return images
     .filter(({ names }) => names.length > 0)
     .sort((a, b) => b.sizeBytes - a.sizeBytes || (a.id < b.id ? -1 : 1))

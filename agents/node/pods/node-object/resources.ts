@@ -1,4 +1,4 @@
-/** What this node gives its pods, put together from its settings and what the machine is. */
+/** Derives allocatable, pod cgroups and eviction options from the node's settings and size. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
@@ -27,13 +27,13 @@ import type { NodeFacts } from './facts.ts';
 
 export type ResourceOptions = {
   /**
-   * The control group below which those of pods are made; one of its own for each node where several share a machine.
-   * Default none: containers are where the runtime puts them, and nothing limits pods as a whole.
+   * The parent of the pod cgroups; nodes that share a machine each need their own. Default none: no
+   * pod cgroups.
    */
   readonly cgroupRoot?: string;
-  /** Most processes of one pod. Default no limit. */
+  /** The kubelet's podPidsLimit. Default unlimited. */
   readonly podPidsMax?: number;
-  /** What pods do not get of the node. Default nothing. */
+  /** Subtracted from allocatable. Default none. */
   readonly kubeReserved?: ResourceTexts;
   readonly systemReserved?: ResourceTexts;
   /** Thresholds like `memory.available<100Mi`. Default a kubelet's. */
@@ -43,9 +43,9 @@ export type ResourceOptions = {
   readonly evictionSoftGracePeriod?: readonly string[];
   /** Amounts like `nodefs.available=500Mi`. Default none. */
   readonly evictionMinimumReclaim?: readonly string[];
-  /** How long a node shows pressure after it was last seen. Default 5 min. */
+  /** The kubelet's evictionPressureTransitionPeriod. Default 5 min. */
   readonly evictionPressureTransitionMs?: number;
-  /** Most seconds that a pod gets when a soft threshold evicts it. Default 0. */
+  /** The maximum grace period of a soft eviction, in seconds. Default 0. */
   readonly evictionMaxPodGracePeriod?: number;
 };
 
@@ -58,7 +58,7 @@ export type NodeResources = {
 
 const TRANSITION_MS = 300_000;
 
-/** The signal ends the questions to the runtime that groups begin with. */
+/** `signal` aborts the lookup of the runtime's cgroup driver. */
 export function nodeResources(
   components: {
     readonly runtime: Pick<ContainerRuntime, 'info'>;

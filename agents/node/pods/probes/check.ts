@@ -84,7 +84,7 @@ async function checkHttp(target: HttpTarget, signal: AbortSignal): Promise<Check
   };
 }
 
-/** Where a redirect leads on the same host; undefined when it leaves the host, which counts as success. */
+/** The target of a same-host redirect; undefined for another host, which counts as success. */
 function redirected(from: HttpTarget, location: string): HttpTarget | undefined {
   const url = URL.parse(location, urlOf(from));
   if (url === null || url.hostname.replace(/^\[|\]$/g, '') !== from.host) return undefined;

@@ -72,7 +72,7 @@ function call(session: ClientHttp2Session, frame: Buffer): Promise<Answer> {
     });
     stream.on('error', reject);
     stream.on('end', () => {
-      // An answer without a body carries its status in the headers.
+      // A Trailers-Only response carries its status in the headers.
       const code = tail['grpc-status'] ?? head['grpc-status'];
       const message = tail['grpc-message'] ?? head['grpc-message'] ?? '';
       resolve({
@@ -85,7 +85,7 @@ function call(session: ClientHttp2Session, frame: Buffer): Promise<Answer> {
   });
 }
 
-/** Of gRPC over HTTP/2: percent-encoded, and shown as it came if it is not. */
+/** grpc-message is percent-encoded; an invalid one is returned unchanged. */
 function decodedMessage(text: string): string {
   try {
     return decodeURIComponent(text);

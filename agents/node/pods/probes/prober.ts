@@ -1,4 +1,4 @@
-/** Runs the probes of a pod's containers on the actor's timers and draws the conclusions. */
+/** Runs a pod's startup, liveness and readiness probes on its actor's timers. */
 
 import type { ActorContext } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -13,8 +13,8 @@ import { check } from './check.ts';
 import {
   type CheckResult,
   countResult,
-  FRESH,
   firstDelayMs,
+  NO_RESULTS,
   nextDelayMs,
   PROBE_KINDS,
   type ProbeKind,
@@ -24,7 +24,7 @@ import {
 type Tracked = {
   readonly id: string;
   readonly states: Map<ProbeKind, ProbeState>;
-  /** When the latest check began, by the monotonic clock. */
+  /** The monotonic start time of the latest probe. */
   readonly startedMs: Map<ProbeKind, number>;
 };
 
@@ -41,12 +41,12 @@ export class Prober {
     this.#context = context;
   }
 
-  /** Begins probing containers that came up and ends it for those that did not stay. */
+  /** Starts probing newly running containers and stops probing all others. */
   sync(record: PodRecord): void {
     for (const { name, phase } of record.containers.values()) {
       const tracked = this.#tracked.get(name);
       if (phase.kind === 'stopping' && tracked?.id === phase.id) {
-        // Whether it still serves matters until it has ended; whether it is well does not.
+        // During termination only the readiness probe continues.
         for (const kind of HEALTH_KINDS) this.#context.cancelTimer(`probe/${name}/${kind}`);
         continue;
       }
@@ -63,7 +63,7 @@ export class Prober {
     }
   }
 
-  /** Performs a probe that fell due. */
+  /** Runs a probe that is due; the result arrives as `probed`. */
   run(record: PodRecord, message: Extract<PodMessage, { kind: 'probe-due' }>): void {
     const { name, id, probe: kind } = message;
     const spec = containerSpec(record.pod, name);
@@ -83,7 +83,7 @@ export class Prober {
     );
   }
 
-  /** Counts a result, plans the next probe, and answers what follows from it. */
+  /** Counts a result and schedules the next probe. Returns the update for `reduce`, if any. */
   onResult(
     record: PodRecord,
     message: Extract<PodMessage, { kind: 'probed' }>,
@@ -97,7 +97,11 @@ export class Prober {
     if (tracked?.id !== id || phase === undefined || !('ready' in phase)) return undefined;
     const ends = phase.kind === 'stopping' || record.lifecycle.kind !== 'active';
     if (ends && kind !== 'readiness') return undefined;
-    const { state, verdict } = countResult(tracked.states.get(kind) ?? FRESH, result.kind, probe);
+    const { state, verdict } = countResult(
+      tracked.states.get(kind) ?? NO_RESULTS,
+      result.kind,
+      probe,
+    );
     tracked.states.set(kind, state);
     if (result.kind === 'failure' || result.warns) this.#recordEvent(record, spec, kind, result);
     if (kind === 'startup' && verdict === 'success') {

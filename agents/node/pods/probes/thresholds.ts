@@ -1,4 +1,4 @@
-/** When a row of probe results counts: thresholds and schedule. Pure. */
+/** successThreshold, failureThreshold and the probe schedule. Pure. */
 
 import type { Probe } from '../kinds.ts';
 
@@ -7,15 +7,18 @@ export type ProbeKind = 'startup' | 'liveness' | 'readiness';
 export type CheckResult = {
   readonly kind: 'success' | 'failure';
   readonly message: string;
-  /** A success that somebody should know of. Default: false. */
+  /** A success that records a ProbeWarning event. Default false. */
   readonly warns?: boolean;
 };
 
-/** Results in a row of the same kind. */
-export type ProbeState = { readonly last: CheckResult['kind'] | undefined; readonly inRow: number };
+/** The count of consecutive equal results. */
+export type ProbeState = {
+  readonly last: CheckResult['kind'] | undefined;
+  readonly consecutive: number;
+};
 
 export const PROBE_KINDS: readonly ProbeKind[] = ['startup', 'liveness', 'readiness'];
-export const FRESH: ProbeState = { last: undefined, inRow: 0 };
+export const NO_RESULTS: ProbeState = { last: undefined, consecutive: 0 };
 
 const PERIOD_SECONDS = 10;
 const TIMEOUT_SECONDS = 1;
@@ -27,10 +30,13 @@ export function countResult(
   result: CheckResult['kind'],
   probe: Probe,
 ): { readonly state: ProbeState; readonly verdict: CheckResult['kind'] | undefined } {
-  const inRow = state.last === result ? state.inRow + 1 : 1;
+  const consecutive = state.last === result ? state.consecutive + 1 : 1;
   const needed =
     result === 'success' ? (probe.successThreshold ?? 1) : (probe.failureThreshold ?? FAILURES);
-  return { state: { last: result, inRow }, verdict: inRow >= needed ? result : undefined };
+  return {
+    state: { last: result, consecutive },
+    verdict: consecutive >= needed ? result : undefined,
+  };
 }
 
 /** Milliseconds from the container's start to the first check. */
@@ -38,7 +44,7 @@ export function firstDelayMs(probe: Probe): number {
   return (probe.initialDelaySeconds ?? 0) * 1000;
 }
 
-/** Milliseconds until the next check: periods count from start to start, and one that took longer is followed at once. */
+/** Milliseconds until the next probe. periodSeconds counts from start to start. */
 export function nextDelayMs(probe: Probe, tookMs: number): number {
   return Math.max(0, (probe.periodSeconds || PERIOD_SECONDS) * 1000 - tookMs);
 }

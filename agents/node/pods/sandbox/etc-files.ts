@@ -1,4 +1,4 @@
-/** The managed /etc/hosts and /etc/resolv.conf of a pod. Pure text builders. */
+/** A pod's hostname, /etc/hosts and /etc/resolv.conf. Pure. */
 
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { isOneLine } from '../../../../src/lib/one-line.ts';
@@ -19,7 +19,7 @@ const NAMESERVERS_MAX = 3;
 export const CLUSTER_DOMAIN = 'cluster.local';
 /** The longest label of a DNS name. */
 const LABEL_MAX = 63;
-/** The longest name the kernel takes. */
+/** The kernel's HOST_NAME_MAX. */
 const KERNEL_NAME_MAX = 64;
 
 /** /etc/hosts of a pod with its own network. */
@@ -41,7 +41,7 @@ export function hostNetworkHostsFile(pod: Pod, nodeHosts: string): string {
 
 export type ResolvConf = {
   readonly text: string;
-  /** What was left out because a resolver takes only so much, in upstream's words. */
+  /** DNSConfigForming messages for entries that were dropped. */
   readonly omissions: readonly string[];
 };
 
@@ -53,11 +53,11 @@ export function resolvConf(
 ): ResolvConf {
   const base = baseConfig(pod, nodeText, cluster);
   const { dnsConfig } = pod.spec;
-  const asked = askedBy(dnsConfig);
-  const servers = unique([...base.servers, ...asked.servers]);
-  const searches = unique([...base.searches, ...asked.searches]);
+  const requested = podDnsConfig(dnsConfig);
+  const servers = unique([...base.servers, ...requested.servers]);
+  const searches = unique([...base.searches, ...requested.searches]);
   const options = new Map(base.options.map((text) => [text.split(':')[0] ?? text, text]));
-  for (const text of asked.options) options.set(text.split(':')[0] ?? text, text);
+  for (const text of requested.options) options.set(text.split(':')[0] ?? text, text);
   const appliedServers = servers.slice(0, NAMESERVERS_MAX);
   const appliedSearches = searches.slice(0, SEARCH_MAX);
   while (appliedSearches.join(' ').length > SEARCH_CHARACTERS_MAX) appliedSearches.pop();
@@ -67,8 +67,8 @@ export function resolvConf(
     ...(options.size > 0 ? [`options ${[...options.values()].join(' ')}`] : []),
   ];
   const omissions: string[] = [];
-  if (asked.unfit.length > 0) {
-    const fields = asked.unfit.join(', ');
+  if (requested.invalid.length > 0) {
+    const fields = requested.invalid.join(', ');
     omissions.push(`Values with line ends have been omitted, as each must be one line: ${fields}`);
   }
   if (appliedSearches.length < searches.length) {
@@ -86,14 +86,14 @@ export function resolvConf(
   return { text: `${lines.join('\n')}\n`, omissions };
 }
 
-/** What a pod adds, without what would begin another line. */
-function askedBy(
+/** The pod's dnsConfig, without values that contain a line break. */
+function podDnsConfig(
   dnsConfig: Pod['spec']['dnsConfig'] = {},
-): Config & { readonly unfit: readonly string[] } {
-  const unfit: string[] = [];
+): Config & { readonly invalid: readonly string[] } {
+  const invalid: string[] = [];
   const lines = (field: string, values: readonly string[]) =>
     values.filter((value, index) => {
-      if (!isOneLine(value)) unfit.push(`spec.dnsConfig.${field}[${index}]`);
+      if (!isOneLine(value)) invalid.push(`spec.dnsConfig.${field}[${index}]`);
       return isOneLine(value);
     });
   const { nameservers = [], searches = [], options = [] } = dnsConfig;
@@ -102,7 +102,7 @@ function askedBy(
     servers: lines('nameservers', nameservers),
     searches: lines('searches', searches),
     options: lines('options', texts),
-    unfit,
+    invalid,
   };
 }
 
@@ -114,7 +114,7 @@ function baseConfig(pod: Pod, nodeText: string, cluster: ClusterDns | undefined)
   const node = parse(nodeText);
   const usesCluster =
     policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !pod.spec.hostNetwork);
-  // Without a cluster DNS the node's own servers are the best there is.
+  // Without cluster DNS, fall back to the policy Default.
   if (!usesCluster || cluster === undefined || cluster.servers.length === 0) return node;
   const { domain = CLUSTER_DOMAIN } = cluster;
   const namespace = pod.metadata.namespace ?? 'default';
@@ -156,14 +156,14 @@ function hostnameOf({ metadata, spec }: Pod): string {
   return name.slice(0, LABEL_MAX).replace(/[-.]+$/, '');
 }
 
-/** The domain that a Service of the subdomain's name answers for; '' for a pod without one. */
+/** The DNS domain for spec.subdomain; '' if unset. */
 function domainOf({ metadata, spec }: Pod, clusterDomain: string): string {
   if (!spec.subdomain || spec.hostnameOverride) return '';
   return `${spec.subdomain}.${metadata.namespace ?? 'default'}.svc.${clusterDomain}`;
 }
 
-/** What `hostname` prints in the pod. Throws config-invalid when a full name is asked for and too long. */
-export function kernelNameOf(pod: Pod, clusterDomain: string): string {
+/** The UTS hostname. Throws config-invalid if setHostnameAsFQDN makes it too long. */
+export function utsHostnameOf(pod: Pod, clusterDomain: string): string {
   const name = hostnameOf(pod);
   const domain = domainOf(pod, clusterDomain);
   if (!pod.spec.setHostnameAsFQDN || domain === '') return name;

@@ -1,4 +1,4 @@
-/** Writes a pod's /etc files and termination logs below its directory, and says how they are mounted. */
+/** Writes a pod's /etc/hosts and /etc/resolv.conf into its directory and provides their mounts. */
 
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { CLUSTER_DOMAIN, hostNetworkHostsFile, hostsFile, resolvConf } from './e
 
 /** Where systemd-resolved lists the servers behind its stub. */
 const STUB_SERVERS_PATH = '/run/systemd/resolve/resolv.conf';
-/** Writes /etc/hosts and /etc/resolv.conf of the pod; what does not fit is told in an event. */
+/** Writes both files; dropped entries are reported in DNSConfigForming events. */
 export async function writeEtcFiles(
   { settings, events }: Pick<PodServices, 'settings' | 'events'>,
   pod: Pod,
@@ -46,7 +46,7 @@ function etcDirectory(settings: PodSettings, pod: Pod): string {
   return join(settings.root, 'pods', pod.metadata.uid ?? '', 'etc');
 }
 
-/** A stub resolver on loopback cannot be reached from a pod: where it names its own servers, these are used. */
+/** A pod cannot reach systemd-resolved's loopback stub, so its upstream servers are used. */
 async function nodeResolvConf({ resolvConfPath }: PodSettings): Promise<string> {
   const text = await textOf(resolvConfPath);
   if (!/^nameserver\s+127\.0\.0\.53\s*$/m.test(text)) return text;

@@ -1,4 +1,4 @@
-/** Makes and unmakes a pod's sandbox: the container that holds its namespaces, and its network. */
+/** Performs the actions of `sandbox-state.ts`: the pause container and its CNI attachment. */
 
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { type CallContext, withTimeout } from '../common/deadlines.ts';
@@ -7,7 +7,7 @@ import type { Effects } from '../common/step.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRequest, PodNetworkTarget } from '../ports.ts';
-import { sandboxRefusal } from '../security/security-context.ts';
+import { verifyHostUsers } from '../security/security-context.ts';
 import { writeEtcFiles } from './etc-writer.ts';
 import { bandwidthOf, hostPortsOf, runtimeHandlerOf, sandboxRequest } from './sandbox-request.ts';
 import type { CreatedSandbox, SandboxAction } from './sandbox-state.ts';
@@ -47,7 +47,7 @@ async function createSandbox(
 ): Promise<CreatedSandbox> {
   const { runtime, settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
   const { sandboxImage } = settings;
-  const refusal = sandboxRefusal(pod);
+  const refusal = verifyHostUsers(pod);
   if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
   const call = { clock, signal };
   const handler = runtimeHandlerOf(pod, runtimeClasses);
@@ -59,14 +59,14 @@ async function createSandbox(
       parentGroup,
       ...(handler ? { runtime: handler } : {}),
     });
-    const made = await create(services, request, call);
+    const created = await create(services, request, call);
     try {
-      await withTimeout('start', call, (inner) => runtime.start(made, inner));
+      await withTimeout('start', call, (inner) => runtime.start(created, inner));
     } catch (error) {
-      await discard(services, made);
+      await discard(services, created);
       throw error;
     }
-    return made;
+    return created;
   }, signal);
   try {
     const ips = await connect(services, pod, id, signal);
@@ -79,7 +79,7 @@ async function createSandbox(
   }
 }
 
-/** The addresses of a sandbox found running: as saved, or asked of the network again. */
+/** The IPs of a running sandbox: from its checkpoint, or from a repeated CNI ADD. */
 export async function adoptSandbox(
   services: PodServices,
   pod: Pod,
@@ -88,13 +88,10 @@ export async function adoptSandbox(
 ): Promise<CreatedSandbox> {
   const { checkpoints, groups, clock, log } = services;
   const uid = pod.metadata.uid ?? '';
-  // What runs need not wait for it; whatever starts next asks again.
+  // A failure must not block adoption; the next container start tries again.
   await withTimeout('groups', { clock, signal }, () => groups.ensure(pod)).catch(
     (error: unknown) => {
-      log.warn(
-        { uid, error: messageOf(error) },
-        'the control group of a running pod is not fitted',
-      );
+      log.warn({ uid, error: messageOf(error) }, 'failed to update the cgroup of an adopted pod');
     },
   );
   const saved = await checkpoints.sandbox(uid);
@@ -144,12 +141,12 @@ async function connect(
     ...networkTarget(pod, id, netnsPath(info.pid)),
     ...(bandwidth ? { bandwidth } : {}),
   };
-  const made = await withTimeout('attach', call, (inner) => network.attach(target, inner));
-  if (made.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);
-  return made.ips;
+  const created = await withTimeout('attach', call, (inner) => network.attach(target, inner));
+  if (created.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);
+  return created.ips;
 }
 
-/** Creates the container. Its image may have been pruned: then it is made again for the next try. */
+/** Creates the pause container. On failure, rebuilds its image, which may have been pruned. */
 async function create(
   { runtime }: PodServices,
   request: ContainerRequest,
@@ -172,7 +169,7 @@ async function discard(services: PodServices, id: string): Promise<void> {
   const call = { clock, signal: new AbortController().signal };
   await withTimeout('remove', call, (inner) => runtime.remove(id, inner)).catch(
     (error: unknown) => {
-      log.warn({ id, error: messageOf(error) }, 'a sandbox that did not start is left behind');
+      log.warn({ id, error: messageOf(error) }, 'failed to remove a sandbox that did not start');
     },
   );
 }

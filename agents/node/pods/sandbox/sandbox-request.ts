@@ -15,20 +15,20 @@ import type {
 import { PAUSE_COMMAND, PAUSE_REAPING_COMMAND } from '../runtime/sandbox-image.ts';
 import { sysctlsOf } from '../security/security-context.ts';
 import type { ClusterDns } from './etc-files.ts';
-import { CLUSTER_DOMAIN, kernelNameOf } from './etc-files.ts';
+import { CLUSTER_DOMAIN, utsHostnameOf } from './etc-files.ts';
 
 export type NodeSettings = OomSettings & {
   readonly nodeName: string;
   readonly clusterDns?: ClusterDns | undefined;
 };
 
-/** The sandbox does nothing. */
+/** The minimum: the pause process is idle. */
 const SANDBOX_CPU_SHARES = 2;
 
 const BITS_MIN = 1_000;
 const BITS_MAX = 1e15;
 
-/** The sandbox: a process that does nothing and holds the pod's namespaces. Throws config-invalid. */
+/** The request for the pause container, which holds the namespaces. Throws config-invalid. */
 export function sandboxRequest(
   pod: Pod,
   settings: NodeSettings,
@@ -53,11 +53,11 @@ export function sandboxRequest(
     command: shareProcessNamespace ? PAUSE_REAPING_COMMAND : PAUSE_COMMAND,
     // Process 1 ignores SIGTERM: without this a stopping daemon waits ten seconds for each pod.
     stopSignal: 'SIGKILL',
-    ...(hostNetwork ? {} : { hostname: kernelNameOf(pod, clusterDomain) }),
+    ...(hostNetwork ? {} : { hostname: utsHostnameOf(pod, clusterDomain) }),
     network: hostNetwork ? 'host' : 'private',
     ipc: hostIPC ? 'host' : 'shareable',
     pid: hostPID ? 'host' : 'private',
-    resources: { cpuShares: SANDBOX_CPU_SHARES, ...inGroup(how.parentGroup) },
+    resources: { cpuShares: SANDBOX_CPU_SHARES, ...cgroupParent(how.parentGroup) },
     ...(Object.keys(sysctls).length > 0 ? { sysctls } : {}),
     ...(how.runtime ? { runtime: how.runtime } : {}),
   };
@@ -98,13 +98,13 @@ export function podLabels(pod: Pod, settings: NodeSettings): Record<string, stri
   };
 }
 
-export function inGroup(parentGroup: string | undefined): RuntimeResources {
+export function cgroupParent(parentGroup: string | undefined): RuntimeResources {
   return parentGroup === undefined ? {} : { parentGroup };
 }
 
 /**
- * The handler of the pod's RuntimeClass, which is the name of a runtime of the daemon; undefined for the default one.
- * Throws config-invalid for a class that does not exist.
+ * The handler of the pod's RuntimeClass, a runtime name in the daemon; undefined for the default.
+ * Throws config-invalid if the class does not exist.
  */
 export function runtimeHandlerOf({ spec }: Pod, classes: RuntimeClasses): string | undefined {
   const name = spec.runtimeClassName;
@@ -114,7 +114,7 @@ export function runtimeHandlerOf({ spec }: Pod, classes: RuntimeClasses): string
   throw new SkeinError('config-invalid', `runtimeclass.node.k8s.io "${name}" not found`);
 }
 
-/** Undefined when there is none. Throws an Error in upstream's words for an amount that makes no sense. */
+/** The limits in the bandwidth annotations, if any. Throws for an invalid quantity. */
 export function bandwidthOf({ metadata }: Pod): PodNetworkTarget['bandwidth'] {
   const ingressBits = bitsOf(metadata.annotations?.['kubernetes.io/ingress-bandwidth']);
   const egressBits = bitsOf(metadata.annotations?.['kubernetes.io/egress-bandwidth']);

@@ -1,6 +1,6 @@
 /**
- * Profiles of the kernel's security modules that a container asks for: in its security context, its pod's, or in the
- * annotations that came before those fields. Localhost profiles for seccomp are files of the node.
+ * seccomp and AppArmor profiles: from the container's securityContext, the pod's, or the deprecated
+ * annotations.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import type { Pod } from '../kinds.ts';
 export type Profile =
   | { readonly kind: 'default' }
   | { readonly kind: 'unconfined' }
-  /** A file below the node's directory of profiles, or the name of a profile that the kernel has loaded. */
+  /** A file under the seccomp root, or the name of a loaded AppArmor profile. */
   | { readonly kind: 'localhost'; readonly name: string };
 
 type Field = 'seccompProfile' | 'appArmorProfile';
@@ -25,17 +25,17 @@ const LOCALHOST = 'localhost/';
 /** The seccomp profile of a container; undefined if none is asked for. Pure. */
 export function seccompOf(pod: Pod, spec: AnyContainer): Profile | undefined {
   const { annotations = {} } = pod.metadata;
-  const noted = annotations[SECCOMP + spec.name] ?? annotations[SECCOMP_POD];
-  return fieldOf(pod, spec, 'seccompProfile') ?? confining(noted);
+  const annotated = annotations[SECCOMP + spec.name] ?? annotations[SECCOMP_POD];
+  return fieldOf(pod, spec, 'seccompProfile') ?? annotationProfile(annotated);
 }
 
 /** The AppArmor profile of a container; undefined if none is asked for. Pure. */
 export function appArmorOf(pod: Pod, spec: AnyContainer): Profile | undefined {
-  const noted = pod.metadata.annotations?.[APPARMOR + spec.name];
-  return fieldOf(pod, spec, 'appArmorProfile') ?? confining(noted);
+  const annotated = pod.metadata.annotations?.[APPARMOR + spec.name];
+  return fieldOf(pod, spec, 'appArmorProfile') ?? annotationProfile(annotated);
 }
 
-/** True if AppArmor must be there for the pod to run as it asks. Pure. */
+/** True if a container of the pod requires AppArmor. Pure. */
 export function needsAppArmor(pod: Pod): boolean {
   return containersOf(pod).some(({ spec }) => {
     const profile = appArmorOf(pod, spec);
@@ -44,8 +44,8 @@ export function needsAppArmor(pod: Pod): boolean {
 }
 
 /**
- * What the runtime takes as seccomp profile: its text, `unconfined`, or undefined for the runtime's own. `directory` holds
- * the node's profiles. Rejects if the profile cannot be read or is no JSON.
+ * The seccomp option for the runtime: the profile's JSON, `unconfined`, or undefined for
+ * RuntimeDefault. `directory` is the seccomp root. Rejects for an unreadable or invalid profile.
  */
 export async function seccompText(
   profile: Profile | undefined,
@@ -63,18 +63,18 @@ export async function seccompText(
 }
 
 function fieldOf({ spec: pod }: Pod, spec: AnyContainer, field: Field): Profile | undefined {
-  const asked = spec.securityContext?.[field] ?? pod.securityContext?.[field];
-  if (asked === undefined) return undefined;
-  const { type, localhostProfile = '' } = asked;
+  const requested = spec.securityContext?.[field] ?? pod.securityContext?.[field];
+  if (requested === undefined) return undefined;
+  const { type, localhostProfile = '' } = requested;
   if (type === 'Localhost') return { kind: 'localhost', name: localhostProfile };
   return { kind: type === 'Unconfined' ? 'unconfined' : 'default' };
 }
 
 /**
- * What an annotation asks for. It may confine a container and not set it free: annotations can be changed while the pod runs, and Pod
- * Security looks at the fields.
+ * The profile of an annotation. `unconfined` is ignored: annotations are mutable, and Pod Security
+ * admission checks the fields.
  */
-function confining(value: string | undefined): Profile | undefined {
+function annotationProfile(value: string | undefined): Profile | undefined {
   if (!value || value === 'unconfined') return undefined;
   if (value.startsWith(LOCALHOST)) {
     return { kind: 'localhost', name: value.slice(LOCALHOST.length) };

@@ -1,4 +1,4 @@
-/** securityContext of pod and container, as the runtime takes it. Pure. */
+/** Converts the securityContext of pod and container to runtime options. Pure. */
 
 import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
@@ -10,7 +10,7 @@ type SecurityContext = NonNullable<AnyContainer['securityContext']>;
 
 type Namespace = 'IPC' | 'Net';
 
-/** Sysctls that cannot harm other pods: each is confined to one of the pod's namespaces. */
+/** The safe sysctls, with the namespace that isolates each. */
 const SAFE_SYSCTLS: ReadonlyMap<string, Namespace> = new Map([
   ['kernel.shm_rmid_forced', 'IPC'],
   ['net.ipv4.ip_local_port_range', 'Net'],
@@ -35,19 +35,19 @@ function effective<K extends 'runAsUser' | 'runAsGroup' | 'runAsNonRoot' | 'seLi
   return spec.securityContext?.[key] ?? (pod.spec.securityContext?.[key] as SecurityContext[K]);
 }
 
-/** What comes of the image, the node and the pod's volumes. */
+/** The inputs besides the pod spec. */
 export type SecurityFacts = {
-  /** What the image says. */
+  /** The image's USER. */
   readonly imageUser: string;
-  /** Groups of the pod's volumes. Default none. */
+  /** Supplemental GIDs from the pod's volumes. Default none. */
   readonly volumeGroups?: readonly number[];
   /** See `seccompText`. */
   readonly seccomp?: string | undefined;
 };
 
 /**
- * How the container is confined. `procMount: Unmasked` is never granted: it is for pods with users of their own, and here root in a
- * container is root on the node.
+ * The container's security options. `procMount: Unmasked` is never granted: it requires a user
+ * namespace, and here root in a container is root on the node.
  */
 export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): RuntimeSecurity {
   const { imageUser, volumeGroups = [], seccomp } = facts;
@@ -71,8 +71,12 @@ export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): 
   };
 }
 
-/** Why the container must not run as it would, in upstream's words; undefined if it may. */
-export function rootRefusal(pod: Pod, spec: AnyContainer, imageUser: string): string | undefined {
+/** Verifies runAsNonRoot; returns the kubelet's error message, or undefined. */
+export function verifyRunAsNonRoot(
+  pod: Pod,
+  spec: AnyContainer,
+  imageUser: string,
+): string | undefined {
   if (!effective(pod, spec, 'runAsNonRoot')) return undefined;
   const where = `(pod: "${podLabel(pod)}", container: ${spec.name})`;
   const runAsUser = effective(pod, spec, 'runAsUser');
@@ -91,10 +95,14 @@ export function rootRefusal(pod: Pod, spec: AnyContainer, imageUser: string): st
 }
 
 /**
- * Why the groups cannot be as strict as asked; undefined if they can. The runtime adds the groups that the image gives a user,
- * unless the user comes with a group.
+ * Verifies supplementalGroupsPolicy Strict; returns an error message, or undefined. Docker adds the
+ * image's groups unless the user is given with a group.
  */
-export function groupsRefusal(pod: Pod, spec: AnyContainer, imageUser: string): string | undefined {
+export function verifyGroupsPolicy(
+  pod: Pod,
+  spec: AnyContainer,
+  imageUser: string,
+): string | undefined {
   if (pod.spec.securityContext?.supplementalGroupsPolicy !== 'Strict') return undefined;
   const user = userOf(pod, spec, imageUser) ?? imageUser;
   if (user.includes(':')) return undefined;
@@ -102,16 +110,16 @@ export function groupsRefusal(pod: Pod, spec: AnyContainer, imageUser: string): 
 }
 
 /**
- * Why no sandbox is made for the pod; undefined if one can be. Docker has user namespaces for all of its containers or for none, so
- * `hostUsers: false` cannot be kept. A pod that has its sandbox from an earlier version goes on.
+ * Returns an error message for `hostUsers: false`: Docker has user namespaces only daemon-wide. A
+ * sandbox created by an earlier version keeps running.
  */
-export function sandboxRefusal({ spec }: Pod): string | undefined {
+export function verifyHostUsers({ spec }: Pod): string | undefined {
   if (spec.hostUsers !== false) return undefined;
   return 'spec.hostUsers: false is not supported by the container runtime of this node, which has no user namespaces for pods: leave the field out, and let the containers run as another user than root (securityContext.runAsUser)';
 }
 
-/** What the agent cannot run: the pod fails with the reason. Undefined for a pod it can run. */
-export function podRefusal(
+/** The admission checks for sysctls, AppArmor and spec.os; undefined if the pod passes. */
+export function checkPodSupported(
   pod: Pod,
   host: { readonly appArmor: boolean },
 ): { reason: string; message: string } | undefined {
@@ -119,7 +127,7 @@ export function podRefusal(
     const why = sysctlProblem(pod, name.replaceAll('/', '.'));
     if (why) return { reason: 'SysctlForbidden', message: `forbidden sysctl: "${name}" ${why}` };
   }
-  // One that runs was admitted when it came.
+  // A running pod has already been admitted.
   const isNew = (pod.status?.phase ?? 'Pending') === 'Pending';
   if (isNew && !host.appArmor && needsAppArmor(pod)) {
     const message = 'Cannot enforce AppArmor: AppArmor is not enabled on the host';
@@ -139,12 +147,12 @@ export function podRefusal(
   return undefined;
 }
 
-/** To the runtime the word means that there is no profile, which policies allow under its own type only. */
+/** Docker treats this name as Unconfined, which would bypass Pod Security admission. */
 function isNamedUnconfined(profile: Profile | undefined): boolean {
   return profile?.kind === 'localhost' && profile.name === 'unconfined';
 }
 
-/** In a namespace of the node it would change the node. */
+/** In a host namespace even a safe sysctl would change the node. */
 function sysctlProblem({ spec }: Pod, name: string): string | undefined {
   const namespace = SAFE_SYSCTLS.get(name);
   if (namespace === undefined) return 'not allowlisted';

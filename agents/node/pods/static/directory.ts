@@ -1,4 +1,4 @@
-/** The files of a directory of manifests. */
+/** Reads and watches the static pod path. */
 
 import { type FSWatcher, watch } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -26,14 +26,14 @@ export async function readManifests(path: string): Promise<readonly ManifestFile
   return files.filter((file) => file !== undefined);
 }
 
-/** Calls `tell` when something in the directory changes. Undefined if it cannot be watched now. */
-export function watchManifests(path: string, tell: () => void): FSWatcher | undefined {
+/** Calls `onChange` for changes in the directory. Undefined if it cannot be watched now. */
+export function watchManifests(path: string, onChange: () => void): FSWatcher | undefined {
   try {
-    const watcher = watch(path, { persistent: false }, tell);
+    const watcher = watch(path, { persistent: false }, onChange);
     watcher.on('error', () => watcher.close());
     return watcher;
   } catch {
-    return undefined; // Not there (yet): the next look finds out.
+    return undefined; // The periodic scan tries again.
   }
 }
 
@@ -59,7 +59,7 @@ async function readOne(path: string): Promise<ManifestFile | undefined> {
       return { path, problem: `it is larger than ${FILE_BYTES_MAX} bytes` };
     return { path, text: await readFile(path, 'utf8') };
   } catch (error) {
-    // Removed between the list and the look.
+    // Removed since the readdir.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     return { path, problem: messageOf(error) };
   }

@@ -26,15 +26,15 @@ export type Manifest =
 const SCHEMA = 'io.k8s.api.core.v1.Pod';
 
 /**
- * The pod that a file describes, in JSON or YAML, as it runs on this node: named after the node, bound to it, and with a uid that
- * follows from node, file and contents, so that a changed file is another pod.
+ * Parses, defaults and validates a JSON or YAML manifest. The pod gets the node's name as suffix
+ * and nodeName, and a uid hashed from node, path and contents.
  */
 export function readManifest(text: string, source: ManifestSource): Manifest {
   try {
     const given: unknown = parse(text, { schema: KUBERNETES_YAML });
     const { apiVersion, kind } = (given ?? {}) as Partial<Pod>;
     if (apiVersion !== 'v1' || kind !== 'Pod') {
-      return invalid(`expected one Pod of apiVersion v1, got ${what(apiVersion, kind)}`);
+      return invalid(`expected one Pod of apiVersion v1, got ${describeType(apiVersion, kind)}`);
     }
     const problem = checkStructure(given, SCHEMA).find((one) => one.kind === 'type');
     if (problem !== undefined) return invalid(problem.message);
@@ -67,7 +67,7 @@ function onNode(given: Pod, { path, nodeName, seenAt }: ManifestSource): Manifes
     spec: {
       ...spec,
       nodeName,
-      // Whatever befalls the node: nobody but its file ends the pod.
+      // Static pods are exempt from taint-based eviction.
       tolerations: [...(spec.tolerations ?? []), { operator: 'Exists', effect: 'NoExecute' }],
     },
   };
@@ -80,7 +80,7 @@ function onNode(given: Pod, { path, nodeName, seenAt }: ManifestSource): Manifes
   return { kind: 'pod', pod: { ...pod, metadata: { ...pod.metadata, uid } } };
 }
 
-/** The resource of an object of the API that the pod needs: it must run where there is no API. */
+/** The first API resource that the pod references. A static pod must run without the API. */
 function referenceOf(pod: Pod): string | undefined {
   const { serviceAccountName, volumes = [], resourceClaims = [] } = pod.spec;
   const { configMaps, secrets } = referencesOf(pod);
@@ -97,7 +97,7 @@ function referenceOf(pod: Pod): string | undefined {
   return table.find(([, needed]) => needed)?.[0];
 }
 
-function what(apiVersion: unknown, kind: unknown): string {
+function describeType(apiVersion: unknown, kind: unknown): string {
   if (apiVersion === undefined && kind === undefined) return 'neither apiVersion nor kind';
   return `${String(kind)} of ${String(apiVersion)}`;
 }

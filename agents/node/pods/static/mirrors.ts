@@ -1,6 +1,6 @@
 /**
- * Mirror pods: what the API shows of each static pod. They follow the pods, never the other way round: a mirror that somebody deletes
- * is made again, and one whose pod is gone goes too.
+ * Reconciles mirror pods with static pods: recreates a deleted mirror pod, and deletes an outdated
+ * or orphaned one.
  */
 
 import { isNotFound } from '../../../../src/client/errors.ts';
@@ -26,20 +26,21 @@ export type MirrorDeps = {
 
 const NAME_TAKEN_RETRY_MS = 30_000;
 /**
- * How long a mirror that somebody deleted is away. kubectl looks for the object and then starts to watch its name: a mirror that comes
- * back in between looks like one that never went, and the command waits for ever.
+ * The delay before a deleted mirror pod is recreated. `kubectl delete` gets the object and then
+ * watches its name; if the pod returns in between, kubectl waits forever.
  */
-const AWAY_MS = 1_000;
+const RECREATE_DELAY_MS = 1_000;
 
-/** The next step for a name, given the pod that the API has under it. Pure. */
-export function decideMirror(state: StaticState, shown: Pod | undefined): MirrorStep {
-  const wanted = state.kind === 'wanted' ? state.pod : undefined;
-  if (shown === undefined) return wanted ? 'create' : 'none';
-  const uid = mirroredUid(shown);
-  if (uid === undefined) return wanted ? 'name-taken' : 'none';
+/** The next step for a name, given the pod of that name in the API. Pure. */
+export function decideMirror(state: StaticState, current: Pod | undefined): MirrorStep {
+  const desired = state.kind === 'wanted' ? state.pod : undefined;
+  if (current === undefined) return desired ? 'create' : 'none';
+  const uid = mirroredUid(current);
+  if (uid === undefined) return desired ? 'name-taken' : 'none';
   if (state.kind === 'unsettled') return 'none';
-  const current = uid === wanted?.metadata.uid && shown.metadata.deletionTimestamp === undefined;
-  return current ? 'none' : 'delete';
+  const upToDate =
+    uid === desired?.metadata.uid && current.metadata.deletionTimestamp === undefined;
+  return upToDate ? 'none' : 'delete';
 }
 
 /** The mirror of a static pod, owned by the node of the given uid. */
@@ -56,11 +57,11 @@ export function mirrorOf(pod: Pod, nodeUid: string): Pod {
   };
 }
 
-/** Keeps the mirrors of this node until the signal fires; `add` a name whose static pod changed. */
-export function keepMirrors(deps: MirrorDeps): Pick<Reconciler, 'add' | 'stopped'> {
+/** Runs the reconciler until the signal aborts; `add` enqueues a changed static pod. */
+export function runMirrorReconciler(deps: MirrorDeps): Pick<Reconciler, 'add' | 'stopped'> {
   const { client, clock, log, random, nodeName, signal, stateOf } = deps;
-  /** When those that were deleted may come back. */
-  const returns = new Map<string, number>();
+  /** The earliest time to recreate each deleted mirror pod. */
+  const recreateAtMs = new Map<string, number>();
   const isOurs = (pod: Pod) => pod.spec.nodeName === nodeName && mirroredUid(pod) !== undefined;
   return runReconciler({
     name: 'mirror-pods',
@@ -73,21 +74,22 @@ export function keepMirrors(deps: MirrorDeps): Pick<Reconciler, 'add' | 'stopped
     async reconcile(key) {
       const [namespace = '', name = ''] = key.split('/');
       const state = stateOf(key);
-      const shown = client.informer('Pod').get({ namespace, name });
-      const step = decideMirror(state, shown);
+      const current = client.informer('Pod').get({ namespace, name });
+      const step = decideMirror(state, current);
       if (step === 'create' && state.kind === 'wanted') {
-        const awayMs = (returns.get(key) ?? 0) - clock.monotonicMs();
-        if (awayMs > 0) return { kind: 'again', afterMs: awayMs };
-        returns.delete(key);
+        const delayMs = (recreateAtMs.get(key) ?? 0) - clock.monotonicMs();
+        if (delayMs > 0) return { kind: 'again', afterMs: delayMs };
+        recreateAtMs.delete(key);
         return create(deps, state.pod);
       }
       if (step === 'delete') {
-        await remove(deps, { namespace, name }, shown?.metadata.uid);
-        if (shown?.metadata.deletionTimestamp) returns.set(key, clock.monotonicMs() + AWAY_MS);
+        await remove(deps, { namespace, name }, current?.metadata.uid);
+        if (current?.metadata.deletionTimestamp)
+          recreateAtMs.set(key, clock.monotonicMs() + RECREATE_DELAY_MS);
         return { kind: 'done' };
       }
       if (step !== 'name-taken') return { kind: 'done' };
-      log.warn({ pod: key }, 'a static pod is not shown: another pod has its name');
+      log.warn({ pod: key }, 'cannot create mirror pod: another pod has its name');
       return { kind: 'again', afterMs: NAME_TAKEN_RETRY_MS };
     },
   });

@@ -1,6 +1,6 @@
 /**
- * Follows the directory of manifests and says which static pods this node is to run. A file that makes no sense is reported by name
- * and holds up no other.
+ * The kubelet's file source: watches the manifests and reports the desired static pods. An invalid
+ * file is reported and does not affect the others.
  */
 
 import type { FSWatcher } from 'node:fs';
@@ -14,29 +14,29 @@ import { nameKey } from './identity.ts';
 import { readManifest } from './manifest.ts';
 
 export type StaticMessage =
-  | { readonly kind: 'look' }
-  | { readonly kind: 'looked'; readonly files: readonly ManifestFile[] }
+  | { readonly kind: 'scan' }
+  | { readonly kind: 'scanned'; readonly files: readonly ManifestFile[] }
   | { readonly kind: 'unreadable'; readonly message: string };
 
 export type StaticDeps = {
   readonly path: string;
   readonly nodeName: string;
   readonly events: EventRecorder;
-  /** Told after every look; undefined while the directory cannot be read, which ends no pod. */
+  /** Called after every scan; with undefined if the directory is unreadable, which stops no pod. */
   readonly tell: (pods: readonly Pod[] | undefined) => void;
 };
 
-/** Editors write a file in several steps: what happens within this time is one change. */
-const GATHER_MS = 100;
-/** The safety net under the watch. */
-const LOOK_MS = 20_000;
+/** Editors write a file in several steps. */
+const DEBOUNCE_MS = 100;
+/** The kubelet's fileCheckFrequency, in case the watch misses a change. */
+const SCAN_PERIOD_MS = 20_000;
 
 /** The behaviour of the actor. */
 export function staticPodsBehaviour(deps: StaticDeps): Behaviour<StaticMessage, StaticPods> {
   return {
     mailbox: { capacity: 16, onFull: ({ kind }) => ({ coalesce: kind }) },
     init(context) {
-      context.self.tell({ kind: 'look' });
+      context.self.tell({ kind: 'scan' });
       return new StaticPods(deps, context);
     },
     receive(pods, message) {
@@ -47,8 +47,8 @@ export function staticPodsBehaviour(deps: StaticDeps): Behaviour<StaticMessage, 
   };
 }
 
-/** What was made of a file: the pod it last made, and what is wrong with it now. */
-type Known = {
+/** A file's last valid pod and its current error. */
+type CachedManifest = {
   readonly text: string | undefined;
   readonly pod: Pod | undefined;
   readonly problem?: string;
@@ -58,8 +58,8 @@ class StaticPods {
   readonly #deps: StaticDeps;
   readonly #context: ActorContext<StaticMessage>;
   /** By path. */
-  #known = new Map<string, Known>();
-  /** What was complained about already, by path. */
+  #known = new Map<string, CachedManifest>();
+  /** The errors already reported, by path. */
   #problems = new Map<string, string>();
   #watcher: FSWatcher | undefined;
 
@@ -74,36 +74,36 @@ class StaticPods {
 
   handle(message: StaticMessage): void {
     switch (message.kind) {
-      case 'look':
-        this.#look();
+      case 'scan':
+        this.#scan();
         break;
-      case 'looked':
+      case 'scanned':
         this.#deps.tell(this.#podsOf(message.files));
         break;
       case 'unreadable':
-        this.#complain(new Map([[this.#deps.path, message.message]]));
+        this.#reportProblems(new Map([[this.#deps.path, message.message]]));
         this.#deps.tell(undefined);
         break;
     }
   }
 
-  #look(): void {
+  #scan(): void {
     const { path } = this.#deps;
-    // Watched anew each time, before it is read: the directory may be another one by now.
+    // The watch is renewed before each read: the directory may have been replaced.
     this.#watcher?.close();
     this.#watcher = watchManifests(path, () => {
-      this.#context.startTimer('look', GATHER_MS, { kind: 'look' });
+      this.#context.startTimer('scan', DEBOUNCE_MS, { kind: 'scan' });
     });
-    this.#context.startTimer('look', LOOK_MS, { kind: 'look' });
+    this.#context.startTimer('scan', SCAN_PERIOD_MS, { kind: 'scan' });
     this.#context.pipe(
       () => readManifests(path),
-      (files) => ({ kind: 'looked', files }),
+      (files) => ({ kind: 'scanned', files }),
       (error) => ({ kind: 'unreadable', message: messageOf(error) }),
     );
   }
 
   #podsOf(files: readonly ManifestFile[]): readonly Pod[] {
-    const known = new Map<string, Known>();
+    const known = new Map<string, CachedManifest>();
     const problems = new Map<string, string>();
     const pods = new Map<string, Pod>();
     for (const file of files) {
@@ -118,12 +118,12 @@ class StaticPods {
       else pods.set(key, pod);
     }
     this.#known = known;
-    this.#complain(problems);
+    this.#reportProblems(problems);
     return [...pods.values()];
   }
 
-  /** A file that is being edited, or was spoilt, leaves the pod it made as it is. */
-  #read(file: ManifestFile, before: Known | undefined): Known {
+  /** An invalid file keeps its last valid pod running. */
+  #read(file: ManifestFile, before: CachedManifest | undefined): CachedManifest {
     const old = before?.pod;
     if ('problem' in file) return { text: undefined, pod: old, problem: file.problem };
     const { path, text } = file;
@@ -131,17 +131,17 @@ class StaticPods {
     const seenAt = isoSeconds(this.#context.clock.nowMs());
     const read = readManifest(text, { path, nodeName: this.#deps.nodeName, seenAt });
     if (read.kind === 'invalid') return { text, pod: old, problem: read.message };
-    // The time of the first look is kept while the pod stays the same.
+    // kubernetes.io/config.seen is kept while the uid is unchanged.
     return { text, pod: old?.metadata.uid === read.pod.metadata.uid ? old : read.pod };
   }
 
-  /** Says once what is wrong with each file. */
-  #complain(problems: Map<string, string>): void {
+  /** Reports each error once, in the log and as a Node event. */
+  #reportProblems(problems: Map<string, string>): void {
     const { nodeName, events } = this.#deps;
     for (const [path, problem] of problems) {
       if (this.#problems.get(path) === problem) continue;
       const message = `Can't process manifest file ${path}: ${problem}`;
-      this.#context.log.warn({ path, problem }, 'a manifest of a static pod is not used');
+      this.#context.log.warn({ path, problem }, 'invalid static pod manifest');
       const subject = {
         apiVersion: 'v1',
         kind: 'Node',

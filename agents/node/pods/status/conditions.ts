@@ -1,4 +1,4 @@
-/** The pod conditions that the node is responsible for, worded as upstream. Pure. */
+/** The pod conditions that the kubelet owns, with upstream's reasons and messages. Pure. */
 
 import { isoSeconds } from '../../../cluster/common/times.ts';
 import { containerSpec } from '../common/pod-spec.ts';
@@ -7,7 +7,7 @@ import { blocksInitialization, isReady } from '../containers/container-state.ts'
 import type { Pod, PodCondition } from '../kinds.ts';
 import type { PodRecord } from '../record.ts';
 
-type Verdict = { readonly ok: boolean; readonly reason?: string; readonly message?: string };
+type ConditionState = { readonly ok: boolean; readonly reason?: string; readonly message?: string };
 
 /**
  * PodReadyToStartContainers, Initialized, Ready, ContainersReady and PodScheduled. The transition time
@@ -15,7 +15,7 @@ type Verdict = { readonly ok: boolean; readonly reason?: string; readonly messag
  */
 export function conditionsOf(
   record: PodRecord,
-  seen: {
+  inputs: {
     readonly phase: string;
     readonly sandboxReady: boolean;
     readonly previous: readonly PodCondition[];
@@ -23,24 +23,25 @@ export function conditionsOf(
   nowMs: number,
 ): PodCondition[] {
   const { pod } = record;
-  const { previous } = seen;
-  const condition = (type: string, verdict: Verdict) => conditionOf(previous, type, verdict, nowMs);
-  const initialized = initializedVerdict(record, seen.phase);
-  const containersReady = containersReadyVerdict(record, seen.phase);
-  const ready = readyVerdict(pod, containersReady);
+  const { previous } = inputs;
+  const condition = (type: string, state: ConditionState) =>
+    conditionOf(previous, type, state, nowMs);
+  const initialized = initializedState(record, inputs.phase);
+  const containersReady = containersReadyState(record, inputs.phase);
+  const ready = readyState(pod, containersReady);
   return [
-    condition('PodReadyToStartContainers', { ok: seen.sandboxReady }),
+    condition('PodReadyToStartContainers', { ok: inputs.sandboxReady }),
     condition('Initialized', initialized),
     condition('Ready', ready),
     condition('ContainersReady', containersReady),
     condition('PodScheduled', { ok: true }),
-    ...resizing(record).map((verdict) => condition('PodResizeInProgress', verdict)),
-    ...disruption(record).map((verdict) => condition('DisruptionTarget', verdict)),
+    ...resizing(record).map((state) => condition('PodResizeInProgress', state)),
+    ...disruption(record).map((state) => condition('DisruptionTarget', state)),
   ];
 }
 
-/** While a running container has other limits than its definition: that, and why if it was refused. */
-function resizing({ containers, pod }: PodRecord): readonly Verdict[] {
+/** PodResizeInProgress: set while a running container's limits differ from its spec. */
+function resizing({ containers, pod }: PodRecord): readonly ConditionState[] {
   const changing = [...containers.values()].filter(({ name, phase, limits }) => {
     const spec = containerSpec(pod, name);
     return phase.kind === 'running' && spec && limits && !sameLimits(limits, limitsOf(spec));
@@ -50,30 +51,30 @@ function resizing({ containers, pod }: PodRecord): readonly Verdict[] {
   return [{ ok: true, ...(failed && { reason: 'Error', message: failed.message }) }];
 }
 
-/** Evicted for the node's need: others may run the pod again elsewhere. */
-function disruption({ disruption: message }: PodRecord): readonly Verdict[] {
+/** DisruptionTarget: set by node-pressure eviction and preemption. */
+function disruption({ disruption: message }: PodRecord): readonly ConditionState[] {
   return message === undefined ? [] : [{ ok: true, reason: 'TerminationByKubelet', message }];
 }
 
 function conditionOf(
   previous: readonly PodCondition[],
   type: string,
-  verdict: Verdict,
+  state: ConditionState,
   nowMs: number,
 ): PodCondition {
-  const status = verdict.ok ? 'True' : 'False';
+  const status = state.ok ? 'True' : 'False';
   const old = previous.find((other) => other.type === type);
   const kept = old?.status === status ? old.lastTransitionTime : undefined;
   return {
     type,
     status,
-    ...(verdict.reason ? { reason: verdict.reason } : {}),
-    ...(verdict.message ? { message: verdict.message } : {}),
+    ...(state.reason ? { reason: state.reason } : {}),
+    ...(state.message ? { message: state.message } : {}),
     lastTransitionTime: kept ?? isoSeconds(nowMs),
   };
 }
 
-function initializedVerdict(record: PodRecord, phase: string): Verdict {
+function initializedState(record: PodRecord, phase: string): ConditionState {
   if (phase === 'Succeeded') return { ok: true, reason: 'PodCompleted' };
   const incomplete = [...record.containers.values()].filter(blocksInitialization);
   if (record.initialized || incomplete.length === 0) return { ok: true };
@@ -85,7 +86,7 @@ function initializedVerdict(record: PodRecord, phase: string): Verdict {
   };
 }
 
-function containersReadyVerdict(record: PodRecord, phase: string): Verdict {
+function containersReadyState(record: PodRecord, phase: string): ConditionState {
   if (phase === 'Succeeded') return { ok: false, reason: 'PodCompleted' };
   if (phase === 'Failed') return { ok: false, reason: 'PodFailed' };
   const unready = [...record.containers.values()].filter(
@@ -101,7 +102,7 @@ function containersReadyVerdict(record: PodRecord, phase: string): Verdict {
   };
 }
 
-function readyVerdict(pod: Pod, containersReady: Verdict): Verdict {
+function readyState(pod: Pod, containersReady: ConditionState): ConditionState {
   if (!containersReady.ok) return containersReady;
   const problems: string[] = [];
   for (const { conditionType } of pod.spec.readinessGates ?? []) {

@@ -1,30 +1,30 @@
-/** What streams and other readers are told about a pod. Pure. */
+/** Resolves container names to runtime ids for logs, exec, attach and port-forward. Pure. */
 
 import type { ContainerRecord } from '../containers/container-state.ts';
 import type { Pod } from '../kinds.ts';
 import type { PodRecord } from '../record.ts';
 import { stateOf } from './pod-status.ts';
 
-/** What streams need to know of a pod. */
+/** The view of a pod for `streams/`. */
 export type PodDescription = {
   readonly pod: Pod;
   readonly podIPs: readonly string[];
-  /** The container that holds the pod's network, while there is one. */
+  /** Undefined unless the sandbox is ready. */
   readonly sandboxId: string | undefined;
   readonly containers: Readonly<Record<string, ContainerDescription>>;
 };
 
 export type ContainerDescription = {
-  /** The current run, or the latest that ended. */
+  /** The running container, or the latest dead one. */
   readonly id: string | undefined;
-  /** The run before that. */
+  /** For `kubectl logs --previous`. */
   readonly previousId: string | undefined;
   readonly running: boolean;
-  /** Why there is no run, when there is none. */
+  /** The waiting reason, if the container is waiting. */
   readonly waiting: string | undefined;
 };
 
-/** The pod's addresses and which run of each container is meant by its name. */
+/** The pod's IPs and the runtime ids of its containers. */
 export function describePod(record: PodRecord, hostIPs: readonly string[]): PodDescription {
   const { pod, sandbox, containers } = record;
   const own = sandbox.kind === 'ready' ? sandbox.ips : [];
@@ -54,7 +54,7 @@ function describeContainer(
     }
     case 'waiting':
     case 'starting':
-      // Between two runs the latest one is still what its logs are asked for by name.
+      // Between two runs, `kubectl logs` shows the latest one.
       return { id: previous, previousId: previous, running: false, waiting };
   }
 }

@@ -1,4 +1,4 @@
-/** The pod's status as the API shows it, computed from its record. Pure. */
+/** Computes the PodStatus from the record: the kubelet's generateAPIPodStatus. Pure. */
 
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { isoSeconds } from '../../../cluster/common/times.ts';
@@ -24,7 +24,7 @@ export type PodPhaseName = 'Pending' | 'Running' | 'Succeeded' | 'Failed';
 
 type ContainerState = NonNullable<ContainerStatus['state']>;
 
-/** The whole status that this node is responsible for; `previous` is what was shown last. */
+/** All status fields that the kubelet owns; `previous` is the status in the API. */
 export function statusOf(
   record: PodRecord,
   context: { readonly node: NodeAddresses; readonly previous: PodStatus | undefined },
@@ -34,16 +34,16 @@ export function statusOf(
   const { pod, lifecycle, sandbox } = record;
   const phase = phaseOf(record);
   const ended = lifecycle.kind === 'finished' || lifecycle.kind === 'deleting';
-  const says =
+  const termination =
     lifecycle.kind === 'stopping' || lifecycle.kind === 'finished' ? lifecycle : undefined;
   const ips = podIPsOf(record, node);
   const hostIP = node.hostIPs[0];
-  const told = ended || terminalPhase(pod) !== undefined;
-  const shown = says?.cause !== 'vanished' && told ? says : undefined;
+  const terminal = ended || terminalPhase(pod) !== undefined;
+  const reported = termination?.cause !== 'vanished' && terminal ? termination : undefined;
   return {
     phase,
-    ...(shown?.reason === undefined ? {} : { reason: shown.reason }),
-    ...(shown?.message === undefined ? {} : { message: saidOf(shown) }),
+    ...(reported?.reason === undefined ? {} : { reason: reported.reason }),
+    ...(reported?.message === undefined ? {} : { message: statusMessage(reported) }),
     ...(hostIP === undefined ? {} : { hostIP, hostIPs: node.hostIPs.map((ip) => ({ ip })) }),
     ...(ips[0] === undefined ? {} : { podIP: ips[0], podIPs: ips.map((ip) => ({ ip })) }),
     startTime: isoSeconds(record.startedAtMs),
@@ -53,11 +53,17 @@ export function statusOf(
       { phase, sandboxReady: sandbox.kind === 'ready', previous: previous?.conditions ?? [] },
       nowMs,
     ),
-    ...(shown?.rejected ? {} : containerStatuses(record)),
+    ...(reported?.rejected ? {} : containerStatuses(record)),
   };
 }
 
-function saidOf({ message = '', rejected }: { message?: string; rejected?: boolean }): string {
+function statusMessage({
+  message = '',
+  rejected,
+}: {
+  message?: string;
+  rejected?: boolean;
+}): string {
   return rejected ? `Pod was rejected: ${message}` : message;
 }
 
@@ -77,10 +83,10 @@ export function phaseOf(record: PodRecord): PodPhaseName {
   if (final !== undefined) return final;
   if (ended) {
     const cause = lifecycle.kind === 'finished' ? lifecycle.cause : 'deleted';
-    const allWell = [...record.containers.values()].every(
+    const allSucceeded = [...record.containers.values()].every(
       ({ phase, role }) => role === 'sidecar' || role === 'ephemeral' || exitCodeOf(phase) === 0,
     );
-    return cause !== 'failed' && allWell ? 'Succeeded' : 'Failed';
+    return cause !== 'failed' && allSucceeded ? 'Succeeded' : 'Failed';
   }
   if (!record.initialized) return 'Pending';
   // A container that ran once and waits for its next run leaves the pod Running.
@@ -120,7 +126,7 @@ function containerStatus(
   const { phase, last, role, imageId } = container;
   const current = phase.kind === 'running' || phase.kind === 'stopping' ? phase.id : undefined;
   const id = current ?? (phase.kind === 'exited' ? phase.exit : last)?.containerId;
-  const initWell = role === 'init' && phase.kind === 'exited' && phase.exit.exitCode === 0;
+  const initSucceeded = role === 'init' && phase.kind === 'exited' && phase.exit.exitCode === 0;
   const started = phase.kind === 'stopping' || (phase.kind === 'running' && phase.started);
   const mounts = (spec.volumeMounts ?? []).map(mountStatus);
   return {
@@ -130,7 +136,7 @@ function containerStatus(
     ...(id ? { containerID: `docker://${id}` } : {}),
     state: stateOf(record, container),
     lastState: lastStateOf(container),
-    ready: role === 'init' ? initWell : isReady(container),
+    ready: role === 'init' ? initSucceeded : isReady(container),
     restartCount: container.restartCount,
     started,
     ...(id ? resourcesOf(container, spec) : {}),
@@ -138,13 +144,13 @@ function containerStatus(
   };
 }
 
-/** What is mounted below a read-only volume stays writable: Docker makes the mount itself read-only. */
+/** Docker's read-only mounts are not recursive. */
 function mountStatus({ name, mountPath, readOnly }: VolumeMount): VolumeMountStatus {
   const mount = { name, mountPath };
   return readOnly ? { ...mount, readOnly, recursiveReadOnly: 'Disabled' } : mount;
 }
 
-/** Shown while they are what the definition says; a change that is under way is a condition of the pod. */
+/** Reported while the actual limits match the spec; otherwise PodResizeInProgress is set. */
 function resourcesOf({ limits }: ContainerRecord, spec: AnyContainer): Partial<ContainerStatus> {
   const { resources = {} } = spec;
   if (Object.keys(resources).length === 0) return { resources };
@@ -153,7 +159,7 @@ function resourcesOf({ limits }: ContainerRecord, spec: AnyContainer): Partial<C
   return { resources, ...(requests === undefined ? {} : { allocatedResources: requests }) };
 }
 
-/** Whether a container waits (and for what), runs or has ended. */
+/** The ContainerState: waiting, running or terminated. */
 export function stateOf(record: PodRecord, container: ContainerRecord): ContainerState {
   const { phase } = container;
   switch (phase.kind) {
@@ -180,7 +186,7 @@ export function stateOf(record: PodRecord, container: ContainerRecord): Containe
   }
 }
 
-/** Main containers of a pod whose init containers are not through show PodInitializing. */
+/** In a pod with init containers, a container waits with PodInitializing. */
 function waitingReason(record: PodRecord, container: ContainerRecord): string {
   const hasInit = (record.pod.spec.initContainers?.length ?? 0) > 0;
   const mainLike = container.role === 'main' || container.role === 'ephemeral';

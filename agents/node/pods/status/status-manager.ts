@@ -1,4 +1,4 @@
-/** Shows the pod's status to the API: changes only, one write at a time, the urgent ones soon. */
+/** Writes a pod's status to the API: only changes, debounced, one write at a time. */
 
 import type { ActorContext } from '../../../../src/actors/types.ts';
 import { isConflict, isForbidden, isNotFound } from '../../../../src/client/errors.ts';
@@ -11,98 +11,97 @@ import type { PodMessage } from '../protocol.ts';
 import type { PodRecord } from '../record.ts';
 import { isStatic } from '../static/identity.ts';
 import { statusOf } from './pod-status.ts';
-import { isUrgent, merged, statusPatch } from './status-patch.ts';
+import { isUrgent, statusAfterPatch, statusPatch } from './status-patch.ts';
 
-/** Changes are gathered this long before they are written. */
-const GATHER_MS = 300;
-const GATHER_URGENT_MS = 10;
+/** Changes are debounced for this long. */
+const DEBOUNCE_MS = 300;
+const DEBOUNCE_URGENT_MS = 10;
 const RETRY = { initialMs: 500, maxMs: 20_000 };
 
 type Context = ActorContext<PodMessage>;
 
-/** All that a status is made from, none of which is ever modified; time only stamps what changes. */
-type Compared = {
+/** The immutable inputs of a status. Time only stamps transitions, so it is not among them. */
+type StatusInputs = {
   readonly record: PodRecord;
-  readonly shown: PodStatus | undefined;
+  readonly current: PodStatus | undefined;
   readonly hostIPs: readonly string[];
 };
 
-/** `gone`: the name is free, or belongs to another pod. */
+/** `gone`: the pod was deleted, or its name has another uid. */
 export type WriteOutcome = 'done' | 'gone' | 'failed';
 
 export class StatusManager {
   readonly #services: PodServices;
   readonly #context: Context;
-  /** Of the object that shows the status: the pod's own, or its mirror, which may not be there. */
+  /** The uid to write to: the pod's, or its mirror pod's if there is one. */
   #uid: string | undefined;
-  #shown: PodStatus | undefined;
+  #current: PodStatus | undefined;
   #writing = false;
   #writingTo: string | undefined;
   #observedMeanwhile: Pod | undefined;
   #failures = 0;
-  /** What was compared last, and found to be shown as it is. */
-  #settled: Compared | undefined;
+  /** The last inputs that needed no patch. */
+  #upToDate: StatusInputs | undefined;
 
   constructor(services: PodServices, context: Context, pod: Pod) {
     this.#services = services;
     this.#context = context;
     this.#uid = isStatic(pod) ? undefined : (pod.metadata.uid ?? '');
-    this.#shown = pod.status;
+    this.#current = pod.status;
   }
 
-  /** The API shows a static pod by this object now; undefined when by none. */
+  /** Sets the mirror pod of a static pod; undefined if it has none. */
   useMirror(mirror: Pod | undefined): void {
     if (mirror !== undefined && mirror.metadata.uid === this.#uid) {
       this.observe(mirror);
       return;
     }
     this.#uid = mirror?.metadata.uid;
-    this.#shown = mirror?.status;
-    this.#settled = undefined;
+    this.#current = mirror?.status;
+    this.#upToDate = undefined;
     this.#observedMeanwhile = undefined;
   }
 
   /**
-   * The API shows this status now. Others may have changed even what is ours (a node that fell silent has
-   * its pods marked not ready): taking it as shown makes the next comparison write ours again. While a
-   * write of ours is under way, what is observed counts for when it has ended: its own effect is observed
-   * before its answer comes.
+   * Takes the status from the informer. Others may overwrite the kubelet's fields (the node
+   * lifecycle controller marks pods not ready), and the next comparison restores them. During a
+   * write the update is deferred, because the write's watch event arrives before its response.
    */
   observe(pod: Pod): void {
     if (this.#writing) this.#observedMeanwhile = pod;
-    else this.#shown = pod.status;
+    else this.#current = pod.status;
   }
 
-  /** The record may have changed: plans a write if the status differs from what is shown. */
+  /** Schedules a write if the record's status differs from the one in the API. */
   changed(record: PodRecord): void {
     if (record.frozen || this.#writing || this.#failures > 0) return;
-    const now = { record, shown: this.#shown, hostIPs: this.#services.settings.hostIPs };
-    if (this.#settled !== undefined && isSame(this.#settled, now)) return;
-    const wanted = this.#wanted(record);
-    if (this.#patch(wanted) === undefined) {
-      this.#settled = now;
+    const now = { record, current: this.#current, hostIPs: this.#services.settings.hostIPs };
+    if (this.#upToDate !== undefined && isSame(this.#upToDate, now)) return;
+    const desired = this.#desired(record);
+    if (this.#patch(desired) === undefined) {
+      this.#upToDate = now;
       return;
     }
-    const delayMs = isUrgent(this.#shown, wanted) ? GATHER_URGENT_MS : GATHER_MS;
+    const delayMs = isUrgent(this.#current, desired) ? DEBOUNCE_URGENT_MS : DEBOUNCE_MS;
     this.#context.startTimer('status', delayMs, { kind: 'write-status' });
   }
 
-  /** Writes the difference now. */
+  /** Patches the status now. */
   write(record: PodRecord): void {
     if (this.#writing || record.frozen) return;
-    const wanted = this.#wanted(record);
-    const patch = this.#patch(wanted);
+    const desired = this.#desired(record);
+    const patch = this.#patch(desired);
     if (patch === undefined) return;
     this.#writing = true;
     this.#writingTo = this.#uid;
     this.#context.pipe(
       (signal) => this.#send(record.pod, patch, signal),
-      (outcome) => ({ kind: 'status-written', status: wanted, outcome }),
-      () => ({ kind: 'status-written', status: wanted, outcome: 'failed' }),
+      (outcome) => ({ kind: 'status-written', status: desired, outcome }),
+      () => ({ kind: 'status-written', status: desired, outcome: 'failed' }),
     );
   }
 
-  /** A write ended: remembers what is shown, or tries again later. */
+  /** Records the result of a write, and schedules a retry if it failed. */
   written(status: PodStatus, outcome: WriteOutcome): void {
     this.#writing = false;
     const meanwhile = this.#observedMeanwhile;
@@ -113,20 +112,20 @@ export class StatusManager {
       return;
     }
     this.#failures = 0;
-    if (this.#writingTo !== this.#uid) return; // Another mirror by now, which shows none of it.
-    this.#shown = meanwhile ? meanwhile.status : merged(this.#shown, status);
+    if (this.#writingTo !== this.#uid) return; // The mirror pod was replaced.
+    this.#current = meanwhile ? meanwhile.status : statusAfterPatch(this.#current, status);
   }
 
-  /** Writes the final status and deletes the object, trying until both are done or the signal fires. */
+  /** Writes the final status, then deletes the Pod object. One attempt. */
   async finalize(record: PodRecord, signal: AbortSignal): Promise<WriteOutcome> {
     const { clock } = this.#services;
     this.#context.cancelTimer('status');
-    const wanted = this.#wanted(record);
-    const patch = record.frozen ? undefined : this.#patch(wanted);
+    const desired = this.#desired(record);
+    const patch = record.frozen ? undefined : this.#patch(desired);
     if (patch !== undefined) {
       const outcome = await this.#send(record.pod, patch, signal);
       if (outcome !== 'done') return outcome;
-      this.#shown = merged(this.#shown, wanted);
+      this.#current = statusAfterPatch(this.#current, desired);
     }
     const { name, namespace = 'default', uid } = record.pod.metadata;
     try {
@@ -146,15 +145,15 @@ export class StatusManager {
     }
   }
 
-  #wanted(record: PodRecord): PodStatus {
+  #desired(record: PodRecord): PodStatus {
     const { settings, clock } = this.#services;
-    const context = { node: { hostIPs: settings.hostIPs }, previous: this.#shown };
+    const context = { node: { hostIPs: settings.hostIPs }, previous: this.#current };
     return statusOf(record, context, clock.nowMs());
   }
 
-  #patch(wanted: PodStatus): object | undefined {
+  #patch(desired: PodStatus): object | undefined {
     if (this.#uid === undefined) return undefined;
-    return statusPatch(this.#uid, this.#shown, wanted);
+    return statusPatch(this.#uid, this.#current, desired);
   }
 
   async #send(pod: Pod, patch: object, signal: AbortSignal): Promise<WriteOutcome> {
@@ -177,14 +176,14 @@ export class StatusManager {
 
   async #outcomeOf(
     error: unknown,
-    what: string,
+    operation: string,
     pod: Pod,
     signal: AbortSignal,
   ): Promise<WriteOutcome> {
     if (isNotFound(error) || isConflict(error)) return 'gone';
-    // A node may not touch what is bound to another, as a pod may be that took this one's name.
+    // NodeRestriction answers Forbidden if the name now belongs to a pod on another node.
     if (isForbidden(error) && (await this.#isReplaced(pod, signal))) return 'gone';
-    this.#context.log.debug({ error: messageOf(error) }, `${what} failed`);
+    this.#context.log.debug({ error: messageOf(error) }, `${operation} failed`);
     return 'failed';
   }
 
@@ -202,6 +201,8 @@ export class StatusManager {
   }
 }
 
-function isSame(one: Compared, other: Compared): boolean {
-  return one.record === other.record && one.shown === other.shown && one.hostIPs === other.hostIPs;
+function isSame(one: StatusInputs, other: StatusInputs): boolean {
+  return (
+    one.record === other.record && one.current === other.current && one.hostIPs === other.hostIPs
+  );
 }

@@ -1,10 +1,10 @@
-/** The difference between the status shown and the status to show, as a patch. Pure. */
+/** The strategic merge patch from the current to the desired pod status. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PodCondition, PodStatus } from '../kinds.ts';
 
-/** Fields this node writes; all others of the status belong to somebody else. */
-const FIELDS = [
+/** The status fields that the kubelet owns. */
+const OWNED_FIELDS = [
   'phase',
   'reason',
   'message',
@@ -19,33 +19,35 @@ const FIELDS = [
   'ephemeralContainerStatuses',
 ] as const;
 
-/** Conditions that are only there while something goes on. */
-const PASSING: ReadonlySet<string> = new Set(['PodResizeInProgress']);
+/** Conditions that are removed instead of set to False. */
+const TRANSIENT_CONDITIONS: ReadonlySet<string> = new Set(['PodResizeInProgress']);
 
-/** Lists that a strategic merge would join by address instead of replacing. */
-const JOINED: ReadonlySet<string> = new Set(['hostIPs', 'podIPs']);
+/** Lists with a merge key, which need `$patch: replace`. */
+const MERGED_LISTS: ReadonlySet<string> = new Set(['hostIPs', 'podIPs']);
 
 /**
- * Body of a strategic merge patch that turns `shown` into `wanted`; undefined when nothing of ours
- * differs. The uid makes it fail if the name belongs to another pod by now.
+ * The patch that turns `current` into `desired`; undefined if no owned field differs. The uid is a
+ * precondition.
  */
 export function statusPatch(
   uid: string,
-  shown: PodStatus | undefined,
-  wanted: PodStatus,
+  current: PodStatus | undefined,
+  desired: PodStatus,
 ): object | undefined {
   const status: Record<string, unknown> = {};
-  for (const field of FIELDS) {
-    const next = wanted[field];
-    if (same(shown?.[field], next)) continue;
-    status[field] = JOINED.has(field) && Array.isArray(next) ? replaced(next) : (next ?? null);
+  for (const field of OWNED_FIELDS) {
+    const next = desired[field];
+    if (same(current?.[field], next)) continue;
+    status[field] =
+      MERGED_LISTS.has(field) && Array.isArray(next) ? replaced(next) : (next ?? null);
   }
-  const conditions = (wanted.conditions ?? []).flatMap((next) => {
-    const old = shown?.conditions?.find(({ type }) => type === next.type);
+  const conditions = (desired.conditions ?? []).flatMap((next) => {
+    const old = current?.conditions?.find(({ type }) => type === next.type);
     return same(stripProbeTime(old), next) ? [] : [conditionPatch(old, next)];
   });
-  for (const { type } of shown?.conditions ?? []) {
-    const over = PASSING.has(type) && !wanted.conditions?.some((next) => next.type === type);
+  for (const { type } of current?.conditions ?? []) {
+    const over =
+      TRANSIENT_CONDITIONS.has(type) && !desired.conditions?.some((next) => next.type === type);
     if (over) conditions.push({ type, $patch: 'delete' });
   }
   if (conditions.length > 0) status['conditions'] = conditions;
@@ -53,8 +55,8 @@ export function statusPatch(
   return { metadata: { uid }, status };
 }
 
-/** True if the change is one that others wait for: phase, readiness, an address, a run that ended. */
-export function isUrgent(shown: PodStatus | undefined, wanted: PodStatus): boolean {
+/** True for a change that controllers wait for: phase, readiness, a restart or an exit. */
+export function isUrgent(current: PodStatus | undefined, desired: PodStatus): boolean {
   const of = (status: PodStatus | undefined) => [
     status?.phase === 'Pending' ? undefined : status?.phase,
     status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
@@ -62,21 +64,21 @@ export function isUrgent(shown: PodStatus | undefined, wanted: PodStatus): boole
       .filter(({ restartCount, state }) => restartCount > 0 || state?.terminated)
       .map(({ restartCount, state }) => [restartCount, state?.terminated]),
   ];
-  return !isDeepStrictEqual(of(shown), of(wanted));
+  return !isDeepStrictEqual(of(current), of(desired));
 }
 
-/** What the API will show once the patch is in: fields of ours that `wanted` lacks are gone from it. */
-export function merged(shown: PodStatus | undefined, wanted: PodStatus): PodStatus {
-  const own = new Set(wanted.conditions?.map(({ type }) => type));
-  const foreign = { ...shown };
-  for (const field of FIELDS) delete foreign[field];
-  const others = (shown?.conditions ?? []).filter(
-    ({ type }) => !own.has(type) && !PASSING.has(type),
+/** The status in the API once the patch is applied. */
+export function statusAfterPatch(current: PodStatus | undefined, desired: PodStatus): PodStatus {
+  const own = new Set(desired.conditions?.map(({ type }) => type));
+  const foreign = { ...current };
+  for (const field of OWNED_FIELDS) delete foreign[field];
+  const others = (current?.conditions ?? []).filter(
+    ({ type }) => !own.has(type) && !TRANSIENT_CONDITIONS.has(type),
   );
-  return { ...foreign, ...wanted, conditions: [...others, ...(wanted.conditions ?? [])] };
+  return { ...foreign, ...desired, conditions: [...others, ...(desired.conditions ?? [])] };
 }
 
-/** Absent reasons must be nulled: a merge keeps what is not named. */
+/** A merge patch clears a field only with an explicit null. */
 function conditionPatch(old: PodCondition | undefined, next: PodCondition): object {
   return {
     ...next,
@@ -89,7 +91,7 @@ function replaced(list: readonly unknown[]): unknown[] {
   return [{ $patch: 'replace' }, ...list];
 }
 
-/** Fields that the server adds to conditions and that we do not write. */
+/** Drops the condition fields that the server adds. */
 function stripProbeTime(condition: PodCondition | undefined): PodCondition | undefined {
   if (condition === undefined) return undefined;
   const { lastProbeTime: _, observedGeneration: __, ...rest } = condition;

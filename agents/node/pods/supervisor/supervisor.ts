@@ -1,7 +1,7 @@
 /**
- * The parent of a node's pod actors: one child per pod uid. It compares the pods the API assigns to
- * this node with those on disk and in the runtime, starts and informs the children, and lists the
- * runtime from time to time in case an event was missed.
+ * The parent of a node's pod actors, one per pod uid: the kubelet's sync loop. It reconciles them
+ * with the API, the static pod manifests, the checkpoints and the runtime, and routes events to
+ * them.
  */
 
 import type {
@@ -59,12 +59,12 @@ type State =
 type Child = { readonly ref: ActorRef<PodMessage>; pod: Pod };
 
 const CONFIRM_RETRY_MS = 5_000;
-/** Uids of pods that ended here: a late informer must not bring them back. */
+/** Uids of cleaned-up pods are remembered, so that a stale informer event restarts none. */
 const TOMBSTONES_MAX = 2_000;
 const RESPAWN_MS = 10_000;
-/** For a pod that makes way for another, beyond its grace. */
+/** The wait for a preempted pod, on top of its grace period. */
 const EVICT_TIMEOUT_MS = 30_000;
-/** A pod whose actor cannot start, because the runtime is away say, must not take the others along. */
+/** A pod actor that keeps crashing, say while the runtime is down, must not escalate. */
 const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY };
 
 const REFERENCE = {
@@ -93,7 +93,7 @@ export function supervisorBehaviour(
   };
 }
 
-/** Only the newest version of a pod matters; whatever else is lost is found again by the next list. */
+/** Only the latest version of a pod matters; the next relist recovers other dropped messages. */
 function overflow(message: SupervisorMessage): OverflowPolicy {
   if (message.kind !== 'pod-seen') return 'drop-oldest';
   return { coalesce: `pod-seen/${uidOf(message.pod)}` };
@@ -122,11 +122,11 @@ export class Supervisor {
     this.#relister = new Relister(services, context, start.onRuntime);
     this.#admitter = new PodAdmitter({
       ...services,
-      end: (pod, order, signal) => this.#evict(pod, order, signal),
+      evict: (pod, order, signal) => this.#evict(pod, order, signal),
     });
   }
 
-  /** Reads disk and runtime, and gives the API a moment. */
+  /** Takes the inventory and waits for the informers. */
   prepare(): void {
     this.#context.pipe(
       (signal) => takeInventory(this.#services, this.#start, signal),
@@ -143,13 +143,13 @@ export class Supervisor {
     if (this.#state.kind === 'online') this.#state.unsubscribe();
   }
 
-  /** For streams: the actor of a pod, which may be asked for by its mirror. */
+  /** The actor of a pod, by its uid or its mirror pod's. */
   child(uid: string): ActorRef<PodMessage> | undefined {
     const mirror = this.#start.mirrorsNow().find((pod) => uidOf(pod) === uid);
     return this.#children.get((mirror && mirroredUid(mirror)) ?? uid)?.ref;
   }
 
-  /** For mirrors: what there is of a static pod by its name. */
+  /** The state of a static pod by `namespace/name`, for the mirror pod reconciler. */
   staticState(key: string): StaticState {
     return staticState(
       this.#state.kind === 'starting' ? undefined : this.#static,
@@ -158,7 +158,7 @@ export class Supervisor {
     );
   }
 
-  /** The pods of this node, as the API or the disk has them; undefined until both were asked. */
+  /** The pods of this node; undefined while starting. */
   pods(): readonly Pod[] | undefined {
     return this.#state.kind === 'starting' ? undefined : this.#pods();
   }
@@ -251,7 +251,7 @@ export class Supervisor {
       const containers = byUid.get(uidOf(pod)) ?? [];
       if (!isStatic(pod)) {
         if (!seen.has(uidOf(pod))) seen.set(uidOf(pod), pod);
-        // One whose manifest is gone is ended if anything is left of it; what it last showed is of no use.
+        // Without its manifest, a static pod needs an actor only if it has containers to stop.
       } else if (this.#static === undefined || containers.length > 0) {
         this.#spawn({ ...pod, status: undefined }, containers);
       }
@@ -260,7 +260,7 @@ export class Supervisor {
     this.#reconcileStaticPods();
   }
 
-  /** Starts and ends static pods as their manifests say, and tells each which object shows it. */
+  /** Starts and stops static pods to match the manifests, and sends each its mirror pod. */
   #reconcileStaticPods(): void {
     if (this.#static === undefined) return;
     const { start, end } = compareStatic(this.#static, this.#pods());
@@ -269,7 +269,7 @@ export class Supervisor {
       this.#start.onStatic(nameKey(pod));
     }
     for (const pod of start) {
-      // The same manifest may come back, and its pod with it.
+      // A restored manifest has the same uid.
       this.#tombstones.delete(uidOf(pod));
       this.#spawn(pod, undefined);
     }
@@ -300,7 +300,7 @@ export class Supervisor {
     this.#relister.relist();
   }
 
-  /** Starts what should be here and asks after what should not: a lost message is never a lost change. */
+  /** Level-triggered: starts missing actors and checks pods that the informer no longer has. */
   #reconcilePods(): void {
     const seen = new Set<string>();
     for (const pod of byAge(this.#start.podsNow())) {
@@ -325,12 +325,12 @@ export class Supervisor {
     child.ref.tell({ kind: 'pod-changed', pod });
   }
 
-  /** Starts a pod's actor; without `containers` it asks the runtime what there is of it. */
+  /** Starts a pod's actor; without `containers`, the actor lists the runtime itself. */
   #spawn(pod: Pod, containers: readonly ContainerSummary[] | undefined): void {
     const uid = uidOf(pod);
     if (this.#state.kind === 'starting') return;
     if (uid === '' || this.#children.has(uid) || this.#tombstones.has(uid)) return;
-    // The list at hand serves the first start; an actor that restarts asks again.
+    // Only the first start uses the given list; a restarted actor lists again.
     let cached = containers;
     const latest = () => this.#children.get(uid)?.pod ?? pod;
     const behaviour = podBehaviour(this.#services, {
@@ -340,11 +340,11 @@ export class Supervisor {
         cached = undefined;
         return first ?? groupByUid(await listContainers(this.#services, signal)).get(uid) ?? [];
       },
-      // Until the API is heard, whoever comes from the disk was here before.
-      admission: this.#admitter.enter(pod, {
+      // While offline, a checkpointed pod counts as already admitted.
+      admission: this.#admitter.admit(pod, {
         kept: this.#state.kind === 'offline' && !isStatic(pod),
       }),
-      onTerminated: () => this.#admitter.leave(uid),
+      onTerminated: () => this.#admitter.release(uid),
       onCleanedUp: () => this.#context.self.tell({ kind: 'cleaned-up', uid }),
     });
     const ref = this.#context.spawn(behaviour, { name: uid, supervision: SUPERVISION });
@@ -353,7 +353,7 @@ export class Supervisor {
     void this.#services.checkpoints.save(pod, this.#services.objects);
   }
 
-  /** Ends a pod that makes way for another. */
+  /** Evicts a preempted pod and waits for its termination. */
   async #evict(pod: Pod, order: EvictionOrder, signal: AbortSignal): Promise<void> {
     const deadlineMs = EVICT_TIMEOUT_MS + order.graceSeconds * 1000;
     await this.#children
@@ -361,7 +361,7 @@ export class Supervisor {
       ?.ref.ask<'ended'>((replyTo) => ({ kind: 'evict', order, replyTo }), { deadlineMs, signal });
   }
 
-  /** A pod that is not in the informer may be unknown to a lagging replica only: ask. */
+  /** The informer may be stale, so only a live GET proves a deletion. */
   #confirmDeletion(pod: Pod): void {
     const uid = uidOf(pod);
     if (!this.#children.has(uid)) return;
@@ -402,7 +402,7 @@ export class Supervisor {
     for (const [uid, list] of byUid) {
       const owner = list[0] && ownedBy(list[0].labels);
       if (this.#children.has(uid) || owner === undefined) continue;
-      // Containers of a pod that neither the API nor the disk knows: an actor takes them down.
+      // Orphaned containers get an actor that tears them down.
       this.#tombstones.delete(uid);
       this.#spawn(orphanedPod(owner), list);
       this.#children.get(uid)?.ref.tell({ kind: 'pod-vanished' });
@@ -420,7 +420,7 @@ export class Supervisor {
   #onChildStopped(uid: string): void {
     const child = this.#children.get(uid);
     this.#children.delete(uid);
-    this.#admitter.leave(uid);
+    this.#admitter.release(uid);
     if (child && isStatic(child.pod)) {
       this.#start.onStatic(nameKey(child.pod));
       if (this.#tombstones.has(uid)) this.#reconcileStaticPods();
@@ -432,7 +432,7 @@ export class Supervisor {
   }
 }
 
-/** The oldest first, as the API made them: who came earlier keeps its place. */
+/** Sorts by creationTimestamp, so that older pods are admitted first. */
 function byAge(pods: Iterable<Pod>): Pod[] {
   const ageOf = ({ metadata }: Pod) => Date.parse(metadata.creationTimestamp ?? '') || 0;
   return [...pods].sort((a, b) => ageOf(a) - ageOf(b));

@@ -1,7 +1,7 @@
 /**
- * Writes the files of a volume so that a reader sees all of the old or all of the new ones: the
- * contents live in a directory of their own, `..data` links to it and is swapped by rename, and the
- * visible names link through `..data`.
+ * The kubelet's AtomicWriter. Files live in a timestamped directory, the symlink `..data` points to
+ * it and is swapped by rename, and the visible names link through `..data`. A reader sees either
+ * all old or all new files.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -34,17 +34,17 @@ export type Payload = ReadonlyMap<string, VolumeFile>;
 const DATA = '..data';
 const DATA_NEXT = '..data_tmp';
 
-/** Makes `directory` show exactly `payload`; answers false if it already did. */
+/** Makes `directory` contain exactly `payload`; returns false if nothing changed. */
 export async function writeAtomically(directory: string, payload: Payload): Promise<boolean> {
   const current = await readlink(join(directory, DATA)).catch(() => undefined);
   const same = current !== undefined && (await isSame(join(directory, current), payload));
   const shown = same ? current : await swap(directory, payload);
-  // Also when nothing changed: the last time may have been cut short.
+  // Even if nothing changed: the previous write may have been interrupted.
   await linkNames(directory, payload, shown);
   return !same;
 }
 
-/** Writes the files to a directory of their own and lets `..data` name it; answers its name. */
+/** Writes a new timestamped directory, points `..data` to it and returns its name. */
 async function swap(directory: string, payload: Payload): Promise<string> {
   const stamp = `..${Date.now().toString(36)}.${randomBytes(6).toString('hex')}`;
   const fresh = join(directory, stamp);
@@ -57,7 +57,7 @@ async function swap(directory: string, payload: Payload): Promise<string> {
   return stamp;
 }
 
-/** Every user may enter it, whatever umask the process has. */
+/** Mode 0755 regardless of the umask. */
 async function makeDirectory(path: string): Promise<void> {
   await mkdir(path, { recursive: true });
   await chmod(path, 0o755);
@@ -75,7 +75,7 @@ async function writeOne(root: string, name: string, file: VolumeFile): Promise<v
   await chmod(path, mode);
 }
 
-/** Adds the visible links, one per first path component, and removes those and the contents that are out of date. */
+/** Creates the user-visible symlinks, and removes stale ones and old timestamped directories. */
 async function linkNames(directory: string, payload: Payload, shown: string): Promise<void> {
   const wanted = new Set([...payload.keys()].map((path) => path.split('/')[0] ?? path));
   for (const name of wanted) {
@@ -86,7 +86,7 @@ async function linkNames(directory: string, payload: Payload, shown: string): Pr
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     const { name } = entry;
     if (name === DATA || name === shown || wanted.has(name)) continue;
-    // Another directory is a sub-path that was asked for before its key was there.
+    // A real directory is a subPath that was created before its key existed.
     if (!name.startsWith('..') && !entry.isSymbolicLink()) continue;
     await rm(join(directory, name), { recursive: true, force: true });
   }

@@ -1,4 +1,4 @@
-/** From a pod's claim to the persistent volume behind it, or why there is none yet, in upstream's words. Pure. */
+/** Finds the volumes that a pod uses, and resolves its claims to PersistentVolumes. Pure. */
 
 import { containersOf } from '../common/pod-spec.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from '../kinds.ts';
@@ -9,7 +9,7 @@ export type Claimed =
   | {
       readonly kind: 'bound';
       readonly volume: PersistentVolume;
-      /** The pod asks for it, or the claim can only be read. */
+      /** Set by readOnly, the access mode ReadOnlyMany or the mount option `ro`. */
       readonly readOnly: boolean;
     }
   | { readonly kind: 'refused'; readonly message: string };
@@ -34,7 +34,7 @@ export function claimNameOf(pod: Pod, volume: Volume): string | undefined {
   return ephemeral ? `${pod.metadata.name}-${name}` : undefined;
 }
 
-/** Follows the claim of `volume`, which has one. */
+/** Resolves a persistentVolumeClaim or ephemeral volume; errors have the kubelet's messages. */
 export function claimedVolume(pod: Pod, volume: Volume, objects: ClaimSource): Claimed {
   const { namespace = 'default' } = pod.metadata;
   const name = claimNameOf(pod, volume) ?? '';
@@ -59,8 +59,8 @@ export function claimedVolume(pod: Pod, volume: Volume, objects: ClaimSource): C
   return { kind: 'bound', volume: found.volume, readOnly };
 }
 
-/** True if one pod at a time may use the volume. */
-export function isForOnePod({ spec }: PersistentVolume): boolean {
+/** True if ReadWriteOncePod is the only access mode. */
+export function isReadWriteOncePod({ spec }: PersistentVolume): boolean {
   const modes = spec?.accessModes ?? [];
   return modes.length === 1 && modes[0] === 'ReadWriteOncePod';
 }
@@ -72,7 +72,7 @@ function follow(objects: ClaimSource, namespace: string, name: string): Found {
     return { refused: `failed to fetch PVC from API server: ${why}` };
   }
   const { deletionTimestamp, finalizers = [], uid = '' } = claim.metadata;
-  // A protected claim stays for the pods that use it, also when the agent has just started again.
+  // A terminating claim with the pvc-protection finalizer stays usable, even after a restart.
   if (deletionTimestamp && !finalizers.includes(PROTECTION)) {
     return { refused: 'PVC is being deleted' };
   }
@@ -102,7 +102,7 @@ function isOwnedBy(claim: PersistentVolumeClaim, pod: Pod): boolean {
   );
 }
 
-/** A file system is mounted, a block device is mapped: a volume is one of them. */
+/** volumeMounts need volumeMode Filesystem, volumeDevices need Block. */
 function wrongMode(pod: Pod, name: string, volume: PersistentVolume): string | undefined {
   const mode = volume.spec?.volumeMode ?? 'Filesystem';
   const { mounted, mapped } = usesOf(pod);
@@ -115,7 +115,7 @@ function wrongMode(pod: Pod, name: string, volume: PersistentVolume): string | u
   return undefined;
 }
 
-/** The options of a persistent volume, one by one: an item may hold several. */
+/** spec.mountOptions, with comma-separated items split. */
 export function mountOptionsOf({ spec }: PersistentVolume): string[] {
   return (spec?.mountOptions ?? []).flatMap((text) => text.split(',')).map((one) => one.trim());
 }
@@ -131,7 +131,7 @@ function usesOf(pod: Pod): Uses {
   return { mounted, mapped };
 }
 
-/** The volumes to set up: one that nobody uses may lack its source, and delays nothing. */
+/** The volumes to set up. An unused volume is skipped, so its missing source blocks nothing. */
 export function usedVolumes(pod: Pod): readonly Volume[] {
   const { mounted, mapped } = usesOf(pod);
   return (pod.spec.volumes ?? []).filter(({ name }) => mounted.has(name) || mapped.has(name));

@@ -1,4 +1,4 @@
-/** emptyDir volumes: a directory of the pod's, on disk, in memory or in huge pages of it. */
+/** emptyDir volumes: on disk, tmpfs or hugetlbfs. */
 
 import { chmod, chown, mkdir } from 'node:fs/promises';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
@@ -10,14 +10,14 @@ import type { Mounter } from '../ports.ts';
 type EmptyDir = NonNullable<Volume['emptyDir']>;
 
 const MODE = 0o777;
-/** In memory everybody can write, and only who made a file can remove it: as in the root of any tmpfs. */
+/** World-writable with the sticky bit, like the root of any tmpfs. */
 export const MODE_IN_MEMORY = 0o1777;
-const SET_GROUP = 0o2000;
-/** As a medium the pages that the pod asks for; with `-2Mi` behind it those of one size. */
+const SETGID = 0o2000;
+/** The medium HugePages, optionally with a size: HugePages-2Mi. */
 const HUGE_PAGES = 'HugePages';
 const HUGE_PAGES_RESOURCE = 'hugepages-';
 
-/** Makes the directory at `path`; answers a complaint, or undefined. What is in it stays. */
+/** Creates the directory and keeps existing contents. Returns an error message, or undefined. */
 export async function setUpEmptyDir(
   { pod, allocatable }: Pick<FieldContext, 'pod' | 'allocatable'>,
   source: EmptyDir,
@@ -43,7 +43,7 @@ export async function setUpEmptyDir(
   }
   const gid = pod.spec.securityContext?.fsGroup;
   if (gid !== undefined) await chown(path, 0, gid);
-  await chmod(path, gid === undefined ? mode : mode | SET_GROUP);
+  await chmod(path, gid === undefined ? mode : mode | SETGID);
   return undefined;
 }
 
@@ -51,7 +51,7 @@ type PageSize =
   | { readonly kind: 'size'; readonly pageBytes: number }
   | { readonly kind: 'none'; readonly why: string };
 
-/** The size of the pages for a medium: the control group of the pod lets it have those only that its containers ask for. Pure. */
+/** The page size for a medium. The pod cgroup allows only sizes that a container requests. Pure. */
 export function hugePageSize({ spec }: Pick<Pod, 'spec'>, medium: string): PageSize {
   const containers = [...spec.containers, ...(spec.initContainers ?? [])];
   const resources = containers.flatMap(({ resources: { limits, requests } = {} }) =>
@@ -73,7 +73,7 @@ export function hugePageSize({ spec }: Pick<Pod, 'spec'>, medium: string): PageS
   };
 }
 
-/** The size of a volume in memory: its limit, but never more than the pod, or all pods, may use. Pure. */
+/** The tmpfs size: sizeLimit, capped by the pod's memory limit and node allocatable. Pure. */
 function memoryVolumeBytes(
   pod: Pod,
   { sizeLimit }: Pick<EmptyDir, 'sizeLimit'>,
@@ -84,7 +84,7 @@ function memoryVolumeBytes(
   return limit > 0 ? Math.min(limit, ceiling) : ceiling;
 }
 
-/** What all containers together may use; undefined if one of them has no limit. */
+/** The pod's memory limit; undefined if a container has none. */
 function podMemoryBytes({ spec }: Pod): number | undefined {
   const limits = spec.containers.map((container) => memoryBytes(container, 'limits'));
   const initial = (spec.initContainers ?? []).map((container) => memoryBytes(container, 'limits'));

@@ -1,9 +1,10 @@
 /**
- * Work on files that users keep, wherever those are. Whoever looks at a file of a server or a disk that does not answer waits for as long as that lasts, and this
- * process reaches files by a few threads, among them those that write the cluster's log: four pods on a dead server would silence the node. So what leads to such files is
- * done in a process of its own, which can be ended, and for each server one after another.
+ * File operations on user volumes. A system call on an unresponsive mount blocks one of libuv's
+ * four threads, which also write the Raft log: four such pods would stall the node. Operations on
+ * external mounts therefore run in a killable subprocess, one at a time per server.
  */
 
+import type { Stats } from 'node:fs';
 import { mkdir, open, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,17 +13,19 @@ import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { readMounts } from '../../../../src/lib/mounts.ts';
 import type { Mounter } from '../ports.ts';
-import { farMounts, keeperOf } from './far-mounts.ts';
-import { checkHostPath } from './host-path.ts';
-import { makeInside, openInside, pathOfOpened } from './inside.ts';
-import { type ChangePolicy, giveToGroup } from './ownership.ts';
+import { backendOf, externalMounts } from './external-mounts.ts';
+import { type ChangePolicy, setVolumeOwnership } from './ownership.ts';
+import { makeInside, openInside, pathOfOpened } from './safe-path.ts';
 
 export type FileWork =
-  /** Checks a hostPath by its type, and makes it where that says so. */
+  /** Checks a hostPath's type, and creates it if the type says so. */
   | { readonly kind: 'host-path'; readonly path: string; readonly type: string }
-  /** Checks the directory of a local volume, and gives it to a group. */
-  | { readonly kind: 'local-volume'; readonly path: string; readonly group?: NewGroup | undefined }
-  /** Shows at `place`, which does not exist yet, what lies in the volume `path` at `below`; missing directories are made. */
+  /** Checks the directory of a local volume and applies fsGroup. */
+  | { readonly kind: 'local-volume'; readonly path: string; readonly group?: FsGroup | undefined }
+  /**
+   * Bind-mounts the subPath `below` of the volume `path` at the new `place`; creates missing
+   * directories.
+   */
   | {
       readonly kind: 'sub-path';
       readonly path: string;
@@ -30,51 +33,54 @@ export type FileWork =
       readonly place: string;
     };
 
-export type NewGroup = { readonly gid: number; readonly policy: ChangePolicy };
+export type FsGroup = { readonly gid: number; readonly policy: ChangePolicy };
 
-/** What the process apart prints. */
-export type FileWorkResult = { readonly complaint?: string | undefined; readonly error?: string };
+/** The subprocess's output. */
+export type FileWorkResult = { readonly problem?: string | undefined; readonly error?: string };
 
 const WORKER = fileURLToPath(new URL('./file-worker.ts', import.meta.url));
-const ANSWER_MS = 30_000;
-/** A volume with many files takes its time to change its group. */
+const TIMEOUT_MS = 30_000;
+/** Applying fsGroup to a large volume is slow. */
 const GROUP_CHANGE_MS = 100_000;
 
-/** Does such work, here or in a process apart. */
+/** Runs a `FileWork` in this process, or in a subprocess if its path could hang. */
 export class UserFiles {
   readonly #mounter: Mounter;
   readonly #home: string;
-  readonly #answerMs: number;
+  readonly #timeoutMs: number;
   readonly #mutex = new KeyedMutex();
-  /** By who has the files: how the last work ended, if for want of an answer. */
-  readonly #silences = new Map<string, unknown>();
+  /** The latest timeout error by backend. */
+  readonly #timeouts = new Map<string, unknown>();
 
   /**
-   * @param home a directory on the disk without which this node does not work at all.
-   * @param answerMs longest wait for somebody's answer. Default 30 s, as a busy machine may take seconds to start a process.
+   * `home`: a directory on the node's data disk. `timeoutMs`: default 30 s, as a busy machine may
+   * take seconds to start a process.
    */
-  constructor(mounter: Mounter, home: string, answerMs = ANSWER_MS) {
+  constructor(mounter: Mounter, home: string, timeoutMs = TIMEOUT_MS) {
     this.#mounter = mounter;
     this.#home = home;
-    this.#answerMs = answerMs;
+    this.#timeoutMs = timeoutMs;
   }
 
-  /** Answers a complaint in upstream's words, or undefined. Rejects with the system's errors, and with deadline-exceeded where nobody answers. */
+  /**
+   * Returns the kubelet's error message, or undefined. Rejects with system errors, and with
+   * deadline-exceeded for an unresponsive mount.
+   */
   async work(work: FileWork, signal: AbortSignal): Promise<string | undefined> {
-    const far = farMounts(await readMounts(), await realpath(this.#home));
+    const external = externalMounts(await readMounts(), await realpath(this.#home));
     const path = work.kind === 'sub-path' ? join(work.path, work.below) : work.path;
-    const keeper = await keeperOf(path, far);
-    if (keeper === undefined) return perform(work, this.#mounter, signal);
-    const silence = this.#silences.get(keeper);
-    const end = await this.#mutex.take(keeper, signal);
+    const backend = await backendOf(path, external);
+    if (backend === undefined) return perform(work, this.#mounter, signal);
+    const earlierTimeout = this.#timeouts.get(backend);
+    const end = await this.#mutex.take(backend, signal);
     try {
-      const latest = this.#silences.get(keeper);
-      // Whoever was before us has waited for us as well.
-      if (latest !== silence) throw latest;
-      const deadlineMs = work.kind === 'local-volume' ? GROUP_CHANGE_MS : this.#answerMs;
-      return await performApart(work, { keeper, deadlineMs, signal });
+      const latest = this.#timeouts.get(backend);
+      // The backend timed out while this call was queued: fail without waiting again.
+      if (latest !== earlierTimeout) throw latest;
+      const deadlineMs = work.kind === 'local-volume' ? GROUP_CHANGE_MS : this.#timeoutMs;
+      return await performInSubprocess(work, { backend, deadlineMs, signal });
     } catch (error) {
-      if (hasCode(error, 'deadline-exceeded')) this.#silences.set(keeper, error);
+      if (hasCode(error, 'deadline-exceeded')) this.#timeouts.set(backend, error);
       throw error;
     } finally {
       end();
@@ -82,7 +88,7 @@ export class UserFiles {
   }
 }
 
-/** The work itself. */
+/** Performs the operation in this process. */
 export async function perform(
   work: FileWork,
   mounter: Mounter,
@@ -104,7 +110,7 @@ export async function perform(
 
 async function prepareLocal(
   path: string,
-  group: NewGroup | undefined,
+  group: FsGroup | undefined,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
@@ -114,32 +120,74 @@ async function prepareLocal(
   if (!found.isDirectory()) {
     return `path "${path}" is not a directory; this node mounts directories only`;
   }
-  if (group !== undefined) await giveToGroup(path, { ...group, readOnly: false, signal });
+  if (group !== undefined) await setVolumeOwnership(path, { ...group, readOnly: false, signal });
   return undefined;
 }
 
-/** The same in a process of its own, which is ended when `keeper` does not answer in time. */
-export async function performApart(
+/** Performs the operation in a subprocess, which is killed after `deadlineMs`. */
+export async function performInSubprocess(
   work: FileWork,
   {
-    keeper,
+    backend,
     deadlineMs,
     signal,
-  }: { readonly keeper: string; readonly deadlineMs: number; readonly signal: AbortSignal },
+  }: { readonly backend: string; readonly deadlineMs: number; readonly signal: AbortSignal },
 ): Promise<string | undefined> {
   const late = AbortSignal.timeout(deadlineMs);
   const text = await runCommand(process.execPath, [WORKER], {
     input: JSON.stringify(work),
     signal: AbortSignal.any([signal, late]),
-    // Never met: the signal says more than the command's own limit.
+    // Never reached: the signal aborts first, for a better error message.
     deadlineMs: 2 * deadlineMs,
     ownGroup: true,
   }).catch((error: unknown) => {
     if (signal.aborted || !late.aborted) throw error;
-    const message = `no answer within ${deadlineMs / 1000} s from ${keeper}, which has the files`;
+    const message = `no answer within ${deadlineMs / 1000} s from ${backend}, which has the files`;
     throw new SkeinError('deadline-exceeded', message, { retryable: true });
   });
-  const { complaint, error } = JSON.parse(text) as FileWorkResult;
+  const { problem, error } = JSON.parse(text) as FileWorkResult;
   if (error !== undefined) throw new Error(error);
-  return complaint;
+  return problem;
+}
+
+/** Checks the path, creating it for the *OrCreate types. Returns an error message, or undefined. */
+export async function checkHostPath(path: string, type: string): Promise<string | undefined> {
+  const found = await stat(path).catch(() => undefined);
+  switch (type) {
+    case '':
+      // CRI runtimes create a missing directory; Docker's mounts do not.
+      if (found === undefined) await mkdir(path, { recursive: true, mode: 0o755 });
+      return undefined;
+    case 'DirectoryOrCreate':
+      if (found === undefined) await mkdir(path, { recursive: true, mode: 0o755 });
+      return found === undefined ? undefined : must(found.isDirectory(), path, 'a directory');
+    case 'Directory':
+      return must(found?.isDirectory(), path, 'a directory');
+    case 'FileOrCreate':
+      if (found === undefined) await (await open(path, 'a', 0o644)).close();
+      return found === undefined ? undefined : must(found.isFile(), path, 'a file');
+    case 'File':
+      return must(found?.isFile(), path, 'a file');
+    case 'Socket':
+      return special(found, path, (stats) => stats.isSocket(), 'a socket file');
+    case 'CharDevice':
+      return special(found, path, (stats) => stats.isCharacterDevice(), 'a character device');
+    case 'BlockDevice':
+      return special(found, path, (stats) => stats.isBlockDevice(), 'a block device');
+    default:
+      return `hostPath type "${type}" is not supported`;
+  }
+}
+
+function must(ok: boolean | undefined, path: string, what: string): string | undefined {
+  return ok ? undefined : `hostPath type check failed: ${path} is not ${what}`;
+}
+
+function special(
+  found: Stats | undefined,
+  path: string,
+  test: (stats: Stats) => boolean,
+  what: string,
+): string | undefined {
+  return must(found !== undefined && test(found), path, what);
 }

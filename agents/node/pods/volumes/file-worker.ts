@@ -1,4 +1,4 @@
-/** The program that works on files which may not answer (file-work.ts): work on standard input, its result on standard output, both JSON. */
+/** The subprocess of file-work.ts: reads a `FileWork` on stdin, writes its result to stdout. */
 
 import { text } from 'node:stream/consumers';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -8,7 +8,7 @@ import { systemMounter } from './mounter.ts';
 const work = JSON.parse(await text(process.stdin)) as FileWork;
 const forever = new AbortController().signal;
 const result = await perform(work, systemMounter, forever).then(
-  (complaint): FileWorkResult => ({ complaint }),
+  (problem): FileWorkResult => ({ problem }),
   (error: unknown): FileWorkResult => ({ error: messageOf(error) }),
 );
 process.stdout.write(JSON.stringify(result));

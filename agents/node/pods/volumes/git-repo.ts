@@ -1,8 +1,7 @@
 /**
- * gitRepo volumes: a copy of a repository as it was when the pod started. Upstream deprecated them, because what git does
- * with a repository can be steered by who made it. Here git runs as nobody, in a directory of its own, without hooks,
- * configuration, credentials or submodules, and reaches servers over HTTP(S) and git's own protocol alone; then the files
- * are copied into the volume.
+ * gitRepo volumes, deprecated upstream because a malicious repository can make git run code. Here
+ * git runs as the user nobody in a temporary directory, without hooks, configuration, credentials
+ * or submodules, and only over HTTP(S) and git://. The files are then copied into the volume.
  */
 
 import { access, chmod, chown, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
@@ -11,26 +10,26 @@ import { dirname, join } from 'node:path';
 import { runCommand } from '../../../../src/lib/command.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Volume } from '../kinds.ts';
-import { giveToGroup } from './ownership.ts';
+import { setVolumeOwnership } from './ownership.ts';
 
 type GitRepo = NonNullable<Volume['gitRepo']>;
 
 const NOBODY = 65_534;
-/** Runs a program as nobody, who can become nobody else. */
+/** setpriv arguments that drop all privileges. */
 const AS_NOBODY = [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', '--no-new-privs'];
-/** A clone ends with its caller's signal; this is for one without. */
+/** An upper bound; the caller's signal normally aborts first. */
 const DEADLINE_MS = 600_000;
 const PROTOCOLS = ['http', 'https', 'git'];
-const HARMLESS = [
+const HARDENING = [
   ...['-c', 'core.hooksPath=/dev/null'],
   ...['-c', 'core.fsmonitor=false'],
   ...['-c', 'credential.helper='],
   ...['-c', 'submodule.recurse=false'],
 ];
-/** Of the node's environment, what a way out may need. */
-const PASSED_ON = ['PATH', 'http_proxy', 'https_proxy', 'no_proxy', 'HTTPS_PROXY', 'NO_PROXY'];
+/** The environment variables that git inherits. */
+const INHERITED_ENV = ['PATH', 'http_proxy', 'https_proxy', 'no_proxy', 'HTTPS_PROXY', 'NO_PROXY'];
 
-/** Why git is not even asked; undefined if it may be. Pure. */
+/** Validates the source; returns an error message, or undefined. Pure. */
 export function gitRepoProblem(source: GitRepo): string | undefined {
   const { repository, revision = '', directory = '' } = source;
   const [protocol = ''] = /^[a-z]+(?=:\/\/)/.exec(repository) ?? [];
@@ -45,10 +44,7 @@ export function gitRepoProblem(source: GitRepo): string | undefined {
   return undefined;
 }
 
-/**
- * Fills the volume at `path` with the repository; one that is there already stays as it is, as containers left it. Answers a
- * complaint, or undefined.
- */
+/** Clones into `path` unless it exists. Returns an error message, or undefined. */
 export async function setUpGitRepo(
   source: GitRepo,
   path: string,
@@ -57,19 +53,19 @@ export async function setUpGitRepo(
   const problem = gitRepoProblem(source);
   if (problem !== undefined || (await exists(path))) return problem;
   const { fsGroup: gid, signal } = how;
-  const workshop = await mkdtemp(join(tmpdir(), 'skein-git-'));
+  const tempDir = await mkdtemp(join(tmpdir(), 'skein-git-'));
   const next = `${path}.next`;
   try {
-    const clone = await cloneTo(workshop, source, signal);
+    const clone = await cloneTo(tempDir, source, signal);
     await rm(next, { recursive: true, force: true });
     const target = join(next, source.directory || clone);
     await mkdir(dirname(target), { recursive: true });
-    // As root, who then owns the files; links are copied as they are.
-    const files = ['--', join(workshop, clone), target];
+    // The copy is owned by root; symlinks are not followed.
+    const files = ['--', join(tempDir, clone), target];
     await runCommand('cp', ['-dR', '--preserve=mode,timestamps', ...files], { signal });
     await chmod(next, 0o777);
     if (gid !== undefined) {
-      await giveToGroup(next, { gid, policy: 'Always', readOnly: false, signal });
+      await setVolumeOwnership(next, { gid, policy: 'Always', readOnly: false, signal });
     }
     await rename(next, path);
     return undefined;
@@ -77,18 +73,18 @@ export async function setUpGitRepo(
     signal.throwIfAborted();
     return withoutSecrets(messageOf(error));
   } finally {
-    await rm(workshop, { recursive: true, force: true });
+    await rm(tempDir, { recursive: true, force: true });
   }
 }
 
-/** Answers the name that git gave the clone in `workshop`, which is root's alone afterwards. */
-async function cloneTo(workshop: string, source: GitRepo, signal: AbortSignal): Promise<string> {
+/** Clones into `tempDir`, hands it back to root, and returns the clone's directory name. */
+async function cloneTo(tempDir: string, source: GitRepo, signal: AbortSignal): Promise<string> {
   const { repository, revision } = source;
-  await chown(workshop, NOBODY, NOBODY);
-  await git(['clone', '--quiet', '--template=', '--', repository], workshop, signal);
-  const [name = ''] = await readdir(workshop);
-  if (revision) await git(['checkout', '--quiet', revision, '--'], join(workshop, name), signal);
-  await chown(workshop, 0, 0);
+  await chown(tempDir, NOBODY, NOBODY);
+  await git(['clone', '--quiet', '--template=', '--', repository], tempDir, signal);
+  const [name = ''] = await readdir(tempDir);
+  if (revision) await git(['checkout', '--quiet', revision, '--'], join(tempDir, name), signal);
+  await chown(tempDir, 0, 0);
   return name;
 }
 
@@ -96,7 +92,7 @@ async function git(args: readonly string[], cwd: string, signal: AbortSignal): P
   const places = (process.env['PATH'] ?? '').split(':').map((path) => exists(join(path, 'git')));
   if (!(await Promise.all(places)).includes(true))
     throw new Error('git is not installed on this node');
-  const passed = PASSED_ON.map((name) => [name, process.env[name]]);
+  const passed = INHERITED_ENV.map((name) => [name, process.env[name]]);
   const env = {
     ...Object.fromEntries(passed.filter(([, value]) => value !== undefined)),
     HOME: '/nonexistent',
@@ -105,7 +101,7 @@ async function git(args: readonly string[], cwd: string, signal: AbortSignal): P
     GIT_CONFIG_GLOBAL: '/dev/null',
     GIT_TERMINAL_PROMPT: '0',
   };
-  const command = [...AS_NOBODY, 'git', '-C', cwd, ...HARMLESS, ...args];
+  const command = [...AS_NOBODY, 'git', '-C', cwd, ...HARDENING, ...args];
   try {
     await runCommand('setpriv', command, { env, signal, deadlineMs: DEADLINE_MS });
   } catch (error) {
@@ -114,12 +110,12 @@ async function git(args: readonly string[], cwd: string, signal: AbortSignal): P
   }
 }
 
-/** git says what went wrong at the end, after the command line that runCommand quotes. */
+/** git's error is the last line, after the command line that runCommand quotes. */
 function lastLine(error: unknown): string {
   return messageOf(error).trim().split('\n').at(-1) ?? '';
 }
 
-/** A URL may hold a password; events are there for all to read. */
+/** Strips credentials from URLs, because the text goes into an event. */
 function withoutSecrets(text: string): string {
   return text.replace(/(:\/\/)[^/@\s]*@/g, '$1');
 }

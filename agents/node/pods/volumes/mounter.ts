@@ -1,6 +1,6 @@
-/** Mounts on the node through mount(8), and the twin that mounts nothing. */
+/** Mounts through mount(8), and safe removal of mount points. */
 
-import { access, readdir, realpath, rm, rmdir, symlink, unlink } from 'node:fs/promises';
+import { access, readdir, rmdir, unlink } from 'node:fs/promises';
 import { release } from 'node:os';
 import { join } from 'node:path';
 import { runCommand } from '../../../../src/lib/command.ts';
@@ -9,12 +9,12 @@ import { pointsWithin, readMounts } from '../../../../src/lib/mounts.ts';
 import type { Mounter } from '../ports.ts';
 
 const MOUNT_DEADLINE_MS = 10_000;
-/** A server that does not answer is tried for minutes by mount.nfs itself. */
+/** mount.nfs itself would retry an unresponsive server for minutes. */
 const NFS_DEADLINE_MS = 60_000;
-/** mount(8) hands network file systems to these. */
+/** The helpers that mount(8) runs for NFS. */
 const NFS_HELPERS = ['/sbin/mount.nfs', '/usr/sbin/mount.nfs'];
 
-/** A mounter on the machine's own mount table. Needs the right to mount. */
+/** The real mounter. Needs CAP_SYS_ADMIN. */
 export const systemMounter: Mounter = {
   async mountTmpfs(path, { sizeBytes, mode }) {
     if (await isMounted(path)) return;
@@ -53,28 +53,16 @@ export const systemMounter: Mounter = {
     const host = server.includes(':') && !server.startsWith('[') ? `[${server}]` : server;
     const chosen = all.length > 0 ? ['-o', all.join(',')] : [];
     const args = ['-t', 'nfs', ...chosen, '--', `${host}:${exported}`, path];
-    // The helper goes on trying when mount(8) alone is ended, and would mount what nobody waits for any more.
+    // Kill the process group: mount.nfs would outlive mount(8) and leak a mount.
     await runCommand('mount', args, { deadlineMs: NFS_DEADLINE_MS, signal, ownGroup: true });
   },
 
   async unmountBelow(path) {
     const points = pointsWithin(await readMounts(), path);
     if (points.length === 0) return;
-    // Lazily, so that neither a straggling process nor an absent server holds the pod's end up.
+    // A lazy unmount, so that neither a leftover process nor a dead server blocks termination.
     await runCommand('umount', ['-l', '--', ...points], { deadlineMs: MOUNT_DEADLINE_MS });
   },
-};
-
-/** A mounter that mounts nothing: directories stay what they are, and a link stands for a bind mount. */
-export const memoryMounter: Mounter = {
-  async mountTmpfs() {},
-  async mountHugePages() {},
-  async bind(source, path) {
-    await rm(path, { recursive: true, force: true });
-    await symlink(await realpath(source), path);
-  },
-  async mountNfs() {},
-  async unmountBelow() {},
 };
 
 /** Since Linux 6.4 a tmpfs can be kept out of the swap space. */
@@ -95,9 +83,9 @@ async function isMounted(path: string): Promise<boolean> {
 }
 
 /**
- * Removes `path` and what lies up to `depth` levels below it: empty directories and mount points that were files. Deeper than
- * that it never goes: were something still mounted, a recursive removal would delete what users keep there. Like this the
- * kernel refuses, and the removal rejects. Nothing at `path` is fine.
+ * Removes `path` and the mount points up to `depth` levels below it. It never recurses further,
+ * which would delete user data if something were still mounted; it rejects with EBUSY instead. A
+ * missing `path` is fine.
  */
 export async function removeMountPoints(path: string, depth: number): Promise<void> {
   if (depth > 0) {

@@ -1,4 +1,4 @@
-/** volumeMounts of a container as bind mounts, sub-paths pinned inside their volume. */
+/** The results of volume setup, and a container's bind mounts from them (the kubelet's makeMounts). */
 
 import { realpath } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
@@ -7,7 +7,7 @@ import { expand } from '../common/downward-api.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { Pod, VolumeMount } from '../kinds.ts';
 import type { RuntimeMount } from '../ports.ts';
-import type { PodVolumes } from './volumes.ts';
+import type { VolumeManager } from './volume-manager.ts';
 
 export type MountsResult =
   | { readonly kind: 'built'; readonly mounts: readonly RuntimeMount[] }
@@ -17,9 +17,25 @@ type PathResult = { readonly path: string } | { readonly refused: string };
 
 const PROPAGATION = { HostToContainer: 'rslave', Bidirectional: 'rshared' } as const;
 
-/** Every volumeMount of `spec`, or why one is impossible. The pod's volumes are set up. */
+/** A volume's host path and mount attributes. */
+export type MountedVolume = {
+  readonly path: string;
+  /** Overrides the volumeMount's readOnly. */
+  readonly readOnly: boolean;
+  /** All sources are immutable, so it needs no refresh. */
+  readonly immutable?: boolean;
+  /** A supplemental GID for the pod, from the PersistentVolume's annotation. */
+  readonly gid?: number;
+};
+
+export type Outcome =
+  | { readonly kind: 'mounted'; readonly mounted: MountedVolume }
+  /** The text of a FailedMount event. */
+  | { readonly kind: 'failed'; readonly message: string };
+
+/** The mounts of `spec`, or an error message. The pod's volumes must be set up. */
 export async function mountsOf(
-  volumes: PodVolumes,
+  volumes: VolumeManager,
   pod: Pod,
   spec: AnyContainer,
   { env, signal }: { readonly env: ReadonlyMap<string, string>; readonly signal: AbortSignal },
@@ -27,15 +43,15 @@ export async function mountsOf(
   const mounts: RuntimeMount[] = [];
   const { uid = '' } = pod.metadata;
   for (const [index, mount] of (spec.volumeMounts ?? []).entries()) {
-    const place = volumes.placeOf(uid, mount.name);
-    if (place === undefined) {
+    const mounted = volumes.mountedVolume(uid, mount.name);
+    if (mounted === undefined) {
       return { kind: 'refused', message: `volume "${mount.name}" is not mounted yet` };
     }
     const sub = subPathOf(mount, env);
     if (sub !== undefined && 'refused' in sub) return { kind: 'refused', message: sub.refused };
     const use = { podUid: uid, container: spec.name, index };
-    const within = sub && { volume: place.path, path: sub.path };
-    const bound = within ? await volumes.bindSubPath(use, within, signal) : place;
+    const within = sub && { volume: mounted.path, path: sub.path };
+    const bound = within ? await volumes.bindSubPath(use, within, signal) : mounted;
     if (!('path' in bound)) {
       const what = `failed to prepare subPath for volumeMount "${mount.name}" of container "${spec.name}"`;
       return { kind: 'refused', message: bound.why ? `${what}: ${bound.why}` : what };
@@ -48,7 +64,7 @@ export async function mountsOf(
     mounts.push({
       hostPath: bound.path,
       containerPath: isAbsolute(mount.mountPath) ? mount.mountPath : `/${mount.mountPath}`,
-      readOnly: mount.readOnly === true || place.readOnly,
+      readOnly: mount.readOnly === true || mounted.readOnly,
       ...(propagation ? { propagation } : {}),
     });
   }
@@ -56,8 +72,8 @@ export async function mountsOf(
 }
 
 /**
- * What is mounted below `path`: of a read-only mount the kernel makes the first file system read-only, and no other. What is mounted
- * there later does not reach the container.
+ * The submounts of `path`, which a read-only bind mount leaves writable. Later ones do not
+ * propagate into the container.
  */
 async function mountsBelow(path: string): Promise<string[]> {
   const real = await realpath(path);
@@ -69,7 +85,7 @@ function notRecursive({ name }: VolumeMount, inner: string): string {
   return `volume "${name}" requested recursive read-only mode, but ${inner} is a mount of its own and would be writable: mount a directory without mounts in it, or set recursiveReadOnly to IfPossible`;
 }
 
-/** The sub-path with its variables; undefined when the whole volume is mounted. */
+/** subPath, or the expanded subPathExpr; undefined if the whole volume is mounted. */
 function subPathOf(mount: VolumeMount, env: ReadonlyMap<string, string>): PathResult | undefined {
   const { subPath, subPathExpr } = mount;
   let path = subPath;
@@ -77,7 +93,7 @@ function subPathOf(mount: VolumeMount, env: ReadonlyMap<string, string>): PathRe
     const missing: string[] = [];
     path = expand(subPathExpr, (name) => {
       const value = env.get(name);
-      // An empty one, say of an annotation that is not there yet, would mount what lies above.
+      // An empty value, such as a missing annotation, would mount the parent directory.
       if (!value) missing.push(name);
       return value;
     });
@@ -96,4 +112,19 @@ function propagationOf({ mountPropagation }: VolumeMount): RuntimeMount['propaga
     return PROPAGATION[mountPropagation];
   }
   return undefined;
+}
+
+export function mountedAt(path: string, more: Partial<MountedVolume> = {}): Outcome {
+  return { kind: 'mounted', mounted: { path, readOnly: false, ...more } };
+}
+
+/** A volume that could not be mounted; `name` is that of the persistent volume where there is one. */
+export function setUpFailed(name: string, why: string): Outcome {
+  return { kind: 'failed', message: `MountVolume.SetUp failed for volume "${name}" : ${why}` };
+}
+
+/** A volume whose claim could not be resolved. */
+export function notProcessed(name: string, why: string): Outcome {
+  const lists = `unmounted volumes=[${name}], unattached volumes=[], failed to process volumes=[${name}]`;
+  return { kind: 'failed', message: `Unable to attach or mount volumes: ${lists}: ${why}` };
 }

@@ -1,87 +1,87 @@
 /**
- * fsGroup: gives a volume and all that is in it to a group, which may then read and write it. Others may be at work in the
- * volume meanwhile: every entry is reached through its opened directory, and no link is followed.
+ * Applies fsGroup recursively: the kubelet's SetVolumeOwnership. The volume may be in use, so every
+ * entry is reached through its directory's descriptor and no symlink is followed.
  */
 
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, opendir } from 'node:fs/promises';
-import { openDirectory, openEntry, pathOfOpened } from './inside.ts';
+import { openDirectory, openEntry, pathOfOpened } from './safe-path.ts';
 
 export type ChangePolicy = 'Always' | 'OnRootMismatch';
 
-/** What the group may do with files; directories can be entered as well, and hand their group on. */
+/** Permission bits to add; directories also get execute and setgid. */
 const READ_WRITE = 0o660;
 const READ = 0o440;
-const ENTER = 0o110;
-const SET_GROUP = 0o2000;
+const EXECUTE = 0o110;
+const SETGID = 0o2000;
 const PERMISSIONS = 0o7777;
-/** Each level holds a descriptor open; somebody may nest directories without end. */
+/** Each level holds a descriptor open, and users control the depth. */
 const DEPTH_MAX = 500;
-/** Entries of a directory that are looked at side by side. */
+/** Directory entries processed concurrently. */
 const BATCH = 64;
-/** Leaves the owner as he is. */
+/** chown(2) leaves the owner unchanged. */
 const SAME_OWNER = -1;
 
 type Change = { readonly gid: number; readonly readOnly: boolean; readonly signal: AbortSignal };
 
 /**
- * Gives the directory `root` and everything below it to the group `gid`. With OnRootMismatch nothing is looked at if `root`
- * itself is right. Entries that are right are left alone, so a walk that was cut short soon is where it was.
+ * Sets the group of `root` and everything below it. With OnRootMismatch, nothing is done if `root`
+ * matches. Matching entries are skipped, so an interrupted walk resumes quickly.
  */
-export async function giveToGroup(
+export async function setVolumeOwnership(
   root: string,
   how: Change & { readonly policy: ChangePolicy },
 ): Promise<void> {
   const stats = await lstat(root);
-  if (how.policy === 'OnRootMismatch' && isRight(stats, how)) return;
-  await giveBelow(root, how, 1);
-  // The root last: as long as it is wrong, the walk is not over.
-  if (isRight(stats, how)) return;
+  if (how.policy === 'OnRootMismatch' && hasOwnership(stats, how)) return;
+  await applyBelow(root, how, 1);
+  // The root comes last, so that OnRootMismatch detects an interrupted walk.
+  if (hasOwnership(stats, how)) return;
   await lchown(root, SAME_OWNER, how.gid);
   await chmod(root, groupMode(stats, how.readOnly));
 }
 
-/** The permissions an entry has to have for its group. Pure. */
+/** The entry's mode with the fsGroup bits added. Pure. */
 function groupMode(entry: Pick<Stats, 'mode' | 'isDirectory'>, readOnly: boolean): number {
   const needed = readOnly ? READ : READ_WRITE;
-  return (entry.mode & PERMISSIONS) | needed | (entry.isDirectory() ? ENTER | SET_GROUP : 0);
+  return (entry.mode & PERMISSIONS) | needed | (entry.isDirectory() ? EXECUTE | SETGID : 0);
 }
 
-function isRight(stats: Stats, { gid, readOnly }: Change): boolean {
+function hasOwnership(stats: Stats, { gid, readOnly }: Change): boolean {
   if (stats.gid !== gid) return false;
   return stats.isSymbolicLink() || (stats.mode & PERMISSIONS) === groupMode(stats, readOnly);
 }
 
-async function giveBelow(path: string, how: Change, depth: number): Promise<void> {
+async function applyBelow(path: string, how: Change, depth: number): Promise<void> {
   if (depth > DEPTH_MAX) throw new Error(`directories are nested deeper than ${DEPTH_MAX}`);
   const directory = await openDirectory(path);
   try {
     const at = pathOfOpened(directory);
-    const give = async (names: readonly string[]): Promise<void> => {
+    const applyBatch = async (names: readonly string[]): Promise<void> => {
       how.signal.throwIfAborted();
       const paths = names.map((name) => `${at}/${name}`);
-      const directories = await Promise.all(paths.map((entry) => giveEntry(entry, how)));
+      const directories = await Promise.all(paths.map((entry) => applyToEntry(entry, how)));
       for (const [index, entry] of paths.entries()) {
-        if (directories[index]) await giveBelow(entry, how, depth + 1).catch(ignoreGone);
+        if (directories[index]) await applyBelow(entry, how, depth + 1).catch(ignoreGone);
       }
     };
     let batch: string[] = [];
     for await (const { name } of await opendir(at, { bufferSize: BATCH })) {
       if (batch.push(name) < BATCH) continue;
-      await give(batch);
+      await applyBatch(batch);
       batch = [];
     }
-    await give(batch);
+    await applyBatch(batch);
   } finally {
     await directory.close();
   }
 }
 
-/** Answers whether it is a directory. What is removed meanwhile needs no group. */
-async function giveEntry(path: string, how: Change): Promise<boolean> {
+/** Returns true for a directory. An entry that was removed concurrently is skipped. */
+async function applyToEntry(path: string, how: Change): Promise<boolean> {
   const stats = await lstat(path).catch(ignoreGone);
   if (stats === undefined) return false;
-  if (!isRight(stats, how)) await changeEntry(path, stats, how).catch(ignoreGone);
+  if (!hasOwnership(stats, how)) await changeEntry(path, stats, how).catch(ignoreGone);
   return stats.isDirectory();
 }
 

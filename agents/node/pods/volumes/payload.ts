@@ -1,4 +1,4 @@
-/** The files of configMap, secret, downwardAPI and projected volumes. Pure, but for the token given in. */
+/** The files of configMap, secret, downwardAPI and projected volumes. Pure. */
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
 import { type FieldContext, fieldValue, resourceFieldValue } from '../common/downward-api.ts';
@@ -13,12 +13,12 @@ import type {
 import type { ObjectSource, TrustSource } from '../ports.ts';
 import type { Payload, VolumeFile } from './atomic-writer.ts';
 
-/** The files, or why the volume cannot be had yet, in upstream's words. */
+/** The files, or the kubelet's error message. */
 export type PayloadResult =
   | { readonly kind: 'built'; readonly payload: Payload }
   | { readonly kind: 'missing'; readonly message: string };
 
-/** Tokens fetched beforehand, by the path they are shown at. */
+/** Service account tokens by their path in the volume. */
 export type Tokens = ReadonlyMap<string, string>;
 
 export type PayloadContext = {
@@ -46,7 +46,7 @@ export function hasPayload(volume: Volume): boolean {
   return Boolean(volume.configMap || volume.secret || volume.downwardAPI || volume.projected);
 }
 
-/** True if everything that the volume shows comes from immutable objects that are there. */
+/** True if all sources of the volume exist and are immutable. */
 export function isImmutable(volume: Volume, { metadata }: Pod, objects: ObjectSource): boolean {
   const { namespace = 'default' } = metadata;
   const { configMap, secret, projected } = volume;
@@ -63,7 +63,7 @@ export function isImmutable(volume: Volume, { metadata }: Pod, objects: ObjectSo
   );
 }
 
-/** The files of a volume as they are to be now. */
+/** The desired files of a volume. */
 export function payloadOf(context: PayloadContext, volume: Volume): PayloadResult {
   const { configMap, secret, downwardAPI, projected } = volume;
   const files: Files = new Map();
@@ -82,7 +82,7 @@ export function payloadOf(context: PayloadContext, volume: Volume): PayloadResul
     }
   }
   if (missing !== undefined) return { kind: 'missing', message: missing };
-  return { kind: 'built', payload: owned(files, context.fields.pod) };
+  return { kind: 'built', payload: withFsGroup(files, context.fields.pod) };
 }
 
 type KeyedSource = {
@@ -198,7 +198,7 @@ function addProjected(
   return `projected volume sources of type ${kind} are not supported by this node`;
 }
 
-/** A token is for its pod's user alone, where that is known. */
+/** A token gets mode 0600 if the pod has an fsGroup or a single runAsUser. */
 function tokenOwner(pod: Pod): { restricted: boolean; uid?: number } {
   if (pod.spec.securityContext?.fsGroup !== undefined) return { restricted: true };
   const users = new Set(
@@ -211,7 +211,7 @@ function tokenOwner(pod: Pod): { restricted: boolean; uid?: number } {
 }
 
 /** fsGroup owns every file and may read it. */
-function owned(files: Files, pod: Pod): Payload {
+function withFsGroup(files: Files, pod: Pod): Payload {
   const gid = pod.spec.securityContext?.fsGroup;
   if (gid === undefined) return files;
   return new Map(
@@ -229,14 +229,14 @@ function namespaceOf(context: PayloadContext): string {
   return context.fields.pod.metadata.namespace ?? 'default';
 }
 
-/** The file's contents: each certificate once, in an order that depends on nothing else, without the text between them. */
+/** The PEM file of a clusterTrustBundle projection: certificates only, deduplicated and sorted. */
 export function trustAnchors(source: Source, bundles: readonly ClusterTrustBundle[]): Anchors {
   const { name, signerName, labelSelector, optional = false } = source;
   const chosen = bundles.filter(({ metadata, spec }) =>
     name
       ? metadata.name === name
       : spec.signerName === signerName &&
-        // Without a selector nothing is chosen, with an empty one everything.
+        // An absent selector matches nothing, an empty one everything.
         matchesLabelSelector(labelSelector, metadata.labels),
   );
   if (chosen.length === 0 && !optional) {

@@ -1,6 +1,6 @@
 /** Volumes that outlive their pod: hostPath, local directories and NFS shares, inline or behind a claim. */
 
-import { mkdir } from 'node:fs/promises';
+import { mkdir, readlink, symlink, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { VOLUME_SETTINGS } from '../../../../src/resources/core/volumes/storage.ts';
@@ -8,11 +8,10 @@ import { matchesNodeSelector } from '../../../cluster/common/node-selectors.ts';
 import type { FieldContext } from '../common/downward-api.ts';
 import type { PersistentVolume, Pod, Volume } from '../kinds.ts';
 import type { ClaimSource, Mounter } from '../ports.ts';
-import { claimedVolume, isForOnePod, mountOptionsOf } from './claims.ts';
-import type { FileWork, NewGroup, UserFiles } from './file-work.ts';
-import type { Holders } from './holders.ts';
-import { removeMountPoints } from './mounter.ts';
-import { notProcessed, type Outcome, placed, setUpFailed } from './outcome.ts';
+import { claimedVolume, isReadWriteOncePod, mountOptionsOf } from './claims.ts';
+import type { FileWork, FsGroup, UserFiles } from './file-work.ts';
+import { namesIn, removeMountPoints } from './mounter.ts';
+import { mountedAt, notProcessed, type Outcome, setUpFailed } from './mounts.ts';
 
 export type PersistentDeps = {
   readonly mounter: Mounter;
@@ -24,25 +23,28 @@ export type PersistentDeps = {
 type Spec = NonNullable<PersistentVolume['spec']>;
 type Nfs = NonNullable<Volume['nfs']>;
 
-/** The group of a volume's files, where its maker names one. */
+/** Adds a supplemental GID to pods that use the volume. */
 const GID_ANNOTATION = 'pv.beta.kubernetes.io/gid';
 
-/** What keeps users of a volume from something. A directory is mounted as it is, read-only at most; options for speed mean nothing there. */
-const PROTECTING: readonly string[] = ['noexec', 'nosuid', 'nodev', 'nosymfollow'];
+/**
+ * Security options that a hostPath or local volume cannot honour, and so rejects. Performance
+ * options are ignored.
+ */
+const SECURITY_OPTIONS: readonly string[] = ['noexec', 'nosuid', 'nodev', 'nosymfollow'];
 
 export class PersistentVolumes {
   readonly #deps: PersistentDeps;
   readonly #root: string;
-  /** Pods of this node by the persistent volume that they have mounted, or are mounting. */
+  /** The uids of the pods that use each PersistentVolume on this node. */
   readonly #users = new Map<string, Set<string>>();
 
-  /** @param root a directory that holds NFS mounts alone: <root>/<pod uid>/<volume>. */
+  /** @param root a dedicated directory for NFS mounts: <root>/<pod uid>/<volume>. */
   constructor(deps: PersistentDeps, root: string) {
     this.#deps = deps;
     this.#root = root;
   }
 
-  /** Mounts what the claim of `volume` is bound to. */
+  /** Mounts the PersistentVolume that the claim of `volume` is bound to. */
   async setUpClaimed(
     { pod, nodeName }: FieldContext,
     volume: Volume,
@@ -52,7 +54,7 @@ export class PersistentVolumes {
     if (claimed.kind === 'refused') return notProcessed(volume.name, claimed.message);
     const { volume: persistent, readOnly } = claimed;
     const { name } = persistent.metadata;
-    const refusal = await this.#refusal(pod, persistent, nodeName);
+    const refusal = await this.#checkMountable(pod, persistent, nodeName);
     if (refusal) return refusal;
     const users = this.#users.get(name) ?? new Set();
     this.#users.set(name, users.add(pod.metadata.uid ?? ''));
@@ -60,7 +62,7 @@ export class PersistentVolumes {
       const path = await this.#mount(pod, volume.name, { persistent, readOnly, signal });
       const gid = Number(persistent.metadata.annotations?.[GID_ANNOTATION] || Number.NaN);
       const group = Number.isInteger(gid) ? { gid } : {};
-      return placed(path, { readOnly, ...group });
+      return mountedAt(path, { readOnly, ...group });
     } catch (error) {
       this.#forget(name, pod.metadata.uid ?? '');
       signal.throwIfAborted();
@@ -68,10 +70,10 @@ export class PersistentVolumes {
     }
   }
 
-  /** Mounts a share that the pod names itself. */
+  /** Mounts an inline nfs volume. */
   async setUpNfs(pod: Pod, volume: Volume, nfs: Nfs, signal: AbortSignal): Promise<Outcome> {
     const path = await this.#mountNfs(pod, volume.name, { nfs, options: [], signal });
-    return placed(path, { readOnly: nfs.readOnly === true });
+    return mountedAt(path, { readOnly: nfs.readOnly === true });
   }
 
   /** Unmounts the shares of a pod. Idempotent. */
@@ -83,7 +85,7 @@ export class PersistentVolumes {
     await removeMountPoints(pod, 1);
   }
 
-  async #refusal(
+  async #checkMountable(
     pod: Pod,
     persistent: PersistentVolume,
     nodeName: string,
@@ -92,7 +94,7 @@ export class PersistentVolumes {
     const { name } = metadata;
     const required = spec?.nodeAffinity?.required;
     const node = this.#deps.objects.node(nodeName);
-    // The scheduler sees to it, but a pod may name its node itself.
+    // The scheduler checks this too, but spec.nodeName bypasses it.
     if (required && node && !matchesNodeSelector(required, node)) {
       const message = `MountVolume.NodeAffinity check failed for volume "${name}" : no matching NodeSelectorTerms`;
       return { kind: 'failed', message };
@@ -102,7 +104,7 @@ export class PersistentVolumes {
       return { kind: 'failed', message: `MapVolume.SetUp failed for volume "${name}" : ${why}` };
     }
     const { uid = '' } = pod.metadata;
-    if (isForOnePod(persistent) && !(await this.#deps.holders.take(name, uid))) {
+    if (isReadWriteOncePod(persistent) && !(await this.#deps.holders.take(name, uid))) {
       const why =
         'volume uses the ReadWriteOncePod access mode and is already in use by another pod';
       return setUpFailed(name, why);
@@ -120,7 +122,7 @@ export class PersistentVolumes {
     if (users?.size === 0) this.#users.delete(name);
   }
 
-  /** Rejects with the reason in upstream's words. */
+  /** Returns the host path; rejects with the kubelet's error message. */
   async #mount(
     pod: Pod,
     name: string,
@@ -133,32 +135,34 @@ export class PersistentVolumes {
     const { persistent, readOnly, signal } = how;
     const spec: Spec = persistent.spec ?? {};
     const { hostPath, local, nfs, mountOptions = [] } = spec;
-    const unkept = mountOptionsOf(persistent).filter((option) => PROTECTING.includes(option));
-    if ((hostPath || local) && unkept.length > 0) {
+    const unsupported = mountOptionsOf(persistent).filter((option) =>
+      SECURITY_OPTIONS.includes(option),
+    );
+    if ((hostPath || local) && unsupported.length > 0) {
       const why = 'are not supported for directories of the node; remove them from the volume';
-      throw new Error(`mount options ${unkept.join(', ')} ${why}`);
+      throw new Error(`mount options ${unsupported.join(', ')} ${why}`);
     }
     if (hostPath) {
       const { path, type = '' } = hostPath;
-      return this.#checked({ kind: 'host-path', path, type }, signal);
+      return this.#checkPath({ kind: 'host-path', path, type }, signal);
     }
     if (local) {
       const group = readOnly ? undefined : this.#groupFor(pod, persistent);
-      return this.#checked({ kind: 'local-volume', path: local.path, group }, signal);
+      return this.#checkPath({ kind: 'local-volume', path: local.path, group }, signal);
     }
     if (nfs) return this.#mountNfs(pod, name, { nfs, options: mountOptions, signal });
     const kind = Object.keys(spec).find((key) => !VOLUME_SETTINGS.has(key)) ?? 'unknown';
     throw new Error(`persistent volumes of type ${kind} are not supported by this node`);
   }
 
-  async #checked(work: FileWork, signal: AbortSignal): Promise<string> {
-    const complaint = await this.#deps.files.work(work, signal);
-    if (complaint !== undefined) throw new Error(complaint);
+  async #checkPath(work: FileWork, signal: AbortSignal): Promise<string> {
+    const problem = await this.#deps.files.work(work, signal);
+    if (problem !== undefined) throw new Error(problem);
     return work.path;
   }
 
-  /** Whose a local volume becomes: its first pod on the node says so. */
-  #groupFor(pod: Pod, { metadata }: PersistentVolume): NewGroup | undefined {
+  /** Only the first pod on the node applies its fsGroup to a local volume. */
+  #groupFor(pod: Pod, { metadata }: PersistentVolume): FsGroup | undefined {
     const { fsGroup: gid, fsGroupChangePolicy } = pod.spec.securityContext ?? {};
     if (gid === undefined || this.#isUsedByOthers(metadata.name, pod)) return undefined;
     const isLazy = fsGroupChangePolicy === 'OnRootMismatch';
@@ -173,7 +177,7 @@ export class PersistentVolumes {
     const { nfs, options, signal } = how;
     const path = join(this.#root, pod.metadata.uid ?? '', name);
     await mkdir(dirname(path), { recursive: true, mode: 0o755 });
-    // A directory that is there may be mounted already: nothing must look into it, its server may be away.
+    // Not recursive: that would stat an existing mount, which hangs if its server is down.
     await mkdir(path, { mode: 0o755 }).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
@@ -182,4 +186,51 @@ export class PersistentVolumes {
     await this.#deps.mounter.mountNfs(path, share, signal);
     return path;
   }
+}
+export class Holders {
+  readonly #root: string;
+
+  /**
+   * @param root a dedicated directory, with one symlink per volume that points to the pod's uid.
+   */
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  /** Takes the lock; false if another pod holds it. */
+  async take(volume: string, podUid: string): Promise<boolean> {
+    await mkdir(this.#root, { recursive: true });
+    const path = join(this.#root, volume);
+    try {
+      // symlink(2) is atomic and exclusive.
+      await symlink(podUid, path);
+      return true;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      return (await holderAt(path)) === podUid;
+    }
+  }
+
+  /** Releases all locks of the pod. Idempotent. */
+  async release(podUid: string): Promise<void> {
+    for (const name of await namesIn(this.#root)) {
+      const path = join(this.#root, name);
+      if ((await holderAt(path)) === podUid) await unlink(path);
+    }
+  }
+
+  /** The uids of pods that hold a lock. */
+  async uids(): Promise<readonly string[]> {
+    const names = await namesIn(this.#root);
+    const uids = await Promise.all(names.map((name) => holderAt(join(this.#root, name))));
+    return uids.filter((uid) => uid !== undefined);
+  }
+}
+
+/** Undefined if the lock was just released. */
+function holderAt(path: string): Promise<string | undefined> {
+  return readlink(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+    return undefined;
+  });
 }

@@ -1,6 +1,6 @@
 /**
- * Sub-paths of volumes, pinned: what a subPath names is opened without leaving the volume and bound to a place of the agent's
- * own, and the runtime mounts that place. Nothing a container does to the volume afterwards changes where it leads.
+ * subPath mounts. The subPath is opened safely and bind-mounted into the agent's directory, and the
+ * runtime mounts that bind mount. Later changes to the volume cannot redirect it.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import type { Mounter } from '../ports.ts';
 import type { UserFiles } from './file-work.ts';
 import { namesIn, removeMountPoints } from './mounter.ts';
 
-/** One mount of one container: each has a place of its own. */
+/** Identifies one volumeMount of one container. */
 export type SubPathUse = {
   readonly podUid: string;
   readonly container: string;
@@ -17,7 +17,7 @@ export type SubPathUse = {
   readonly index: number;
 };
 
-/** Below the directory of a pod: its containers, and their mounts. */
+/** The depth under a pod's directory: container, then index. */
 const LEVELS = 2;
 
 export class SubPaths {
@@ -25,7 +25,7 @@ export class SubPaths {
   readonly #files: UserFiles;
   readonly #root: string;
 
-  /** @param root a directory that holds these mounts alone: <root>/<pod uid>/<container>/<index>. */
+  /** @param root a dedicated directory: <root>/<pod uid>/<container>/<index>. */
   constructor(
     { mounter, files }: { readonly mounter: Mounter; readonly files: UserFiles },
     root: string,
@@ -36,8 +36,9 @@ export class SubPaths {
   }
 
   /**
-   * Answers where `path`, relative to the directory `volume`, is mounted for this use; it is made if it is missing. What the
-   * container's run before had there is replaced. Rejects if it leads out of the volume, and with the system's errors.
+   * Bind-mounts `path` of `volume`, creating it if missing, and returns the mount point. Replaces
+   * the mount of the container's previous run. Rejects if the path escapes the volume, and with
+   * system errors.
    */
   async bind(
     use: SubPathUse,
@@ -52,14 +53,14 @@ export class SubPaths {
     return place;
   }
 
-  /** Unmounts everything of the pod and removes its places. Idempotent. */
+  /** Unmounts and removes all subPath mounts of the pod. Idempotent. */
   async release(podUid: string): Promise<void> {
     const pod = join(this.#root, podUid);
     await this.#mounter.unmountBelow(pod);
     await removeMountPoints(pod, LEVELS);
   }
 
-  /** Pods of which something is left. */
+  /** The uids of pods that have a subPath directory. */
   uids(): Promise<readonly string[]> {
     return namesIn(this.#root);
   }

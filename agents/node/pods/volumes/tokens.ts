@@ -1,22 +1,26 @@
-/** Service account tokens of one node's pods: fetched once, renewed before they run out. */
+/** The token manager: caches service account tokens and refreshes them before they expire. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Pod, Volume } from '../kinds.ts';
 import type { ServiceAccountTokens } from '../ports.ts';
 import type { Tokens } from './payload.ts';
 
-type Held = { readonly token: string; readonly issuedAtMs: number; readonly expiresAtMs: number };
+type CachedToken = {
+  readonly token: string;
+  readonly issuedAtMs: number;
+  readonly expiresAtMs: number;
+};
 
-/** Share of its life after which a token is renewed, and the longest it is used. */
+/** A token is refreshed after 80 % of its lifetime, or after 24 hours. */
 const RENEW_SHARE = 0.8;
 const RENEW_AFTER_MS = 24 * 3_600_000;
 const EXPIRATION_SECONDS = 3600;
 
 /** Keeps tokens per pod, volume and path. */
-export class TokenKeeper {
+export class TokenManager {
   readonly #tokens: ServiceAccountTokens;
   readonly #clock: Clock;
-  readonly #held = new Map<string, Map<string, Held>>();
+  readonly #cache = new Map<string, Map<string, CachedToken>>();
 
   constructor(tokens: ServiceAccountTokens, clock: Clock) {
     this.#tokens = tokens;
@@ -30,9 +34,9 @@ export class TokenKeeper {
       if (serviceAccountToken === undefined) continue;
       const { path, audience, expirationSeconds = EXPIRATION_SECONDS } = serviceAccountToken;
       const key = `${volume.name}/${path}`;
-      const held = this.#ofPod(pod).get(key);
-      if (held && this.#fresh(held)) {
-        found.set(path, held.token);
+      const cached = this.#ofPod(pod).get(key);
+      if (cached && this.#fresh(cached)) {
+        found.set(path, cached.token);
         continue;
       }
       try {
@@ -50,26 +54,26 @@ export class TokenKeeper {
         this.#ofPod(pod).set(key, { ...fresh, issuedAtMs });
         found.set(path, fresh.token);
       } catch (error) {
-        if (held === undefined || held.expiresAtMs <= this.#clock.nowMs()) throw error;
-        found.set(path, held.token);
+        if (cached === undefined || cached.expiresAtMs <= this.#clock.nowMs()) throw error;
+        found.set(path, cached.token);
       }
     }
     return found;
   }
 
-  /** Drops what is held for a pod that ended. */
+  /** Drops the tokens of a terminated pod. */
   forget(podUid: string): void {
-    this.#held.delete(podUid);
+    this.#cache.delete(podUid);
   }
 
-  #ofPod(pod: Pod): Map<string, Held> {
+  #ofPod(pod: Pod): Map<string, CachedToken> {
     const uid = pod.metadata.uid ?? '';
-    const known = this.#held.get(uid) ?? new Map<string, Held>();
-    this.#held.set(uid, known);
+    const known = this.#cache.get(uid) ?? new Map<string, CachedToken>();
+    this.#cache.set(uid, known);
     return known;
   }
 
-  #fresh({ issuedAtMs, expiresAtMs }: Held): boolean {
+  #fresh({ issuedAtMs, expiresAtMs }: CachedToken): boolean {
     const ageMs = this.#clock.nowMs() - issuedAtMs;
     // Issued in the future: the clock was ahead, and the token may be older than it seems.
     return ageMs >= 0 && ageMs < Math.min(RENEW_AFTER_MS, (expiresAtMs - issuedAtMs) * RENEW_SHARE);

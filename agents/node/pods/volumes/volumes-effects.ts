@@ -1,4 +1,4 @@
-/** Performs the actions of `volumes-state.ts` through the node's `PodVolumes`. */
+/** Performs the actions of `volumes-state.ts` through the node's `VolumeManager`. */
 
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';

@@ -7,7 +7,7 @@
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { retryDelayMs, type Step } from '../common/step.ts';
 import { sandboxIPs } from '../record.ts';
-import type { SetUpResult } from './volumes.ts';
+import type { SetUpResult } from './volume-manager.ts';
 
 export type Volumes =
   | { readonly kind: 'absent'; readonly notBeforeMs: number }

@@ -1,4 +1,4 @@
-/** A machine whose clock is set: what a pod waits for lasts as long as it would have. */
+/** A step of the wall clock does not change the duration of backoffs and grace periods. */
 
 import t from 'tap';
 import { ClockSteps } from '../../../../agents/node/pods/common/deadlines.ts';
@@ -41,7 +41,7 @@ const table: readonly [claim: string, record: PodRecord, step: string][] = [
     'create-sandbox',
   ],
   [
-    'the end by force of what does not end',
+    'SIGKILL after the grace period',
     withPhase(started(), 'main', {
       ...{ kind: 'stopping', id: 'c1', startedAtMs: NOW, ready: false, killed: false },
       deadlineMs: NOW + 8_000,
@@ -51,7 +51,7 @@ const table: readonly [claim: string, record: PodRecord, step: string][] = [
 ];
 
 for (const [claim, record, step] of table) {
-  t.test(`clock: set back, it does not put off ${claim}`, async (t) => {
+  t.test(`clock: a step back does not delay ${claim}`, async (t) => {
     const after = reduceFrom(record, { kind: 'clock-stepped', byMs: -DAY }, NOW - DAY).record;
     const steps = (nowMs: number) => syncOnce(after, nowMs).actions.map(({ kind }) => kind);
     t.same(steps(NOW - DAY + 9_000), []);
@@ -59,7 +59,7 @@ for (const [claim, record, step] of table) {
   });
 }
 
-t.test('clock: a container that ended in the future is started after its delay', async (t) => {
+t.test('clock: an exit time in the future does not extend the backoff', async (t) => {
   const backoff = { delayMs: 10_000, setAtMs: NOW - 20_000 };
   const record = withPhase(started(), 'main', exited(1, -DAY), { backoff });
   t.match(reduceFrom(record, { kind: 'sync' }), {
@@ -68,7 +68,7 @@ t.test('clock: a container that ended in the future is started after its delay',
   });
 });
 
-t.test('clock: a pod that was begun in the future has its deadline from now on', async (t) => {
+t.test('clock: with a future startTime, activeDeadlineSeconds counts from now', async (t) => {
   const begun = pod({ activeDeadlineSeconds: 60 });
   const startTime = new Date(NOW + DAY).toISOString();
   const record = {
@@ -81,7 +81,7 @@ t.test('clock: a pod that was begun in the future has its deadline from now on',
   ]);
 });
 
-t.test('clock: that it was set is told once, and that it went on is not', async (t) => {
+t.test('clock: a step is reported once, and drift is not reported', async (t) => {
   const clock = { wall: NOW, steady: 5, nowMs: () => clock.wall, monotonicMs: () => clock.steady };
   const steps = new ClockSteps(clock);
   clock.wall += 60_000;

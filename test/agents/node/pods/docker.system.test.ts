@@ -29,7 +29,7 @@ const sleeper = { name: 'main', image: 'busybox:1', command: ['sleep', '1000'] }
 const terminationGracePeriodSeconds = 1;
 const never = { restartPolicy: 'Never', terminationGracePeriodSeconds };
 
-/** Runs a script to its end in a pod of its own and answers what it printed. */
+/** Runs a script in its own pod and returns its output. */
 async function printed(name: string, script: string, spec: Partial<Pod['spec']> = {}) {
   const [base = {}] = spec.containers ?? [];
   await node.run(name, { ...never, ...spec, containers: [{ ...shell(script), ...base }] });
@@ -39,7 +39,7 @@ async function printed(name: string, script: string, spec: Partial<Pod['spec']> 
 
 const remove = (name: string) => node.client.delete('Pod', { namespace: 'default', name });
 
-t.test('the port on Docker', async (t) => {
+t.test('the runtime conformance suite on Docker', async (t) => {
   t.jobs = 6;
   await runtimeConformance(t, runtime);
 });
@@ -47,7 +47,7 @@ t.test('the port on Docker', async (t) => {
 t.test('while the daemon runs', async (t) => {
   t.jobs = 6;
 
-  t.test('pods: a pod runs, is Ready, says so in events, and goes when deleted', async (t) => {
+  t.test('pods: a pod becomes Ready, records events, and can be deleted', async (t) => {
     await node.run('simple', { containers: [sleeper], terminationGracePeriodSeconds });
     const pod = await node.podUntil('simple', 'is ready', isReady);
     t.equal(pod?.status?.phase, 'Running');
@@ -87,7 +87,7 @@ t.test('while the daemon runs', async (t) => {
     });
   });
 
-  t.test('pods: a failing container comes back with growing delays', async (t) => {
+  t.test('pods: a crashing container restarts with exponential backoff', async (t) => {
     const spec = { containers: [shell('echo try; exit 1')], terminationGracePeriodSeconds };
     await node.run('crashing', spec);
     const looping = (pod: Pod | undefined) => {
@@ -206,7 +206,7 @@ t.test('while the daemon runs', async (t) => {
     },
   );
 
-  t.test('pods: files follow their ConfigMap while the pod runs', async (t) => {
+  t.test('pods: a configMap volume is updated while the pod runs', async (t) => {
     const key = { namespace: 'default', name: 'live' };
     await node.client.create('ConfigMap', { metadata: key, data: { k: 'old' } });
     await node.run('following', {
@@ -246,7 +246,7 @@ t.test('while the daemon runs', async (t) => {
     await remove('sick');
   });
 
-  t.test('pods: a readiness probe decides over Ready alone', async (t) => {
+  t.test('pods: a readiness probe affects only Ready', async (t) => {
     await node.run('unready', {
       terminationGracePeriodSeconds,
       containers: [
@@ -269,7 +269,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal(after?.status?.containerStatuses?.[0]?.restartCount, 0);
   });
 
-  t.test('pods: exec carries input, both outputs and the exit code', async (t) => {
+  t.test('pods: exec carries stdin, stdout, stderr and the exit code', async (t) => {
     await node.run('exec', { containers: [sleeper], terminationGracePeriodSeconds });
     await node.podUntil('exec', 'is ready', isReady);
     const command = ['sh', '-c', 'cat; echo problem >&2; exit 7'];
@@ -278,7 +278,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal((await execIn(node, 'exec', ['hostname'])).stdout, 'exec\n');
   });
 
-  t.test('pods: attach joins the process, with a terminal when it has one', async (t) => {
+  t.test('pods: attach connects to the process, with a TTY if it has one', async (t) => {
     const script = 'read line; echo got $line; sleep 1000';
     await node.run('attach', {
       terminationGracePeriodSeconds,
@@ -303,7 +303,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal((await node.pod('attach'))?.status?.containerStatuses?.[0]?.restartCount, 0);
   });
 
-  t.test('pods: logs honour tail, limit and time stamps', async (t) => {
+  t.test('pods: logs honour tailLines, limitBytes and timestamps', async (t) => {
     await printed('logs', 'echo a; echo b; echo c');
     t.equal(await logsOf(node, 'logs', { tailLines: 1 }), 'c\n');
     t.equal(await logsOf(node, 'logs', { limitBytes: 3 }), 'a\nb');
@@ -339,7 +339,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal(await printed('after', script, spec), 'post\npre\nterm\n');
   });
 
-  t.test('pods: an untagged image runs from the machine while no registry answers', async (t) => {
+  t.test('pods: a local untagged image runs while the registry is unreachable', async (t) => {
     const { image: _, ...rest } = sleeper;
     const spec = { containers: [{ ...rest, image: 'redis' }], terminationGracePeriodSeconds };
     await node.run('untagged', spec);
@@ -348,7 +348,7 @@ t.test('while the daemon runs', async (t) => {
     t.match(await node.eventUntil('untagged', 'RegistryUnreachable'), /^No registry answered/);
   });
 
-  t.test('pods: an image that is nowhere shows ErrImagePull, then ImagePullBackOff', async (t) => {
+  t.test('pods: a missing image shows ErrImagePull, then ImagePullBackOff', async (t) => {
     const { image: _, ...rest } = sleeper;
     await node.run('nowhere', {
       containers: [{ ...rest, image: 'nowhere:1' }],
@@ -363,7 +363,7 @@ t.test('while the daemon runs', async (t) => {
     await node.podUntil('nowhere', 'is gone', (pod) => pod === undefined);
   });
 
-  t.test('pods: users, groups and a read-only root are as asked for', async (t) => {
+  t.test('pods: runAsUser, groups and readOnlyRootFilesystem apply', async (t) => {
     const script = 'id -u; id -g; id -G; touch /x 2>/dev/null || echo read-only';
     const text = await printed('secure', script, {
       securityContext: { runAsUser: 1001, runAsGroup: 2002, fsGroup: 3003 },
@@ -372,7 +372,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal(text, '1001\n2002\n2002 3003\nread-only\n');
   });
 
-  t.test('pods: a container that must not be root is not started as root', async (t) => {
+  t.test('pods: runAsNonRoot blocks a root container', async (t) => {
     await node.run('root', {
       containers: [{ ...sleeper, securityContext: { runAsNonRoot: true } }],
       terminationGracePeriodSeconds,
@@ -385,7 +385,7 @@ t.test('while the daemon runs', async (t) => {
     await remove('root');
   });
 
-  t.test('pods: what a container waits for may come later', async (t) => {
+  t.test('pods: a container starts once its missing object is created', async (t) => {
     const env = [{ name: 'V', valueFrom: { configMapKeyRef: { name: 'late', key: 'v' } } }];
     await node.run('waiting', { ...never, containers: [{ ...shell('echo $V'), env }] });
     t.match(await node.eventUntil('waiting', 'Failed'), 'Error: configmap "late" not found');
@@ -445,7 +445,7 @@ t.test('while the daemon runs', async (t) => {
     },
   );
 
-  t.test('pods: deletion by force removes the containers as well', async () => {
+  t.test('pods: a force deletion removes the containers', async () => {
     await node.run('forced', { containers: [sleeper], terminationGracePeriodSeconds });
     await node.podUntil('forced', 'is ready', isReady);
     const key = { namespace: 'default', name: 'forced' };
@@ -456,7 +456,7 @@ t.test('while the daemon runs', async (t) => {
     });
   });
 
-  t.test('pods: a sandbox that dies is made anew and its containers with it', async (t) => {
+  t.test('pods: a dead sandbox is recreated with its containers', async (t) => {
     await node.run('sandbox', { containers: [sleeper], terminationGracePeriodSeconds });
     const before = await node.podUntil('sandbox', 'is ready', isReady);
     const filters = {
@@ -472,7 +472,7 @@ t.test('while the daemon runs', async (t) => {
   });
 });
 
-t.test('pods: a restarted agent adopts what runs, without restarting it', async (t) => {
+t.test('pods: a restarted agent adopts running containers', async (t) => {
   await node.run('adopted', { containers: [sleeper], terminationGracePeriodSeconds });
   const before = await node.podUntil('adopted', 'is ready', isReady);
   await node.restartAgent();
@@ -498,7 +498,7 @@ t.test(
   },
 );
 
-t.test('pods: they come back after the daemon was restarted', async (t) => {
+t.test('pods: containers are restarted after a restart of the daemon', async (t) => {
   const script = 'trap "exit 0" TERM; sleep 1000 & wait';
   await node.run('survivor', { containers: [shell(script)], terminationGracePeriodSeconds });
   await node.podUntil('survivor', 'is ready', isReady);

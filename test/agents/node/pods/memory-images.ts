@@ -1,6 +1,6 @@
 /**
- * The store of images in memory: the twin of Docker's for tests and the simulator. Archives are real ones,
- * so that what leaves one twin can enter another, or Docker.
+ * An in-memory image store for tests and the simulator. Its archives are real, so another fake or
+ * Docker can import them.
  */
 
 import { createHash } from 'node:crypto';
@@ -33,10 +33,10 @@ export class MemoryImages implements ImageStore {
   readonly #layers = new Map<string, Buffer>();
   /** Ids of images that containers were made from. */
   readonly used = new Set<string>();
-  /** How often an image was taken out, by id. */
+  /** The number of exports by image id. */
   readonly saves = new Map<string, number>();
 
-  /** Puts an image on the machine, and answers its id. */
+  /** Adds an image and returns its id. */
   add(name: string, { contents = [name], ...more }: NewImage = {}): string {
     const layers = contents.map((content) => this.#keep(Buffer.from(content)));
     const config = Buffer.from(JSON.stringify({ rootfs: { type: 'layers', diff_ids: layers } }));
@@ -104,7 +104,7 @@ export class MemoryImages implements ImageStore {
     return 'removed';
   }
 
-  /** A name belongs to one image: the one that got it last. */
+  /** A tag moves to the image that got it last. */
   #add(config: Buffer, layers: readonly string[], more: Partial<StoredImage>): string {
     const id = digestOf(config);
     const { tags = [], digests = [] } = more;

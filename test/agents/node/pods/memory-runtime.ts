@@ -1,6 +1,6 @@
 /**
- * The runtime port in memory: the twin of Docker for tests and the simulator. Its containers run the
- * few shell words that `memory-program.ts` knows; calls can be made to fail or to hang.
+ * An in-memory ContainerRuntime for tests and the simulator. Its containers run the few shell
+ * commands of `memory-program.ts`; calls can be made to fail or hang.
  */
 
 import type { ContainerLimits } from '../../../../agents/node/pods/common/resources.ts';
@@ -49,7 +49,7 @@ type Held = {
 
 type Listener = { onConnected(): void; onEvent(event: ContainerEvent): void };
 
-/** The one OCI runtime there is. */
+/** The only runtime handler. */
 const RUNTIME = 'runc';
 const LOG_LINES_MAX = 10_000;
 const NEVER = new Promise<never>(() => {});
@@ -61,7 +61,7 @@ export class MemoryRuntime implements ContainerRuntime {
   readonly #watchers = new Map<Listener, string>();
   readonly #faults = new Map<string, 'hang' | string>();
   #made = 0;
-  /** Answers pulls of images that are not there. Default: nobody answers. */
+  /** Handles pulls of missing images. Default: the registry is unreachable. */
   onPull: (name: string) => PullOutcome = () => ({
     kind: 'unreachable',
     message: 'dial tcp: network is unreachable',
@@ -92,25 +92,25 @@ export class MemoryRuntime implements ContainerRuntime {
     this.#faults.clear();
   }
 
-  /** Tells watchers that the stream is back. */
+  /** Signals a reconnect to the watchers. */
   reconnect(): void {
     this.deaf = false;
     for (const listener of this.#watchers.keys()) listener.onConnected();
   }
 
-  /** Ends a container's process from outside. */
+  /** Kills a container from outside. */
   crash(id: string, exitCode = 137): void {
     this.#ended(this.#must(id), exitCode);
   }
 
-  /** Freezes a container's processes from outside. */
+  /** Pauses a container from outside. */
   pause(id: string): void {
     const held = this.#must(id);
     held.paused = true;
     this.#tell('paused', held);
   }
 
-  /** Ends every process, as a stop of the daemon does. */
+  /** Kills every container, like a stop of the daemon. */
   crashAll(): void {
     for (const held of this.#containers.values()) {
       if (held.state === 'running') this.#ended(held, 137);

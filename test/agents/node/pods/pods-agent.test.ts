@@ -1,4 +1,4 @@
-/** The whole pod agent on the in-memory runtime: what goes wrong around it, and what must hold then. */
+/** The whole pod agent on the in-memory runtime, under failures of the runtime, CNI and the API. */
 
 import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
@@ -25,11 +25,11 @@ t.jobs = 16;
 const alive = setInterval(() => {}, 1_000);
 t.teardown(() => clearInterval(alive));
 
-t.test('node: resources that someone gives it by hand can be used at once', async (t) => {
+t.test('node: a new extended resource becomes allocatable immediately', async (t) => {
   const { node } = await world(t);
   const shown = async () => (await node.client.get('Node', { name: NODE })).status;
   await until('the node is there', 5_000, () => shown().then(Boolean, () => false));
-  // The second one comes when the node has nothing else to look for.
+  // The second one arrives while no other sync is pending.
   for (const name of ['example.com/dongle', 'example.com/key']) {
     const body = { status: { capacity: { [name]: '3' } } };
     const patch = { type: 'merge', body } as const;
@@ -41,8 +41,8 @@ t.test('node: resources that someone gives it by hand can be used at once', asyn
   }
 });
 
-t.test('pods: what ended long enough ago loses its containers, and is known still', async (t) => {
-  // Every five minutes the agent looks for what may go; here they pass at once.
+t.test('pods: old dead containers are removed and their status is kept', async (t) => {
+  // Skips the five minutes between garbage collections.
   const LOOK_MS = 300_000;
   const after = (ms: number, action: () => void) =>
     systemClock.after(ms === LOOK_MS ? 50 : ms, action);
@@ -64,7 +64,7 @@ t.test('pods: what ended long enough ago loses its containers, and is known stil
   t.equal(restarts(await node.podUntil('stays', 'runs', isReady)), 0);
 });
 
-t.test('pods: one that hangs in its start does not delay the others', async (t) => {
+t.test('pods: a hung start does not delay other pods', async (t) => {
   const { node, runtime } = await world(t);
   runtime.fault('start', 'hung', 'hang');
   await node.run('hung', { containers: [sleeper] });
@@ -73,7 +73,7 @@ t.test('pods: one that hangs in its start does not delay the others', async (t) 
   t.equal((await node.pod('hung'))?.status?.phase, 'Pending');
 });
 
-t.test('pods: an exit whose event was lost is found by the list', async (t) => {
+t.test('pods: a relist finds an exit whose event was lost', async (t) => {
   const { node, runtime } = await world(t);
   await node.run('lost', { containers: [sleeper] });
   const pod = await node.podUntil('lost', 'is ready', isReady);
@@ -91,7 +91,7 @@ t.test('pods: a start in a sandbox that has died counts as no restart', async (t
   const pod = await node.podUntil('orphan', 'is ready', isReady);
   const main = containerId(pod);
   const sandbox = (await containersOf(w, 'orphan')).find(({ id }) => id !== main);
-  // Both died with the runtime, and the container's end is told first.
+  // Both died with the runtime, and the container's exit event arrives first.
   runtime.deaf = true;
   runtime.crash(sandbox?.id ?? '');
   runtime.deaf = false;
@@ -102,7 +102,7 @@ t.test('pods: a start in a sandbox that has died counts as no restart', async (t
   t.notMatch(JSON.stringify(items), /cannot join/);
 });
 
-t.test('pods: an event repeated by the list restarts nothing twice', async (t) => {
+t.test('pods: an exit seen by event and relist causes one restart', async (t) => {
   const { node, runtime } = await world(t);
   await node.run('twice', { containers: [sleeper] });
   const pod = await node.podUntil('twice', 'is ready', isReady);
@@ -112,7 +112,7 @@ t.test('pods: an event repeated by the list restarts nothing twice', async (t) =
   t.equal(restarts(after), 1);
 });
 
-t.test('pods: a node cut off runs what it ran, also after a restart of everything', async (t) => {
+t.test('pods: a partitioned node runs its checkpointed pods after a reboot', async (t) => {
   const w = await world(t);
   const { node, runtime } = w;
   await node.client.create('Secret', {
@@ -137,7 +137,7 @@ t.test('pods: a node cut off runs what it ran, also after a restart of everythin
   cut.cut();
   await node.restartAgent({ client: cut.client }, async () => {
     runtime.crashAll();
-    // Somebody tidies up: nothing but the disk knows any more that this pod is over.
+    // With the containers pruned, only the checkpoint shows that this pod is terminal.
     for (const { id } of await containersOf(w, 'done')) {
       await runtime.remove(id, new AbortController().signal);
     }
@@ -160,7 +160,7 @@ t.test('pods: a node cut off runs what it ran, also after a restart of everythin
   });
 });
 
-t.test('pods: a restarted agent adopts what runs as it is', async (t) => {
+t.test('pods: a restarted agent adopts containers with their readiness', async (t) => {
   const w = await world(t);
   const { node, runtime } = w;
   const readinessProbe = { exec: { command: ['true'] }, periodSeconds: 60 };
@@ -168,7 +168,7 @@ t.test('pods: a restarted agent adopts what runs as it is', async (t) => {
   await node.run('adopted', { containers: [main], terminationGracePeriodSeconds: 0 });
   const before = await node.podUntil('adopted', 'is ready', isReady);
   const containers = await containersOf(w, 'adopted');
-  // Probes find nothing out for now: the readiness must be what it was.
+  // No probe completes, so readiness must come from the reported status.
   await node.restartAgent({}, () => runtime.fault('exec', 'adopted', 'hang'));
   await until('it answers again', 5_000, async () => {
     return (await logsOf(node, 'adopted').catch(() => '')) === 'here\n';
@@ -178,7 +178,7 @@ t.test('pods: a restarted agent adopts what runs as it is', async (t) => {
   t.same((await node.pod('adopted'))?.status, before?.status);
 });
 
-t.test('pods: a container is resized while it runs, also after a refusal', async (t) => {
+t.test('pods: an in-place resize is applied, and retried after a failure', async (t) => {
   const w = await world(t);
   const { node, runtime } = w;
   const sized = (cpu: string) => ({ requests: { cpu }, limits: { cpu } });
@@ -213,7 +213,7 @@ t.test('pods: a container is resized while it runs, also after a refusal', async
   t.equal(containerId(after), containerId(before));
 });
 
-t.test('pods: a resize that was refused and is taken back is over', async (t) => {
+t.test('pods: reverting a failed resize clears PodResizeInProgress', async (t) => {
   const { node, runtime } = await world(t);
   const sized = (cpu: string) => ({ requests: { cpu }, limits: { cpu } });
   await node.run('back', { containers: [{ ...sleeper, resources: sized('500m') }] });
@@ -234,7 +234,7 @@ t.test('pods: a resize that was refused and is taken back is over', async (t) =>
   t.ok(await node.podUntil('back', 'tells of nothing', (pod) => !isTold(pod)));
 });
 
-t.test('pods: what failed while the runtime was away is tried as soon as it is back', async (t) => {
+t.test('pods: failed calls are retried as soon as the runtime reconnects', async (t) => {
   const { node, runtime } = await world(t);
   runtime.fault('create', 'skein_main_early', 'connect ECONNREFUSED');
   await node.run('early', { containers: [sleeper] });
@@ -247,7 +247,7 @@ t.test('pods: what failed while the runtime was away is tried as soon as it is b
   t.equal(restarts(await node.pod('early')), 0);
 });
 
-t.test('pods: containers of a pod that nobody knows are removed', async (t) => {
+t.test('pods: orphaned containers are removed', async (t) => {
   const w = await world(t);
   const { node, runtime } = w;
   await node.run('known', { containers: [sleeper] });
@@ -295,7 +295,7 @@ t.test('pods: a status that did not change is not written', async (t) => {
   t.equal(after?.metadata.resourceVersion, before?.metadata.resourceVersion);
 });
 
-t.test('pods: a network that fails shows, and is tried again', async (t) => {
+t.test('pods: a CNI failure is reported and retried', async (t) => {
   const w = await world(t);
   const { node } = w;
   node.network.failure = 'no addresses left';
@@ -309,7 +309,7 @@ t.test('pods: a network that fails shows, and is tried again', async (t) => {
   t.equal((await containersOf(w, 'networked')).length, 2);
 });
 
-t.test('pods: a volume of an unknown type is named, and the pod can be deleted', async (t) => {
+t.test('pods: an unsupported volume type is reported and does not block deletion', async (t) => {
   const { node } = await world(t);
   const volumeMounts = [{ name: 'data', mountPath: '/data' }];
   await node.run('ceph', {
@@ -325,7 +325,7 @@ t.test('pods: a volume of an unknown type is named, and the pod can be deleted',
   await node.podUntil('ceph', 'is gone', isGone);
 });
 
-t.test('pods: an ended pod stays ended after a restart of the agent', async (t) => {
+t.test('pods: a terminal pod stays terminal after a restart of the agent', async (t) => {
   const w = await world(t);
   const { node } = w;
   await node.run('done', { restartPolicy: 'Never', containers: [shell('echo bye; exit 0')] });
@@ -340,7 +340,7 @@ t.test('pods: an ended pod stays ended after a restart of the agent', async (t) 
   await node.podUntil('done', 'is gone', isGone);
 });
 
-t.test('pods: one whose image comes into the cluster does not wait for its delay', async (t) => {
+t.test('pods: an imported image skips the pull backoff', async (t) => {
   const { node, runtime } = await world(t);
   const reason = (pod: Pod | undefined) =>
     pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason ?? '';
@@ -348,11 +348,11 @@ t.test('pods: one whose image comes into the cluster does not wait for its delay
   await node.podUntil('early', 'has no image', (pod) => reason(pod).startsWith('ErrImage'));
   runtime.addImage('late:1');
   node.agent.imagesArrived(['docker.io/library/late:1']);
-  // The delay after a pull that failed is ten seconds.
+  // The pull backoff is ten seconds.
   await node.podUntil('early', 'is ready', isReady, 5_000);
 });
 
-t.test('pods: exec and logs say why they cannot be had', async (t) => {
+t.test('pods: exec and logs report why they are unavailable', async (t) => {
   const { node } = await world(t);
   await node.run('waiting', { containers: [{ ...sleeper, image: 'absent:1' }] });
   const backsOff = (pod: Pod | undefined) =>
@@ -366,7 +366,7 @@ t.test('pods: exec and logs say why they cannot be had', async (t) => {
   await t.rejects(logsOf(node, 'absent'), { message: /not on this node/ });
 });
 
-t.test('pods: a deletion does not wait for a token that does not come', async (t) => {
+t.test('pods: a hung TokenRequest does not block deletion', async (t) => {
   const never = new Promise<never>(() => {});
   const { node } = await world(t, { deps: { tokens: { create: () => never } } });
   await node.run('tokenless', { containers: [sleeper] });
@@ -375,7 +375,7 @@ t.test('pods: a deletion does not wait for a token that does not come', async (t
   await node.podUntil('tokenless', 'is gone', isGone, 5_000);
 });
 
-t.test('pods: a sandbox image that was pruned is made again', async (t) => {
+t.test('pods: a pruned pause image is rebuilt', async (t) => {
   const { node, runtime } = await world(t);
   await until('the image is there', 5_000, async () => {
     return (await runtime.images()).some(({ names }) => names.includes('skein/pause:1'));
@@ -405,7 +405,7 @@ t.test('pods: port-forward reaches a port of the pod, both ways', async (t) => {
   t.equal(pod?.status?.podIP, '192.0.2.1');
 });
 
-t.test('node: it registers itself, and writes only what changed', async (t) => {
+t.test('node: the agent registers the Node and writes only changes', async (t) => {
   const { node, runtime } = await world(t, { agent: { nodeLabels: { zone: 'z' } } });
   const get = () => node.client.get('Node', { name: 'node-a' }).catch(() => undefined);
   await until('the node shows its capacity', 10_000, async () => {

@@ -1,4 +1,4 @@
-/** The policy of a pod, as tables: what is known, and the steps that follow. */
+/** One pass of `syncPod`, as tables: a record and the actions that follow. */
 
 import t from 'tap';
 import { limitsOf } from '../../../../agents/node/pods/common/resources.ts';
@@ -24,7 +24,7 @@ import {
   withPhase,
 } from './support/records.ts';
 
-/** The steps in short: `start-container main`. */
+/** The actions in short: `start-container main`. */
 function steps(record: PodRecord, nowMs = NOW): string[] {
   return summarize(syncOnce(record, nowMs).actions);
 }
@@ -83,7 +83,7 @@ const onExit = (operator: string, code: number) => ({
   exitCodes: { operator, values: [code] },
 });
 
-/** A container that may use a whole processor by now, and runs with half of one. */
+/** A container whose CPU limit was raised from 500m to 1. */
 function resized(
   more: Partial<ContainerRecord> = {},
   resizePolicy: Container['resizePolicy'] = [],
@@ -105,12 +105,16 @@ function refused(notBeforeMs: number): Resize {
 
 const table: readonly [claim: string, record: PodRecord, expected: readonly string[]][] = [
   ['volumes come first', fresh, ['mount-volumes']],
-  ['nothing while volumes are mounted', { ...fresh, volumes: { kind: 'mounting' } }, []],
-  ['then the sandbox', volumesReady, ['create-sandbox']],
-  ['nothing while it is made', { ...volumesReady, sandbox: { kind: 'creating', attempt: 0 } }, []],
-  ['then the container', started(), ['start-container main']],
-  ['nothing while it starts', withPhase(started(), 'main', { kind: 'starting' }), []],
-  ['nothing while it runs', withPhase(started(), 'main', running()), []],
+  ['no action while volumes are mounting', { ...fresh, volumes: { kind: 'mounting' } }, []],
+  ['the sandbox is created after the volumes', volumesReady, ['create-sandbox']],
+  [
+    'no action while the sandbox is being created',
+    { ...volumesReady, sandbox: { kind: 'creating', attempt: 0 } },
+    [],
+  ],
+  ['the container starts after the sandbox', started(), ['start-container main']],
+  ['no action while the container starts', withPhase(started(), 'main', { kind: 'starting' }), []],
+  ['no action while the container runs', withPhase(started(), 'main', running()), []],
   ['the first init container alone', started(withInit), ['start-container first']],
   [
     'a sidecar after the init container before it',
@@ -128,7 +132,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['start-container first'],
   ],
   [
-    'the main container when all init containers are through',
+    'the main container starts after all init containers',
     ['first', 'second'].reduce(
       (record, name) => withPhase(record, name, exited(0)),
       withPhase(started(withInit), 'proxy', running()),
@@ -156,27 +160,27 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['start-container main'],
   ],
   [
-    'a container that restarts by its own policy does so in a pod that never does',
+    'a container’s restartPolicy Always overrides the pod’s Never',
     withPhase(started(ownPolicy('Always')), 'main', exited(0)),
     ['start-container main'],
   ],
   [
-    'one that never restarts by its own does not in a pod that always does',
+    'a container’s restartPolicy Never overrides the pod’s Always',
     withPhase(started(ownPolicy('Never', [], 'Always')), 'main', exited(1)),
     ['stop-pod'],
   ],
   [
-    'a rule restarts it for the exit codes it names',
+    'restartPolicyRules: In restarts for a listed exit code',
     withPhase(started(ownPolicy('Never', [onExit('In', 42)])), 'main', exited(42)),
     ['start-container main'],
   ],
   [
-    'and for no others',
+    'restartPolicyRules: In ignores other exit codes',
     withPhase(started(ownPolicy('Never', [onExit('In', 42)])), 'main', exited(1)),
     ['stop-pod'],
   ],
   [
-    'or for all but these',
+    'restartPolicyRules: NotIn restarts for other exit codes',
     withPhase(started(ownPolicy('Never', [onExit('NotIn', 42)])), 'main', exited(1)),
     ['start-container main'],
   ],
@@ -205,26 +209,26 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['stop-pod'],
   ],
   [
-    'a changed image ends the container',
+    'a changed image stops the container',
     withPhase(started(), 'main', running(), { hash: 'older' }),
     ['stop-container main'],
   ],
-  ['a container gets what its definition allows by now', resized(), ['resize-container main']],
-  ['nothing while that is under way', resized({ resize: { kind: 'in-progress' } }), []],
-  ['nor soon after it was refused', resized({ resize: refused(NOW + 1) }), []],
-  ['later it is tried again', resized({ resize: refused(NOW) }), ['resize-container main']],
+  ['changed limits resize the container', resized(), ['resize-container main']],
+  ['no action during a resize', resized({ resize: { kind: 'in-progress' } }), []],
+  ['a failed resize backs off', resized({ resize: refused(NOW + 1) }), []],
+  ['a failed resize is retried', resized({ resize: refused(NOW) }), ['resize-container main']],
   [
-    'a container that says so is started anew instead',
+    'resizePolicy RestartContainer stops the container',
     resized({}, [{ resourceName: 'cpu', restartPolicy: 'RestartContainer' }]),
     ['stop-container main'],
   ],
   [
-    'but not for another resource',
+    'resizePolicy applies per resource',
     resized({}, [{ resourceName: 'memory', restartPolicy: 'RestartContainer' }]),
     ['resize-container main'],
   ],
   [
-    'a lost sandbox ends what still runs in it',
+    'the containers of a lost sandbox are stopped',
     withPhase(
       { ...started(), sandbox: { kind: 'lost', id: 'box', attempt: 0, ips: [], notBeforeMs: 0 } },
       'main',
@@ -233,7 +237,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['stop-container main'],
   ],
   [
-    'then it is taken down',
+    'a lost sandbox is removed after its containers exit',
     withPhase(
       { ...started(), sandbox: { kind: 'lost', id: 'box', attempt: 0, ips: [], notBeforeMs: 0 } },
       'main',
@@ -243,32 +247,32 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
   ],
   ['a deletion stops the pod', withPhase(started(deleted(pod())), 'main', running()), ['stop-pod']],
   [
-    'stopping ends the containers',
+    'termination stops the containers',
     withPhase(stopping(started()), 'main', running()),
     ['stop-container main'],
   ],
   [
-    'sidecars are ended after the others',
+    'main containers stop before sidecars',
     withPhase(withPhase(stopping(started(withInit)), 'proxy', running()), 'main', running()),
     ['stop-container main'],
   ],
   [
-    'then the sidecar',
+    'a sidecar stops after the main containers exit',
     withPhase(withPhase(stopping(started(withInit)), 'proxy', running()), 'main', exited(0)),
     ['stop-container proxy'],
   ],
   [
-    'but its preStop hook begins with the others',
+    'a sidecar’s preStop hook starts with the termination',
     withPhase(withPhase(stopping(started(hooked)), 'proxy', running()), 'main', running()),
     ['stop-container main', 'pre-stop proxy'],
   ],
   [
-    'which is waited for',
+    'a sidecar is not stopped during its preStop hook',
     withPhase(stopping(started(hooked)), 'proxy', { ...running(), preStop: 'in-progress' }),
     [],
   ],
   [
-    'as long as the pod’s grace lasts',
+    'the grace period limits a sidecar’s preStop hook',
     withPhase(
       { ...stopping(started(hooked)), lifecycle: { ...ending, deadlineMs: NOW } },
       'proxy',
@@ -277,18 +281,22 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['stop-container proxy'],
   ],
   [
-    'a start under way is waited for',
+    'termination waits for a start in progress',
     withPhase(stopping(started()), 'main', { kind: 'starting' }),
     [],
   ],
-  ['then the sandbox goes', withPhase(stopping(started()), 'main', exited(0)), ['remove-sandbox']],
   [
-    'then the volumes',
+    'the sandbox is removed after the containers',
+    withPhase(stopping(started()), 'main', exited(0)),
+    ['remove-sandbox'],
+  ],
+  [
+    'volumes are released after the sandbox',
     { ...stopping(started()), sandbox: { kind: 'removed', ips: [] } },
     ['release-volumes'],
   ],
   [
-    'then the pod is finished',
+    'the pod finishes after its volumes are released',
     {
       ...stopping(started()),
       sandbox: { kind: 'removed', ips: [] },
@@ -307,7 +315,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
     ['delete-object'],
   ],
   [
-    'a finished pod that is gone from the API is forgotten',
+    'a finished pod that is gone from the API is cleaned up',
     { ...started(), lifecycle: { kind: 'finished', cause: 'vanished' } },
     ['clean-up'],
   ],
@@ -324,7 +332,7 @@ for (const [claim, record, expected] of table) {
   });
 }
 
-t.test('sync: a step that is under way is not decided again', async (t) => {
+t.test('sync: an action in progress is not repeated', async (t) => {
   for (const [claim, record] of table) {
     const next = syncOnce(record, NOW).record;
     for (const again of syncOnce(next, NOW).actions) {
@@ -334,31 +342,28 @@ t.test('sync: a step that is under way is not decided again', async (t) => {
   }
 });
 
-t.test(
-  'sync: a container that comes last gets two seconds although the grace is over',
-  async (t) => {
-    const late = { ...ending, deadlineMs: NOW - 1 };
-    const record = { ...withPhase(started(withInit), 'proxy', running()), lifecycle: late };
-    t.match(syncOnce(record, NOW).actions, [
-      { kind: 'stop-container', name: 'proxy', graceMs: 2_000 },
-    ]);
-  },
-);
+t.test('sync: a sidecar gets two seconds after the grace period has expired', async (t) => {
+  const late = { ...ending, deadlineMs: NOW - 1 };
+  const record = { ...withPhase(started(withInit), 'proxy', running()), lifecycle: late };
+  t.match(syncOnce(record, NOW).actions, [
+    { kind: 'stop-container', name: 'proxy', graceMs: 2_000 },
+  ]);
+});
 
-t.test('sync: the deletion grace is what the deletion says', async (t) => {
+t.test('sync: deletionGracePeriodSeconds sets the deadline', async (t) => {
   const record = withPhase(started(deleted(pod())), 'main', running());
   const [action] = syncOnce(record, NOW).actions;
   t.match(action, { kind: 'stop-pod', cause: 'deleted', deadlineMs: NOW + 7_000 });
 });
 
-t.test('sync: an active deadline wakes, then fails the pod', async (t) => {
+t.test('sync: activeDeadlineSeconds requeues, then fails the pod', async (t) => {
   const record = withPhase(started(pod({ activeDeadlineSeconds: 60 })), 'main', running());
   t.equal(syncOnce(record, NOW).wakeAtMs, NOW + 60_000);
   const [action] = syncOnce(record, NOW + 60_000).actions;
   t.match(action, { kind: 'stop-pod', cause: 'failed', reason: 'DeadlineExceeded' });
 });
 
-t.test('sync: the crash-loop delay counts from the exit, doubles and is forgotten', async (t) => {
+t.test('sync: CrashLoopBackOff counts from the exit, doubles and resets', async (t) => {
   let record = withPhase(started(), 'main', exited(1));
   const delays: number[] = [];
   let nowMs = NOW;
@@ -388,7 +393,7 @@ t.test('sync: the crash-loop delay counts from the exit, doubles and is forgotte
   t.match(syncOnce(record, late).record.containers.get('main')?.backoff, { delayMs: 10_000 });
 });
 
-t.test('sync: who is deleted by force gets two seconds, whatever the grace was', async (t) => {
+t.test('sync: a force deletion caps the grace period at two seconds', async (t) => {
   const patient = pod({ terminationGracePeriodSeconds: 300 });
   const active = forceDelete(withPhase(started(patient), 'main', running()), NOW);
   t.match(active.lifecycle, { kind: 'stopping', cause: 'vanished', deadlineMs: NOW + 2_000 });
@@ -412,7 +417,7 @@ t.test('sync: who is deleted by force gets two seconds, whatever the grace was',
   t.match(hasty.lifecycle, { deadlineMs: NOW });
 });
 
-t.test('sync: SIGKILL follows when the runtime does not end a container in time', async (t) => {
+t.test('sync: SIGKILL follows if the runtime does not stop a container in time', async (t) => {
   const phase = {
     kind: 'stopping',
     id: 'c1',

@@ -1,13 +1,16 @@
-/** What a kubelet checks of a pod that names its node, and its words; after upstream's predicate.go and preemption.go. */
+/**
+ * Admission predicates and critical pod preemption, after upstream's predicate.go and
+ * preemption.go.
+ */
 
 import t from 'tap';
 import {
-  misfitsOf,
-  refusalText,
+  failedPredicates,
+  podInfoOf,
+  rejectionFor,
   requestsOf,
-  tenantOf,
 } from '../../../../../agents/node/pods/admission/fit.ts';
-import { preemptedFor } from '../../../../../agents/node/pods/admission/preemption.ts';
+import { selectVictims } from '../../../../../agents/node/pods/admission/preemption.ts';
 import type { Node, Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { readAmounts } from '../../../../../src/resources/common/amounts.ts';
 
@@ -29,42 +32,42 @@ const node: Node = {
 function texts(one: Pod, others: readonly Pod[] = [], where: Node = node): string[] {
   const allocatable = requestsOf(readAmounts(where.status?.allocatable));
   const room = { node: where, allocatable };
-  return misfitsOf(tenantOf(one), others.map(tenantOf), room).map((misfit) => {
-    const { reason, message } = refusalText(misfit);
+  return failedPredicates(podInfoOf(one), others.map(podInfoOf), room).map((misfit) => {
+    const { reason, message } = rejectionFor(misfit);
     return `${reason}: ${message}`;
   });
 }
 
-t.test('admission: what a node lacks is named with its figures', async (t) => {
-  const others = [pod('x', { cpu: '1500m', memory: '512Mi' })];
-  t.same(texts(pod('p', { cpu: '500m', memory: '512Mi' }), others), []);
-  t.same(texts(pod('p', { memory: '513Mi', cpu: '501m' }), others), [
-    "OutOfcpu: Node didn't have enough resource: cpu, requested: 501, used: 1500, capacity: 2000",
-    "OutOfmemory: Node didn't have enough resource: memory, requested: 537919488, used: 536870912, capacity: 1073741824",
-  ]);
-  t.same(texts(pod('p'), [pod('x'), pod('y'), pod('z')]), [
-    "OutOfpods: Node didn't have enough resource: pods, requested: 1, used: 3, capacity: 3",
-  ]);
-  t.same(texts(pod('p', { 'ephemeral-storage': '1' })), [
-    "OutOfephemeral-storage: Node didn't have enough resource: ephemeral-storage, requested: 1, used: 0, capacity: 0",
-  ]);
-  t.same(texts(pod('p', { 'example.com/gpu': '1' })), [], "the cluster's, not the node's");
-});
-
 t.test(
-  'admission: before the API has shown the node, what is not known refuses nobody',
+  'admission: an insufficient resource is reported with requested, used and capacity',
   async (t) => {
-    const room = { node: undefined, allocatable: requestsOf(readAmounts({ cpu: '2' })) };
-    const misfits = (requests: Resources) => {
-      const spec = { nodeSelector: { disk: 'slow' } };
-      return misfitsOf(tenantOf(pod('p', requests, spec)), [], room).map(refusalText);
-    };
-    t.same(misfits({ cpu: '1', 'ephemeral-storage': '1Gi', memory: '1Gi' }), []);
-    t.match(misfits({ cpu: '3' }), [{ reason: 'OutOfcpu' }]);
+    const others = [pod('x', { cpu: '1500m', memory: '512Mi' })];
+    t.same(texts(pod('p', { cpu: '500m', memory: '512Mi' }), others), []);
+    t.same(texts(pod('p', { memory: '513Mi', cpu: '501m' }), others), [
+      "OutOfcpu: Node didn't have enough resource: cpu, requested: 501, used: 1500, capacity: 2000",
+      "OutOfmemory: Node didn't have enough resource: memory, requested: 537919488, used: 536870912, capacity: 1073741824",
+    ]);
+    t.same(texts(pod('p'), [pod('x'), pod('y'), pod('z')]), [
+      "OutOfpods: Node didn't have enough resource: pods, requested: 1, used: 3, capacity: 3",
+    ]);
+    t.same(texts(pod('p', { 'ephemeral-storage': '1' })), [
+      "OutOfephemeral-storage: Node didn't have enough resource: ephemeral-storage, requested: 1, used: 0, capacity: 0",
+    ]);
+    t.same(texts(pod('p', { 'example.com/gpu': '1' })), [], "the cluster's, not the node's");
   },
 );
 
-t.test('admission: labels, host ports and taints refuse by their plugins', async (t) => {
+t.test('admission: without the Node object, only the local allocatable is checked', async (t) => {
+  const room = { node: undefined, allocatable: requestsOf(readAmounts({ cpu: '2' })) };
+  const misfits = (requests: Resources) => {
+    const spec = { nodeSelector: { disk: 'slow' } };
+    return failedPredicates(podInfoOf(pod('p', requests, spec)), [], room).map(rejectionFor);
+  };
+  t.same(misfits({ cpu: '1', 'ephemeral-storage': '1Gi', memory: '1Gi' }), []);
+  t.match(misfits({ cpu: '3' }), [{ reason: 'OutOfcpu' }]);
+});
+
+t.test('admission: NodeAffinity, NodePorts and TaintToleration reject a pod', async (t) => {
   t.same(texts(pod('p', {}, { nodeSelector: { disk: 'fast' } })), []);
   t.same(texts(pod('p', {}, { nodeSelector: { disk: 'slow' } })), [
     "NodeAffinity: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
@@ -86,7 +89,7 @@ t.test('admission: labels, host ports and taints refuse by their plugins', async
   t.same(texts(fixed, [], tainted('NoExecute')), [], 'a static pod runs all the same');
 });
 
-t.test('preemption: as few pods as will do make way, those that promise least first', async (t) => {
+t.test('preemption: picks the fewest victims, lowest QoS class first', async (t) => {
   const critical = pod('critical', { memory: '300Mi' }, { priority: 2_000_000_000 });
   const full = (memory: string): Partial<Pod['spec']> => {
     const resources = { requests: { cpu: '1', memory }, limits: { cpu: '1', memory } };
@@ -98,11 +101,11 @@ t.test('preemption: as few pods as will do make way, those that promise least fi
     pod('large', { memory: '400Mi' }),
     pod('guaranteed', {}, full('400Mi')),
     pod('spared', { memory: '900Mi' }, { priority: 2_000_001_000 }),
-  ].map(tenantOf);
+  ].map(podInfoOf);
   const ended = (missing: string) => {
     const requested = requestsOf(readAmounts({ memory: missing })).get('memory') ?? 0;
     const lack = { kind: 'resource', name: 'memory', requested, used: 0, capacity: 0 } as const;
-    return preemptedFor(critical, others, [lack])?.map((tenant) => tenant.pod.metadata.name);
+    return selectVictims(critical, others, [lack])?.map((tenant) => tenant.pod.metadata.name);
   };
   t.same(ended('50Mi'), ['small'], 'the smaller of two that are enough');
   t.same(ended('300Mi'), ['large']);
@@ -110,6 +113,6 @@ t.test('preemption: as few pods as will do make way, those that promise least fi
   t.same(ended('600Mi'), ['large', 'guaranteed']);
   t.equal(ended('1Gi'), undefined, 'critical ones do not make way for their like');
   const place = { kind: 'resource', name: 'pods', requested: 1, used: 3, capacity: 3 } as const;
-  const [first] = preemptedFor(critical, others, [place]) ?? [];
+  const [first] = selectVictims(critical, others, [place]) ?? [];
   t.equal(first?.pod.metadata.name, 'best-effort', 'every pod gives back a place');
 });

@@ -1,4 +1,4 @@
-/** Pods that name their node, on the whole agent with the in-memory runtime. */
+/** Kubelet admission on the whole agent, with the in-memory runtime. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ async function label(node: TestNode, disk: string): Promise<void> {
   await node.client.patch('Node', { name: NODE }, { type: 'merge', body });
 }
 
-t.test('admission: what does not fit fails with the reason, and runs nothing', async (t) => {
+t.test('admission: a rejected pod is Failed and starts no container', async (t) => {
   const w = await world(t);
   await w.node.run('greedy', asking('5000'));
   const pod = await w.node.podUntil('greedy', 'fails', hasFailed);
@@ -40,7 +40,7 @@ t.test('admission: what does not fit fails with the reason, and runs nothing', a
   t.same(await containersOf(w, 'greedy'), []);
 });
 
-t.test('admission: a host port is free as soon as its pod is over', async (t) => {
+t.test('admission: a terminal pod releases its hostPort', async (t) => {
   const { node } = await world(t);
   await node.run('first', onPort(8080));
   await node.podUntil('first', 'is ready', isReady);
@@ -59,7 +59,7 @@ t.test('admission: a host port is free as soon as its pod is over', async (t) =>
   t.ok(await node.podUntil('fourth', 'is ready', isReady));
 });
 
-t.test('admission: the labels of the node count when a pod comes and at a restart', async (t) => {
+t.test('admission: node labels are checked on arrival and after a restart', async (t) => {
   const { node } = await world(t);
   const fast = { containers: [sleeper], nodeSelector: { disk: 'fast' } };
   await node.run('early', fast);
@@ -78,7 +78,7 @@ t.test('admission: the labels of the node count when a pod comes and at a restar
   t.same(kept?.status?.containerStatuses, other?.status?.containerStatuses);
 });
 
-t.test('admission: who was here keeps its place at a restart', async (t) => {
+t.test('admission: older pods are readmitted first after a restart', async (t) => {
   const { node } = await world(t);
   await node.run('here', onPort(9090));
   await node.podUntil('here', 'is ready', isReady);
@@ -90,8 +90,8 @@ t.test('admission: who was here keeps its place at a restart', async (t) => {
   t.ok(isReady(await node.pod('here')));
 });
 
-t.test('admission: a static pod makes others end for the room that it needs', async (t) => {
-  // A directory that comes later is found only by the next look at it.
+t.test('admission: a static pod preempts other pods', async (t) => {
+  // A directory created later would be found only by the periodic scan.
   const prepare = (root: string) => mkdir(join(root, 'manifests'), { recursive: true });
   const { node } = await world(t, { prepare });
   await node.run('modest', asking('1m'));

@@ -38,7 +38,7 @@ async function disk(t: Test) {
 }
 
 t.test(
-  'checkpoints: a pod comes back with its Secrets, which are readable in no file',
+  'checkpoints: a pod is restored with its Secrets, which are encrypted on disk',
   async (t) => {
     const { at, files } = await disk(t);
     await at().save(pod, objects);
@@ -51,7 +51,7 @@ t.test(
 );
 
 t.test(
-  'checkpoints: a pod that an earlier version saved in plain is read, and sealed',
+  'checkpoints: a plaintext checkpoint of an earlier version is read and encrypted',
   async (t) => {
     const { root, at, files } = await disk(t);
     await mkdir(join(root, 'pods/u1'), { recursive: true });

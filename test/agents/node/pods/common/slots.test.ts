@@ -1,4 +1,4 @@
-/** The bound on starts at once, and what keeps it from becoming a jam. */
+/** The semaphore for concurrent starts. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
@@ -20,7 +20,7 @@ function work(): { run: () => Promise<void>; end: () => void; started: () => boo
   return { run, end, started: () => started };
 }
 
-t.test('slots: no more run at once than there are, the rest in order', async (t) => {
+t.test('slots: concurrency is limited and waiters run in order', async (t) => {
   const slots = new Slots(new VirtualClock(), { slotsMax: 2 });
   const works = [work(), work(), work(), work()];
   const all = works.map(({ run }) => slots.run(run, signal));
@@ -39,7 +39,7 @@ t.test('slots: no more run at once than there are, the rest in order', async (t)
   await Promise.all(all);
 });
 
-t.test('slots: one that hangs gives its place away and returns nothing twice', async (t) => {
+t.test('slots: a hung holder releases its slot exactly once', async (t) => {
   const clock = new VirtualClock();
   const slots = new Slots(clock, { slotsMax: 1, heldMsMax: 1_000 });
   const [hung, second, third] = [work(), work(), work()];
@@ -60,7 +60,7 @@ t.test('slots: one that hangs gives its place away and returns nothing twice', a
   await last;
 });
 
-t.test('slots: whoever stops waiting leaves the line', async (t) => {
+t.test('slots: an aborted waiter leaves the queue', async (t) => {
   const slots = new Slots(new VirtualClock(), { slotsMax: 1 });
   const [first, second, third] = [work(), work(), work()];
   const running = slots.run(first.run, signal);

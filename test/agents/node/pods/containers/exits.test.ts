@@ -1,13 +1,13 @@
 import t from 'tap';
 import { NO_CONTROL_GROUPS } from '../../../../../agents/node/pods/cgroups/no-groups.ts';
-import { ranOutOfMemory } from '../../../../../agents/node/pods/containers/exits.ts';
+import { wasOomKilled } from '../../../../../agents/node/pods/containers/exits.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
 
 const { signal } = new AbortController();
 
-/** A container that got SIGKILL; the runtime says why at the `flaggedAt`-th look, if ever. */
+/** A container that got SIGKILL; OOMKilled is set from inspection number `flaggedAt` on. */
 function killed({ flaggedAt = Infinity, kills }: { flaggedAt?: number; kills?: number }) {
   const clock = new VirtualClock();
   let looks = 0;
@@ -31,7 +31,7 @@ function killed({ flaggedAt = Infinity, kills }: { flaggedAt?: number; kills?: n
   const groups = { ...NO_CONTROL_GROUPS, oomKills: async () => kills };
   const ask = async (change: Partial<ContainerInspection> = {}, stopped = false) => {
     const end = { info: { ...info, ...change }, stopped };
-    const answer = ranOutOfMemory({ clock, runtime, groups }, 'pod', end, signal);
+    const answer = wasOomKilled({ clock, runtime, groups }, 'pod', end, signal);
     let over = false;
     void answer.finally(() => {
       over = true;
@@ -45,7 +45,7 @@ function killed({ flaggedAt = Infinity, kills }: { flaggedAt?: number; kills?: n
   return { ask, looks: () => looks };
 }
 
-t.test('out of memory: the flag of the runtime is believed, at once or late', async (t) => {
+t.test('OOMKilled: the runtime’s flag counts even if it is set late', async (t) => {
   t.equal(await killed({ flaggedAt: 0 }).ask(), true);
   t.equal(await killed({ flaggedAt: 3 }).ask(), true, 'told a moment after the end');
   const never = killed({});
@@ -61,7 +61,7 @@ t.test("out of memory: the group's count decides where there is one", async (t) 
   t.equal(counted.looks() + other.looks(), 0, 'nobody waits');
 });
 
-t.test('out of memory: other ends are not looked into', async (t) => {
+t.test('OOMKilled: other exits are not polled', async (t) => {
   const container = killed({ flaggedAt: 1 });
   t.equal(await container.ask({}, true), false, 'this node ended it');
   t.equal(await container.ask({ exitCode: 1 }), false);

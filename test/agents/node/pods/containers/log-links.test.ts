@@ -12,61 +12,58 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const never = new AbortController().signal;
 
-t.test(
-  'log links: logs have the names that shippers read, while their containers exist',
-  async (t) => {
-    const directory = await mkdtemp(`${tmpdir()}/skein-log-links-`);
-    t.teardown(() => rm(directory, { recursive: true }));
-    const root = `${directory}/log`;
-    const containers = new Map<string, ContainerSummary>();
-    const links = new LogLinks(
-      {
-        clock: systemClock,
-        log: silentLogger,
-        runtime: {
-          list: async () => [...containers.values()],
-          inspect: async (id) =>
-            ({ id, kept: { logPath: `${directory}/${id}` } }) as ContainerInspection,
-        },
+t.test('log links: the symlinks in /var/log exist as long as their containers', async (t) => {
+  const directory = await mkdtemp(`${tmpdir()}/skein-log-links-`);
+  t.teardown(() => rm(directory, { recursive: true }));
+  const root = `${directory}/log`;
+  const containers = new Map<string, ContainerSummary>();
+  const links = new LogLinks(
+    {
+      clock: systemClock,
+      log: silentLogger,
+      runtime: {
+        list: async () => [...containers.values()],
+        inspect: async (id) =>
+          ({ id, kept: { logPath: `${directory}/${id}` } }) as ContainerInspection,
       },
-      root,
-    );
-    const start = async (letter: string, kind: Record<string, string>) => {
-      const id = letter.repeat(64);
-      const labels = {
-        [LABEL.podUid]: 'uid',
-        [LABEL.podName]: 'web',
-        [LABEL.podNamespace]: 'default',
-        ...kind,
-      };
-      await writeFile(`${directory}/${id}`, `log of ${letter}`);
-      containers.set(id, { id, labels, state: 'running', createdAtMs: 0 });
-      return { id, labels };
+    },
+    root,
+  );
+  const start = async (letter: string, kind: Record<string, string>) => {
+    const id = letter.repeat(64);
+    const labels = {
+      [LABEL.podUid]: 'uid',
+      [LABEL.podName]: 'web',
+      [LABEL.podNamespace]: 'default',
+      ...kind,
     };
-    const app = { [LABEL.container]: 'app', [LABEL.restartCount]: '0' };
-    const first = await start('a', app);
-    links.heard({ kind: 'started', ...first }, never);
-    links.heard({ kind: 'started', ...(await start('b', { [LABEL.type]: TYPE_SANDBOX })) }, never);
-    await links.settled();
-    const flat = (letter: string) => `web_default_app-${letter.repeat(64)}.log`;
-    t.same(await readdir(`${root}/containers`), [flat('a')]);
-    t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
-    t.equal(await readFile(`${root}/pods/default_web_uid/app/0.log`, 'utf8'), 'log of a');
-    links.heard({ kind: 'removed', ...first }, never);
-    await links.settled();
-    t.same(await readdir(`${root}/containers`), []);
-    t.same(await readdir(`${root}/pods`), []);
+    await writeFile(`${directory}/${id}`, `log of ${letter}`);
+    containers.set(id, { id, labels, state: 'running', createdAtMs: 0 });
+    return { id, labels };
+  };
+  const app = { [LABEL.container]: 'app', [LABEL.restartCount]: '0' };
+  const first = await start('a', app);
+  links.onEvent({ kind: 'started', ...first }, never);
+  links.onEvent({ kind: 'started', ...(await start('b', { [LABEL.type]: TYPE_SANDBOX })) }, never);
+  await links.drained();
+  const flat = (letter: string) => `web_default_app-${letter.repeat(64)}.log`;
+  t.same(await readdir(`${root}/containers`), [flat('a')]);
+  t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
+  t.equal(await readFile(`${root}/pods/default_web_uid/app/0.log`, 'utf8'), 'log of a');
+  links.onEvent({ kind: 'removed', ...first }, never);
+  await links.drained();
+  t.same(await readdir(`${root}/containers`), []);
+  t.same(await readdir(`${root}/pods`), []);
 
-    // Missed meanwhile: one that began, and one that went.
-    links.heard({ kind: 'started', ...first }, never);
-    await links.settled();
-    containers.delete(first.id);
-    await start('c', { ...app, [LABEL.restartCount]: '1' });
-    await mkdir(`${root}/containers`, { recursive: true });
-    await writeFile(`${root}/containers/of-somebody-else.log`, '');
-    links.compare('any', never);
-    await links.settled();
-    t.same(await readdir(`${root}/containers`), ['of-somebody-else.log', flat('c')]);
-    t.same(await readdir(`${root}/pods/default_web_uid/app`), ['1.log']);
-  },
-);
+  // Two missed events: a start and a removal.
+  links.onEvent({ kind: 'started', ...first }, never);
+  await links.drained();
+  containers.delete(first.id);
+  await start('c', { ...app, [LABEL.restartCount]: '1' });
+  await mkdir(`${root}/containers`, { recursive: true });
+  await writeFile(`${root}/containers/of-somebody-else.log`, '');
+  links.resync('any', never);
+  await links.drained();
+  t.same(await readdir(`${root}/containers`), ['of-somebody-else.log', flat('c')]);
+  t.same(await readdir(`${root}/pods/default_web_uid/app`), ['1.log']);
+});

@@ -1,4 +1,4 @@
-/** The life of pods on a real Docker daemon: what changes under them, what hangs, and the namespaces they live in. */
+/** The pod lifecycle on a real Docker daemon: outside interference, hung shims and namespaces. */
 
 import { mkdir, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,14 +28,14 @@ const node = await TestNode.start({
 t.teardown(() => node.stop());
 
 const sleeper = shell('trap "exit 0" TERM; sleep 1000 & wait');
-/** A daemon beside other work takes its time. */
+/** A loaded daemon is slow. */
 const PATIENCE_MS = 60_000;
 const terminationGracePeriodSeconds = 1;
 const PAUSED = 'Container paused was paused outside of the cluster, it is resumed';
 const PORTS = 'net.ipv4.ip_local_port_range';
 const wasRestarted = (pod: Pod | undefined) => isReady(pod) && restarts(pod) > 0;
 
-/** The process that stands between the daemon and one container. */
+/** The containerd shim of a container. */
 async function shimOf(id: string): Promise<number> {
   for (const entry of await readdir('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
@@ -71,7 +71,7 @@ t.test('while the daemon runs', async (t) => {
     t.equal(await node.eventUntil('by-hand', 'Paused'), PAUSED);
   });
 
-  t.test('pods: a container whose shim hangs holds up nobody else', async (t) => {
+  t.test('pods: a hung shim does not block other pods', async (t) => {
     const exec = { exec: { command: ['true'] }, periodSeconds: 1, timeoutSeconds: 5 };
     const hanging = { ...sleeper, livenessProbe: exec, readinessProbe: exec };
     await node.run('hanging', { containers: [hanging], terminationGracePeriodSeconds });
@@ -97,7 +97,7 @@ t.test('while the daemon runs', async (t) => {
     await node.podUntil('hanging', 'is gone', isGone, PATIENCE_MS);
   });
 
-  t.test('pods: they see the namespaces of the node that they ask for', async (t) => {
+  t.test('pods: host namespaces are shared on request', async (t) => {
     const look = ['sh', '-c', 'ls -l /proc/self/ns; hostname'];
     const shares = { hostPID: true, hostIPC: true, hostNetwork: true };
     const spec = { containers: [sleeper], terminationGracePeriodSeconds };
@@ -147,7 +147,7 @@ t.test('while the daemon runs', async (t) => {
     t.ok(isReady(pod), 'and goes on');
   });
 
-  t.test('static pods: one runs from its file until that is gone', async (t) => {
+  t.test('static pods: a pod runs until its manifest is removed', async (t) => {
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'static' } };
     const spec = { containers: [sleeper], terminationGracePeriodSeconds };
     const file = join(manifests, 'static.json');
@@ -160,7 +160,7 @@ t.test('while the daemon runs', async (t) => {
   });
 });
 
-t.test('pods: after a restart of the daemon each was restarted once', async (t) => {
+t.test('pods: a restart of the daemon counts as one container restart', async (t) => {
   const names = ['one', 'two', 'three'];
   const spec = { containers: [sleeper], terminationGracePeriodSeconds };
   for (const name of names) await node.run(name, spec);
@@ -173,7 +173,7 @@ t.test('pods: after a restart of the daemon each was restarted once', async (t) 
   t.equal(node.agent.runtimeProblem(), undefined);
 });
 
-t.test('pods: nothing is left of them', async () => {
+t.test('pods: deleted pods leave nothing behind', async () => {
   const { items } = await node.client.list('Pod');
   for (const { metadata } of items) await remove(node, metadata.name);
   await until('every container is removed', 40_000, async () => {

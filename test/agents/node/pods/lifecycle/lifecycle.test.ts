@@ -1,4 +1,4 @@
-/** The life of a pod on the whole agent, with the in-memory runtime: order, hooks, probes, and how it ends. */
+/** The pod lifecycle on the in-memory runtime: start order, hooks, probes and termination. */
 
 import { createServer as createHttp } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -22,7 +22,7 @@ t.jobs = 16;
 const alive = setInterval(() => {}, 1_000);
 t.teardown(() => clearInterval(alive));
 
-t.test('pods: the active deadline fails a pod that runs too long', async (t) => {
+t.test('pods: exceeding activeDeadlineSeconds fails the pod', async (t) => {
   const { node } = await world(t);
   await node.run('late', { containers: [sleeper], activeDeadlineSeconds: 1 });
   const failed = (pod: Pod | undefined) => pod?.status?.phase === 'Failed';
@@ -54,7 +54,7 @@ t.test('pods: forbidden sysctls fail the pod before anything runs', async (t) =>
   t.same(await containersOf(w, 'sysctl'), []);
 });
 
-t.test('pods: a container that cannot be stopped is tried again until it is', async (t) => {
+t.test('pods: a failed stop is retried until it succeeds', async (t) => {
   const { node, runtime } = await world(t);
   await node.run('stubborn', { containers: [sleeper] });
   await node.podUntil('stubborn', 'is ready', isReady);
@@ -66,7 +66,7 @@ t.test('pods: a container that cannot be stopped is tried again until it is', as
   await node.podUntil('stubborn', 'is gone', isGone);
 });
 
-t.test('pods: what may not restart is Failed after the runtime lost it', async (t) => {
+t.test('pods: with restartPolicy Never, a lost container fails the pod', async (t) => {
   const { node, runtime } = await world(t);
   await node.run('once', { restartPolicy: 'Never', containers: [sleeper] });
   await node.podUntil('once', 'is ready', isReady);
@@ -94,7 +94,7 @@ t.test('pods: a changed image replaces the container', async (t) => {
   );
 });
 
-t.test('pods: sidecars run beside the main container and end after it', async (t) => {
+t.test('pods: sidecars run beside the main container and stop after it', async (t) => {
   const { node } = await world(t);
   await node.run('job', {
     restartPolicy: 'Never',
@@ -105,7 +105,7 @@ t.test('pods: sidecars run beside the main container and end after it', async (t
   t.ok(pod?.status?.initContainerStatuses?.[0]?.state?.terminated);
 });
 
-t.test('pods: readiness is asked for until a container has ended, health is not', async (t) => {
+t.test('pods: readiness probes continue during termination, liveness probes do not', async (t) => {
   const { node, runtime } = await world(t);
   const failing = { exec: { command: ['false'] }, periodSeconds: 1, failureThreshold: 1 };
   const passing = { ...failing, exec: { command: ['true'] } };
@@ -123,10 +123,10 @@ t.test('pods: readiness is asked for until a container has ended, health is not'
   await node.podUntil('leaving', 'is gone', isGone);
 });
 
-t.test('pods: a sidecar’s hook runs with those of the others, its end waits', async (t) => {
+t.test('pods: a sidecar runs preStop with the others but stops last', async (t) => {
   const w = await world(t);
   const { node } = w;
-  // Each hook is answered when both have asked.
+  // Each hook gets its response once both have arrived.
   const asked: (() => void)[] = [];
   const seen: unknown[] = [];
   const server = createHttp((request, response) => {
@@ -177,7 +177,7 @@ t.test('pods: a startup probe holds the other probes back', async (t) => {
   await node.podUntil('slow', 'is ready', isReady);
 });
 
-t.test('pods: a container that somebody froze goes on', async (t) => {
+t.test('pods: a paused container is unpaused', async (t) => {
   const w = await world(t);
   const { node, runtime } = w;
   await node.run('frozen', { containers: [sleeper] });
@@ -194,7 +194,7 @@ t.test('pods: a container that somebody froze goes on', async (t) => {
   t.equal(restarts(await node.pod('frozen')), 0);
 });
 
-t.test('pods: the runtime is that of the pod’s class', async (t) => {
+t.test('pods: runtimeClassName selects the runtime handler', async (t) => {
   const { node } = await world(t);
   for (const [name, handler] of [
     ['usual', 'runc'],
@@ -212,7 +212,7 @@ t.test('pods: the runtime is that of the pod’s class', async (t) => {
   t.equal((await node.pod('strange'))?.status?.phase, 'Pending');
 });
 
-t.test('pods: one that asks for users of its own does not run with the host’s', async (t) => {
+t.test('pods: a pod with hostUsers false does not run', async (t) => {
   const w = await world(t);
   await w.node.run('own', { containers: [sleeper], hostUsers: false });
   t.match(
@@ -222,7 +222,7 @@ t.test('pods: one that asks for users of its own does not run with the host’s'
   t.same(await containersOf(w, 'own'), []);
 });
 
-t.test('pods: a full host name that is too long is refused', async (t) => {
+t.test('pods: setHostnameAsFQDN fails for an FQDN that is too long', async (t) => {
   const { node } = await world(t);
   const spec = { setHostnameAsFQDN: true, subdomain: 'a'.repeat(40), containers: [sleeper] };
   await node.run('long-name', spec);
@@ -232,7 +232,7 @@ t.test('pods: a full host name that is too long is refused', async (t) => {
   );
 });
 
-t.test('pods: a probe may give its container less time to end than the pod has', async (t) => {
+t.test('pods: a probe’s terminationGracePeriodSeconds overrides the pod’s', async (t) => {
   const { node } = await world(t);
   const livenessProbe = {
     exec: { command: ['false'] },
@@ -240,7 +240,7 @@ t.test('pods: a probe may give its container less time to end than the pod has',
     failureThreshold: 1,
     terminationGracePeriodSeconds: 1,
   };
-  // It does not heed the stop signal: only the end of the grace ends it.
+  // The container ignores SIGTERM, so it runs until the grace period ends.
   await node.run('stubborn', {
     terminationGracePeriodSeconds: 600,
     containers: [{ ...shell('sleep 10000'), livenessProbe }],
@@ -254,7 +254,7 @@ t.test('pods: a probe may give its container less time to end than the pod has',
   );
 });
 
-t.test('pods: a container restarts by its own rules, the pod ends when none does', async (t) => {
+t.test('pods: restartPolicyRules restart a container until none matches', async (t) => {
   const { node, runtime } = await world(t);
   const restartPolicyRules = [{ action: 'Restart', exitCodes: { operator: 'In', values: [42] } }];
   const worker = { ...sleeper, restartPolicy: 'Never', restartPolicyRules };
@@ -268,7 +268,7 @@ t.test('pods: a container restarts by its own rules, the pod ends when none does
   t.equal(restarts(await node.pod('worker')), 1);
 });
 
-t.test('pods: a readiness gate that others open makes the pod ready', async (t) => {
+t.test('pods: a readiness gate set to True makes the pod Ready', async (t) => {
   const { node } = await world(t);
   const conditionType = 'example.com/warm';
   await node.run('gated', { containers: [sleeper], readinessGates: [{ conditionType }] });
@@ -288,7 +288,7 @@ t.test('pods: a readiness gate that others open makes the pod ready', async (t) 
   t.equal(of(open, conditionType)?.status, 'True', 'which stays theirs');
 });
 
-t.test('pods: a sidecar that has started is ready when its own probe says so', async (t) => {
+t.test('pods: a started sidecar is ready once its readiness probe passes', async (t) => {
   const { node } = await world(t);
   const probe = (command: string) => ({ exec: { command: [command] }, periodSeconds: 1 });
   const proxy = { ...sleeper, name: 'proxy', restartPolicy: 'Always' };
@@ -302,7 +302,7 @@ t.test('pods: a sidecar that has started is ready when its own probe says so', a
   t.notOk(isReady(pod));
 });
 
-t.test('pods: of the runs of a container the latest two are kept', async (t) => {
+t.test('pods: the latest two runs of a container are kept', async (t) => {
   const w = await world(t);
   await w.node.run('often', { containers: [sleeper] });
   let pod = await w.node.podUntil('often', 'is ready', isReady);
@@ -319,7 +319,7 @@ t.test('pods: of the runs of a container the latest two are kept', async (t) => 
 
 t.test('pods: a probe that changes nothing computes no status', async (t) => {
   let statuses = 0;
-  // Every status tells the addresses of the node; others read them as well.
+  // Computing a status reads hostIPs, but so does other code.
   const hostIPs = new Proxy(['192.0.2.1'], {
     get(target, name) {
       if (name === 'map' && new Error().stack?.includes('statusOf')) statuses++;
@@ -342,7 +342,7 @@ t.test('pods: a probe that changes nothing computes no status', async (t) => {
     const before = probes;
     await until(`${more} more probes`, 20_000, async () => probes >= before + more);
   };
-  // What the last write brings back is compared once more.
+  // The watch event of the last write causes one more comparison.
   await probed(2);
   t.ok(statuses > 0);
   const before = statuses;

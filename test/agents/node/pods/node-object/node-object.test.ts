@@ -1,4 +1,4 @@
-/** What a node says of its resources. */
+/** The Node's capacity and allocatable. */
 
 import t from 'tap';
 import {
@@ -8,7 +8,7 @@ import {
 } from '../../../../../agents/node/pods/node-object/allocatable.ts';
 import type { NodeFacts } from '../../../../../agents/node/pods/node-object/facts.ts';
 import {
-  type NodeSight,
+  type NodeObservation,
   nodeStatus,
   nodeStatusPatch,
 } from '../../../../../agents/node/pods/node-object/node-object.ts';
@@ -36,46 +36,43 @@ const RESERVED = {
   eviction: { memory: '512Mi', 'ephemeral-storage': '10Gi' },
 };
 const IDENTITY = { nodeName: 'n', hostIPs: ['192.0.2.1'], version: 'v1', reserved: RESERVED };
-const SIGHT: NodeSight = {
+const SIGHT: NodeObservation = {
   facts: FACTS,
   runtimeVersion: 'docker://1',
   images: [],
   pressures: [],
 };
 
-t.test(
-  'node: pods get the capacity without what is reserved, huge pages not as memory',
-  async (t) => {
-    t.same(writeAmounts(allocatableOf(capacityOf(FACTS), RESERVED)), {
-      cpu: '3500m',
-      memory: '5Gi',
-      pods: '110',
-      'ephemeral-storage': '90Gi',
-      'hugepages-1Gi': '0',
-      'hugepages-2Mi': '1Gi',
-    });
-    const greedy = { ...RESERVED, kubeReserved: { memory: '1Ti' } };
-    t.equal(writeAmounts(allocatableOf(capacityOf(FACTS), greedy))['memory'], '0');
-    t.same(nodeGroupLimits(FACTS, RESERVED), {
-      cpuShares: 3584,
-      memoryBytes: 5.5 * GIB,
-      pidsMax: 32_000,
-    });
-  },
-);
+t.test('node: allocatable is capacity minus reservations and huge pages', async (t) => {
+  t.same(writeAmounts(allocatableOf(capacityOf(FACTS), RESERVED)), {
+    cpu: '3500m',
+    memory: '5Gi',
+    pods: '110',
+    'ephemeral-storage': '90Gi',
+    'hugepages-1Gi': '0',
+    'hugepages-2Mi': '1Gi',
+  });
+  const greedy = { ...RESERVED, kubeReserved: { memory: '1Ti' } };
+  t.equal(writeAmounts(allocatableOf(capacityOf(FACTS), greedy))['memory'], '0');
+  t.same(nodeGroupLimits(FACTS, RESERVED), {
+    cpuShares: 3584,
+    memoryBytes: 5.5 * GIB,
+    pidsMax: 32_000,
+  });
+});
 
-t.test('node: resources that someone gave it by hand stay, and can be used', async (t) => {
+t.test('node: extended resources are kept and become allocatable', async (t) => {
   const nowMs = Date.parse('2030-01-01T00:00:00Z');
   const first = nodeStatus(IDENTITY, SIGHT, { previous: undefined, nowMs });
-  const shown = { ...first, capacity: { ...first.capacity, 'example.com/dongle': '3' } };
-  const wanted = nodeStatus(IDENTITY, SIGHT, { shown, previous: shown, nowMs });
-  t.match(nodeStatusPatch(shown, wanted), {
+  const current = { ...first, capacity: { ...first.capacity, 'example.com/dongle': '3' } };
+  const desired = nodeStatus(IDENTITY, SIGHT, { current, previous: current, nowMs });
+  t.match(nodeStatusPatch(current, desired), {
     status: { allocatable: { 'example.com/dongle': '3', memory: '5Gi' } },
   });
-  t.equal(nodeStatusPatch({ ...shown, allocatable: wanted.allocatable }, wanted), undefined);
+  t.equal(nodeStatusPatch({ ...current, allocatable: desired.allocatable }, desired), undefined);
 
-  const taken = { ...first, allocatable: wanted.allocatable };
-  const without = nodeStatus(IDENTITY, SIGHT, { shown: taken, previous: taken, nowMs });
+  const taken = { ...first, allocatable: desired.allocatable };
+  const without = nodeStatus(IDENTITY, SIGHT, { current: taken, previous: taken, nowMs });
   const patch = nodeStatusPatch(taken, without) as { status: { allocatable: object } };
   t.strictSame(patch.status.allocatable, { ...first.allocatable, 'example.com/dongle': null });
 });

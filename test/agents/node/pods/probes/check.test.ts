@@ -58,7 +58,7 @@ const httpPort = await listen(
     return response.writeHead(503).end();
   }),
 );
-/** A port at which nobody listens. */
+/** A closed port. */
 const deadPort = await new Promise<number>((resolve) => {
   const server = createTcp().listen(0, '127.0.0.1', () => {
     const { port } = server.address() as AddressInfo;
@@ -81,7 +81,7 @@ t.test(
   },
 );
 
-t.test('probes: HTTP sends the headers asked for and finds ports by name', async (t) => {
+t.test('probes: HTTP sends httpHeaders and resolves named ports', async (t) => {
   seen.length = 0;
   const httpHeaders = [
     { name: 'X-Extra', value: 'a' },
@@ -91,7 +91,7 @@ t.test('probes: HTTP sends the headers asked for and finds ports by name', async
   t.same(seen, [{ path: '/ok', agent: 'kube-probe/1.32', extra: 'a', host: 'example' }]);
 });
 
-t.test('probes: HTTPS does not ask whose the certificate is', async (t) => {
+t.test('probes: HTTPS does not verify the certificate', async (t) => {
   const authority = await createAuthority();
   const own = await issueServing(authority, { nodeName: 'pod', addresses: [] });
   const server = createHttps({ cert: own.certificatePem, key: own.keyPem }, (request, response) =>
@@ -104,7 +104,7 @@ t.test('probes: HTTPS does not ask whose the certificate is', async (t) => {
   t.match(await probe({ httpGet: { port, scheme: 'HTTP' } }), { kind: 'failure' });
 });
 
-t.test('probes: nobody listening and a silent server fail in upstream’s words', async (t) => {
+t.test('probes: a refused connection and a timeout have upstream’s messages', async (t) => {
   t.match(await probe({ httpGet: { path: '/', port: deadPort } }), {
     kind: 'failure',
     message: `Get "http://127.0.0.1:${deadPort}/": dial tcp 127.0.0.1:${deadPort}: connect: connection refused`,
@@ -123,7 +123,7 @@ t.test('probes: TCP needs an open port and no more', async (t) => {
   });
 });
 
-t.test('probes: gRPC asks the health service', async (t) => {
+t.test('probes: gRPC calls the health service', async (t) => {
   const answers: Record<string, number> = { '': 1, db: 2 };
   const server = createHttp2();
   server.on('stream', (stream, headers) => {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import { Prober } from '../../../../../agents/node/pods/probes/prober.ts';
+import { countResult, NO_RESULTS } from '../../../../../agents/node/pods/probes/thresholds.ts';
 import type { PodMessage } from '../../../../../agents/node/pods/protocol.ts';
 import type { PodRecord } from '../../../../../agents/node/pods/record.ts';
 import type { ActorContext } from '../../../../../src/actors/types.ts';
@@ -40,4 +41,17 @@ t.test('probes: periods count from start to start, and a warning becomes an even
   t.same(recorded, [
     { type: 'Warning', reason: 'ProbeWarning', message: 'Readiness probe warning: redirected' },
   ]);
+});
+
+t.test('probes: thresholds count consecutive results', async (t) => {
+  const probe = { failureThreshold: 2, successThreshold: 2 };
+  let state = NO_RESULTS;
+  const verdicts = (
+    ['failure', 'failure', 'success', 'failure', 'success', 'success'] as const
+  ).map((result) => {
+    const counted = countResult(state, result, probe);
+    state = counted.state;
+    return counted.verdict;
+  });
+  t.same(verdicts, [undefined, 'failure', undefined, undefined, undefined, 'success']);
 });

@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import t from 'tap';
+import { isRegistryUnreachable } from '../../../../../agents/node/pods/runtime/docker-errors.ts';
 import { pullImage } from '../../../../../agents/node/pods/runtime/docker-pull.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 
@@ -60,3 +61,14 @@ t.test(
     t.match(await broken.outcome, { kind: 'unreachable', answered: true });
   },
 );
+
+t.test('images: an unreachable registry is distinguished from a refusal', async (t) => {
+  t.ok(isRegistryUnreachable('Get "https://r/v2/": dial tcp: lookup r: no such host'));
+  t.ok(
+    isRegistryUnreachable(
+      'net/http: request canceled (Client.Timeout exceeded while awaiting headers)',
+    ),
+  );
+  t.notOk(isRegistryUnreachable('pull access denied for x, repository does not exist'));
+  t.notOk(isRegistryUnreachable('manifest for x:1 not found: manifest unknown'));
+});

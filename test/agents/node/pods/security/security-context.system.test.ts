@@ -1,4 +1,4 @@
-/** Security contexts in real containers: what the kernel makes of them. */
+/** securityContext in real containers, as the kernel reports it. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ const node = await TestNode.start({
 });
 t.teardown(() => node.stop());
 await mkdir(join(node.root, 'seccomp'));
-/** Refuses to make directories, and allows all else. */
+/** A seccomp profile that denies only mkdir. */
 const NO_MKDIR = {
   defaultAction: 'SCMP_ACT_ALLOW',
   syscalls: [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO' }],
@@ -84,7 +84,7 @@ t.test('security', async (t) => {
     });
   }
 
-  t.test('security: a profile that is not on the node is named', async (t) => {
+  t.test('security: a missing Localhost profile is reported', async (t) => {
     await node.run('no-profile', spec('true', profile('Localhost', 'none.json')));
     const waits = (pod: Pod | undefined) =>
       pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason === 'CreateContainerError';

@@ -1,4 +1,4 @@
-/** Security contexts as the runtime gets them, and what a node cannot enforce. */
+/** securityContext as runtime options, and the settings that a node cannot enforce. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,10 +12,11 @@ import {
   seccompText,
 } from '../../../../../agents/node/pods/security/profiles.ts';
 import {
-  groupsRefusal,
-  podRefusal,
-  sandboxRefusal,
+  checkPodSupported,
   securityOf,
+  verifyGroupsPolicy,
+  verifyHostUsers,
+  verifyRunAsNonRoot,
 } from '../../../../../agents/node/pods/security/security-context.ts';
 import { pod } from '../support/records.ts';
 import { directory } from '../support/volumes.ts';
@@ -25,31 +26,28 @@ type Context = AnyContainer['securityContext'];
 const main = (securityContext: Context = {}): AnyContainer => ({ name: 'main', securityContext });
 const image = { imageUser: '' };
 
-t.test('security: what the container says wins over what its pod says', async (t) => {
+t.test('security: the container’s securityContext overrides the pod’s', async (t) => {
   const of = pod({ securityContext: { runAsUser: 1, runAsGroup: 2, supplementalGroups: [3] } });
   t.same(securityOf(of, main(), image), { user: '1:2', groups: ['3'] });
   t.same(securityOf(of, main({ runAsUser: 9 }), image), { user: '9:2', groups: ['3'] });
   t.same(securityOf(pod(), main({ runAsGroup: 5 }), { imageUser: 'www:www' }), { user: 'www:5' });
 });
 
-t.test(
-  'security: groups are those of the pod, its fsGroup and its volumes, once each',
-  async (t) => {
-    const of = pod({ securityContext: { fsGroup: 7, supplementalGroups: [7, 8] } });
-    const { groups } = securityOf(of, main(), { ...image, volumeGroups: [8, 9] });
-    t.strictSame(groups, ['7', '8', '9']);
-  },
-);
-
-t.test('security: strict groups are refused where the image would add its own', async (t) => {
-  const strict = (runAsGroup?: number): Pod =>
-    pod({ securityContext: { supplementalGroupsPolicy: 'Strict', runAsUser: 1, runAsGroup } });
-  t.match(groupsRefusal(strict(), main(), ''), /needs runAsGroup/);
-  t.equal(groupsRefusal(strict(2), main(), ''), undefined);
-  t.equal(groupsRefusal(pod(), main(), ''), undefined);
+t.test('security: groups combine supplementalGroups, fsGroup and volume GIDs', async (t) => {
+  const of = pod({ securityContext: { fsGroup: 7, supplementalGroups: [7, 8] } });
+  const { groups } = securityOf(of, main(), { ...image, volumeGroups: [8, 9] });
+  t.strictSame(groups, ['7', '8', '9']);
 });
 
-t.test('security: profiles come from fields, then from the annotations before them', async (t) => {
+t.test('security: supplementalGroupsPolicy Strict needs a group', async (t) => {
+  const strict = (runAsGroup?: number): Pod =>
+    pod({ securityContext: { supplementalGroupsPolicy: 'Strict', runAsUser: 1, runAsGroup } });
+  t.match(verifyGroupsPolicy(strict(), main(), ''), /needs runAsGroup/);
+  t.equal(verifyGroupsPolicy(strict(2), main(), ''), undefined);
+  t.equal(verifyGroupsPolicy(pod(), main(), ''), undefined);
+});
+
+t.test('security: profile fields override the deprecated annotations', async (t) => {
   const localhostProfile = 'audit.json';
   const cases: [of: Pod, spec: AnyContainer, seccomp: unknown, appArmor: unknown][] = [
     [pod(), main(), undefined, undefined],
@@ -86,7 +84,7 @@ t.test('security: profiles come from fields, then from the annotations before th
   }
 });
 
-t.test('security: no annotation sets free what Pod Security cannot see', async (t) => {
+t.test('security: an annotation cannot make a container unconfined', async (t) => {
   const annotations = {
     'seccomp.security.alpha.kubernetes.io/pod': 'unconfined',
     'container.apparmor.security.beta.kubernetes.io/main': 'unconfined',
@@ -97,18 +95,21 @@ t.test('security: no annotation sets free what Pod Security cannot see', async (
   of.spec.containers = [
     main({ appArmorProfile: { type: 'Localhost', localhostProfile: 'unconfined' } }),
   ];
-  t.match(podRefusal(of, { appArmor: true }), { reason: 'AppArmor', message: /names no profile/ });
+  t.match(checkPodSupported(of, { appArmor: true }), {
+    reason: 'AppArmor',
+    message: /names no profile/,
+  });
 });
 
-t.test('security: a pod that wants users of its own gets no sandbox with the host’s', async (t) => {
-  t.match(sandboxRefusal(pod({ hostUsers: false })), /^spec\.hostUsers: false is not supported/);
-  t.equal(sandboxRefusal(pod({ hostUsers: true })), undefined);
-  t.equal(sandboxRefusal(pod()), undefined);
+t.test('security: a pod with hostUsers false gets no sandbox', async (t) => {
+  t.match(verifyHostUsers(pod({ hostUsers: false })), /^spec\.hostUsers: false is not supported/);
+  t.equal(verifyHostUsers(pod({ hostUsers: true })), undefined);
+  t.equal(verifyHostUsers(pod()), undefined);
   const unmasked = securityOf(pod({ hostUsers: false }), main({ procMount: 'Unmasked' }), image);
   t.strictSame(unmasked, {}, 'one that has its sandbox from before sees no more of /proc');
 });
 
-t.test('security: seccomp profiles are read from the node’s directory alone', async (t) => {
+t.test('security: seccomp profiles are read only from the seccomp root', async (t) => {
   const root = await directory();
   await mkdir(join(root, 'seccomp/more'), { recursive: true });
   const at = join(root, 'seccomp');
@@ -124,19 +125,19 @@ t.test('security: seccomp profiles are read from the node’s directory alone', 
   t.equal(await seccompText({ kind: 'unconfined' }, at), 'unconfined');
 });
 
-t.test('security: AppArmor is refused where the host has none, for new pods', async (t) => {
+t.test('security: a new pod that needs AppArmor is rejected without it', async (t) => {
   const containers = [main({ appArmorProfile: { type: 'RuntimeDefault' } })] as never;
   const refusal = {
     reason: 'AppArmor',
     message: 'Cannot enforce AppArmor: AppArmor is not enabled on the host',
   };
-  t.same(podRefusal(pod({ containers }), { appArmor: false }), refusal);
-  t.equal(podRefusal(pod({ containers }), { appArmor: true }), undefined);
+  t.same(checkPodSupported(pod({ containers }), { appArmor: false }), refusal);
+  t.equal(checkPodSupported(pod({ containers }), { appArmor: true }), undefined);
   const running = { ...pod({ containers }), status: { phase: 'Running' } };
-  t.equal(podRefusal(running, { appArmor: false }), undefined);
+  t.equal(checkPodSupported(running, { appArmor: false }), undefined);
 });
 
-t.test('security: Docker is told of every setting', async (t) => {
+t.test('security: every setting reaches the Docker request', async (t) => {
   const context = {
     allowPrivilegeEscalation: false,
     capabilities: { add: ['NET_ADMIN'], drop: ['ALL'] },
@@ -157,4 +158,34 @@ t.test('security: Docker is told of every setting', async (t) => {
     ReadonlyRootfs: true,
     SecurityOpt: ['no-new-privileges', 'seccomp=unconfined', 'label=level:s0:c1,c2'],
   });
+});
+
+const HOST = { appArmor: false };
+
+t.test('security: runAsNonRoot is checked against the spec and the image', async (t) => {
+  const spec = { name: 'main', securityContext: { runAsNonRoot: true } };
+  t.match(verifyRunAsNonRoot(pod(), spec, ''), 'image will run as root');
+  t.match(verifyRunAsNonRoot(pod(), spec, 'www-data'), 'image has non-numeric user (www-data)');
+  t.match(verifyRunAsNonRoot(pod(), spec, '00:1'), 'image will run as root');
+  t.match(
+    verifyRunAsNonRoot(pod(), spec, '4294967296'),
+    'invalid user (4294967296)',
+    '0 in 32 bits',
+  );
+  t.equal(verifyRunAsNonRoot(pod(), spec, '1000'), undefined);
+  const zero = { name: 'main', securityContext: { runAsNonRoot: true, runAsUser: 0 } };
+  t.match(verifyRunAsNonRoot(pod(), zero, '1000'), "container's runAsUser breaks non-root policy");
+});
+
+t.test('security: unsafe sysctls are rejected', async (t) => {
+  const of = (name: string) => pod({ securityContext: { sysctls: [{ name, value: '1' }] } });
+  t.equal(checkPodSupported(of('kernel.shm_rmid_forced'), HOST), undefined);
+  t.same(checkPodSupported(of('kernel.msgmax'), HOST), {
+    reason: 'SysctlForbidden',
+    message: 'forbidden sysctl: "kernel.msgmax" not allowlisted',
+  });
+  const onHost = { ...of('net/ipv4/tcp_syncookies') };
+  t.equal(checkPodSupported(onHost, HOST), undefined);
+  onHost.spec = { ...onHost.spec, hostNetwork: true };
+  t.match(checkPodSupported(onHost, HOST), { message: /not allowed with host Net enabled$/ });
 });

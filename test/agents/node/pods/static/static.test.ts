@@ -35,7 +35,7 @@ const manifest = (name: string, word = 'hi', spec: object = {}) =>
   });
 const NAME = `web-${NODE}`;
 
-t.test('static pods: one runs and is mirrored, whatever is beside it', async (t) => {
+t.test('static pods: a pod runs and is mirrored despite invalid manifests', async (t) => {
   const { node, write, running } = await manifests(t);
   await write('a.json', '{"kind": "Pod",');
   await write('web.json', manifest('web'));
@@ -57,7 +57,7 @@ t.test('static pods: one runs and is mirrored, whatever is beside it', async (t)
   t.same(await running(NAME), before, 'the pod itself went on');
 });
 
-t.test('static pods: a changed manifest replaces the pod, a removed one ends it', async (t) => {
+t.test('static pods: a changed manifest replaces the pod, a removed one stops it', async (t) => {
   const { node, write, remove, running } = await manifests(t);
   await write('web.json', manifest('web', 'first'));
   const first = await node.podUntil(NAME, 'is ready', isReady);
@@ -78,7 +78,7 @@ t.test('static pods: a changed manifest replaces the pod, a removed one ends it'
   await node.podUntil(NAME, 'is back', isReady);
 });
 
-t.test('static pods: they run on a node that reaches no cluster', async (t) => {
+t.test('static pods: run on a partitioned node', async (t) => {
   const { node, runtime, write, remove, running } = await manifests(t);
   await write('old.json', manifest('old'));
   await write('stays.json', manifest('stays'));
@@ -106,27 +106,24 @@ t.test('static pods: they run on a node that reaches no cluster', async (t) => {
   });
 });
 
-t.test(
-  'static pods: one that is over does not run again after a restart of everything',
-  async (t) => {
-    const { node, runtime, write } = await manifests(t);
-    const once = { restartPolicy: 'Never', containers: [shell('exit 0')] };
-    await write('web.json', manifest('web', '', once));
-    const succeeded = (pod: Pod | undefined) => pod?.status?.phase === 'Succeeded';
-    await node.podUntil(NAME, 'has ended', succeeded);
-    await node.restartAgent();
-    await node.client.delete('Pod', { namespace: 'default', name: NAME });
-    const mirror = await node.podUntil(NAME, 'is mirrored anew', succeeded);
-    t.equal(mirror?.status?.containerStatuses?.[0]?.restartCount, 0);
-    const runs = await containersOf({ node, runtime }, NAME);
-    t.equal(runs.map(({ state }) => state).join(), 'exited');
-    await node.restartAgent({}, async () => {
-      for (const { id } of runs) await runtime.remove(id, new AbortController().signal);
-    });
-    // Another one shows that the manifests have been read.
-    await write('next.json', manifest('next'));
-    await node.podUntil(`next-${NODE}`, 'is ready', isReady);
-    t.same(await containersOf({ node, runtime }, NAME), []);
-    t.equal((await node.pod(NAME))?.status?.phase, 'Succeeded');
-  },
-);
+t.test('static pods: a terminal pod does not run again after a reboot', async (t) => {
+  const { node, runtime, write } = await manifests(t);
+  const once = { restartPolicy: 'Never', containers: [shell('exit 0')] };
+  await write('web.json', manifest('web', '', once));
+  const succeeded = (pod: Pod | undefined) => pod?.status?.phase === 'Succeeded';
+  await node.podUntil(NAME, 'has ended', succeeded);
+  await node.restartAgent();
+  await node.client.delete('Pod', { namespace: 'default', name: NAME });
+  const mirror = await node.podUntil(NAME, 'is mirrored anew', succeeded);
+  t.equal(mirror?.status?.containerStatuses?.[0]?.restartCount, 0);
+  const runs = await containersOf({ node, runtime }, NAME);
+  t.equal(runs.map(({ state }) => state).join(), 'exited');
+  await node.restartAgent({}, async () => {
+    for (const { id } of runs) await runtime.remove(id, new AbortController().signal);
+  });
+  // A second pod proves that the manifests have been read.
+  await write('next.json', manifest('next'));
+  await node.podUntil(`next-${NODE}`, 'is ready', isReady);
+  t.same(await containersOf({ node, runtime }, NAME), []);
+  t.equal((await node.pod(NAME))?.status?.phase, 'Succeeded');
+});

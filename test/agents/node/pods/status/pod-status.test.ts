@@ -3,7 +3,10 @@
 import t from 'tap';
 import type { PodRecord } from '../../../../../agents/node/pods/record.ts';
 import { statusOf } from '../../../../../agents/node/pods/status/pod-status.ts';
-import { merged, statusPatch } from '../../../../../agents/node/pods/status/status-patch.ts';
+import {
+  statusAfterPatch,
+  statusPatch,
+} from '../../../../../agents/node/pods/status/status-patch.ts';
 import {
   exit,
   exited,
@@ -96,16 +99,13 @@ t.test(
   },
 );
 
-t.test(
-  'status: an init container is ready when it has ended well, not while it runs',
-  async (t) => {
-    const begun = started(pod({ initContainers: [{ name: 'first', image: 'app:1' }] }));
-    const runs = withPhase(begun, 'first', running());
-    t.equal(show(runs).initContainerStatuses?.[0]?.ready, false);
-    const ended = withPhase(begun, 'first', exited(0));
-    t.equal(show(ended).initContainerStatuses?.[0]?.ready, true);
-  },
-);
+t.test('status: an init container is ready only after it has succeeded', async (t) => {
+  const begun = started(pod({ initContainers: [{ name: 'first', image: 'app:1' }] }));
+  const runs = withPhase(begun, 'first', running());
+  t.equal(show(runs).initContainerStatuses?.[0]?.ready, false);
+  const ended = withPhase(begun, 'first', exited(0));
+  t.equal(show(ended).initContainerStatuses?.[0]?.ready, true);
+});
 
 t.test('status: a pod on the host network has the addresses of the node', async (t) => {
   const record = withPhase(started(pod({ hostNetwork: true })), 'main', running());
@@ -131,7 +131,7 @@ t.test('status: a pod in a crash loop stays Running and shows its last run', asy
   });
 });
 
-t.test('status: an ended pod is Succeeded or Failed by its exit codes', async (t) => {
+t.test('status: a terminal pod is Succeeded or Failed by its exit codes', async (t) => {
   t.match(show(over(withPhase(started(), 'main', exited(0)), 'completed')), {
     phase: 'Succeeded',
   });
@@ -142,7 +142,7 @@ t.test('status: an ended pod is Succeeded or Failed by its exit codes', async (t
   });
 });
 
-t.test('status: a completed pod is not ready because it completed', async (t) => {
+t.test('status: a completed pod is not Ready, with reason PodCompleted', async (t) => {
   const status = show(over(withPhase(started(), 'main', exited(0)), 'completed'));
   t.match(
     status.conditions?.find(({ type }) => type === 'Ready'),
@@ -158,7 +158,7 @@ t.test('status: readiness gates hold Ready back', async (t) => {
   t.match(of('Ready'), { status: 'False', reason: 'ReadinessGatesNotReady' });
 });
 
-t.test('status: the time of a transition stays until the condition changes', async (t) => {
+t.test('status: lastTransitionTime stays until the condition changes', async (t) => {
   const record = { ...withPhase(started(), 'main', running()), initialized: true };
   const first = show(record);
   const later = statusOf(record, { node, previous: first }, NOW + 60_000);
@@ -166,7 +166,7 @@ t.test('status: the time of a transition stays until the condition changes', asy
   t.equal(statusPatch('uid-1', first, later), undefined);
 });
 
-t.test('status: a patch names what changed and clears what is no more', async (t) => {
+t.test('status: a patch has the changed fields and nulls the removed ones', async (t) => {
   const before = show(started());
   const after = show({ ...withPhase(started(), 'main', running()), initialized: true }, before);
   const patch = statusPatch('uid-1', before, after) as {
@@ -179,10 +179,10 @@ t.test('status: a patch names what changed and clears what is no more', async (t
     { type: 'Ready', status: 'True', reason: null, message: null },
     { type: 'ContainersReady', status: 'True', reason: null, message: null },
   ]);
-  t.equal(statusPatch('uid-1', merged(before, after), after), undefined);
+  t.equal(statusPatch('uid-1', statusAfterPatch(before, after), after), undefined);
 });
 
-t.test('status: an address that changed replaces the old one', async (t) => {
+t.test('status: a new pod IP replaces the old one', async (t) => {
   const record = withPhase(started(), 'main', running());
   const before = show(record);
   const moved: PodRecord = {
@@ -195,7 +195,7 @@ t.test('status: an address that changed replaces the old one', async (t) => {
   t.same(patch.status.podIPs, [{ $patch: 'replace' }, { ip: '10.0.0.10' }]);
 });
 
-t.test('status: what never had its turn before the end goes on waiting for it', async (t) => {
+t.test('status: containers after a failed init container stay waiting', async (t) => {
   const initContainers = ['one', 'two'].map((name) => ({ name, image: 'app:1' }));
   const failed = withPhase(started(pod({ initContainers })), 'one', exited(1));
   const ending: PodRecord = {

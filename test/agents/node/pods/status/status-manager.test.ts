@@ -1,4 +1,4 @@
-/** What the API shows of a pod follows what the node knows, whoever wrote last. */
+/** The status in the API converges on the node's record, even after writes by others. */
 
 import t from 'tap';
 import type { Pod, PodStatus } from '../../../../../agents/node/pods/kinds.ts';
@@ -25,7 +25,7 @@ const overwrite = ({ node }: World, name: string, status: Partial<PodStatus>) =>
     { subresource: 'status' },
   );
 
-t.test('pods: an address is shown again after the sandbox died and was made anew', async (t) => {
+t.test('pods: podIP is reported again after the sandbox is recreated', async (t) => {
   const w = await world(t);
   // Another sandbox on the host's network has the same address as the one before.
   await w.node.run('edge', { containers: [sleeper], hostNetwork: true });
@@ -43,7 +43,7 @@ t.test('pods: an address is shown again after the sandbox died and was made anew
   t.same(after?.status?.podIPs, before?.status?.podIPs);
 });
 
-t.test('pods: the node corrects what others wrote into its part of a status', async (t) => {
+t.test('pods: overwritten kubelet-owned status fields are restored', async (t) => {
   const w = await world(t);
   await w.node.run('web', { containers: [sleeper] });
   const before = await w.node.podUntil('web', 'is ready', isReady);
@@ -53,7 +53,7 @@ t.test('pods: the node corrects what others wrote into its part of a status', as
   t.same(after?.status, before?.status);
 });
 
-t.test('pods: one that the API shows as Failed is ended and stays Failed', async (t) => {
+t.test('pods: a pod marked Failed in the API is stopped and stays Failed', async (t) => {
   const w = await world(t);
   await w.node.run('orphan', { containers: [sleeper] });
   await w.node.podUntil('orphan', 'is ready', isReady);

@@ -34,7 +34,7 @@ import { until } from '../../../../support/dockerd.ts';
 
 export const NODE = 'node-a';
 
-/** A pod network that hands out addresses and remembers who has one. */
+/** A fake pod network that allocates and tracks IPs. */
 export class FakePodNetwork implements PodNetwork {
   readonly attached = new Map<string, PodNetworkTarget>();
   #next = 2;
@@ -62,7 +62,7 @@ export type TestNodeOptions = {
   readonly logger?: Logger;
   readonly deps?: Partial<PodsAgentDeps>;
   readonly agent?: Partial<PodsAgentOptions>;
-  /** Does something with the agent's directory before it starts. */
+  /** Prepares the agent's directory before it starts. */
   readonly prepare?: (root: string) => Promise<unknown>;
 };
 
@@ -90,7 +90,7 @@ export class TestNode {
       {
         ...common,
         verbs: createVerbs(common, { mountServiceAccountTokens: true }),
-        // The agent may do what nodes may.
+        // The agent has a node's permissions.
         authorizer: createPermissions(store, ['Node', 'RBAC']).members,
       },
       { user: 'system:admin', groups: ['system:masters'] },
@@ -115,7 +115,7 @@ export class TestNode {
     return node;
   }
 
-  /** Ends the agent's process, as far as the world can see, and starts another on the same disk. */
+  /** Simulates a restart of the agent's process on the same disk. */
   async restartAgent(
     deps: Partial<PodsAgentDeps> = {},
     meanwhile: () => void | Promise<void> = () => {},
@@ -133,7 +133,7 @@ export class TestNode {
     await this.#system.shutdown();
     this.client.stop();
     await this.#options.mounter.unmountBelow(this.root);
-    // What was being written when the agent stopped may still arrive.
+    // Writes in flight when the agent stopped may still land.
     await rm(this.root, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
   }
 
@@ -156,7 +156,7 @@ export class TestNode {
     }
   }
 
-  /** Waits until the pod, as the API shows it, satisfies the condition; answers it. */
+  /** Waits until the pod in the API satisfies the condition, and returns it. */
   async podUntil(
     name: string,
     what: string,
@@ -180,7 +180,7 @@ export class TestNode {
     return items.filter(({ involvedObject }) => involvedObject.name === name);
   }
 
-  /** Waits for an event about the pod; answers its message. */
+  /** Waits for an event about the pod and returns its message. */
   async eventUntil(name: string, reason: string, deadlineMs = 10_000): Promise<string> {
     let message: string | undefined;
     await until(`event ${reason} about ${name}`, deadlineMs, async () => {

@@ -1,4 +1,4 @@
-/** A client that can be cut off from the cluster: calls fail and caches stay empty until it is joined. */
+/** A client that can be partitioned: calls fail and informers stay unsynced until it rejoins. */
 
 import { ApiError } from '../../../../../src/client/errors.ts';
 import type { Client, Informer } from '../../../../../src/client/types.ts';

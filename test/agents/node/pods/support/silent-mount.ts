@@ -1,4 +1,4 @@
-/** A file system whose server never answers: FUSE, and nobody reads the requests. */
+/** A hung file system: a FUSE mount without a server. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { closeSync, openSync } from 'node:fs';
 import type { Test } from 'tap';
 import { runCommand } from '../../../../../src/lib/command.ts';
 
-/** Mounts one at `point` until the test ends; whoever waits for it then gets an error. */
+/** Mounts it at `point` until the test ends; blocked calls then fail. */
 export async function mountSilent(t: Test, point: string, source: string): Promise<void> {
   const device = openSync('/dev/fuse', 'r+');
   const options = 'fd=3,rootmode=40000,user_id=0,group_id=0,allow_other';
@@ -15,7 +15,7 @@ export async function mountSilent(t: Test, point: string, source: string): Promi
   const mount = spawn('mount', args, { stdio: ['ignore', 'inherit', 'inherit', device] });
   const [code] = await once(mount, 'exit');
   t.teardown(async () => {
-    // At once: the threads that would do it later may all wait for this very device.
+    // Synchronously: the whole thread pool may be blocked on this device.
     closeSync(device);
     await runCommand('umount', ['-l', point]);
   });

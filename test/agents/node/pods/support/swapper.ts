@@ -1,11 +1,11 @@
-/** A process that swaps a directory for a link and back, as fast as it can: what a hostile container does to a volume. */
+/** A process that keeps swapping a directory and a symlink, like a hostile container. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
 
-/** The kernel exchanges two names in one step, so that there is always something under both. */
+/** The exchange is atomic, so both names always exist. */
 const SCRIPT = `
 const koffi = require('koffi');
 const exchange = koffi.load('libc.so.6').func('int renameat2(int, str, int, str, unsigned int)');

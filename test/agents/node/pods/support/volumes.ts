@@ -1,6 +1,6 @@
-/** What volumes need around them: objects at hand, and a directory that goes with the test. */
+/** Fixtures for volume tests: in-memory objects and a temporary directory. */
 
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, realpath, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
@@ -19,13 +19,24 @@ import type {
   ObjectSource,
   TrustSource,
 } from '../../../../../agents/node/pods/ports.ts';
-import { memoryMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
-import { TokenKeeper } from '../../../../../agents/node/pods/volumes/tokens.ts';
-import { PodVolumes } from '../../../../../agents/node/pods/volumes/volumes.ts';
+import { TokenManager } from '../../../../../agents/node/pods/volumes/tokens.ts';
+import { VolumeManager } from '../../../../../agents/node/pods/volumes/volume-manager.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 export const signal = new AbortController().signal;
+
+/** A fake mounter: it mounts nothing, and a symlink stands for a bind mount. */
+export const memoryMounter: Mounter = {
+  async mountTmpfs() {},
+  async mountHugePages() {},
+  async bind(source, path) {
+    await rm(path, { recursive: true, force: true });
+    await symlink(await realpath(source), path);
+  },
+  async mountNfs() {},
+  async unmountBelow() {},
+};
 
 /** Objects of the namespace `default` by name. */
 export class Objects implements ObjectSource, ClaimSource, TrustSource {
@@ -68,7 +79,7 @@ export class Objects implements ObjectSource, ClaimSource, TrustSource {
   }
 }
 
-/** What fields of the pod can say on its node, node-a. */
+/** The downward API context on node-a. */
 export const fields = (pod: Pod) => ({
   pod,
   nodeName: 'node-a',
@@ -88,18 +99,18 @@ export async function directory(): Promise<string> {
   return path;
 }
 
-/** The volumes of a node whose tokens cannot be had, in a directory of its own or one that a node had before. */
+/** A volume manager whose token requests fail, in a new or an existing directory. */
 export async function nodeVolumes(
   objects = new Objects(),
   mounter: Mounter = memoryMounter,
   before?: string,
-): Promise<{ volumes: PodVolumes; objects: Objects; home: string }> {
-  const tokens = new TokenKeeper(
+): Promise<{ volumes: VolumeManager; objects: Objects; home: string }> {
+  const tokens = new TokenManager(
     { create: () => Promise.reject(new Error('none')) },
     new VirtualClock(),
   );
   const home = before ?? (await directory());
-  const volumes = new PodVolumes({ mounter, objects, tokens, log: silentLogger }, home);
+  const volumes = new VolumeManager({ mounter, objects, tokens, log: silentLogger }, home);
   await volumes.init();
   return { volumes, objects, home };
 }

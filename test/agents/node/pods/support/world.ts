@@ -1,13 +1,13 @@
-/** A node's whole agent on the in-memory runtime, and what tests ask of it. */
+/** A whole pod agent on the in-memory runtime, with query helpers. */
 
 import type { Test } from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
-import { memoryMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
 import { TestNode, type TestNodeOptions } from './cluster.ts';
 import { shell } from './streams.ts';
+import { memoryMounter } from './volumes.ts';
 
 export type World = { readonly node: TestNode; readonly runtime: MemoryRuntime };
 

@@ -1,4 +1,4 @@
-/** Claims: which volume they lead to, and what is said when they do not. */
+/** Resolving and mounting PersistentVolumeClaims. */
 
 import { chown, lstat, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,9 +9,16 @@ import type {
   Pod,
 } from '../../../../../agents/node/pods/kinds.ts';
 import type { NfsShare } from '../../../../../agents/node/pods/ports.ts';
-import { memoryMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { pod } from '../support/records.ts';
-import { directory, fields, mounting, nodeVolumes, Objects, signal } from '../support/volumes.ts';
+import {
+  directory,
+  fields,
+  memoryMounter,
+  mounting,
+  nodeVolumes,
+  Objects,
+  signal,
+} from '../support/volumes.ts';
 
 const claiming = (more: Partial<Pod['spec']> = {}, uid = 'uid-1') => {
   const persistentVolumeClaim = { claimName: 'data' };
@@ -19,7 +26,7 @@ const claiming = (more: Partial<Pod['spec']> = {}, uid = 'uid-1') => {
   return mounting(pod({ volumes, ...more }, { uid }));
 };
 
-/** The event that comes of setting the pod's volumes up, or none. */
+/** The FailedMount message of a volume setup, if any. */
 async function event(objects: Objects, of = claiming()): Promise<string | undefined> {
   const { volumes } = await nodeVolumes(objects);
   const result = await volumes.setUp(fields(of), signal);
@@ -29,7 +36,7 @@ async function event(objects: Objects, of = claiming()): Promise<string | undefi
 const unprocessed = (why: string) =>
   `Unable to attach or mount volumes: unmounted volumes=[v], unattached volumes=[], failed to process volumes=[v]: ${why}`;
 
-t.test('claims: what is missing on the way to a volume is said in upstream’s words', async (t) => {
+t.test('claims: an unresolved claim has upstream’s messages', async (t) => {
   const path = await directory();
   const cases: [
     claim: Partial<PersistentVolumeClaim> | undefined,
@@ -81,7 +88,7 @@ t.test('claims: what is missing on the way to a volume is said in upstream’s w
   }
 });
 
-t.test('claims: a volume’s type, mode and node are checked before it is mounted', async (t) => {
+t.test('claims: type, volumeMode and nodeAffinity are checked before mounting', async (t) => {
   const path = await directory();
   await writeFile(join(path, 'file'), '');
   const told = async (spec: PersistentVolume['spec'], of = claiming()) => {
@@ -143,7 +150,7 @@ t.test('claims: a volume’s type, mode and node are checked before it is mounte
   );
 });
 
-t.test('claims: access modes decide who may use a volume, and how', async (t) => {
+t.test('claims: access modes are enforced', async (t) => {
   const path = await directory();
   const { volumes, objects, home } = await nodeVolumes();
   const [one, two] = [claiming({}, 'one'), claiming({}, 'two')];
@@ -161,16 +168,16 @@ t.test('claims: access modes decide who may use a volume, and how', async (t) =>
   t.strictSame(await restarted.uids(), ['one'], 'so that a pod that is gone gives it back');
   await volumes.tearDown('one');
   t.same(await volumes.setUp(fields(two), signal), { kind: 'ready' });
-  t.equal(volumes.placeOf('two', 'v')?.readOnly, false);
+  t.equal(volumes.mountedVolume('two', 'v')?.readOnly, false);
   objects.bind('data', { local: { path }, accessModes: ['ReadOnlyMany'] });
   await volumes.setUp(fields(two), signal);
-  t.equal(volumes.placeOf('two', 'v')?.readOnly, true);
+  t.equal(volumes.mountedVolume('two', 'v')?.readOnly, true);
   objects.bind('data', { local: { path }, mountOptions: ['ro'] });
   await volumes.setUp(fields(two), signal);
-  t.equal(volumes.placeOf('two', 'v')?.readOnly, true, 'as its maker has it');
+  t.equal(volumes.mountedVolume('two', 'v')?.readOnly, true, 'as its maker has it');
 });
 
-t.test('claims: an ephemeral volume has a claim of its pod’s own', async (t) => {
+t.test('claims: the claim of an ephemeral volume must be owned by its pod', async (t) => {
   const path = await directory();
   const of = claiming({ volumes: [{ name: 'v', ephemeral: {} }] });
   const objects = new Objects();
@@ -183,7 +190,7 @@ t.test('claims: an ephemeral volume has a claim of its pod’s own', async (t) =
   t.equal(await event(objects, of), undefined);
 });
 
-t.test('claims: a share is mounted with the options of its volume, and unmounted', async (t) => {
+t.test('claims: an NFS share is mounted with mountOptions, and unmounted', async (t) => {
   const mounted = new Map<string, NfsShare>();
   const mounter = {
     ...memoryMounter,
@@ -199,14 +206,14 @@ t.test('claims: a share is mounted with the options of its volume, and unmounted
   const claim = { name: 'v', persistentVolumeClaim: { claimName: 'data' } };
   const of = claiming({ volumes: [claim, inline] });
   t.same(await volumes.setUp(fields(of), signal), { kind: 'ready' });
-  const at = (name: string) => mounted.get(volumes.placeOf('uid-1', name)?.path ?? '');
+  const at = (name: string) => mounted.get(volumes.mountedVolume('uid-1', name)?.path ?? '');
   t.same(at('v'), { ...nfs, readOnly: false, options: ['nfsvers=4.2'] });
   t.same(at('inline'), { ...nfs, readOnly: true, options: [] });
   await volumes.tearDown('uid-1');
   t.equal(mounted.size, 0);
 });
 
-t.test('claims: fsGroup owns a local volume from its first pod on the node', async (t) => {
+t.test('claims: the first pod on the node applies fsGroup to a local volume', async (t) => {
   const path = await directory();
   await mkdir(join(path, 'sub'));
   const { volumes, objects } = await nodeVolumes();

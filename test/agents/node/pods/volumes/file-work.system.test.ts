@@ -1,4 +1,4 @@
-/** Files that never answer: they cost the pod that wants them, and nobody else. */
+/** A hung mount affects only the pods that use it. */
 
 import { mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import t from 'tap';
 import {
   type FileWork,
   perform,
-  performApart,
+  performInSubprocess,
   UserFiles,
 } from '../../../../../agents/node/pods/volumes/file-work.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
@@ -16,11 +16,11 @@ import { runCommand } from '../../../../../src/lib/command.ts';
 import { mountSilent } from '../support/silent-mount.ts';
 import { directory, signal } from '../support/volumes.ts';
 
-/** More than there are threads for files. */
+/** More than the size of libuv's thread pool. */
 const PODS = 12;
 const LIMIT = { deadlineMs: 10_000, clock: systemClock };
 
-t.test('files: a silent server keeps no thread of this process, and all are told', async (t) => {
+t.test('files: a hung mount blocks no thread, and all waiters time out', async (t) => {
   const point = await directory();
   await mountSilent(t, point, 'away:/files');
   const files = new UserFiles(systemMounter, await directory(), 3_000);
@@ -39,7 +39,7 @@ t.test('files: a silent server keeps no thread of this process, and all are told
   t.ok(await withDeadline(() => stat('/'), { ...LIMIT, what: 'reading another file' }));
 });
 
-t.test('files: whoever waits for a silent server can give up', async (t) => {
+t.test('files: a wait for a hung mount can be aborted', async (t) => {
   const point = await directory();
   await mountSilent(t, point, 'away:/files');
   const files = new UserFiles(systemMounter, await directory());
@@ -52,10 +52,10 @@ t.test('files: whoever waits for a silent server can give up', async (t) => {
   for (const one of both) t.match(one, { status: 'rejected', reason: { code: 'aborted' } });
 });
 
-t.test('files: the process apart does the same work', async (t) => {
+t.test('files: the subprocess performs the same operations', async (t) => {
   const here = (work: FileWork) => perform(work, systemMounter, signal);
   const apart = (work: FileWork) =>
-    performApart(work, { keeper: 'somebody', deadlineMs: 30_000, signal });
+    performInSubprocess(work, { backend: 'somebody', deadlineMs: 30_000, signal });
   for (const run of [here, apart]) {
     const volume = await directory();
     const place = join(await directory(), 'place');

@@ -11,7 +11,7 @@ import { directory, signal } from '../support/volumes.ts';
 
 const how = { fsGroup: undefined, signal };
 
-/** Serves a directory as plain files, which is all that git's oldest protocol needs. */
+/** Serves a directory for git's dumb HTTP protocol. */
 async function serve(root: string): Promise<string> {
   const server = createServer((request, response) => {
     const path = join(root, new URL(request.url ?? '/', 'http://x').pathname);
@@ -25,7 +25,7 @@ async function serve(root: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** A repository with two commits; the second has all that could lead a careless git astray. */
+/** A repository with two commits; the second is malicious. */
 async function repository(): Promise<{ url: string; first: string; trap: string }> {
   const [root, trap] = [await directory(), join(await directory(), 'trapped')];
   const work = join(root, 'site');
@@ -52,7 +52,7 @@ async function repository(): Promise<{ url: string; first: string; trap: string 
   return { url: `${await serve(root)}/site/.git`, first, trap };
 }
 
-t.test('gitRepo: the files are there, and nothing in them was obeyed', async (t) => {
+t.test('gitRepo: files are cloned and nothing in them is executed', async (t) => {
   const { url, first, trap } = await repository();
   const home = await directory();
   const set = (name: string, more: object = {}) =>
@@ -77,7 +77,7 @@ t.test('gitRepo: the files are there, and nothing in them was obeyed', async (t)
   t.strictSame(await readdir(home), ['a', 'b'], 'nothing is left of what failed');
 });
 
-t.test('gitRepo: what could be taken for an option, a file or a command is refused', async (t) => {
+t.test('gitRepo: options, local paths and commands are rejected as sources', async (t) => {
   const cases: [source: Parameters<typeof gitRepoProblem>[0], why: RegExp][] = [
     [{ repository: 'file:///root/private' }, /must begin with one of http:/],
     [{ repository: '/root/private' }, /must begin with/],

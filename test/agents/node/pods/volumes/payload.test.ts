@@ -1,4 +1,4 @@
-/** Roots of trust in a projected volume: whose they are, each once, and what is said when there are none. */
+/** clusterTrustBundle projections. */
 
 import t from 'tap';
 import type { ClusterTrustBundle } from '../../../../../agents/node/pods/kinds.ts';
@@ -17,7 +17,7 @@ const BUNDLES = [
 ];
 const path = 'ca.crt';
 
-t.test('trust: a bundle by name, or those of a signer that are chosen', async (t) => {
+t.test('clusterTrustBundle: selects by name, or by signerName and labels', async (t) => {
   const cases: [source: object, certificates: string[]][] = [
     [{ name: 'own' }, ['a', 'b']],
     [{ signerName: 'example.com/s', labelSelector: {} }, ['a', 'c', 'd']],
@@ -31,7 +31,7 @@ t.test('trust: a bundle by name, or those of a signer that are chosen', async (t
   }
 });
 
-t.test('trust: what is missing and not optional is named', async (t) => {
+t.test('clusterTrustBundle: a missing bundle is an error unless optional', async (t) => {
   t.same(trustAnchors({ path, name: 'none' }, BUNDLES), {
     kind: 'missing',
     message: 'clustertrustbundles.certificates.k8s.io "none" not found',

@@ -1,4 +1,4 @@
-/** Volumes in real containers: what only the kernel's mounts can show. */
+/** Volumes in real containers, with real mounts. */
 
 import { mkdir, readdir, readFile, statfs, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -45,7 +45,7 @@ const HUGETLBFS = '958458f6';
 const key = (name: string) => ({ namespace: 'default', name });
 const once = { restartPolicy: 'Never', terminationGracePeriodSeconds: 1 };
 
-/** Runs a script in a pod with these volumes, mounted as said; answers what it printed. */
+/** Runs a script in a pod with these volumes and mounts, and returns its output. */
 async function printed(
   name: string,
   script: string,
@@ -88,7 +88,7 @@ const mountsOfPods = async () => {
   return table.split('\n').filter((line) => line.includes(`${node.root}/mounts/`));
 };
 
-t.test('subPath: no swap of links leads a mount out of its volume', async (t) => {
+t.test('subPath: a symlink swap cannot escape the volume', async (t) => {
   const [root, outside] = [await directory(), await directory()];
   await mkdir(join(root, 'x/deep'), { recursive: true });
   await writeFile(join(root, 'x/deep/inside'), '');
@@ -119,7 +119,7 @@ t.test('subPath: no swap of links leads a mount out of its volume', async (t) =>
 t.test('in containers', async (t) => {
   t.jobs = 6;
 
-  t.test('emptyDir: in huge pages of the size that the container asks for', async (t) => {
+  t.test('emptyDir: medium HugePages uses the requested page size', async (t) => {
     const volumeMounts = [{ name: 'pages', mountPath: '/pages' }];
     const resources = { limits: { 'hugepages-2Mi': '4Mi', memory: '64Mi' } };
     const look = shell('stat -f -c "%t %s %b" /pages; stat -c %a /pages');
@@ -132,7 +132,7 @@ t.test('in containers', async (t) => {
     t.equal(await logsOf(node, 'huge'), `${HUGETLBFS} ${2 ** 21} 2\n777\n`);
   });
 
-  t.test('emptyDir: what lies in memory is not counted as disk', async (t) => {
+  t.test('emptyDir: medium Memory does not count as disk usage', async (t) => {
     const volumes = [
       { name: 'disk', emptyDir: {} },
       { name: 'memory', emptyDir: { medium: 'Memory' } },
@@ -147,7 +147,7 @@ t.test('in containers', async (t) => {
     t.match(onDisk, { disk: true, memory: false });
   });
 
-  t.test('subPath: directories and single files of any volume, anew at each start', async () => {
+  t.test('subPath: directories and files are remounted at each start', async () => {
     await node.client.create('ConfigMap', { metadata: key('page'), data: { text: 'one' } });
     const volumeMounts = [
       { name: 'page', mountPath: '/etc/hostname', subPath: 'text' },
@@ -184,7 +184,7 @@ until test -e /data/end; do sleep 0.1; done; rm /data/end`;
     });
   });
 
-  t.test('secrets: they are in memory, and in no file on disk', async (t) => {
+  t.test('secrets: are on tmpfs and never on disk', async (t) => {
     const word = 'correct-horse-battery-staple';
     const stringData = { word };
     await node.client.create('Secret', { metadata: key('words'), stringData });
@@ -200,7 +200,7 @@ until test -e /data/end; do sleep 0.1; done; rm /data/end`;
     t.equal(await runCommand('grep', files).catch(() => ''), '');
   });
 
-  t.test('claims: data outlives the pod, and who may only read cannot write', async (t) => {
+  t.test('claims: data outlives the pod, and a read-only mount denies writes', async (t) => {
     const path = await directory();
     await bind('kept', {
       local: { path },

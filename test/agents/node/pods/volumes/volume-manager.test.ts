@@ -1,4 +1,4 @@
-/** Files in volumes: whole or not at all, current, with their modes; paths that stay inside. */
+/** Atomic writes, payloads, tokens, subPath and hostPath. */
 
 import {
   chmod,
@@ -16,17 +16,17 @@ import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import type { TokenRequest } from '../../../../../agents/node/pods/ports.ts';
 import { writeAtomically } from '../../../../../agents/node/pods/volumes/atomic-writer.ts';
 import { hugePageSize } from '../../../../../agents/node/pods/volumes/empty-dir.ts';
-import { checkHostPath } from '../../../../../agents/node/pods/volumes/host-path.ts';
+import { checkHostPath } from '../../../../../agents/node/pods/volumes/file-work.ts';
 import { mountsOf } from '../../../../../agents/node/pods/volumes/mounts.ts';
 import { payloadOf } from '../../../../../agents/node/pods/volumes/payload.ts';
-import { TokenKeeper } from '../../../../../agents/node/pods/volumes/tokens.ts';
+import { TokenManager } from '../../../../../agents/node/pods/volumes/tokens.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { pod } from '../support/records.ts';
 import { directory, fields, mounting, nodeVolumes, Objects, signal } from '../support/volumes.ts';
 
 const file = (text: string, mode = 0o644) => ({ data: Buffer.from(text), mode });
 
-t.test('volumes: a write shows all files at once, through a link that is swapped', async (t) => {
+t.test('volumes: a write swaps all files atomically', async (t) => {
   const path = await directory();
   t.equal(
     await writeAtomically(
@@ -93,7 +93,7 @@ t.test('volumes: keys, items, modes and missing parts of ConfigMaps and Secrets'
   if (grouped.kind === 'built') t.match(grouped.payload.get('a'), { gid: 1001, mode: 0o644 });
 });
 
-t.test('volumes: a token is its user’s alone, and others may not read it', async (t) => {
+t.test('volumes: only the pod’s user can read a token', async (t) => {
   const context = (of: Pod) => ({
     fields: fields(of),
     objects: new Objects(),
@@ -112,11 +112,11 @@ t.test('volumes: a token is its user’s alone, and others may not read it', asy
   t.match(of({ securityContext: { fsGroup: 7 } }), { mode: 0o640, gid: 7 });
 });
 
-t.test('volumes: tokens are renewed in time, and kept while none can be had', async (t) => {
+t.test('volumes: tokens are refreshed in time, and kept if that fails', async (t) => {
   const clock = new VirtualClock();
   const requests: TokenRequest[] = [];
   let failing = false;
-  const keeper = new TokenKeeper(
+  const keeper = new TokenManager(
     {
       create: async (request) => {
         if (failing) throw new Error('the API is away');
@@ -145,7 +145,7 @@ t.test('volumes: tokens are renewed in time, and kept while none can be had', as
   t.match(requests[0], { serviceAccount: 'default', pod: { name: 'web', uid: 'uid-1' } });
 });
 
-t.test('volumes: they are set up, follow their sources, and leave nothing behind', async (t) => {
+t.test('volumes: setup, refresh and teardown leave nothing behind', async (t) => {
   const { volumes, objects } = await nodeVolumes();
   const of = mounting(
     pod({
@@ -162,7 +162,7 @@ t.test('volumes: they are set up, follow their sources, and leave nothing behind
   );
   t.same(await volumes.setUp(fields(of), signal), { kind: 'ready' });
   const names = ['map', 'empty', 'labels', 'memory'];
-  const places = names.map((name) => volumes.placeOf('uid-1', name)?.path);
+  const places = names.map((name) => volumes.mountedVolume('uid-1', name)?.path);
   const at = (index: number) => places[index] ?? '';
   const modes = await Promise.all(places.map(async (place = '') => (await lstat(place)).mode));
   const sticky = 0o1777;
@@ -185,11 +185,11 @@ t.test('volumes: they are set up, follow their sources, and leave nothing behind
   for (const index of [0, 1, 2]) await t.rejects(lstat(at(index)), { code: 'ENOENT' });
 });
 
-t.test('volumes: sub-paths stay inside, are made when absent, and may use variables', async (t) => {
+t.test('volumes: a subPath stays inside, is created, and expands variables', async (t) => {
   const { volumes } = await nodeVolumes();
   const of = mounting(pod({ volumes: [{ name: 'data', emptyDir: {} }] }));
   await volumes.setUp(fields(of), signal);
-  const path = volumes.placeOf('uid-1', 'data')?.path ?? '';
+  const path = volumes.mountedVolume('uid-1', 'data')?.path ?? '';
   const env = new Map([
     ['NAME', 'here'],
     ['ABSOLUTE', '/etc'],
@@ -223,29 +223,26 @@ t.test('volumes: sub-paths stay inside, are made when absent, and may use variab
   t.strictSame(await volumes.uids(), []);
 });
 
-t.test(
-  'volumes: a recursive read-only mount is refused where something in it would be writable',
-  async (t) => {
-    const { volumes } = await nodeVolumes();
-    const named = [
-      { name: 'data', emptyDir: {} },
-      { name: 'host', hostPath: { path: '/' } },
-    ];
-    const of = mounting(pod({ volumes: named }));
-    await volumes.setUp(fields(of), signal);
-    const mount = (name: string, recursiveReadOnly: string) => {
-      const volumeMounts = [{ name, mountPath: '/data', readOnly: true, recursiveReadOnly }];
-      return mountsOf(volumes, of, { name: 'main', volumeMounts }, { env: new Map(), signal });
-    };
-    t.match(await mount('data', 'Enabled'), { kind: 'built', mounts: [{ readOnly: true }] });
-    t.match(await mount('host', 'IfPossible'), { kind: 'built' });
-    t.match(await mount('host', 'Enabled'), {
-      kind: 'refused',
-      message: /^volume "host" requested recursive read-only mode, but \/.+ is a mount of its own/,
-    });
-    await volumes.tearDown('uid-1');
-  },
-);
+t.test('volumes: recursiveReadOnly is rejected over a submount', async (t) => {
+  const { volumes } = await nodeVolumes();
+  const named = [
+    { name: 'data', emptyDir: {} },
+    { name: 'host', hostPath: { path: '/' } },
+  ];
+  const of = mounting(pod({ volumes: named }));
+  await volumes.setUp(fields(of), signal);
+  const mount = (name: string, recursiveReadOnly: string) => {
+    const volumeMounts = [{ name, mountPath: '/data', readOnly: true, recursiveReadOnly }];
+    return mountsOf(volumes, of, { name: 'main', volumeMounts }, { env: new Map(), signal });
+  };
+  t.match(await mount('data', 'Enabled'), { kind: 'built', mounts: [{ readOnly: true }] });
+  t.match(await mount('host', 'IfPossible'), { kind: 'built' });
+  t.match(await mount('host', 'Enabled'), {
+    kind: 'refused',
+    message: /^volume "host" requested recursive read-only mode, but \/.+ is a mount of its own/,
+  });
+  await volumes.tearDown('uid-1');
+});
 
 t.test('volumes: the type of a hostPath is checked', async (t) => {
   const path = await directory();
@@ -264,7 +261,7 @@ t.test('volumes: the type of a hostPath is checked', async (t) => {
   t.equal(await checkHostPath('/dev/null', 'CharDevice'), undefined);
 });
 
-t.test('emptyDir: huge pages are those that containers ask for', async (t) => {
+t.test('emptyDir: the huge page size follows the containers’ requests', async (t) => {
   const asking = (...sizes: string[]): Pick<Pod, 'spec'> => ({
     spec: {
       containers: sizes.map((size) => ({

@@ -1,4 +1,4 @@
-/** Static pods as far as they are a matter of thought: manifests, what is to run, what mirrors them. */
+/** The pure parts of static pods: manifests, the desired set and mirror pods. */
 
 import t from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
@@ -28,7 +28,7 @@ function podOf(text: string, from: Partial<typeof source> = {}): Pod {
   return read.pod;
 }
 
-t.test('manifest: a pod is named after its node, bound to it, and known by a hash', async (t) => {
+t.test('manifest: a pod gets the node’s suffix, nodeName and a hashed uid', async (t) => {
   const pod = podOf(YAML);
   const uid = pod.metadata.uid ?? '';
   t.match(uid, /^[0-9a-f]{32}$/);
@@ -63,13 +63,13 @@ t.test('manifest: a pod is named after its node, bound to it, and known by a has
   t.not(podOf(YAML, { nodeName: 'node-b' }).metadata.uid, uid);
 });
 
-t.test('manifest: its YAML is that of Kubernetes', async (t) => {
+t.test('manifest: YAML is parsed as Kubernetes parses it', async (t) => {
   const volume =
     '  volumes: [{name: v, emptyDir: {}}, {name: d, downwardAPI: {defaultMode: 0400}}]\n';
   t.match(podOf(YAML + volume).spec.volumes, [{}, { downwardAPI: { defaultMode: 0o400 } }]);
 });
 
-t.test('manifest: what cannot run is refused with the reason', async (t) => {
+t.test('manifest: an invalid pod is rejected with the reason', async (t) => {
   const spec = (more: string) => YAML.replace('spec:', `spec:\n  ${more}`);
   const table: readonly (readonly [text: string, message: RegExp])[] = [
     ['', /^expected one Pod of apiVersion v1, got neither apiVersion nor kind$/],
@@ -98,7 +98,7 @@ t.test('manifest: what cannot run is refused with the reason', async (t) => {
   }
 });
 
-t.test('static pods: a changed one starts when the one before it has ended', async (t) => {
+t.test('static pods: a changed pod waits for its predecessor', async (t) => {
   const old = podOf(YAML);
   const changed = podOf(YAML.replace('app:1', 'app:2'));
   const other: Pod = { metadata: { name: 'x', uid: 'a-b' }, spec: { containers: [] } };
@@ -118,7 +118,7 @@ t.test('static pods: a changed one starts when the one before it has ended', asy
   t.same(staticState([], [other], key), { kind: 'none' });
 });
 
-t.test('mirrors: they follow the static pods', async (t) => {
+t.test('mirror pods: are created and deleted to match static pods', async (t) => {
   const pod = podOf(YAML);
   const mirror = mirrorOf(pod, 'node-uid');
   t.equal(mirror.metadata.uid, undefined, 'the API gives it one');

@@ -1,4 +1,4 @@
-/** Volumes whose contents somebody changes while the agent works in them. */
+/** Symlink races in volumes. */
 
 import {
   chmod,
@@ -12,13 +12,13 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { setVolumeOwnership } from '../../../../../agents/node/pods/volumes/ownership.ts';
 import {
   makeInside,
   OutsideVolume,
   openInside,
   pathOfOpened,
-} from '../../../../../agents/node/pods/volumes/inside.ts';
-import { giveToGroup } from '../../../../../agents/node/pods/volumes/ownership.ts';
+} from '../../../../../agents/node/pods/volumes/safe-path.ts';
 import { startSwapper } from '../support/swapper.ts';
 import { directory, signal } from '../support/volumes.ts';
 
@@ -47,7 +47,7 @@ async function attempts(t: Test, count: number, work: () => Promise<void>): Prom
   t.ok(done > 0 && done < count, 'the race was on');
 }
 
-t.test('inside: what is opened lies in the volume, however fast links are swapped', async (t) => {
+t.test('safe path: a symlink swap cannot escape the volume', async (t) => {
   const { root } = await volume();
   await startSwapper(t, root, 'x');
   await attempts(t, 1_000, async () => {
@@ -58,7 +58,7 @@ t.test('inside: what is opened lies in the volume, however fast links are swappe
   });
 });
 
-t.test('inside: directories are made in the volume alone', async (t) => {
+t.test('safe path: directories are created only inside the volume', async (t) => {
   const { root, outside } = await volume();
   await startSwapper(t, root, 'x');
   let made = 0;
@@ -66,18 +66,18 @@ t.test('inside: directories are made in the volume alone', async (t) => {
   t.strictSame(await readdir(outside), ['deep']);
 });
 
-t.test('inside: a volume is given to a group without what its links name', async (t) => {
+t.test('ownership: fsGroup does not follow symlinks', async (t) => {
   const { root, outside } = await volume();
   await startSwapper(t, root, 'x');
   for (let gid = 2_000; gid < 2_060; gid++) {
-    await giveToGroup(root, { gid, policy: 'Always', readOnly: false, signal });
+    await setVolumeOwnership(root, { gid, policy: 'Always', readOnly: false, signal });
   }
   for (const path of [outside, join(outside, 'deep'), join(outside, 'deep/secret')]) {
     t.equal((await lstat(path)).gid, 0);
   }
 });
 
-t.test('ownership: modes grow by what the group needs, and links stay as they are', async (t) => {
+t.test('ownership: group permissions are added and symlinks are unchanged', async (t) => {
   const root = await directory();
   await mkdir(join(root, 'd'));
   await chmod(join(root, 'd'), 0o700);
@@ -89,7 +89,7 @@ t.test('ownership: modes grow by what the group needs, and links stay as they ar
     const all = await Promise.all(['.', 'd', 'd/f', 'l'].map((name) => lstat(join(root, name))));
     return all.map(({ mode, uid, gid }) => [(mode & 0o7777).toString(8), uid, gid]);
   };
-  await giveToGroup(root, { gid: 1001, policy: 'Always', readOnly: false, signal });
+  await setVolumeOwnership(root, { gid: 1001, policy: 'Always', readOnly: false, signal });
   t.strictSame(await modes(), [
     ['2775', 0, 1001],
     ['2770', 0, 1001],

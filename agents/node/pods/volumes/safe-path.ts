@@ -1,24 +1,24 @@
 /**
- * Opens paths inside a volume whose contents others change meanwhile. A container that swaps a directory
- * for a link between a check and its use must not lead the agent, which is root, out of the volume: each
- * component is opened from its parent without following links, and what is opened is used through its
- * descriptor, which no rename can redirect.
+ * Opens paths inside a volume without symlink races (TOCTOU). A container that swaps a directory
+ * for a symlink must not lead the agent, which is root, out of the volume: each component is opened
+ * from its parent with O_NOFOLLOW, and then used only through its descriptor.
  */
 
 import { chmod, constants, type FileHandle, mkdir, open, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** Of Linux; Node has no name for it. It names a file without opening it for reading: devices and pipes cannot block. */
+/**
+ * Missing from Node's constants. It does not open for reading, so devices and FIFOs cannot block.
+ */
 const O_PATH = 0o10000000;
 const PERMISSIONS = 0o7777;
 
-/** A path that leads out of its volume, or was changed to do so while it was being opened. */
+/** The path escapes its volume, or was swapped while it was being opened. */
 export class OutsideVolume extends Error {}
 
 /**
- * Opens `path` (relative, without `..`) below the directory `root`. Links are followed where they stay
- * inside; rejects with OutsideVolume where they do not. The caller closes the handle, and reads or mounts
- * what it names through `pathOfOpened`.
+ * Opens the relative `path` under `root`. Follows symlinks that stay inside, and rejects with
+ * OutsideVolume otherwise. The caller uses the handle through `pathOfOpened` and closes it.
  */
 export async function openInside(root: string, path: string): Promise<FileHandle> {
   const base = await realpath(root);
@@ -26,8 +26,8 @@ export async function openInside(root: string, path: string): Promise<FileHandle
 }
 
 /**
- * Makes the directories of `path` that are missing below `root`, with the permissions of `root`. What
- * exists stays as it is. Rejects with OutsideVolume as `openInside` does.
+ * Creates the missing directories of `path` with the mode of `root`: the kubelet's SafeMakeDir.
+ * Rejects with OutsideVolume like `openInside`.
  */
 export async function makeInside(root: string, path: string): Promise<void> {
   const base = await realpath(root);
@@ -41,7 +41,7 @@ export async function makeInside(root: string, path: string): Promise<void> {
       const next = await openNoLink(at, name);
       await at.close();
       at = next;
-      // mkdir heeds the umask; who mounts the directory is to write it as they may write the volume.
+      // mkdir applies the umask, but the subPath must be as writable as the volume.
       await chmod(pathOfOpened(at), mode);
     }
   } finally {
@@ -49,12 +49,12 @@ export async function makeInside(root: string, path: string): Promise<void> {
   }
 }
 
-/** The path under which other processes, too, reach what is opened, wherever it is moved. */
+/** The /proc path of the descriptor, valid for other processes and across renames. */
 export function pathOfOpened({ fd }: FileHandle): string {
   return `/proc/${process.pid}/fd/${fd}`;
 }
 
-/** Names what lies at `path` without reading it; a link stands for itself. */
+/** Opens `path` with O_PATH, without following a symlink. */
 export function openEntry(path: string): Promise<FileHandle> {
   return open(path, O_PATH | constants.O_NOFOLLOW);
 }
@@ -64,7 +64,7 @@ export function openDirectory(path: string): Promise<FileHandle> {
   return open(path, O_PATH | constants.O_NOFOLLOW | constants.O_DIRECTORY);
 }
 
-/** Goes down from `base`, where every link has been resolved: one that is met now was put there since. */
+/** Opens the already resolved `parts` under `base`; any symlink among them is a race. */
 async function descend(base: string, parts: readonly string[]): Promise<FileHandle> {
   let at = await openDirectory(base);
   for (const name of parts) {

@@ -1,36 +1,41 @@
 /**
- * Which files this node can do without: those of other machines, of programs, of disks other than its own. One day nobody answers for
- * them, and whoever looks at one waits.
+ * Detects paths on external mounts (network file systems, FUSE, secondary disks), where any system
+ * call can hang.
  */
 
 import { readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Mount } from '../../../../src/lib/mounts.ts';
 
-/** File systems that are nowhere but in the kernel. */
+/** Virtual file systems, which never hang. */
 const KERNEL =
   /^(tmpfs|ramfs|devtmpfs|devpts|hugetlbfs|mqueue|proc|sysfs|cgroup2?|securityfs|bpf)$/;
-/** As many as the kernel follows. */
+/** The kernel's MAXSYMLINKS. */
 const LINKS_MAX = 40;
 
-/** The mounts that may not answer: neither the kernel's own nor on the disk of the root or of `home`, an absolute path without links. Pure. */
-export function farMounts(mounts: readonly Mount[], home: string): readonly Mount[] {
+/**
+ * The mounts that are neither virtual nor on the device of / or of `home`, a canonical path. Pure.
+ */
+export function externalMounts(mounts: readonly Mount[], home: string): readonly Mount[] {
   const own = ['/', home].map((path) => mountOf(mounts, path)?.device);
   return mounts.filter(({ type, device }) => !KERNEL.test(type) && !own.includes(device));
 }
 
 /**
- * Who answers for the files at `path`, links followed: the server of a share, another disk; undefined if it leads to none of the `far` mounts.
- * Nothing beyond them is looked at.
+ * The server or device that backs `path`; undefined if it is on no `external` mount. Resolves
+ * symlinks one component at a time and never touches an external mount.
  */
-export async function keeperOf(path: string, far: readonly Mount[]): Promise<string | undefined> {
-  if (far.length === 0) return undefined;
+export async function backendOf(
+  path: string,
+  external: readonly Mount[],
+): Promise<string | undefined> {
+  if (external.length === 0) return undefined;
   let at = '/';
   let links = 0;
   const rest = partsOf(path);
   for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
     const next = name === '..' ? dirname(at) : join(at, name);
-    const mount = far.find(({ point }) => point === next);
+    const mount = external.find(({ point }) => point === next);
     if (mount !== undefined) return serverOf(mount);
     const target = await readlink(next).catch(() => undefined);
     if (target === undefined) {
@@ -44,7 +49,7 @@ export async function keeperOf(path: string, far: readonly Mount[]): Promise<str
   return undefined;
 }
 
-/** The last of those mounted at the deepest point above. */
+/** The topmost mount that contains `path`. */
 function mountOf(mounts: readonly Mount[], path: string): Mount | undefined {
   const above = mounts.filter(
     ({ point }) => point === '/' || path === point || path.startsWith(`${point}/`),
@@ -57,7 +62,7 @@ function partsOf(path: string): string[] {
   return path.split('/').filter((part) => part !== '' && part !== '.');
 }
 
-/** Of `server:/path` and `//server/path` the server: if it is away, all its shares are. */
+/** The server in `server:/path` or `//server/path`: its shares fail together. */
 function serverOf({ source, point }: Mount): string {
   return /^(.+):\/|^\/\/([^/]+)/.exec(source)?.slice(1).find(Boolean) ?? (source || point);
 }

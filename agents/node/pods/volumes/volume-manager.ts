@@ -1,4 +1,4 @@
-/** The volumes of this node's pods: set up before the sandbox, kept current, taken down at the end. */
+/** The volume manager: sets up, refreshes and tears down the volumes of this node's pods. */
 
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,39 +14,38 @@ import { claimNameOf, usedVolumes } from './claims.ts';
 import { MODE_IN_MEMORY, setUpEmptyDir } from './empty-dir.ts';
 import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
-import { Holders } from './holders.ts';
 import { namesIn } from './mounter.ts';
-import { type Outcome, type Place, placed, setUpFailed } from './outcome.ts';
+import { type MountedVolume, mountedAt, type Outcome, setUpFailed } from './mounts.ts';
 import { hasPayload, isImmutable, payloadOf } from './payload.ts';
-import { PersistentVolumes } from './persistent.ts';
+import { Holders, PersistentVolumes } from './persistent.ts';
 import { SubPaths, type SubPathUse } from './sub-paths.ts';
-import type { TokenKeeper } from './tokens.ts';
+import type { TokenManager } from './tokens.ts';
 
 export type VolumesDeps = {
   readonly mounter: Mounter;
   readonly objects: ObjectSource & ClaimSource & TrustSource;
-  readonly tokens: TokenKeeper;
+  readonly tokens: TokenManager;
   readonly log: Logger;
 };
 
 export type SetUpResult =
   | { readonly kind: 'ready' }
-  /** Texts of FailedMount events, one for each volume that cannot be had. */
+  /** One FailedMount message per failed volume. */
   | { readonly kind: 'failed'; readonly messages: readonly string[] };
 
-export class PodVolumes {
+export class VolumeManager {
   readonly #deps: VolumesDeps;
   readonly #root: string;
   readonly #files: UserFiles;
   readonly #subPaths: SubPaths;
   readonly #persistent: PersistentVolumes;
   readonly #holders: Holders;
-  /** Where volumes lie, by pod and name. */
-  readonly #places = new Map<string, Map<string, Place>>();
+  /** Mounted volumes by pod uid and name. */
+  readonly #mounted = new Map<string, Map<string, MountedVolume>>();
   /** Changes of a ConfigMap may come faster than its files are written. */
   readonly #mutex = new KeyedMutex();
 
-  /** @param root the agent's directory; volumes live in its pods/, memory/ and mounts/, and holders/ says whose some are. */
+  /** @param root the agent's directory, with pods/, memory/, mounts/ and holders/. */
   constructor(deps: VolumesDeps, root: string) {
     this.#deps = deps;
     this.#root = root;
@@ -70,21 +69,21 @@ export class PodVolumes {
   /** Sets up every volume that a container of the pod uses. Idempotent. */
   async setUp(fields: FieldContext, signal: AbortSignal): Promise<SetUpResult> {
     const outcomes = await Promise.all(
-      usedVolumes(fields.pod).map((volume) => this.#place(fields, volume, signal)),
+      usedVolumes(fields.pod).map((volume) => this.#setUpLocked(fields, volume, signal)),
     );
     const messages = outcomes.flatMap((out) => (out.kind === 'failed' ? [out.message] : []));
     return messages.length > 0 ? { kind: 'failed', messages } : { kind: 'ready' };
   }
 
   /**
-   * Brings files of ConfigMaps, Secrets, tokens and the downward API up to date; keeps them where that fails. Those of
-   * immutable objects are done with, also when another object takes the name.
+   * Updates configMap, secret, downwardAPI and projected volumes; on failure the old files stay.
+   * Volumes of immutable objects are never updated, even if the object is recreated.
    */
   async refresh(fields: FieldContext, signal: AbortSignal): Promise<void> {
     const { uid = '' } = fields.pod.metadata;
     for (const volume of usedVolumes(fields.pod)) {
-      if (!hasPayload(volume) || this.placeOf(uid, volume.name)?.settled) continue;
-      await this.#place(fields, volume, signal);
+      if (!hasPayload(volume) || this.mountedVolume(uid, volume.name)?.immutable) continue;
+      await this.#setUpLocked(fields, volume, signal);
     }
   }
 
@@ -93,26 +92,28 @@ export class PodVolumes {
     return (pod.spec.volumes ?? []).some(hasPayload);
   }
 
-  /** Where a volume of the pod lies; undefined before it was set up. */
-  placeOf(podUid: string, volume: string): Place | undefined {
-    return this.#places.get(podUid)?.get(volume);
+  /** A mounted volume of the pod; undefined before its setup. */
+  mountedVolume(podUid: string, volume: string): MountedVolume | undefined {
+    return this.#mounted.get(podUid)?.get(volume);
   }
 
   /** False if a container needs a volume that was not set up when the pod started. */
   hasAllOf({ metadata }: Pod, spec: AnyContainer): boolean {
     const { uid = '' } = metadata;
-    return (spec.volumeMounts ?? []).every(({ name }) => this.placeOf(uid, name) !== undefined);
+    return (spec.volumeMounts ?? []).every(
+      ({ name }) => this.mountedVolume(uid, name) !== undefined,
+    );
   }
 
-  /** Groups that processes of the pod belong to because of its volumes. */
+  /** The supplemental GIDs from the pod's volumes. */
   groupsOf(podUid: string): readonly number[] {
-    const places = [...(this.#places.get(podUid)?.values() ?? [])];
-    return places.flatMap(({ gid }) => (gid === undefined ? [] : [gid]));
+    const byName = [...(this.#mounted.get(podUid)?.values() ?? [])];
+    return byName.flatMap(({ gid }) => (gid === undefined ? [] : [gid]));
   }
 
   /**
-   * Mounts a part of a volume for one container. Why that is impossible is for the node's log alone, as it would tell of files on the
-   * node; but whoever waits for a server may know of it.
+   * Mounts a subPath for one container. Error details could reveal host files, so they are only
+   * logged; a timeout is returned as `why`.
    */
   async bindSubPath(
     use: SubPathUse,
@@ -123,15 +124,18 @@ export class PodVolumes {
       return { path: await this.#subPaths.bind(use, where, signal) };
     } catch (error) {
       signal.throwIfAborted();
-      this.#deps.log.warn({ ...use, ...where, error: messageOf(error) }, 'subPath refused');
+      this.#deps.log.warn(
+        { ...use, ...where, error: messageOf(error) },
+        'failed to prepare subPath',
+      );
       return { why: hasCode(error, 'deadline-exceeded') ? error.message : undefined };
     }
   }
 
-  /** Removes what was set up for a pod. Idempotent. */
+  /** Unmounts and removes the pod's volumes. Idempotent. */
   async tearDown(podUid: string): Promise<void> {
     this.#deps.tokens.forget(podUid);
-    this.#places.delete(podUid);
+    this.#mounted.delete(podUid);
     await this.#subPaths.release(podUid);
     await this.#persistent.release(podUid);
     const directory = join(this.#root, 'pods', podUid, 'volumes');
@@ -140,13 +144,13 @@ export class PodVolumes {
     await rm(join(this.#memory(), podUid), { recursive: true, force: true });
   }
 
-  /** Pods of which something is left: what a sweep compares with the pods that exist. */
+  /** The uids of pods that have volume state on the node, for the cleanup of orphans. */
   async uids(): Promise<readonly string[]> {
     const all = [this.#subPaths.uids(), this.#holders.uids(), namesIn(this.#memory())];
     return [...new Set((await Promise.all(all)).flat())];
   }
 
-  async #place(fields: FieldContext, volume: Volume, signal: AbortSignal): Promise<Outcome> {
+  async #setUpLocked(fields: FieldContext, volume: Volume, signal: AbortSignal): Promise<Outcome> {
     const { uid = '' } = fields.pod.metadata;
     const end = await this.#mutex.take(`${uid}/${volume.name}`, signal);
     let outcome: Outcome;
@@ -158,9 +162,9 @@ export class PodVolumes {
     } finally {
       end();
     }
-    if (outcome.kind === 'placed') {
-      const places = this.#places.get(uid) ?? new Map<string, Place>();
-      this.#places.set(uid, places.set(volume.name, outcome.place));
+    if (outcome.kind === 'mounted') {
+      const byName = this.#mounted.get(uid) ?? new Map<string, MountedVolume>();
+      this.#mounted.set(uid, byName.set(volume.name, outcome.mounted));
     }
     return outcome;
   }
@@ -169,27 +173,27 @@ export class PodVolumes {
     const { name, hostPath, emptyDir, gitRepo, nfs } = volume;
     const { pod } = fields;
     const { uid = '' } = pod.metadata;
-    const complain = (why: string | undefined, path: string): Outcome =>
-      why === undefined ? placed(path) : setUpFailed(name, why);
+    const outcomeOf = (why: string | undefined, path: string): Outcome =>
+      why === undefined ? mountedAt(path) : setUpFailed(name, why);
     if (hostPath) {
       const { path, type = '' } = hostPath;
-      return complain(await this.#files.work({ kind: 'host-path', path, type }, signal), path);
+      return outcomeOf(await this.#files.work({ kind: 'host-path', path, type }, signal), path);
     }
     const onDisk = join(this.#root, 'pods', uid, 'volumes', name);
     if (emptyDir) {
-      return complain(await setUpEmptyDir(fields, emptyDir, onDisk, this.#deps.mounter), onDisk);
+      return outcomeOf(await setUpEmptyDir(fields, emptyDir, onDisk, this.#deps.mounter), onDisk);
     }
     if (gitRepo) {
       const fsGroup = pod.spec.securityContext?.fsGroup;
-      return complain(await setUpGitRepo(gitRepo, onDisk, { fsGroup, signal }), onDisk);
+      return outcomeOf(await setUpGitRepo(gitRepo, onDisk, { fsGroup, signal }), onDisk);
     }
     if (hasPayload(volume)) {
       const path = volume.configMap ? onDisk : join(this.#memory(), uid, name);
       const why = await this.#writePayload(fields, volume, path, signal);
       if (why !== undefined) return setUpFailed(name, why);
-      const settled = isImmutable(volume, pod, this.#deps.objects);
-      // Files that the agent keeps up to date are not the container's to write.
-      return placed(path, { readOnly: true, settled });
+      const immutable = isImmutable(volume, pod, this.#deps.objects);
+      // These volume types are always mounted read-only.
+      return mountedAt(path, { readOnly: true, immutable });
     }
     if (claimNameOf(pod, volume) !== undefined) {
       return this.#persistent.setUpClaimed(fields, volume, signal);
@@ -210,7 +214,7 @@ export class PodVolumes {
     const result = payloadOf({ fields, objects, tokens }, volume);
     if (result.kind === 'missing') return result.message;
     await mkdir(path, { recursive: true });
-    // As upstream, where these lie in an emptyDir; containers get them read-only.
+    // The mode of the emptyDir that wraps these volumes upstream.
     await chmod(path, volume.configMap ? 0o777 : MODE_IN_MEMORY);
     await writeAtomically(path, result.payload);
     return undefined;
