@@ -251,8 +251,8 @@ export class Supervisor {
       const containers = byUid.get(uidOf(pod)) ?? [];
       if (!isStatic(pod)) {
         if (!seen.has(uidOf(pod))) seen.set(uidOf(pod), pod);
-        // Without its manifest, a static pod needs an actor only if it has containers to stop.
       } else if (this.#static === undefined || containers.length > 0) {
+        // Without its manifest, a static pod needs an actor only if it has containers to stop.
         this.#spawn({ ...pod, status: undefined }, containers);
       }
     }
@@ -412,8 +412,9 @@ export class Supervisor {
 
   #addTombstone(uid: string): void {
     const [oldest] = this.#tombstones;
-    if (this.#tombstones.size >= TOMBSTONES_MAX && oldest !== undefined)
+    if (this.#tombstones.size >= TOMBSTONES_MAX && oldest !== undefined) {
       this.#tombstones.delete(oldest);
+    }
     this.#tombstones.add(uid);
   }
 

@@ -43,13 +43,15 @@ t.test('node: a new extended resource becomes allocatable immediately', async (t
 
 t.test('pods: old dead containers are removed and their status is kept', async (t) => {
   // Skips the five minutes between garbage collections.
-  const LOOK_MS = 300_000;
+  const GC_PERIOD_MS = 300_000;
+  const AGE_MS_MAX = 3_600_000;
+  let skippedMs = 0;
   const after = (ms: number, action: () => void) =>
-    systemClock.after(ms === LOOK_MS ? 50 : ms, action);
+    systemClock.after(ms === GC_PERIOD_MS ? 50 : ms, action);
   const w = await world(t, {
-    clock: { ...systemClock, after },
+    clock: { ...systemClock, after, nowMs: () => systemClock.nowMs() + skippedMs },
     deps: { imageStore: new MemoryImages() },
-    agent: { deadContainerMsMax: 3_000 },
+    agent: { deadContainerMsMax: AGE_MS_MAX },
   });
   const { node } = w;
   await node.run('stays', { containers: [sleeper] });
@@ -59,6 +61,7 @@ t.test('pods: old dead containers are removed and their status is kept', async (
   const runs = async () =>
     (await containersOf(w, 'done')).filter(({ labels }) => labels[LABEL.container] !== undefined);
   t.equal((await runs()).length, 1, 'its log can be read');
+  skippedMs = AGE_MS_MAX;
   await until('its container is gone', 10_000, async () => (await runs()).length === 0);
   t.ok(ended(await node.pod('done')));
   t.equal(restarts(await node.podUntil('stays', 'runs', isReady)), 0);

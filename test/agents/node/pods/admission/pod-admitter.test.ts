@@ -122,5 +122,5 @@ t.test('admission: a static pod preempts other pods', async (t) => {
     },
   );
   await node.podUntil(`fixed-${NODE}`, 'is ready', isReady);
-  t.ok(isReady(await node.pod('modest')), 'whoever is not in the way stays');
+  t.ok(isReady(await node.pod('modest')), 'other pods are not preempted');
 });

@@ -166,7 +166,7 @@ t.test('qos: QoS class and oom_score_adj follow requests and limits', async (t) 
   t.equal(score(critical), -997);
   const sidecar: Container = { name: 'helper', restartPolicy: 'Always' };
   const served = { ...burstable, spec: { ...burstable.spec, initContainers: [sidecar] } };
-  t.equal(oomScoreAdj(served, sidecar, settings), 750, 'a sidecar is spared like what it serves');
+  t.equal(oomScoreAdj(served, sidecar, settings), 750, 'a sidecar scores like its main container');
 });
 
 t.test('requests: a container gets its expanded command and its limits', async (t) => {

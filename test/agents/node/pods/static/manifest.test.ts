@@ -57,7 +57,7 @@ t.test('manifest: a pod gets the node’s suffix, nodeName and a hashed uid', as
     spec: { containers: [{ name: 'main', image: 'app:1' }] },
   });
   t.equal(podOf(json).metadata.uid, uid, 'JSON says the same');
-  t.equal(podOf(`# a remark\n${YAML}`).metadata.uid, uid, 'what means the same is the same pod');
+  t.equal(podOf(`# a remark\n${YAML}`).metadata.uid, uid, 'a comment does not change the uid');
   t.not(podOf(YAML.replace('app:1', 'app:2')).metadata.uid, uid);
   t.not(podOf(YAML, { path: '/m/other.yaml' }).metadata.uid, uid);
   t.not(podOf(YAML, { nodeName: 'node-b' }).metadata.uid, uid);
@@ -132,7 +132,7 @@ t.test('mirror pods: are created and deleted to match static pods', async (t) =>
     ['a pod without one gets it', wanted, undefined, 'create'],
     ['one that is right stays', wanted, mirror, 'none'],
     ['one of an earlier manifest goes', wanted, stale, 'delete'],
-    ['one that somebody deletes goes at once, to be made anew', wanted, deleted, 'delete'],
+    ['a terminating mirror pod is deleted immediately', wanted, deleted, 'delete'],
     ['a pod of the API is left alone', wanted, foreign, 'name-taken'],
     ['also when no static pod has its name', { kind: 'none' }, foreign, 'none'],
     ['one without a pod goes', { kind: 'none' }, mirror, 'delete'],

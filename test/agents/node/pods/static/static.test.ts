@@ -93,7 +93,7 @@ t.test('static pods: run on a partitioned node', async (t) => {
   });
   await until('the new one runs', 10_000, async () => (await running(NAME)).length === 2);
   await until('the old one ended', 10_000, async () => (await running(`old-${NODE}`)).length === 0);
-  t.same(await running(`stays-${NODE}`), kept, 'what has not changed is not restarted');
+  t.same(await running(`stays-${NODE}`), kept, 'an unchanged pod is not restarted');
   t.equal(await node.pod(NAME), undefined);
   cut.join();
   await node.podUntil(NAME, 'is mirrored', isReady);
@@ -114,7 +114,7 @@ t.test('static pods: a terminal pod does not run again after a reboot', async (t
   await node.podUntil(NAME, 'has ended', succeeded);
   await node.restartAgent();
   await node.client.delete('Pod', { namespace: 'default', name: NAME });
-  const mirror = await node.podUntil(NAME, 'is mirrored anew', succeeded);
+  const mirror = await node.podUntil(NAME, 'has a new mirror pod', succeeded);
   t.equal(mirror?.status?.containerStatuses?.[0]?.restartCount, 0);
   const runs = await containersOf({ node, runtime }, NAME);
   t.equal(runs.map(({ state }) => state).join(), 'exited');

@@ -66,7 +66,7 @@ export type TestNodeOptions = {
   readonly prepare?: (root: string) => Promise<unknown>;
 };
 
-/** One node; `agent` may be stopped and started anew, the API and the disk stay. */
+/** One node; `agent` may be restarted, the API and the disk stay. */
 export class TestNode {
   readonly client: LocalClient;
   readonly network = new FakePodNetwork();

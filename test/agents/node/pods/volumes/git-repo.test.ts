@@ -74,7 +74,7 @@ t.test('gitRepo: files are cloned and nothing in them is executed', async (t) =>
   const complaint = (await set('d', { repository: secret })) ?? '';
   t.match(complaint, /^failed to exec 'git clone .*not found/);
   t.notMatch(complaint, 'password');
-  t.strictSame(await readdir(home), ['a', 'b'], 'nothing is left of what failed');
+  t.strictSame(await readdir(home), ['a', 'b'], 'a failed clone leaves nothing');
 });
 
 t.test('gitRepo: options, local paths and commands are rejected as sources', async (t) => {
