@@ -76,7 +76,11 @@ export function timingOf(options: ConsensusOptions): Timing {
   const { diskStallMs = 5_000, applyStallMs = 5_000 } = options;
   const lease = reads === 'lease';
   return {
-    ...{ tickMs, heartbeatTicks, electionTicks, diskStallMs, applyStallMs },
+    tickMs,
+    heartbeatTicks,
+    electionTicks,
+    diskStallMs,
+    applyStallMs,
     promiseMs: lease ? PROMISE_TICKS * tickMs : undefined,
     promisedMs: lease ? (PROMISE_TICKS + 2) * tickMs : 0,
   };

@@ -158,7 +158,10 @@ class Member implements ConsensusMember {
     const { tickMs } = timing;
     const leaseClock = timing.promiseMs === undefined ? undefined : new LeaseClock(clock);
     const parts = {
-      ...{ raft, storage, machine: stateMachine, clock },
+      raft,
+      storage,
+      machine: stateMachine,
+      clock,
       ...(leaseClock === undefined ? {} : { leaseNowMs: () => leaseClock.nowMs() }),
     };
     this.#engine = new Engine(parts, snapshotIndex, {
@@ -256,8 +259,12 @@ class Member implements ConsensusMember {
     );
     this.#duties = new LeaderDuties(
       {
-        ...{ clock, logger, engine: this.#engine, machine: stateMachine },
-        ...{ quorumProbe: this.#quorumProbe, changeContext },
+        clock,
+        logger,
+        engine: this.#engine,
+        machine: stateMachine,
+        quorumProbe: this.#quorumProbe,
+        changeContext,
         use: (action) => this.#whileRunning(action),
       },
       timing,
@@ -266,7 +273,9 @@ class Member implements ConsensusMember {
     const { understood = OUR_LEVELS, product = 'unnamed', raiseAfterMs } = options.levels ?? {};
     this.#levels = new LevelKeeper(
       {
-        ...{ mesh, clock, logger },
+        mesh,
+        clock,
+        logger,
         level: () => stateMachine.level,
         propose: (data) => void this.#append([data]),
         fault: (level) => stateMachine.fault(level),

@@ -94,9 +94,13 @@ export async function openCluster(
   introduce();
   mesh.admit(admissionOf(cluster.members, mesh.self, config.peers));
   const consensus = await thread.startConsensus(mesh, state, {
-    ...{ directory, root: config.dataDir, clusterId: cluster.clusterId },
-    ...{ bootstrap: founding, reads: config.reads },
-    ...{ product: options.version, votersMax: config.votersMax },
+    directory,
+    root: config.dataDir,
+    clusterId: cluster.clusterId,
+    bootstrap: founding,
+    reads: config.reads,
+    product: options.version,
+    votersMax: config.votersMax,
   });
   // Only after the state is restored, which would be a change per object.
   const unfollow = followKnowledge(
@@ -117,9 +121,19 @@ export async function openCluster(
   const store = createReplicatedStore({ state, consensus, clock, random, gates });
   registerStoreMetrics(metrics, { store, quota, freeSpace });
   await freeSpace.start();
-  const room = { quota, freeSpace, votersFreeSpace };
-  const group = { mesh, consensus, unfollow };
-  return { cluster, clusterKey, ...group, store, state, supersession, ...room };
+  return {
+    cluster,
+    clusterKey,
+    mesh,
+    consensus,
+    unfollow,
+    store,
+    state,
+    supersession,
+    quota,
+    freeSpace,
+    votersFreeSpace,
+  };
 }
 
 /** Transfers leadership away from a nearly full disk: the leader's disk takes every write. */

@@ -80,7 +80,9 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   const started = await createMesh(
     { logger, clock, random, metrics },
     {
-      ...{ identity, listen, addressBook },
+      identity,
+      listen,
+      addressBook,
       ...(announce && { announce }),
       discovery:
         discoverAt === undefined
@@ -104,9 +106,16 @@ calls.serve('start.consensus', async ([settings]) => {
   try {
     member = await createConsensus(
       {
-        ...{ mesh, clock, random, logger, metrics },
+        mesh,
+        clock,
+        random,
+        logger,
+        metrics,
         storage: createFileStorage({
-          ...{ directory, nodeId: self, clusterId, stored },
+          directory,
+          nodeId: self,
+          clusterId,
+          stored,
           onCommit: observeGroupCommits(metrics),
         }),
         stateMachine: new MachineRelay(calls, clock, stored),

@@ -133,6 +133,7 @@ type Starting = StartOptions & {
 
 async function start(config: NodeConfig, starting: Starting): Promise<void> {
   const { shared, stops, signal, given, token, thread, onRemoved, onFatal } = starting;
+  const { clock, random, log, metrics } = shared;
   const paths = dataPaths(config.dataDir);
   checkSocketPath(paths.socket);
   const lock = await takeDataDir(paths.root);
@@ -140,8 +141,12 @@ async function start(config: NodeConfig, starting: Starting): Promise<void> {
   await checkPorts(config);
   const core = await openCluster(
     {
-      ...shared,
-      ...{ signal, thread },
+      clock,
+      random,
+      log,
+      metrics,
+      signal,
+      thread,
       onFatal: (error) => {
         const cause = unusable(config.dataDir, error);
         onFatal(cause instanceof Error ? cause : new Error(messageOf(cause)));
@@ -154,15 +159,17 @@ async function start(config: NodeConfig, starting: Starting): Promise<void> {
   stops.add('consensus', () => core.consensus.stop());
   stops.add('disk space', async () => core.freeSpace.stop());
   const endIdleMemory = keepIdleMemoryLow({
-    clock: shared.clock,
-    log: shared.log,
+    clock,
+    log,
     history: core.state,
     consensus: core.consensus,
     releaseHeaps: thread.releaseHeaps,
   });
   stops.add('memory of an idle node', async () => endIdleMemory());
   const membership = startMembership({
-    ...shared,
+    clock,
+    random,
+    log,
     core,
     config,
     paths,

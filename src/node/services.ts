@@ -20,7 +20,7 @@ import { createNodeNetwork } from './agents/node-network.ts';
 import { startNodePods } from './agents/node-pods.ts';
 import { startNodeVolumes } from './agents/node-volumes.ts';
 import type { ClusterCore } from './cluster-core.ts';
-import { controlRoutes } from './control/control-routes.ts';
+import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
 import { type DataPaths, writePrivateFile } from './disk/data-dir.ts';
 import { acceptJoin } from './joining/join-grant.ts';
@@ -29,7 +29,7 @@ import { startHeartbeats } from './members/heartbeats.ts';
 import { memberOfNode } from './members/members.ts';
 import { answers, removeNode } from './members/removal.ts';
 import { SecretsAtRest } from './secrets/secrets-at-rest.ts';
-import { startApi } from './serving/api-server.ts';
+import { type ApiComponents, type NodeApi, startApi } from './serving/api-server.ts';
 import { auditLogOf } from './serving/audit.ts';
 import { startRenewal } from './serving/certificate-renewal.ts';
 import { adminKubeconfig } from './serving/certificates.ts';
@@ -61,59 +61,46 @@ export type ServiceContext = {
 /** Starts the services in order: each uses only earlier ones. */
 export async function startServices(context: ServiceContext): Promise<void> {
   const { core, config, paths, shared, stops, signal } = context;
-  const { mesh, store, consensus, cluster } = core;
-  const { log, clock } = shared;
+  const { mesh, store, consensus, cluster, clusterKey, votersFreeSpace } = core;
+  const { clock, random, log, metrics } = shared;
   const secrets = new SecretsAtRest(
-    { ...shared, ...core, sealing: core.state.sealing },
+    { store, sealing: core.state.sealing, clusterKey, mesh, consensus, clock, random, log },
     { takeOver: config.secretsEncryption },
   );
   stops.add('secrets at rest', () => secrets.stop());
   const health = new NodeHealthChecks(core, config, shared.priorityProblem);
   let pods: PodsAgent | undefined;
-  const usage = serveUsage({ ...core, ...shared }, config);
-  const details = nodeDetails({ ...shared, paths }, config);
-  const inside = serveNodeInside({ ...core, ...shared, details }, config);
-  const audit = await auditLogOf(shared, config);
-  // After the API has ended: its last requests are noted as well.
-  if (audit !== undefined) stops.add('audit log', () => audit.close());
-  const api = await startApi(
-    {
-      ...core,
-      ...shared,
-      health: health.checks,
-      audit,
-      usage,
-      inside,
-      streamsFor: (pod) => {
-        const { nodeName = '' } = pod.spec;
-        if (nodeName === config.nodeName) return pods?.streams;
-        const member = memberOfNode(store, nodeName);
-        return member && remoteContainerStreams(mesh, member.peer);
-      },
-    },
-    config,
-    VERSION,
-  );
-  stops.add('api', async () => {
-    api.client.stop();
-    await api.server.close();
-  });
-  const actors = createActorSystem({ ...shared, logger: log, remote: mesh });
+  const usage = serveUsage({ mesh, store, clock, random }, config);
+  const details = nodeDetails({ clock, random, paths }, config);
+  const inside = serveNodeInside({ mesh, store, details, metrics }, config);
+  const api = await serveApi(context, { health: health.checks, usage, inside }, () => pods);
+  const { client, tokens, authorizer } = api;
+  const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
   stops.add('actors', () => actors.shutdown());
   signal.throwIfAborted();
   const network = createNodeNetwork(
-    { client: api.client, store, mesh, clock, log, stateDir: paths.network },
+    { client, store, mesh, clock, log, stateDir: paths.network },
     config,
     cluster,
   );
   stops.add('network', async () => network.stop());
   await network.start();
   signal.throwIfAborted();
-  startNodeVolumes({ ...shared, actors, paths, client: api.client }, config);
-  const images = startClusterImages({ ...shared, ...core, paths, stops }, config);
+  startNodeVolumes({ actors, clock, random, log, paths, client }, config);
+  const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);
   const podsAgent = await startNodePods(
     {
-      ...{ ...shared, ...api, ...core, actors, paths, stops, images, details },
+      client,
+      tokens,
+      clusterKey,
+      actors,
+      clock,
+      random,
+      log,
+      paths,
+      stops,
+      images,
+      details,
       network: network.pods,
     },
     config,
@@ -124,40 +111,93 @@ export async function startServices(context: ServiceContext): Promise<void> {
   serveContainerStreams(mesh, podsAgent.streams);
   signal.throwIfAborted();
   const controllers = startControllers(
-    { ...shared, core, actors, usage, client: api.client, authorizer: api.authorizer },
+    { core, actors, usage, client, authorizer, clock, random, log },
     config,
   );
   stops.add('controllers', () => controllers.stop());
   const readiness = () => health.reportedReadiness();
-  const endHeartbeats = startHeartbeats({ ...core, clock, actors, readiness }, config.nodeName);
+  const endHeartbeats = startHeartbeats(
+    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness },
+    config.nodeName,
+  );
   stops.add('heartbeats', async () => endHeartbeats());
+  serveJoining(context, client);
+  await serveControlSocket(context, { actors, secrets, images, client }, health);
+  await keepCertificatesFresh(context, api);
+}
+
+/** Starts the audit log and the API. `localPods` is undefined until the pod agent runs. */
+async function serveApi(
+  { core, config, shared, stops }: ServiceContext,
+  { health, usage, inside }: Pick<ApiComponents, 'health' | 'usage' | 'inside'>,
+  localPods: () => PodsAgent | undefined,
+): Promise<NodeApi> {
+  const { mesh, store, cluster } = core;
+  const { clock, random, log, metrics } = shared;
+  const audit = await auditLogOf({ clock, random, log, metrics }, config);
+  // Closed after the API, so that its last requests are audited as well.
+  if (audit !== undefined) stops.add('audit log', () => audit.close());
+  const streamsFor: ApiComponents['streamsFor'] = (pod) => {
+    const { nodeName = '' } = pod.spec;
+    if (nodeName === config.nodeName) return localPods()?.streams;
+    const member = memberOfNode(store, nodeName);
+    return member && remoteContainerStreams(mesh, member.peer);
+  };
+  const api = await startApi(
+    { cluster, store, clock, random, log, metrics, health, audit, usage, inside, streamsFor },
+    config,
+    VERSION,
+  );
+  stops.add('api', async () => {
+    api.client.stop();
+    await api.server.close();
+  });
+  return api;
+}
+
+/** Admits machines that present a join token. */
+function serveJoining({ core, shared, stops }: ServiceContext, client: NodeApi['client']): void {
+  const { mesh, store, consensus, cluster } = core;
+  const { clock, log } = shared;
+  const { clusterId } = cluster;
+  const remove = (node: string) =>
+    removeNode({ store, consensus, mesh, client, clusterId, log }, node);
+  const isAlive = (peer: string) => answers(mesh, peer);
   const endJoin = serveJoin(mesh, {
     verify: (id) => tokenSecret(store, clock, id),
-    accept: (request, from) => {
-      const parts = { cluster, store, consensus, log, mesh, client: api.client };
-      const remove = (node: string) => removeNode({ ...parts, clusterId: cluster.clusterId }, node);
-      const isAlive = (peer: string) => answers(mesh, peer);
-      return acceptJoin({ ...parts, isAlive, remove }, from, request);
-    },
+    accept: (request, from) =>
+      acceptJoin({ cluster, store, consensus, log, isAlive, remove }, from, request),
   });
   stops.add('joining', endJoin);
-  const control = await serveControl(
-    paths.socket,
-    controlRoutes({
-      core,
-      config,
-      clock,
-      actors,
-      log,
-      secrets,
-      images,
-      client: api.client,
-      version: VERSION,
-      health: () => health.report(),
-    }),
+}
+
+async function serveControlSocket(
+  { core, config, paths, shared: { clock, log }, stops }: ServiceContext,
+  parts: Pick<ControlComponents, 'actors' | 'secrets' | 'images' | 'client'>,
+  health: NodeHealthChecks,
+): Promise<void> {
+  const { actors, secrets, images, client } = parts;
+  const routes = controlRoutes({
+    core,
+    config,
+    clock,
+    actors,
     log,
-  );
+    secrets,
+    images,
+    client,
+    version: VERSION,
+    health: () => health.report(),
+  });
+  const control = await serveControl(paths.socket, routes, log);
   stops.add('control socket', () => control.close());
+}
+
+/** Writes the admin kubeconfig, and renews it and the serving certificate before they expire. */
+async function keepCertificatesFresh(
+  { core: { cluster }, config, paths, shared: { clock, log }, stops }: ServiceContext,
+  api: NodeApi,
+): Promise<void> {
   const writeKubeconfig = async () => {
     const server = `https://${config.advertiseAddress}:${config.apiPort}`;
     await writePrivateFile(paths.adminKubeconfig, await adminKubeconfig(cluster, server));

@@ -19,7 +19,7 @@ import { certificateSigner, firstServiceIp } from '../serving/certificates.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type ControllerComponents = {
-  readonly core: ClusterCore;
+  readonly core: Pick<ClusterCore, 'consensus' | 'store' | 'cluster'>;
   readonly actors: ActorSystem;
   readonly client: Client;
   readonly authorizer: Authorizer;

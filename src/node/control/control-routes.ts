@@ -48,8 +48,8 @@ const withPeer = (address: string, peer: string): string =>
 export function controlRoutes(components: ControlComponents): ControlRoutes {
   const { core, config, clock, actors, client, secrets, images, log } = components;
   const { version, health } = components;
-  const { store, cluster, mesh } = core;
-  const backups = new Backups({ ...core, clock, product: version });
+  const { cluster, store, state, consensus, mesh } = core;
+  const backups = new Backups({ store, state, consensus, cluster, clock, product: version });
   return {
     'GET /status': () => reportStatus(core, config, { version, health: health() }),
     'GET /kubeconfig': async () => ({
@@ -94,7 +94,7 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     ...imageRoutes(images),
     'DELETE /nodes/': (_body, path) =>
       removeNode(
-        { ...core, client, log, clusterId: cluster.clusterId },
+        { store, consensus, mesh, client, log, clusterId: cluster.clusterId },
         path.slice('/nodes/'.length),
       ),
   };

@@ -14,17 +14,23 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf, type SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { JoinableMesh } from '../../mesh/mesh.ts';
+import type { Store } from '../../store/types.ts';
 import { type ClusterFile, type DataPaths, writeClusterFile } from '../disk/data-dir.ts';
 import { admissionOf, followMembers, type MemberList, putMember } from '../members/members.ts';
 import { REMOVED_METHOD, removedError } from '../members/removal.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { ownRecord } from './cluster-place.ts';
 import { parseMemberList } from './join-grant.ts';
+import type { Supersession } from './superseded.ts';
 import { acceptsSuperseded, supersededError } from './superseded.ts';
 
 export type MembershipComponents = {
-  readonly core: Pick<ClusterCore, 'cluster' | 'mesh' | 'store' | 'supersession'> & {
+  readonly core: {
+    readonly cluster: ClusterFile;
+    readonly mesh: JoinableMesh;
+    readonly store: Store;
+    readonly supersession: Supersession;
     readonly consensus: Pick<Consensus, 'status'>;
   };
   readonly config: NodeConfig;

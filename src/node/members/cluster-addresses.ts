@@ -22,12 +22,16 @@ const SHARED_PORTS: readonly OwnPort[] = [
 ];
 
 const apiOn = (port: number): OwnPort => ({
-  ...{ protocol: 'TCP', port },
-  ...{ use: 'the Kubernetes API', flag: flagOf('apiPort') },
+  protocol: 'TCP',
+  port,
+  use: 'the Kubernetes API',
+  flag: flagOf('apiPort'),
 });
 const meshOn = (port: number): OwnPort => ({
-  ...{ protocol: 'TCP', port },
-  ...{ use: 'the mesh between nodes', flag: flagOf('meshPort') },
+  protocol: 'TCP',
+  port,
+  use: 'the mesh between nodes',
+  flag: flagOf('meshPort'),
 });
 
 /**

@@ -13,15 +13,18 @@ import {
 } from '../../../agents/cluster/index.ts';
 import { singletonPath } from '../../actors/singleton.ts';
 import type { ActorSystem } from '../../actors/types.ts';
+import type { Consensus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { Store } from '../../store/types.ts';
 import { readMembers } from './members.ts';
 import type { VotersFreeSpace } from './voters-free-space.ts';
 
 const TOPIC = 'skein/beat/1';
 
-export type HeartbeatComponents = Pick<ClusterCore, 'store' | 'consensus'> & {
+export type HeartbeatComponents = {
+  readonly store: Store;
+  readonly consensus: Consensus;
   /** Adds the state of the disks to the heartbeats. */
   readonly votersFreeSpace: Pick<VotersFreeSpace, 'beat' | 'hear'>;
   readonly mesh: Pick<Mesh, 'publish' | 'subscribe'>;

@@ -32,7 +32,7 @@ import type { NodeConfig } from '../settings/settings.ts';
 import { permissionsOf, tokenLookups } from './access.ts';
 import { servingCertificate } from './certificates.ts';
 
-export type ApiComponents = ClusterCore & {
+export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store'> & {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
