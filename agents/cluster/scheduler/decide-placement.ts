@@ -4,27 +4,10 @@
  */
 
 import type { Random } from '../../../src/lib/random.ts';
-import { explainRefusals, NO_NODES } from './explain.ts';
 import type { NodeInfo } from './node-info.ts';
-import type { ClusterView, FilterPlugin, Refusal, ScorePlugin } from './plugin.ts';
-import {
-  nodeAffinity,
-  nodeName,
-  nodeUnschedulable,
-  taintToleration,
-} from './plugins/node-filters.ts';
-import { interPodAffinity, interPodAffinityScore } from './plugins/pod-affinity.ts';
-import { nodePorts, nodeResourcesFit } from './plugins/resource-filters.ts';
-import {
-  balancedAllocation,
-  imageLocality,
-  leastAllocated,
-  nodeAffinityPreference,
-  selectorSpread,
-  taintPreference,
-} from './plugins/scores.ts';
-import { topologySpread, topologySpreadScore } from './plugins/topology-spread.ts';
-import { volumeBinding, volumeRestrictions } from './plugins/volume-filters.ts';
+import type { ClusterView, Refusal, ScorePlugin } from './plugin.ts';
+import { FILTERS } from './plugins/filters.ts';
+import { SCORES } from './plugins/scores.ts';
 import type { PodInfo } from './requests.ts';
 import { claimsFor } from './storage.ts';
 
@@ -38,30 +21,8 @@ export type Decision =
       readonly candidates: readonly string[];
     };
 
-/** Cheap filters that exclude most nodes come first: a node's first refusal is its explanation. */
-const FILTERS: readonly FilterPlugin[] = [
-  nodeUnschedulable,
-  nodeName,
-  taintToleration,
-  nodeAffinity,
-  nodePorts,
-  nodeResourcesFit,
-  volumeRestrictions,
-  volumeBinding,
-  topologySpread,
-  interPodAffinity,
-];
-
-const SCORES: readonly ScorePlugin[] = [
-  leastAllocated,
-  balancedAllocation,
-  selectorSpread,
-  topologySpreadScore,
-  interPodAffinityScore,
-  taintPreference,
-  nodeAffinityPreference,
-  imageLocality,
-];
+/** The message for a cluster without nodes. */
+const NO_NODES = 'no nodes available to schedule pods';
 
 /** Chooses a node for `info`, or explains why none is feasible. */
 export function decide(info: PodInfo, cluster: ClusterView, random: Random): Decision {
@@ -163,4 +124,28 @@ function scale(how: ScorePlugin['scale'], value: number, highest: number): numbe
   if (highest <= 0) return how === 'lowest' ? 100 : 0;
   const relative = (value / highest) * 100;
   return how === 'lowest' ? 100 - relative : relative;
+}
+
+/** `0/3 nodes are available: 1 node(s) were unschedulable, 2 Insufficient cpu.` */
+function explainRefusals(nodeCount: number, refused: readonly (readonly Refusal[])[]): string {
+  const reasons = refused.flatMap((refusals) => refusals.map((refusal) => refusal.reason));
+  return `0/${nodeCount} nodes are available: ${histogram(reasons)}.`;
+}
+
+/**
+ * The suffix about preemption: ` preemption: 0/3 nodes are available: 3 Preemption is not helpful
+ * for scheduling.`
+ */
+export function explainPreemption(nodeCount: number, reasons: readonly string[]): string {
+  return ` preemption: 0/${nodeCount} nodes are available: ${histogram(reasons)}.`;
+}
+
+/** Each reason with its number of nodes, sorted by the resulting text. */
+function histogram(reasons: readonly string[]): string {
+  const counts = new Map<string, number>();
+  for (const reason of reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  return [...counts]
+    .map(([reason, count]) => `${count} ${reason}`)
+    .sort()
+    .join(', ');
 }

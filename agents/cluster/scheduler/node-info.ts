@@ -14,7 +14,7 @@ export class NodeInfo {
   readonly images: ReadonlyMap<string, number>;
   readonly pods: Map<string, PlacedInfo>;
   /** Its pods with required anti-affinity, which may exclude others. */
-  readonly averse = new Map<string, PlacedInfo>();
+  readonly podsWithRequiredAntiAffinity = new Map<string, PlacedInfo>();
   readonly requested: Map<string, number>;
   /** Number of pods by controller (uid), without terminating ones. */
   readonly ofController = new Map<string, number>();
@@ -35,7 +35,7 @@ export class NodeInfo {
   add(info: PlacedInfo): void {
     this.remove(info.uid);
     this.pods.set(info.uid, info);
-    if (info.averse) this.averse.set(info.uid, info);
+    if (info.podsWithRequiredAntiAffinity) this.podsWithRequiredAntiAffinity.set(info.uid, info);
     this.#count(info, 1);
   }
 
@@ -43,7 +43,7 @@ export class NodeInfo {
     const info = this.pods.get(uid);
     if (!info) return;
     this.pods.delete(uid);
-    this.averse.delete(uid);
+    this.podsWithRequiredAntiAffinity.delete(uid);
     this.#count(info, -1);
   }
 

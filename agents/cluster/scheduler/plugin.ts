@@ -3,7 +3,7 @@
  * function for single nodes, and computes its sums over the cluster beforehand.
  */
 
-import type { Service } from '../common/kinds.ts';
+import type { Node, Service } from '../common/kinds.ts';
 import type { NodeInfo } from './node-info.ts';
 import type { PodInfo } from './requests.ts';
 import type { StorageView } from './storage.ts';
@@ -24,8 +24,29 @@ export interface ClusterView {
   readonly storage: StorageView;
 }
 
+/** A change of the cluster that may make an unschedulable pod schedulable. */
+export type ClusterEvent =
+  | { readonly kind: 'node-updated'; readonly node: Node; readonly previous: Node }
+  /** A pod was bound, or a bound pod changed. */
+  | { readonly kind: 'pod-placed' }
+  /** A bound pod was deleted or has finished. */
+  | { readonly kind: 'pod-left' }
+  | { readonly kind: 'namespace-changed' }
+  /** A PersistentVolume became available, or a StorageClass changed. */
+  | { readonly kind: 'storage-changed' }
+  /** A PersistentVolumeClaim (`<namespace>/<name>`) was created, deleted, bound or given a node. */
+  | { readonly kind: 'claim-changed'; readonly key: string };
+
+/** Called once per event: selects the waiting pods that it can help; undefined for none. */
+export type QueueingHint = (event: ClusterEvent) => ((info: PodInfo) => boolean) | undefined;
+
 export type FilterPlugin = {
   readonly name: string;
+  /**
+   * The changes that can lift a refusal of this filter: upstream's EventsToRegister. An added or
+   * deleted node and a change of the pod itself always requeue.
+   */
+  readonly requeueOn: readonly QueueingHint[];
   /**
    * Undefined if the plugin does not apply to this pod. An empty list of refusals means that the
    * node is feasible.
@@ -64,3 +85,23 @@ export function refuse(reason: string): readonly Refusal[] {
 export function refuseForNow(reason: string): readonly Refusal[] {
   return [{ reason, resolvable: true }];
 }
+
+/** Requeues every waiting pod when the part of a Node that `read` returns has changed. */
+export function onNodeChange(read: (node: Node) => unknown): QueueingHint {
+  return (event) => {
+    if (event.kind !== 'node-updated') return undefined;
+    const same = JSON.stringify(read(event.node)) === JSON.stringify(read(event.previous));
+    return same ? undefined : () => true;
+  };
+}
+
+/** Requeues the waiting pods that `helps` selects (default: all) at each event of `kind`. */
+export function onEvent(
+  kind: ClusterEvent['kind'],
+  helps: (info: PodInfo) => boolean = () => true,
+): QueueingHint {
+  return (event) => (event.kind === kind ? helps : undefined);
+}
+
+export const ON_NODE_LABELS = onNodeChange(({ metadata }) => metadata.labels);
+export const ON_NODE_TAINTS = onNodeChange(({ spec }) => spec.taints);

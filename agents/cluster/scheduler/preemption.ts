@@ -4,8 +4,7 @@
  * highest priority first. The node with the cheapest victims wins. Pure: works on copies.
  */
 
-import { filterNodes } from './decide-placement.ts';
-import { explainPreemption } from './explain.ts';
+import { explainPreemption, filterNodes } from './decide-placement.ts';
 import type { NodeInfo } from './node-info.ts';
 import type { ClusterView } from './plugin.ts';
 import type { PlacedInfo, PodInfo } from './requests.ts';

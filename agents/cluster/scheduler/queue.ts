@@ -16,15 +16,6 @@ export type QueueOptions = {
   readonly backoffMaxMs?: number;
 };
 
-/** Changes of the cluster that may help waiting pods. */
-export type ClusterChange =
-  | 'node-changed'
-  | 'pod-left'
-  | 'pod-placed'
-  | 'namespace-changed'
-  /** A volume became available, or a class was added. */
-  | 'storage-changed';
-
 type Entry = {
   info: PodInfo;
   readonly sinceMs: number;
@@ -65,7 +56,7 @@ export class SchedulingQueue {
       this.#entries.set(uid, { info, sinceMs: nowMs, phase, ...base });
       return;
     }
-    const changed = asks(entry.info.pod) !== asks(pod);
+    const changed = schedulingFields(entry.info.pod) !== schedulingFields(pod);
     entry.info = podInfo(pod);
     if (!changed) return;
     if (entry.phase === 'in-flight') entry.helped = true;
@@ -106,19 +97,10 @@ export class SchedulingQueue {
     if (entry) this.#backOff(entry, nowMs);
   }
 
-  /** Makes the waiting pods that `change` could help due after their backoff. */
-  notice(change: ClusterChange, nowMs: number): void {
-    this.#help(({ info }) => couldHelp(change, info), nowMs);
-  }
-
-  /** A claim (`<namespace>/<name>`) changed: the same for the pods that use it. */
-  noticeClaim(key: string, nowMs: number): void {
-    this.#help(({ info }) => info.claims.includes(key), nowMs);
-  }
-
-  #help(isHelped: (entry: Entry) => boolean, nowMs: number): void {
+  /** Makes the waiting pods that `isHelped` selects due after their backoff. */
+  requeue(isHelped: (info: PodInfo) => boolean, nowMs: number): void {
     for (const entry of this.#entries.values()) {
-      if (!isHelped(entry)) continue;
+      if (!isHelped(entry.info)) continue;
       if (entry.phase === 'waiting') this.#backOff(entry, nowMs);
       else if (entry.phase === 'in-flight') entry.helped = true;
     }
@@ -147,26 +129,6 @@ export class SchedulingQueue {
 }
 
 /** The fields of a pod that scheduling depends on: a changed status needs no new attempt. */
-function asks(pod: Pod): string {
+function schedulingFields(pod: Pod): string {
   return JSON.stringify([pod.spec, pod.metadata.labels ?? {}]);
-}
-
-/**
- * A newly placed pod takes resources; it only helps pods with affinity or topology spread
- * constraints.
- */
-function couldHelp(change: ClusterChange, { pod, claims }: PodInfo): boolean {
-  const { affinity, topologySpreadConstraints = [] } = pod.spec;
-  const seeksPods = affinity?.podAffinity !== undefined || affinity?.podAntiAffinity !== undefined;
-  switch (change) {
-    case 'node-changed':
-    case 'pod-left':
-      return true;
-    case 'pod-placed':
-      return seeksPods || topologySpreadConstraints.length > 0;
-    case 'namespace-changed':
-      return seeksPods;
-    case 'storage-changed':
-      return claims.length > 0;
-  }
 }

@@ -14,12 +14,12 @@ import { placedInfo } from './requests.ts';
 import { Snapshot } from './snapshot.ts';
 
 /**
- * Receives pod changes once the snapshot reflects them. `hadRoom`: the pod used resources of a node
+ * Receives pod changes once the snapshot reflects them. `wasPlaced`: the pod used resources of a node
  * before.
  */
 export interface PodObserver {
-  seen(pod: Pod, hadRoom: boolean): void;
-  gone(pod: Pod, hadRoom: boolean): void;
+  onPodChanged(pod: Pod, wasPlaced: boolean): void;
+  onPodDeleted(pod: Pod, wasPlaced: boolean): void;
 }
 
 export class ReadySnapshot {
@@ -97,7 +97,7 @@ export class ReadySnapshot {
     if (event.type === 'modified' && event.previous.metadata.uid !== uid) {
       this.#forget(key, () => event.previous);
     }
-    const hadRoom = this.snapshot.isPlaced(uid);
+    const wasPlaced = this.snapshot.isPlaced(uid);
     const isLive = !isPodFinished(pod);
     const { nodeName } = pod.spec;
     if (isLive && nodeName) {
@@ -109,7 +109,7 @@ export class ReadySnapshot {
     }
     if (isLive && !nodeName) this.#waiting.set(key, event.key);
     else this.#waiting.delete(key);
-    this.#leader?.observer.seen(pod, hadRoom);
+    this.#leader?.observer.onPodChanged(pod, wasPlaced);
   }
 
   #forget(key: string, read: () => Pod): void {
@@ -122,8 +122,8 @@ export class ReadySnapshot {
     }
     const pod = read();
     const { uid = '' } = pod.metadata;
-    const hadRoom = this.snapshot.isPlaced(uid);
+    const wasPlaced = this.snapshot.isPlaced(uid);
     this.snapshot.removePod(uid);
-    this.#leader.observer.gone(pod, hadRoom);
+    this.#leader.observer.onPodDeleted(pod, wasPlaced);
   }
 }

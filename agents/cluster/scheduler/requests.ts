@@ -27,7 +27,7 @@ export type PodInfo = {
   /** `<namespace>/<name>` of its PersistentVolumeClaims. */
   readonly claims: readonly string[];
   /** True if the pod has required anti-affinity, which later pods must respect. */
-  readonly averse: boolean;
+  readonly podsWithRequiredAntiAffinity: boolean;
 };
 
 /**
@@ -55,7 +55,7 @@ export function podInfo(pod: Pod): PodInfo {
     scoring: scoringRequests(pod),
     hostPorts: hostPortsOf(pod.spec),
     claims: claimKeysOf(pod),
-    averse: hasRequiredAntiAffinity(pod),
+    podsWithRequiredAntiAffinity: hasRequiredAntiAffinity(pod),
   };
 }
 
@@ -72,7 +72,7 @@ export function placedInfo(pod: Pod): PlacedInfo {
     ...(owner && { ownerReferences: [owner] }),
   };
   const info = podInfo(pod);
-  const spec = info.averse ? { affinity: pod.spec.affinity } : NO_AFFINITY;
+  const spec = info.podsWithRequiredAntiAffinity ? { affinity: pod.spec.affinity } : NO_AFFINITY;
   return { ...info, pod: { metadata, spec } };
 }
 

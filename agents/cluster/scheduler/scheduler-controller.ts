@@ -14,13 +14,14 @@ import { invariant } from '../../../src/lib/invariant.ts';
 import { Slices } from '../../../src/lib/slices.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { Node, PersistentVolumeClaim, Pod } from '../common/kinds.ts';
+import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { isPodFinished, podCondition } from '../common/pods.ts';
 import { deleteIfPresent } from '../common/remove.ts';
 import { isoSeconds } from '../common/times.ts';
 import { addVolumeIndexes } from '../common/volume-index.ts';
 import { type Decision, decide } from './decide-placement.ts';
-import type { ClusterView } from './plugin.ts';
+import type { ClusterEvent, ClusterView } from './plugin.ts';
+import { helpedBy } from './plugins/filters.ts';
 import { decidePreemption, type Preemption } from './preemption.ts';
 import { SchedulingQueue } from './queue.ts';
 import { type PodObserver, ReadySnapshot } from './ready-snapshot.ts';
@@ -124,7 +125,7 @@ class Scheduler implements PodObserver {
       if (slices.isOver) await slices.rest();
       if (signal.aborted) return;
       const pod = client.informer('Pod').get(key);
-      if (pod !== undefined) this.seen(pod, false);
+      if (pod !== undefined) this.onPodChanged(pod, false);
     }
   }
 
@@ -145,28 +146,28 @@ class Scheduler implements PodObserver {
     return [
       client.informer('Node').subscribe(
         (event) => {
-          if (event.type === 'modified' && !matters(event.object, event.previous)) return;
-          this.#notice('node-changed');
+          if (event.type !== 'modified') this.#requeue(() => true);
+          else
+            this.#onEvent({ kind: 'node-updated', node: event.object, previous: event.previous });
         },
         undefined,
         CHANGES_ONLY,
       ),
       client
         .informer('Namespace')
-        .subscribe(() => this.#notice('namespace-changed'), undefined, CHANGES_ONLY),
+        .subscribe(() => this.#onEvent({ kind: 'namespace-changed' }), undefined, CHANGES_ONLY),
     ];
   }
 
   #subscribeToStorage(): (() => void)[] {
-    const { client, clock } = this.#context;
+    const { client } = this.#context;
     return [
       client.informer('PersistentVolumeClaim').subscribe(
         (event) => {
           const key = keyOf(event.object);
           this.#volumes.notice(key);
-          if (event.type === 'modified' && !frees(event.object, event.previous)) return;
-          this.#queue.noticeClaim(key, clock.monotonicMs());
-          this.#wake?.();
+          if (event.type === 'modified' && !bindingChanged(event.object, event.previous)) return;
+          this.#onEvent({ kind: 'claim-changed', key });
         },
         undefined,
         CHANGES_ONLY,
@@ -175,31 +176,31 @@ class Scheduler implements PodObserver {
         ({ type, object }) => {
           const { namespace, name } = object.spec.claimRef ?? {};
           if (name !== undefined) this.#volumes.notice(`${namespace}/${name}`);
-          else if (type !== 'deleted') this.#notice('storage-changed');
+          else if (type !== 'deleted') this.#onEvent({ kind: 'storage-changed' });
         },
         undefined,
         CHANGES_ONLY,
       ),
       client
         .informer('StorageClass')
-        .subscribe(() => this.#notice('storage-changed'), undefined, CHANGES_ONLY),
+        .subscribe(() => this.#onEvent({ kind: 'storage-changed' }), undefined, CHANGES_ONLY),
     ];
   }
 
-  gone(pod: Pod, hadRoom: boolean): void {
+  onPodDeleted(pod: Pod, wasPlaced: boolean): void {
     const uid = pod.metadata.uid ?? '';
     this.#volumes.abandon(uid);
     this.#queue.delete(uid);
-    if (hadRoom) this.#notice('pod-left');
+    if (wasPlaced) this.#onEvent({ kind: 'pod-left' });
   }
 
-  seen(pod: Pod, hadRoom: boolean): void {
+  onPodChanged(pod: Pod, wasPlaced: boolean): void {
     const uid = pod.metadata.uid ?? '';
     const finished = isPodFinished(pod);
     if (finished || pod.spec.nodeName) {
       this.#queue.delete(uid);
-      if (finished && hadRoom) this.#notice('pod-left');
-      else if (!finished) this.#notice('pod-placed');
+      if (finished && wasPlaced) this.#onEvent({ kind: 'pod-left' });
+      else if (!finished) this.#onEvent({ kind: 'pod-placed' });
       return;
     }
     if (this.#isOurs(pod)) {
@@ -218,8 +219,13 @@ class Scheduler implements PodObserver {
     );
   }
 
-  #notice(change: Parameters<SchedulingQueue['notice']>[0]): void {
-    this.#queue.notice(change, this.#context.clock.monotonicMs());
+  #onEvent(event: ClusterEvent): void {
+    const isHelped = this.#queue.size === 0 ? undefined : helpedBy(event);
+    if (isHelped !== undefined) this.#requeue(isHelped);
+  }
+
+  #requeue(isHelped: (info: PodInfo) => boolean): void {
+    this.#queue.requeue(isHelped, this.#context.clock.monotonicMs());
     this.#wake?.();
   }
 
@@ -229,7 +235,7 @@ class Scheduler implements PodObserver {
     const delayMs = Math.min(this.#queue.msToNext(clock.monotonicMs()) ?? SWEEP_MS, SWEEP_MS);
     return new Promise((resolve) => {
       const timer = clock.after(delayMs, () => {
-        if (delayMs >= SWEEP_MS) this.#queue.notice('node-changed', clock.monotonicMs());
+        if (delayMs >= SWEEP_MS) this.#queue.requeue(() => true, clock.monotonicMs());
         done();
       });
       const done = () => {
@@ -384,7 +390,7 @@ class Scheduler implements PodObserver {
 }
 
 /** True if a claim changed so that its pods can be scheduled, or scheduled again. */
-function frees(claim: PersistentVolumeClaim, previous: PersistentVolumeClaim): boolean {
+function bindingChanged(claim: PersistentVolumeClaim, previous: PersistentVolumeClaim): boolean {
   const read = (one: PersistentVolumeClaim) =>
     JSON.stringify([
       isFullyBound(one),
@@ -392,19 +398,6 @@ function frees(claim: PersistentVolumeClaim, previous: PersistentVolumeClaim): b
       one.metadata.annotations?.[SELECTED_NODE],
     ]);
   return read(claim) !== read(previous);
-}
-
-/** True if a node changed in a field that filters read. */
-function matters(node: Node, previous: Node): boolean {
-  const read = ({ metadata, spec, status }: Node) =>
-    JSON.stringify([
-      metadata.labels,
-      spec.taints,
-      spec.unschedulable,
-      status?.allocatable,
-      status?.capacity,
-    ]);
-  return read(node) !== read(previous);
 }
 
 function subject(pod: Pick<Pod, 'metadata'>) {

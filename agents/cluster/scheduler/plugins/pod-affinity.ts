@@ -8,8 +8,16 @@ import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts
 import type { Pod, PodAffinityTerm } from '../../common/kinds.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
-import { type ClusterView, type FilterPlugin, PASSES, refuse, refuseForNow } from '../plugin.ts';
-import type { PlacedInfo } from '../requests.ts';
+import {
+  type ClusterView,
+  type FilterPlugin,
+  ON_NODE_LABELS,
+  onEvent,
+  PASSES,
+  refuse,
+  refuseForNow,
+} from '../plugin.ts';
+import type { PlacedInfo, PodInfo } from '../requests.ts';
 
 type Labels = Readonly<Record<string, string>>;
 /** The fields of scheduled pods, which whole pods have as well. */
@@ -21,22 +29,29 @@ type Term = {
 
 export const interPodAffinity: FilterPlugin = {
   name: 'InterPodAffinity',
+  requeueOn: [
+    ON_NODE_LABELS,
+    onEvent('pod-left'),
+    onEvent('pod-placed', hasPodAffinity),
+    onEvent('namespace-changed', hasPodAffinity),
+  ],
   begin(info, cluster) {
     const affinity = compile(info.pod, affinityTerms(info.pod), cluster);
     const antiAffinity = compile(info.pod, antiAffinityTerms(info.pod), cluster);
-    const averse = excludedPairs(info.pod, cluster);
-    if (affinity.length + antiAffinity.length + averse.size === 0) return undefined;
-    const company = matchingPairs(affinity, cluster);
-    const rivals = countEach(antiAffinity, cluster);
-    const selfSufficient = company.size === 0 && affinity.every((term) => term.matches(info.pod));
+    const excluded = excludedPairs(info.pod, cluster);
+    if (affinity.length + antiAffinity.length + excluded.size === 0) return undefined;
+    const affinityPairs = matchingPairs(affinity, cluster);
+    const antiAffinityPairs = countEach(antiAffinity, cluster);
+    const firstOfGroup =
+      affinityPairs.size === 0 && affinity.every((term) => term.matches(info.pod));
     return (node) => {
-      if (!hasCompany(node, affinity, company, selfSufficient)) {
+      if (!satisfiesAffinity(node, affinity, affinityPairs, firstOfGroup)) {
         return refuse("node(s) didn't match pod affinity rules");
       }
-      if (antiAffinity.some((term) => hasPair(rivals, term.topologyKey, node.labels))) {
+      if (antiAffinity.some((term) => hasPair(antiAffinityPairs, term.topologyKey, node.labels))) {
         return refuseForNow("node(s) didn't match pod anti-affinity rules");
       }
-      if ([...averse].some((pair) => pairHolds(pair, node.labels))) {
+      if ([...excluded].some((pair) => pairHolds(pair, node.labels))) {
         return refuseForNow("node(s) didn't satisfy existing pods anti-affinity rules");
       }
       return PASSES;
@@ -80,6 +95,11 @@ export const interPodAffinityScore: ScorePlugin = {
     return (node) => raw(node) - lowest;
   },
 };
+
+function hasPodAffinity({ pod }: PodInfo): boolean {
+  const { podAffinity, podAntiAffinity } = pod.spec.affinity ?? {};
+  return podAffinity !== undefined || podAntiAffinity !== undefined;
+}
 
 /** The required anti-affinity terms of a pod. */
 function antiAffinityTerms(pod: Placed): readonly PodAffinityTerm[] {
@@ -151,7 +171,7 @@ function countEach(terms: readonly Term[], cluster: ClusterView): Set<string> {
 function excludedPairs(pod: Pod, cluster: ClusterView): Set<string> {
   const pairs = new Set<string>();
   for (const node of cluster.nodes()) {
-    for (const other of node.averse.values()) {
+    for (const other of node.podsWithRequiredAntiAffinity.values()) {
       const terms = compile(other.pod, antiAffinityTerms(other.pod), cluster);
       for (const term of terms) {
         if (term.matches(pod)) addPair(pairs, term.topologyKey, node.labels);
@@ -161,16 +181,16 @@ function excludedPairs(pod: Pod, cluster: ClusterView): Set<string> {
   return pairs;
 }
 
-function hasCompany(
+function satisfiesAffinity(
   node: NodeInfo,
   terms: readonly Term[],
-  company: ReadonlySet<string>,
-  selfSufficient: boolean,
+  affinityPairs: ReadonlySet<string>,
+  firstOfGroup: boolean,
 ): boolean {
   if (terms.some((term) => node.labels[term.topologyKey] === undefined)) return false;
   // The first pod of a group with affinity to itself may be scheduled anywhere, or none ever could.
-  if (selfSufficient) return true;
-  return terms.every((term) => hasPair(company, term.topologyKey, node.labels));
+  if (firstOfGroup) return true;
+  return terms.every((term) => hasPair(affinityPairs, term.topologyKey, node.labels));
 }
 
 function forEachPod(cluster: ClusterView, visit: (info: PlacedInfo, node: NodeInfo) => void): void {

@@ -11,13 +11,15 @@ import { tolerates } from '../../common/taints.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ClusterView, ScorePlugin } from '../plugin.ts';
 import type { PlacedInfo, PodInfo } from '../requests.ts';
+import { interPodAffinityScore } from './pod-affinity.ts';
+import { topologySpreadScore } from './topology-spread.ts';
 
 const ZONE = 'topology.kubernetes.io/zone';
 const IMAGE_BYTES_MIN = 23 * 1024 * 1024;
 const IMAGE_BYTES_MAX = 1000 * 1024 * 1024;
 
 /** Prefers nodes with the larger free share of cpu and memory. */
-export const leastAllocated: ScorePlugin = {
+const leastAllocated: ScorePlugin = {
   name: 'NodeResourcesFit',
   weight: 1,
   scale: 'none',
@@ -28,7 +30,7 @@ export const leastAllocated: ScorePlugin = {
 };
 
 /** Prefers nodes whose cpu and memory would be used evenly. */
-export const balancedAllocation: ScorePlugin = {
+const balancedAllocation: ScorePlugin = {
   name: 'NodeResourcesBalancedAllocation',
   weight: 1,
   scale: 'none',
@@ -39,7 +41,7 @@ export const balancedAllocation: ScorePlugin = {
 };
 
 /** Spreads pods of one owner, or behind one Service: over nodes first, then over zones, if any. */
-export const selectorSpread: ScorePlugin = {
+const selectorSpread: ScorePlugin = {
   name: 'SelectorSpread',
   weight: 2,
   scale: 'lowest',
@@ -63,7 +65,7 @@ export const selectorSpread: ScorePlugin = {
 };
 
 /** Prefers nodes without PreferNoSchedule taints that the pod does not tolerate. */
-export const taintPreference: ScorePlugin = {
+const taintPreference: ScorePlugin = {
   name: 'TaintToleration',
   weight: 3,
   scale: 'lowest',
@@ -78,7 +80,7 @@ export const taintPreference: ScorePlugin = {
 };
 
 /** Adds up the weights of the preferred node affinity terms a node meets. */
-export const nodeAffinityPreference: ScorePlugin = {
+const nodeAffinityPreference: ScorePlugin = {
   name: 'NodeAffinity',
   weight: 2,
   scale: 'highest',
@@ -96,7 +98,7 @@ export const nodeAffinityPreference: ScorePlugin = {
 };
 
 /** Prefers nodes that have the pod's images, larger ones counting more. */
-export const imageLocality: ScorePlugin = {
+const imageLocality: ScorePlugin = {
   name: 'ImageLocality',
   weight: 1,
   scale: 'none',
@@ -117,6 +119,18 @@ export const imageLocality: ScorePlugin = {
     };
   },
 };
+
+/** All score plugins; a node's total is the sum of their weighted scores. */
+export const SCORES: readonly ScorePlugin[] = [
+  leastAllocated,
+  balancedAllocation,
+  selectorSpread,
+  topologySpreadScore,
+  interPodAffinityScore,
+  taintPreference,
+  nodeAffinityPreference,
+  imageLocality,
+];
 
 function usedShares(info: PodInfo, node: NodeInfo): { cpu: number; memory: number } {
   const cpu = node.allocatable.get('cpu') ?? 0;

@@ -6,17 +6,32 @@
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
 import type { Pod, TopologySpreadConstraint } from '../../common/kinds.ts';
+import { admitsNode } from '../../common/node-selectors.ts';
 import { firstUntolerated } from '../../common/taints.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
-import { type ClusterView, type FilterPlugin, PASSES, refuse, refuseForNow } from '../plugin.ts';
+import {
+  type ClusterView,
+  type FilterPlugin,
+  ON_NODE_LABELS,
+  ON_NODE_TAINTS,
+  onEvent,
+  PASSES,
+  refuse,
+  refuseForNow,
+} from '../plugin.ts';
 import type { PodInfo } from '../requests.ts';
-import { matchesRequiredAffinity } from './node-filters.ts';
 
 type Domains = ReadonlyMap<string, number>;
 
 export const topologySpread: FilterPlugin = {
   name: 'PodTopologySpread',
+  requeueOn: [
+    ON_NODE_LABELS,
+    ON_NODE_TAINTS,
+    onEvent('pod-left'),
+    onEvent('pod-placed', ({ pod }) => (pod.spec.topologySpreadConstraints ?? []).length > 0),
+  ],
   begin(info, cluster) {
     const hard = constraints(info.pod, 'DoNotSchedule');
     if (hard.length === 0) return undefined;
@@ -90,7 +105,7 @@ function countDomains(
 
 function counts(constraint: TopologySpreadConstraint, info: PodInfo, node: NodeInfo): boolean {
   const honoursAffinity = (constraint.nodeAffinityPolicy ?? 'Honor') === 'Honor';
-  if (honoursAffinity && !matchesRequiredAffinity(info, node.node)) return false;
+  if (honoursAffinity && !admitsNode(info.pod.spec, node.node)) return false;
   if (constraint.nodeTaintsPolicy !== 'Honor') return true;
   const tolerations = info.pod.spec.tolerations ?? [];
   const taints = node.node.spec.taints ?? [];

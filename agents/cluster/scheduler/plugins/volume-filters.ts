@@ -3,7 +3,16 @@
 import { isForOneNode } from '../../common/single-writer.ts';
 import { TAINT_UNREACHABLE } from '../../common/taints.ts';
 import type { NodeInfo } from '../node-info.ts';
-import { type ClusterView, type FilterPlugin, PASSES, refuse } from '../plugin.ts';
+import {
+  type ClusterView,
+  type FilterPlugin,
+  ON_NODE_LABELS,
+  ON_NODE_TAINTS,
+  onEvent,
+  PASSES,
+  type QueueingHint,
+  refuse,
+} from '../plugin.ts';
 import type { PodInfo } from '../requests.ts';
 import { claimsFor, planVolumes } from '../storage.ts';
 
@@ -12,12 +21,20 @@ const IN_USE =
 const WRITTEN_ELSEWHERE =
   'node may not use a ReadWriteOnce volume that a pod on an unreachable node may still write to';
 
+const ON_OWN_CLAIM: QueueingHint = (event) =>
+  event.kind === 'claim-changed' ? ({ claims }) => claims.includes(event.key) : undefined;
+
 /**
  * Bound volumes have a node affinity; unbound ones can be provisioned or matched on some nodes
  * only.
  */
 export const volumeBinding: FilterPlugin = {
   name: 'VolumeBinding',
+  requeueOn: [
+    ON_NODE_LABELS,
+    ON_OWN_CLAIM,
+    onEvent('storage-changed', ({ claims }) => claims.length > 0),
+  ],
   begin(info, { storage }) {
     if (info.claims.length === 0) return undefined;
     const claims = claimsFor(info.pod, storage);
@@ -36,6 +53,7 @@ export const volumeBinding: FilterPlugin = {
  */
 export const volumeRestrictions: FilterPlugin = {
   name: 'VolumeRestrictions',
+  requeueOn: [ON_NODE_TAINTS, ON_OWN_CLAIM, onEvent('pod-left')],
   begin(info, cluster) {
     const single = info.claims.filter((key) => {
       const claim = claimOf(key, cluster);
