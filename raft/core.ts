@@ -4,14 +4,13 @@
  */
 
 import { RaftLog } from './log.ts';
-import type { Settings } from './options.ts';
-import { resolveOptions } from './options.ts';
 import { Progress } from './progress.ts';
 import { isVoter } from './quorum.ts';
 import type {
   ConfState,
   HardState,
   InitialState,
+  LeaseOptions,
   LogIndex,
   Message,
   NodeId,
@@ -126,6 +125,17 @@ export type Core = {
   readonly batches: Batch[];
 };
 
+type Trace = NonNullable<RaftOptions['trace']>;
+
+/** Options with every default in place. */
+type Settings = Required<Omit<RaftOptions, 'trace' | 'lease'>> & {
+  readonly trace: Trace | undefined;
+  readonly lease: LeaseSettings | undefined;
+};
+
+/** A lease promise, and the ticks after which it has certainly expired. */
+type LeaseSettings = { readonly promiseMs: number; readonly promiseTicks: number };
+
 /** Creates a member after a restart: a follower in its last term, with no known leader. */
 export function createCore(options: RaftOptions, initial: InitialState): Core {
   const settings = resolveOptions(options);
@@ -198,4 +208,38 @@ export function newProgress(core: Core, node: NodeId): Progress {
   const learner = !isVoter(core.confState, node);
   const next = (core.log.lastIndex + 1) as LogIndex;
   return new Progress(node, next, learner, core.settings);
+}
+
+/** Fills in the defaults stated at RaftOptions. Throws RangeError for values that cannot work. */
+function resolveOptions(options: RaftOptions): Settings {
+  const settings: Settings = {
+    id: options.id,
+    electionTicks: options.electionTicks ?? 10,
+    heartbeatTicks: options.heartbeatTicks ?? 1,
+    appendBytesMax: options.appendBytesMax ?? 256 * 1024,
+    inflightMessagesMax: options.inflightMessagesMax ?? 256,
+    inflightBytesMax: options.inflightBytesMax ?? 4 * 1024 * 1024,
+    uncommittedBytesMax: options.uncommittedBytesMax ?? 64 * 1024 * 1024,
+    committedBytesMax: options.committedBytesMax ?? 1024 * 1024,
+    pendingReadsMax: options.pendingReadsMax ?? 4096,
+    lease: options.lease === undefined ? undefined : resolveLease(options.lease),
+    random: options.random,
+    trace: options.trace,
+  };
+  if (settings.id === '') throw new RangeError('a member has an id');
+  if (settings.heartbeatTicks < 1) throw new RangeError('heartbeatTicks is at least 1');
+  if (settings.electionTicks <= settings.heartbeatTicks) {
+    throw new RangeError('electionTicks is more than heartbeatTicks: leaders would be deposed');
+  }
+  if (settings.lease !== undefined && settings.lease.promiseTicks > settings.electionTicks) {
+    throw new RangeError('a promise is no longer than the shortest election timeout');
+  }
+  if (settings.inflightMessagesMax < 1) throw new RangeError('inflightMessagesMax is at least 1');
+  return settings;
+}
+
+/** The tick in which a promise begins may be almost over: it does not count. */
+function resolveLease({ promiseMs, tickMs }: LeaseOptions): LeaseSettings {
+  if (!(promiseMs > 0 && tickMs > 0)) throw new RangeError('a promise and a tick take time');
+  return { promiseMs, promiseTicks: Math.ceil(promiseMs / tickMs) + 1 };
 }

@@ -14,8 +14,7 @@ import { propose } from './proposals.ts';
 import { readIndex } from './read-index.ts';
 import { hasReady, persisted, takeReady } from './ready.ts';
 import { reportSnapshot, reportUnreachable } from './replication.ts';
-import { step } from './step.ts';
-import { tick } from './tick.ts';
+import { step, tick } from './step.ts';
 import { maybeCampaignAfterTimeoutNow, transferLeadership } from './transfer.ts';
 import type {
   ConfChange,

@@ -1,5 +1,6 @@
 /** The registry of controllers. Each runs once in the cluster, on the leader. */
 
+import type { Client, KindName } from '../../src/client/types.ts';
 import type { ClusterUsage } from '../../src/lib/usage.ts';
 import type { ResourceKind } from '../../src/resources/types.ts';
 import { createAutoscalerController } from './autoscaler/autoscaler-controller.ts';
@@ -8,6 +9,10 @@ import {
   createCertificatesController,
 } from './certificates/certificates-controller.ts';
 import type { Controller, ControllerDeps } from './common/controller.ts';
+import { addOwnerIndex } from './common/owner-index.ts';
+import { addLabelIndex, addNodeIndex } from './common/pod-index.ts';
+import { addPlainSelectorIndex, addSelectorIndex } from './common/selector-index.ts';
+import { addVolumeIndexes } from './common/volume-index.ts';
 import { createCronJobController } from './cronjob/cronjob-controller.ts';
 import { createCustomResourcesController } from './custom-resources/custom-resources-controller.ts';
 import { createDaemonSetController } from './daemonset/daemonset-controller.ts';
@@ -17,33 +22,48 @@ import { createEndpointMirroringController } from './endpoint-mirroring/endpoint
 import { createEndpointSlicesController } from './endpoint-slices/endpoint-slices-controller.ts';
 import { createEndpointsController } from './endpoints/endpoints-controller.ts';
 import { createEphemeralVolumesController } from './ephemeral-volumes/ephemeral-volumes-controller.ts';
-import type { EventTtlOptions } from './event-ttl/event-ttl-controller.ts';
-import { createEventTtlController } from './event-ttl/event-ttl-controller.ts';
+import {
+  createEventTtlController,
+  type EventTtlOptions,
+} from './event-ttl/event-ttl-controller.ts';
 import { createFlowControlController } from './flow-control/flow-control-controller.ts';
 import { createGarbageCollectorController } from './garbage-collector/garbage-collector-controller.ts';
-import type { InitialObjectsOptions } from './initial-objects/initial-objects-controller.ts';
-import { createInitialObjectsController } from './initial-objects/initial-objects-controller.ts';
-import { createJobController } from './job/job-controller.ts';
-import type { KubernetesServiceOptions } from './kubernetes-service/kubernetes-service-controller.ts';
-import { createKubernetesServiceController } from './kubernetes-service/kubernetes-service-controller.ts';
+import {
+  createInitialObjectsController,
+  type InitialObjectsOptions,
+} from './initial-objects/initial-objects-controller.ts';
+import { addTrackedIndex, createJobController } from './job/job-controller.ts';
+import {
+  createKubernetesServiceController,
+  type KubernetesServiceOptions,
+} from './kubernetes-service/kubernetes-service-controller.ts';
 import { createNamespaceController } from './namespace/namespace-controller.ts';
-import type { NodeIpamOptions } from './node-ipam/node-ipam-controller.ts';
-import { createNodeIpamController } from './node-ipam/node-ipam-controller.ts';
-import type { NodeLifecycleOptions } from './node-lifecycle/node-lifecycle.ts';
-import { createNodeLifecycleController } from './node-lifecycle/node-lifecycle.ts';
-import type { PersistentVolumesOptions } from './persistent-volumes/persistent-volumes-controller.ts';
-import { createPersistentVolumesController } from './persistent-volumes/persistent-volumes-controller.ts';
-import type { PodGcOptions } from './pod-gc/pod-gc.ts';
-import { createPodGcController } from './pod-gc/pod-gc.ts';
+import {
+  createNodeIpamController,
+  type NodeIpamOptions,
+} from './node-ipam/node-ipam-controller.ts';
+import {
+  createNodeLifecycleController,
+  type NodeLifecycleOptions,
+} from './node-lifecycle/node-lifecycle.ts';
+import {
+  createPersistentVolumesController,
+  type PersistentVolumesOptions,
+} from './persistent-volumes/persistent-volumes-controller.ts';
+import { createPodGcController, type PodGcOptions } from './pod-gc/pod-gc.ts';
 import { createQuotaController } from './quota/quota-controller.ts';
 import {
   createReplicaSetController,
   createReplicationControllerController,
 } from './replicaset/replicaset-controller.ts';
 import { createRolesController } from './roles/roles-controller.ts';
-import type { SchedulerOptions } from './scheduler/scheduler-controller.ts';
-import { createSchedulerController } from './scheduler/scheduler-controller.ts';
+import { ReadySnapshot } from './scheduler/ready-snapshot.ts';
+import {
+  createSchedulerController,
+  type SchedulerOptions,
+} from './scheduler/scheduler-controller.ts';
 import { createServiceAccountController } from './service-account/service-account-controller.ts';
+import { addClaimIndex } from './statefulset/claims.ts';
 import { createStatefulSetController } from './statefulset/statefulset-controller.ts';
 import { createStorageProtectionController } from './storage-protection/storage-protection-controller.ts';
 import { createTokenSecretsController } from './token-secrets/token-secrets-controller.ts';
@@ -51,7 +71,6 @@ import { createTokenSecretsController } from './token-secrets/token-secrets-cont
 export type { CertificateSigner } from './certificates/certificates-controller.ts';
 export { CLUSTER_FENCE, type ControllerDeps } from './common/controller.ts';
 export * from './node-lifecycle/protocol.ts';
-export { startStandbyCaches } from './standby.ts';
 
 export type ControllersOptions = {
   /** Every kind the API serves. */
@@ -119,4 +138,47 @@ export function createControllers(
 function declaredTtl(kinds: readonly ResourceKind[]): EventTtlOptions {
   const ttlMs = kinds.find(({ group, kind }) => group === '' && kind === 'Event')?.ttlMs;
   return ttlMs === undefined ? {} : { ttlMs };
+}
+
+/**
+ * Caches that nodes keep ready while they do not lead: informers of all kinds, the indexes that
+ * controllers share, and the scheduler's snapshot. A new leader then starts at once, without
+ * reading every object. Starts the caches of all stored kinds and the shared indexes; they are kept
+ * from then on.
+ */
+export function startStandbyCaches(client: Client, kinds: readonly ResourceKind[]): void {
+  for (const { kind, computed } of kinds) {
+    if (computed === undefined) client.informer(kind as KindName);
+  }
+  // Only outlines of CustomResourceDefinitions are cached; no controller needs their schemas.
+  client.definitionOutlines();
+  const pods = client.informer('Pod');
+  addOwnerIndex(pods);
+  addLabelIndex(pods);
+  addNodeIndex(pods);
+  addTrackedIndex(pods);
+  ReadySnapshot.of(client);
+  addVolumeIndexes(client);
+  addClaimIndex(client);
+  for (const kind of [
+    'ReplicaSet',
+    'ReplicationController',
+    'Job',
+    'ControllerRevision',
+  ] as const) {
+    // Informers of several kinds have no common type but that of their metadata.
+    addOwnerIndex(client.informer(kind as 'ReplicaSet'));
+  }
+  for (const kind of [
+    'Deployment',
+    'ReplicaSet',
+    'DaemonSet',
+    'StatefulSet',
+    'Job',
+    'PodDisruptionBudget',
+  ] as const) {
+    addSelectorIndex(client.informer(kind as 'Deployment'));
+  }
+  addPlainSelectorIndex(client.informer('Service'));
+  addPlainSelectorIndex(client.informer('ReplicationController'));
 }

@@ -24,7 +24,7 @@ import { seededRandom } from '../../src/lib/random.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
 import { resourcePrefix } from '../../src/store/keys.ts';
-import { createLocalStore } from '../../src/store/local-store.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
 import { sampleDefinitions } from './sample-definitions.ts';
 
 const PODS = Number(process.argv[2] ?? 9_000);

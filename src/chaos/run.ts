@@ -3,13 +3,13 @@
  * sequence from a seed; then healing, an audit, and a verdict.
  */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import { longStalls } from '../lab/access.ts';
 import { LabCluster } from '../lab/cluster.ts';
 import { labDown, labLoadImage, labUp } from '../lab/index.ts';
 import { leftoversOf } from '../lab/leftovers.ts';
 import { pause } from '../lab/processes.ts';
-import { longStalls } from '../lab/stalls.ts';
 import { loadLab } from '../lab/state.ts';
 import { waitUntil } from '../lab/wait.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -18,13 +18,11 @@ import { seededRandom } from '../lib/random.ts';
 import { AffectedHosts } from './affected-hosts.ts';
 import { ApiClient } from './api-client.ts';
 import { type Audit, audit } from './audit.ts';
-import { Availability } from './availability.ts';
 import { buildWorkImage, Churn } from './churn.ts';
 import { Clients } from './clients.ts';
-import { Containers } from './containers.ts';
-import { keepEvidence } from './evidence.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import { Leaders } from './leaders.ts';
+import type { History } from './history.ts';
+import { Availability, Containers, Leaders } from './observers.ts';
 import { planSteps } from './schedule.ts';
 import { Stepper } from './stepper.ts';
 import { passed, type Verdict } from './verdict.ts';
@@ -60,6 +58,16 @@ const TRACES_DEADLINE_MS = 5_000;
 /** Time for which clients continue after the last fault. */
 const CALM_MS = 1_000;
 const quiet = (): void => {};
+
+type Evidence = {
+  readonly cluster: LabCluster;
+  readonly history: History;
+  readonly journal: readonly string[];
+  readonly verdict: Verdict;
+};
+
+/** Files kept of each host; the rest is Docker's data. */
+const PATHS = ['skein.log', 'dockerd.log', 'root/var/lib/skein'];
 
 /**
  * Runs chaos to its verdict; the lab is removed afterwards. Rejects when the lab cannot be started.
@@ -261,4 +269,34 @@ class ChaosRun {
     this.#journal.push(line);
     this.#options.report(line);
   }
+}
+
+/**
+ * Copies the evidence to a new directory in `below`, readable by its owner only; returns its path.
+ * Reports files that cannot be copied.
+ */
+async function keepEvidence(
+  { cluster, history, journal, verdict }: Evidence,
+  below: string,
+  report: (line: string) => void,
+): Promise<string> {
+  const stamp = new Date().toISOString().replaceAll(':', '-');
+  const directory = `${below}/seed-${verdict.seed}-${stamp}`;
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  for (const host of cluster.hosts) {
+    for (const path of PATHS) {
+      await cp(`${cluster.directory(host)}/${path}`, `${directory}/${host}/${path}`, {
+        recursive: true,
+        filter: (source) => !source.endsWith('.sock'),
+      }).catch((error: unknown) =>
+        report(`could not keep ${path} of ${host}: ${messageOf(error)}`),
+      );
+    }
+  }
+  const operations = history.keys.flatMap((key) => history.of(key));
+  const lines = operations.map((operation) => JSON.stringify(operation));
+  await writeFile(`${directory}/history.jsonl`, `${lines.join('\n')}\n`);
+  await writeFile(`${directory}/journal.txt`, `${journal.join('\n')}\n`);
+  await writeFile(`${directory}/verdict.json`, `${JSON.stringify(verdict, null, 2)}\n`);
+  return directory;
 }

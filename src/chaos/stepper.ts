@@ -7,8 +7,8 @@ import { pause } from '../lab/processes.ts';
 import { waitUntil } from '../lab/wait.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { AffectedHosts } from './affected-hosts.ts';
-import type { Availability } from './availability.ts';
 import { faultOf } from './fault-kinds.ts';
+import type { Availability } from './observers.ts';
 import type { PlannedFault, Step } from './schedule.ts';
 import { type StepOutcome, seconds } from './verdict.ts';
 

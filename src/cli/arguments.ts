@@ -1,9 +1,10 @@
 /**
- * Parsers of arguments: each takes the text of a flag, and throws with the expected format when it
- * is invalid.
+ * Arguments that commands share. A parser takes the text of a flag, and throws with the expected
+ * format when it is invalid.
  */
 
-import { InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
+import { DEFAULT_DATA_DIR } from '../control/client.ts';
 
 /** A whole number of at least 0, in digits. */
 export function wholeNumber(text: string): number {
@@ -46,3 +47,15 @@ export const oneOf =
     if (choice !== undefined) return choice;
     throw new InvalidArgumentError(`Expected ${choices.join(' or ')}.`);
   };
+
+/** Adds a command that talks to this machine's node over its control socket. */
+export function localCommand(program: Command, usage: string, about: string): Command {
+  return program
+    .command(usage)
+    .description(about)
+    .option(
+      '--data-dir <path>',
+      "the node's data directory [SKEIN_DATA_DIR]",
+      process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR,
+    );
+}

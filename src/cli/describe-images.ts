@@ -1,6 +1,6 @@
 /** Formats the table of `skein images`. Pure. */
 
-import { formatTable } from './table.ts';
+import { formatTable } from './output.ts';
 
 export type ImagesReport = {
   readonly nodes: readonly (

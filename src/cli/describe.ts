@@ -2,7 +2,7 @@
 
 import type { ActorInfo } from '../actors/types.ts';
 import type { NodeStatusReport, SecretsStatus } from '../control/types.ts';
-import { formatTable } from './table.ts';
+import { formatTable } from './output.ts';
 
 /** `skein status`. */
 export function describeStatus(status: NodeStatusReport): string {

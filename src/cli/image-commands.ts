@@ -8,9 +8,8 @@ import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath, uploadControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { oneOf } from './arguments.ts';
+import { localCommand, oneOf } from './arguments.ts';
 import { describeImages, type ImagesReport } from './describe-images.ts';
-import { local } from './local.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -26,7 +25,11 @@ type Loading = { readonly dataDir: string; readonly allNodes?: boolean };
 
 /** Adds the commands to `program`. */
 export function addImageCommands(program: Command): void {
-  local(program, 'images [name]', 'the images of all nodes: who has which, and how large they are')
+  localCommand(
+    program,
+    'images [name]',
+    'the images of all nodes: who has which, and how large they are',
+  )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText(
       'after',
@@ -40,7 +43,7 @@ export function addImageCommands(program: Command): void {
       }
     });
   const image = program.command('image').description('put images into the cluster');
-  local(
+  localCommand(
     image,
     'load <file>',
     'put the images of an archive (docker save; - for standard input) on this node; others bring them when a pod needs them',

@@ -7,8 +7,7 @@ import type { HostFaults, LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { oneOf, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
-import { printSecret } from './secret-output.ts';
-import { formatTable } from './table.ts';
+import { formatTable, printSecret } from './output.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const sayProgress = (line: string): void => void process.stderr.write(`${line}\n`);

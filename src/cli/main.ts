@@ -6,13 +6,13 @@ import { createProgram } from './program.ts';
 try {
   await createProgram().parseAsync();
 } catch (error) {
-  process.stderr.write(`skein: ${wordsFor(error)}\n`);
+  process.stderr.write(`skein: ${describeError(error)}\n`);
   // A command may have set another exit code.
   process.exitCode ||= 1;
 }
 
-/** One line for what a user can mend, the trace for what we must. */
-function wordsFor(error: unknown): string {
+/** One line for an operational error, the stack for a bug. */
+function describeError(error: unknown): string {
   if (error instanceof SkeinError) return messageOf(error);
   const { code = '', stack = '' } = error as NodeJS.ErrnoException;
   return ['EACCES', 'EPERM'].includes(code) ? `${messageOf(error)}; run it as root` : stack;

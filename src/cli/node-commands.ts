@@ -9,14 +9,12 @@ import type { ActorInfo } from '../actors/types.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
-import { oneOf, seconds } from './arguments.ts';
+import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../node/machine/own-priority.ts';
+import { localCommand, oneOf, seconds } from './arguments.ts';
 import { describeActors, describeStatus } from './describe.ts';
 import { addToKubeconfig } from './kubeconfig-file.ts';
-import { local } from './local.ts';
-import { printSecret } from './secret-output.ts';
-import { serviceUnit } from './service-unit.ts';
+import { formatTable, printSecret } from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
-import { formatTable } from './table.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 /** The path of the `skein` program. */
@@ -114,7 +112,7 @@ const ask = <T>(dataDir: string, path: string): Promise<T> =>
   callControl<T>(controlSocketPath(dataDir), { method: 'GET', path });
 
 function addStatusCommands(program: Command): void {
-  local(
+  localCommand(
     program,
     'status',
     'the cluster as this node sees it: members, leader, term, revision, health',
@@ -132,14 +130,14 @@ function addStatusCommands(program: Command): void {
       say(output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
       if (status.health.some(({ ok }) => !ok)) process.exitCode = EXIT_UNWELL;
     });
-  local(program, 'kubeconfig', "print an administrator's kubeconfig")
+  localCommand(program, 'kubeconfig', "print an administrator's kubeconfig")
     .option('--file <path>', 'put it into this file instead, beside the clusters that are in it')
     .action(async ({ dataDir, file }: AtNode & { readonly file?: string }) => {
       const { kubeconfig } = await ask<{ kubeconfig: string }>(dataDir, '/kubeconfig');
       if (file === undefined) printSecret(kubeconfig);
       else await addToKubeconfig(file, kubeconfig);
     });
-  local(
+  localCommand(
     program,
     'actors',
     "this node's tree of actors: mailbox depth, rate, restarts, last failure",
@@ -154,7 +152,7 @@ function addStatusCommands(program: Command): void {
 type Removal = { readonly node: string; readonly untold?: string };
 
 function addMemberCommands(program: Command): void {
-  local(
+  localCommand(
     program,
     'remove <node>',
     'remove another node from the cluster, alive or dead: it may not return under its old identity. Drain it first (kubectl drain) if it still works.',
@@ -185,7 +183,7 @@ function addTokenCommands(program: Command): void {
     .description(
       'tokens with which machines join the cluster, and the key of service account tokens',
     );
-  local(token, 'create', 'print a new token')
+  localCommand(token, 'create', 'print a new token')
     .option(
       '--ttl <duration>',
       'how long it is good for: 90s, 10m, 24h, 7d; at most 30d',
@@ -200,7 +198,7 @@ function addTokenCommands(program: Command): void {
       });
       printSecret(`${answer.token}\n`);
     });
-  local(
+  localCommand(
     token,
     'rotate-key',
     'sign the tokens of service accounts with a new key from now on; tokens of the last four keys stay good',
@@ -216,7 +214,7 @@ function addTokenCommands(program: Command): void {
         `service account tokens have a new key${revoke ? ', and those from before have ended' : ''}`,
       );
     });
-  local(token, 'list', 'tokens that are still good, without their secrets').action(
+  localCommand(token, 'list', 'tokens that are still good, without their secrets').action(
     async ({ dataDir }: AtNode) => {
       const { tokens } = await ask<{ tokens: { id: string; expiresAtMs: number }[] }>(
         dataDir,
@@ -226,9 +224,47 @@ function addTokenCommands(program: Command): void {
       say(formatTable(['ID', 'GOOD UNTIL'], rows));
     },
   );
-  local(token, 'revoke <id>', 'end a token now').action(async (id: string, { dataDir }: AtNode) => {
-    const path = `/tokens/${encodeURIComponent(id)}`;
-    await callControl(controlSocketPath(dataDir), { method: 'DELETE', path });
-    say(`token ${id} is no longer good`);
-  });
+  localCommand(token, 'revoke <id>', 'end a token now').action(
+    async (id: string, { dataDir }: AtNode) => {
+      const path = `/tokens/${encodeURIComponent(id)}`;
+      await callControl(controlSocketPath(dataDir), { method: 'DELETE', path });
+      say(`token ${id} is no longer good`);
+    },
+  );
+}
+
+/**
+ * Returns the text of the unit (systemd.service(5)) that runs `program up`; `program` is an
+ * absolute path. Settings come from the configuration file. A failed node is restarted without
+ * limit: the log has the reason. Of a program's path systemd expands only percent signs, and
+ * refuses one with quotes or backslashes.
+ */
+export function serviceUnit(program: string): string {
+  return `[Unit]
+Description=Skein node
+Wants=network-online.target docker.service
+After=network-online.target docker.service
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart="${program.replaceAll('%', '%%')}" up
+Restart=always
+RestartSec=2
+# Containers are not of this service: they go on while it is stopped.
+KillMode=mixed
+TimeoutStopSec=40
+LimitNOFILE=1048576
+TasksMax=infinity
+# Beside all slices instead of in one of them, so that the weights below count against pods and whatever else runs here.
+Slice=-.slice
+CPUWeight=${GROUP_WEIGHT}
+IOWeight=${GROUP_WEIGHT}
+# When memory runs out, pods go first; until then the node's own stays where it is, for a heartbeat cannot wait for a disk.
+OOMScoreAdjust=${OOM_SCORE_ADJUST}
+MemoryLow=512M
+MemorySwapMax=0
+
+[Install]
+WantedBy=multi-user.target
+`;
 }

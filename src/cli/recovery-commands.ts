@@ -71,8 +71,9 @@ function addRecover(program: Command): void {
     .option('--force', 'although a majority of the voters answers')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, dryRun, yes, force, output }: RecoverFlags) => {
-      const { planRecovery, recoverNode } = await import('../node/recovery/recover.ts');
-      const { livingMembers } = await import('../node/recovery/living-members.ts');
+      const { livingMembers, planRecovery, recoverNode } = await import(
+        '../node/recovery/recover.ts'
+      );
       const plan = await planRecovery(dataDir);
       const living = await livingMembers(plan.others);
       const answering = living.map(({ node }) => node);

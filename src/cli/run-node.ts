@@ -97,7 +97,7 @@ export async function runHere(config: NodeConfig, options: RunOptions): Promise<
   try {
     const [{ startNode }, { watchAddress }] = await Promise.all([
       import('../node/node.ts'),
-      import('../node/settings/address-watch.ts'),
+      import('../node/settings/default-address.ts'),
     ]);
     code = await runNode(config, options, {
       start: (settings, starting) => startNode(settings, { ...starting, thread }),

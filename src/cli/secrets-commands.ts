@@ -5,10 +5,9 @@ import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { SecretsStatus } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { oneOf, seconds } from './arguments.ts';
+import { localCommand, oneOf, seconds } from './arguments.ts';
 import { describeSecrets } from './describe.ts';
-import { local } from './local.ts';
-import { printSecret } from './secret-output.ts';
+import { printSecret } from './output.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -33,7 +32,7 @@ export function addSecretsCommands(program: Command): void {
   const secrets = program
     .command('secrets')
     .description('encryption of Secrets in the log, snapshots and backups (on unless turned off)');
-  local(
+  localCommand(
     secrets,
     'status',
     'what is encrypted, under which key, and what each node still holds from before',
@@ -41,7 +40,7 @@ export function addSecretsCommands(program: Command): void {
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, output }: Reading) => show(await read(dataDir), output));
   changing(
-    local(
+    localCommand(
       secrets,
       'rotate',
       'make a new key; every node then writes its data anew under it, and deletes what is under the former one',
@@ -53,17 +52,17 @@ export function addSecretsCommands(program: Command): void {
     list,
   );
   changing(
-    local(secrets, 'enable', 'encrypt Secrets, and delete what was written in plain'),
+    localCommand(secrets, 'enable', 'encrypt Secrets, and delete what was written in plain'),
     'enable',
   ).option('--kinds <kinds>', 'resources to encrypt, with commas (default: secrets)', list);
   changing(
-    local(secrets, 'disable', 'write Secrets in plain from now on').requiredOption(
+    localCommand(secrets, 'disable', 'write Secrets in plain from now on').requiredOption(
       '--yes',
       'yes, in plain',
     ),
     'disable',
   );
-  local(
+  localCommand(
     secrets,
     'key',
     "print the cluster's key, which every node keeps in cluster.json; without it no log, snapshot or backup of this cluster can be read",

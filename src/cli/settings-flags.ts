@@ -52,7 +52,7 @@ export async function loadConfig(flags: SettingFlags): Promise<ReturnType<typeof
 /** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */
 async function settledName(dataDir: string): Promise<string | undefined> {
   const { dataPaths, readClusterFile } = await import('../node/disk/data-dir.ts');
-  // What is wrong with the file is said by whoever needs all of it.
+  // Errors in the file are reported by the commands that load all settings.
   const file = await readClusterFile(dataPaths(dataDir).cluster).catch(() => undefined);
   return file?.node;
 }

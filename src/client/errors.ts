@@ -44,11 +44,6 @@ export function isForbidden(error: unknown): boolean {
   return hasReason(error, 'Forbidden');
 }
 
-/** The write had the term of a leadership that has ended: stop acting as leader. */
-export function isFenced(error: unknown): boolean {
-  return hasReason(error, 'Fenced');
-}
-
 /** Create in a terminating namespace. */
 export function isNamespaceTerminating(error: unknown): boolean {
   return (

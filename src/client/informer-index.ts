@@ -1,10 +1,20 @@
-/** An index of an informer: maps each value to the keys of its objects. */
+/**
+ * Indexes of an informer, which map each value to the keys of its objects, and the ways to read
+ * stored objects without parsing all of them.
+ */
 
 import type { Key, StoredObject, StoreEvent } from '../store/types.ts';
-import type { Reading } from './reading.ts';
-import type { TextPrefilter } from './text-prefilter.ts';
 
 const NONE: ReadonlySet<Key> = new Set();
+
+export type Reading<T> = {
+  /** Reads an object, and caches it. */
+  readonly keep: (item: StoredObject) => T;
+  /** Reads an object without caching it, for a single pass through many. */
+  readonly glance: (item: StoredObject) => T;
+  /** True if reading costs less than searching the object's text for a prefilter. */
+  readonly isCheap?: true;
+};
 
 /** Indexes the objects passed to it; the objects themselves are read from the store on access. */
 export class InformerIndex<T> {
@@ -54,5 +64,33 @@ export class InformerIndex<T> {
       keys?.delete(item.key);
       if (keys?.size === 0) this.#byValue.delete(value);
     }
+  }
+}
+
+/**
+ * Reads whole objects. Those under a kind's prefix have that kind's type: only the API's verbs
+ * write there.
+ */
+export function wholeObjects<T>(): Reading<T> {
+  return { keep: (item) => item.object as T, glance: (item) => item.glance() as T };
+}
+
+/**
+ * Filters objects by their text, before they are parsed. Controllers that watch all objects ignore
+ * most of them (the garbage collector looks for owners and deletions): this saves the time and the
+ * memory of parsing those. Matches objects that contain certain field names or whole values, at any
+ * depth: the caller checks their position.
+ */
+export class TextPrefilter {
+  readonly #texts: readonly Buffer[] | undefined;
+
+  /** @param texts as they stand between quotes. Default: every object matches. */
+  constructor(texts?: readonly string[]) {
+    this.#texts = texts?.map((text) => Buffer.from(`"${text}"`));
+  }
+
+  /** False if `item` contains none of them. */
+  anyIn({ bytes }: Pick<StoredObject, 'bytes'>): boolean {
+    return this.#texts === undefined || this.#texts.some((text) => bytes.includes(text));
   }
 }

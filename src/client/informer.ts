@@ -13,7 +13,7 @@
  * retries. `whenSynced` waits for the pass too.
  */
 
-import { sleep } from '../lib/async.ts';
+import { abortableWait, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -22,12 +22,9 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { KubeObject } from '../resources/types.ts';
 import type { Key, StoredObject, StoreEvent, StoreReader, StoreWatch } from '../store/types.ts';
-import { InformerIndex } from './informer-index.ts';
-import { type Reading, wholeObjects } from './reading.ts';
-import { TextPrefilter } from './text-prefilter.ts';
+import { InformerIndex, type Reading, TextPrefilter, wholeObjects } from './informer-index.ts';
 import { TimeSlices } from './time-slices.ts';
 import type { Informer, InformerEvent, ObjectKey, SubscribeOptions } from './types.ts';
-import { abortableWait } from './waiting.ts';
 
 export type InformerComponents = {
   readonly store: StoreReader & {

@@ -1,12 +1,13 @@
 /** The informers of one process, one per kind, started on first use and shared by every client. */
 
 import { DEFINITIONS, outlineOf } from '../api/custom/outline.ts';
+import type { Clock } from '../lib/clock.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { KubeObject, ResourceKind } from '../resources/types.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import { type InformerComponents, StoreInformer } from './informer.ts';
-import { readAhead } from './read-ahead.ts';
-import type { Informer, KindMap, KindName } from './types.ts';
+import { TimeSlices } from './time-slices.ts';
+import type { Informer, KindMap, KindName, ObjectKey } from './types.ts';
 
 /** Creates and caches the informer of each kind. */
 export class InformerSet {
@@ -60,4 +61,31 @@ export class InformerSet {
     for (const informer of this.#started.values()) informer.stop();
     this.#outlines?.stop();
   }
+}
+
+/**
+ * Parses objects soon after they change, so that they are cached when a controller needs all of
+ * them at once. Runs in the slices that informers share, so it delays neither an apply nor other
+ * work. Runs as long as the informer. The parse cache keeps the results.
+ */
+function readAhead(informer: Informer<unknown>, clock: Clock): void {
+  const slices = TimeSlices.ofReaders(clock);
+  const waiting = new Map<string, ObjectKey>();
+  let isReading = false;
+  const read = async () => {
+    isReading = true;
+    // Never in the turn in which the object was written.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    for (const [name, key] of waiting) {
+      while (slices.isOver) await slices.rest();
+      waiting.delete(name);
+      informer.get(key);
+    }
+    isReading = false;
+  };
+  informer.subscribe(({ type, key }) => {
+    if (type === 'deleted') return;
+    waiting.set(`${key.namespace ?? ''}/${key.name}`, key);
+    if (!isReading) void read();
+  });
 }

@@ -6,8 +6,7 @@
 import type { Entry, LogIndex, Term } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { invariant } from '../lib/invariant.ts';
-import { LeanEntry } from './lean-entry.ts';
-import type { CommittedEntry, OnLean, StateMachine } from './types.ts';
+import type { CommittedEntry, LeanData, OnLean, StateMachine } from './types.ts';
 
 export type ApplierOptions = {
   /** Most entries in one call of the state machine. Default 256. */
@@ -60,11 +59,6 @@ export class Applier {
 
   get applied(): LogIndex {
     return this.#applied;
-  }
-
-  /** Number of entries committed and not applied yet. */
-  get backlog(): number {
-    return this.#queue.length;
   }
 
   add(entries: readonly Entry[]): void {
@@ -165,5 +159,34 @@ export class Applier {
     this.#events.onProgress(last.index, last.term);
     if (lean.length > 0) this.#events.onLean(lean);
     for (const action of this.#onSettled.splice(0)) action();
+  }
+}
+
+/**
+ * An applied entry that the log keeps for lagging members without its data. It is rarely needed, so
+ * the data is rebuilt at each read, and not cached: a batch is read once when it is sent. Equal to
+ * `entry` in everything that can be read.
+ */
+class LeanEntry implements Entry {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly #data: LeanData;
+
+  constructor(entry: CommittedEntry, data: LeanData) {
+    this.index = entry.index;
+    this.term = entry.term;
+    this.#data = data;
+  }
+
+  get kind(): 'data' {
+    return 'data';
+  }
+
+  get data(): Uint8Array {
+    return this.#data.bytes();
+  }
+
+  get dataBytes(): number {
+    return this.#data.length;
   }
 }

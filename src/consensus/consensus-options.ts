@@ -1,11 +1,32 @@
-/** Options of one member of the group, with their defaults. */
+/** Components and options of one member of the group, with their defaults. */
 
+import type { createRaftNode } from '../../raft/raw-node.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { Registry } from '../lib/metrics.ts';
+import type { Random } from '../lib/random.ts';
+import type { Mesh } from '../mesh/types.ts';
 import type { LevelOptions } from './level-keeper.ts';
 import type { MembershipOptions } from './membership.ts';
 import type { ProposalsOptions } from './proposals.ts';
 import type { SnapshotTransferOptions } from './snapshot-transfer.ts';
 import type { SnapshotterOptions } from './snapshotter.ts';
+import type { Storage } from './storage.ts';
 import type { TransportOptions } from './transport.ts';
+import type { StateMachine } from './types.ts';
+
+export type ConsensusComponents = {
+  readonly mesh: Mesh;
+  /** Must not be open yet; closed by `stop`. */
+  readonly storage: Storage;
+  readonly stateMachine: StateMachine;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics?: Registry;
+  /** Creates the core. Default: raft's own; the simulator wraps it with an observer. */
+  readonly createCore?: typeof createRaftNode;
+};
 
 export type ConsensusOptions = {
   /**

@@ -8,10 +8,10 @@ import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { diskSilence } from './disk-silence.ts';
 import type { Engine } from './engine.ts';
 import type { Leadership } from './leadership.ts';
 import type { QuorumProbe } from './quorum-probe.ts';
+import { diskSilence } from './read-barrier.ts';
 
 /** The RPC method by which the leader receives commands. */
 export const CONTROL_METHOD = 'consensus.control';

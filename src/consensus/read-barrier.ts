@@ -36,6 +36,9 @@ const FIRST_REQUEST_MAX = 2 ** 52;
 /** Most concurrent readers. */
 const WAITERS_MAX = 100_000;
 
+/** Age of a pending write from which on readers no longer wait. */
+const SILENT_MS = 2_000;
+
 /** The read barriers of one node. */
 export class ReadBarrier {
   readonly #components: ReadBarrierComponents;
@@ -153,4 +156,17 @@ function expire(waiters: readonly Waiter[], nowMs: number): Waiter[] {
     }
   }
   return kept;
+}
+
+/**
+ * Detects a disk that does not answer. Such a member can apply nothing, since only durable entries
+ * are applied, while the cluster continues. Readers of its state get an error, long before the
+ * member gives up leadership for it. Returns why the local state does not advance, or undefined.
+ * `writeAgeMs`: how long the oldest write has been pending.
+ */
+export function diskSilence(writeAgeMs: number): SkeinError | undefined {
+  if (writeAgeMs < SILENT_MS) return undefined;
+  const seconds = (writeAgeMs / 1000).toFixed(1);
+  const text = `the disk of this node has not answered for ${seconds} s, so that it cannot show the newest state; ask another node, and look after this one's disk`;
+  return new SkeinError('disk-silent', text, { retryable: true });
 }

@@ -1,12 +1,22 @@
-/** Access to a lab's hosts: terminal, logs, images. */
+/** Access to a lab's hosts: terminal, logs and the event loop stalls in them, images. */
 
 import { createReadStream } from 'node:fs';
-import { access } from 'node:fs/promises';
+import { access, readFile } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
+import type { StallFacts } from '../lib/loop-watch.ts';
 import { execInHost, pathInHost } from './host.ts';
 import { hostOf } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { nameFlag, openLab, type Report } from './session.ts';
+import { planOf, readState } from './state.ts';
+
+/**
+ * The most CPU time for which a node may block one of its event loops in a test. CPU time, because
+ * labs share two busy cores, and waiting for a core is no fault of the code. The goal is 100 ms.
+ * Currently ordinary tests need up to 180, for OpenAPI documents and garbage collection after a
+ * start, and the largest legal pods 900: lower this as they leave the loop.
+ */
+export const LOOP_CPU_MS_MAX = 2000;
 
 /** Runs a command on a host with this terminal; returns its exit code, as a shell would. */
 export async function labExec(
@@ -81,4 +91,26 @@ async function loadArchive(
   for await (const chunk of answer) text += chunk.toString();
   const failed = /"error":"([^"]*)"/.exec(text);
   if (failed) throw new SkeinError('runtime-failed', `loading ${source}: ${failed[1]}`);
+}
+
+/**
+ * Event loop stalls of a lab's nodes, from the logs of their own watchdogs (src/lib/loop-watch.ts).
+ * Returns the log lines of all nodes of a lab about stalls beyond the limit, since it was started;
+ * none for a missing lab.
+ */
+export async function longStalls(name: string): Promise<string[]> {
+  const state = await readState(name);
+  const hosts = state === undefined ? [] : planOf(name, state).hosts;
+  const logs = await Promise.all(
+    hosts.map(({ dir }) => readFile(`${dir}/skein.log`, 'utf8').catch(() => '')),
+  );
+  return logs.flatMap((log) => log.split('\n').filter(isLongStall));
+}
+
+/** True for a log line about a stall beyond the limit that the node's own code caused. */
+export function isLongStall(line: string): boolean {
+  // A killed process may have left an incomplete line.
+  if (!line.includes('"stallMs"') || !line.endsWith('}')) return false;
+  const { cause, cpuMs = 0 } = JSON.parse(line) as Partial<StallFacts>;
+  return cause === 'code' && cpuMs > LOOP_CPU_MS_MAX;
 }

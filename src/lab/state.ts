@@ -5,9 +5,9 @@
 
 import { mkdir, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { withLock } from './lock.ts';
+import { type FileLock, lockFile } from '../lib/file-lock.ts';
 import { checkLabName, freeIndex, type LabPlan, planLab } from './plan.ts';
-import type { ProcessId } from './processes.ts';
+import { type ProcessId, pause } from './processes.ts';
 
 export type HostProcesses = {
   /** Process 1 of the host's pid namespace: the host ends with it. */
@@ -52,6 +52,13 @@ export type LabState = {
 };
 
 export type NewLab = Pick<LabState, 'nodes' | 'flags' | 'docker' | 'faults'>;
+
+type LockOptions = {
+  /** How long to wait for another command. Default 120 s: enough to start a big lab. */
+  readonly waitMs?: number;
+};
+
+const POLL_MS = 50;
 
 /**
  * Returns the directory of all labs: SKEIN_LAB_DIR or /var/lib/skein-lab. Throws config-invalid
@@ -180,4 +187,42 @@ export async function removeRemains(name: string): Promise<void> {
 export function withLabLock<T>(name: string, work: () => Promise<T>): Promise<T> {
   checkLabName(name);
   return withLock({ directory: `${labRoot()}/${LOCKS}`, name }, work);
+}
+
+/**
+ * A lock per lab: one command at a time changes it, others wait. Commands on different labs do not
+ * block each other. Runs `work` while holding the lock `<directory>/<name>.lock`. Rejects with
+ * deadline-exceeded, naming the holder.
+ */
+export async function withLock<T>(
+  at: { readonly directory: string; readonly name: string },
+  work: () => Promise<T>,
+  options: LockOptions = {},
+): Promise<T> {
+  const lock = await waitForLock(at, options.waitMs ?? 120_000);
+  try {
+    return await work();
+  } finally {
+    await lock.release();
+  }
+}
+
+async function waitForLock(
+  { directory, name }: { readonly directory: string; readonly name: string },
+  waitMs: number,
+): Promise<FileLock> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const path = `${directory}/${name}.lock`;
+  const deadline = performance.now() + waitMs;
+  for (;;) {
+    const outcome = await lockFile(path);
+    if (outcome.kind === 'locked') return outcome.lock;
+    if (performance.now() > deadline) {
+      throw new SkeinError(
+        'deadline-exceeded',
+        `another lab command (pid ${outcome.holder ?? 'unknown'}) holds ${path}; try again when it has ended`,
+      );
+    }
+    await pause(POLL_MS);
+  }
 }

@@ -87,6 +87,15 @@ const ALIVE = encode('alive');
 const CONTROL_FRAME_BYTES_MAX = 64 * 1024;
 const ADDRESSES_MAX = 32;
 
+/** The properties that decide. */
+export type Choosable = {
+  readonly peer: PeerId;
+  readonly usable: boolean;
+  readonly dialledByUs: boolean;
+  /** The dialling side's counter of its dials. */
+  readonly sequence: number;
+};
+
 export class Link {
   readonly peer: PeerId;
   readonly connection: Connection;
@@ -365,4 +374,27 @@ function parseGreeting(value: unknown): Greeting | undefined {
     sequence,
     addresses: known.slice(0, ADDRESSES_MAX),
   };
+}
+
+/**
+ * Selects one of several connections with the same peer. Both sides choose the same one: that
+ * dialled by the lower peer id, and of several such the latest. Returns the link to use, or
+ * undefined if none is usable.
+ */
+export function chooseLink<L extends Choosable>(links: readonly L[], self: PeerId): L | undefined {
+  let best: L | undefined;
+  for (const link of links) {
+    if (link.usable && (best === undefined || isBetter(link, best, self))) best = link;
+  }
+  return best;
+}
+
+function isBetter(link: Choosable, other: Choosable, self: PeerId): boolean {
+  const preferred = dialledByLower(link, self);
+  if (preferred !== dialledByLower(other, self)) return preferred;
+  return link.sequence > other.sequence;
+}
+
+function dialledByLower(link: Choosable, self: PeerId): boolean {
+  return link.dialledByUs === self < link.peer;
 }

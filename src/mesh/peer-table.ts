@@ -11,10 +11,9 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { chooseLink } from './choose-link.ts';
 import type { Introduction, Refusal } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
-import { type Greeting, Link } from './link.ts';
+import { chooseLink, type Greeting, Link } from './link.ts';
 import type { MeshMetrics } from './mesh-metrics.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 

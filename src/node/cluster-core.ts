@@ -19,7 +19,7 @@ import { StoreState } from '../store/state.ts';
 import { registerStoreMetrics } from '../store/store-metrics.ts';
 import type { Store } from '../store/types.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
-import { type ClusterFile, type DataPaths, logDirectory } from './disk/data-dir.ts';
+import { type ClusterFile, clusterKeyOf, type DataPaths, logDirectory } from './disk/data-dir.ts';
 import { FreeSpace } from './disk/free-space.ts';
 import { clearMachineRecord } from './disk/machine-record.ts';
 import { type PlaceOptions, resolveMembership } from './joining/cluster-place.ts';
@@ -28,7 +28,6 @@ import { Supersession } from './joining/superseded.ts';
 import { admissionOf } from './members/members.ts';
 import { VotersFreeSpace } from './members/voters-free-space.ts';
 import { followKnowledge, memberKnowledge } from './peer-knowledge.ts';
-import { clusterKeyOf } from './secrets/cluster-key.ts';
 
 export type ClusterCoreComponents = {
   readonly clock: Clock;

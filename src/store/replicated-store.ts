@@ -5,6 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { asIndex, asTerm } from '../../raft/types.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { abortError, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
@@ -12,10 +13,10 @@ import { type Clock, systemClock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
 import { type CommandResult, encodeCommand, transactionFault } from './commands.ts';
-import { waitForLocal } from './local-wait.ts';
 import { SESSION_RESULTS_MAX } from './sessions.ts';
-import type { StoreState } from './state.ts';
+import { StoreState, type StoreStateOptions } from './state.ts';
 import type { Revision, Store, Transaction, TransactionResult, TransactOptions } from './types.ts';
+import { waitForLocal } from './waiting.ts';
 import { growthOf, type WriteGate } from './write-gate.ts';
 
 /** The replica's state (which consensus uses as its state machine) and consensus. */
@@ -52,6 +53,11 @@ const REMAKES_MAX = 3;
 type CommandBody =
   | { readonly kind: 'transaction'; readonly transaction: Parameters<Store['transact']>[0] }
   | { readonly kind: 'claim'; readonly name: string; readonly term: number };
+
+type LocalStoreOptions = StoreStateOptions & {
+  /** Clock for deadlines. Default: the system clock. */
+  readonly clock?: Clock;
+};
 
 /** Creates a store over `components`. It reads from `state`. */
 export function createReplicatedStore(
@@ -267,4 +273,27 @@ function unknownOutcome(reason: string): SkeinError {
 
 function unexpected(result: CommandResult): SkeinError {
   return new SkeinError('outcome-unknown', `the write was answered with ${result.kind}`);
+}
+
+/**
+ * A store without a cluster: the same state machine, commands and writer, with a counter instead of
+ * a log. For tests that need a Store, and for tools that work on a snapshot. Creates an empty
+ * store; a transaction is applied before `transact` returns its promise.
+ */
+export function createLocalStore(options: LocalStoreOptions = {}): Store {
+  const state = new StoreState(options);
+  const { clock = systemClock } = options;
+  return createReplicatedStore({ state, consensus: applyAtOnce(state), clock });
+}
+
+/** Consensus with a single member, without durability. */
+export function applyAtOnce(state: StoreState): Pick<Consensus, 'propose' | 'readBarrier'> {
+  return {
+    propose(data) {
+      const index = asIndex(state.appliedIndex + 1);
+      const [result] = state.apply([{ index, term: asTerm(1), data }]);
+      return Promise.resolve({ kind: 'applied', index, result });
+    },
+    readBarrier: () => Promise.resolve(),
+  };
 }

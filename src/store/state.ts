@@ -11,16 +11,13 @@ import { invariant } from '../lib/invariant.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
 import type { ClusterKey } from '../sealing/cluster-key.ts';
 import { type Command, type CommandResult, decodeCommand } from './commands.ts';
-import { digestOf } from './digest.ts';
-import { History, type HistoryOptions } from './history.ts';
+import { digestOf, stateDifference } from './compare.ts';
+import { History, type HistoryOptions, listFormer } from './history.ts';
 import { resourcePrefixOf } from './keys.ts';
-import { listFormer } from './list-former.ts';
-import { RevisionWaiters } from './revision-waiters.ts';
 import { SEALING_KEY, Sealing } from './sealing.ts';
 import { Sessions } from './sessions.ts';
 import { readSnapshot, type StateImage, snapshotSource } from './snapshot.ts';
 import { SortedMap, type SortedReader } from './sorted-map.ts';
-import { stateDifference } from './state-difference.ts';
 import { deletedVersion, putVersion } from './stored-version.ts';
 import type {
   Check,
@@ -40,6 +37,7 @@ import type {
   TransactionResult,
   WatchSink,
 } from './types.ts';
+import { RevisionWaiters } from './waiting.ts';
 import { WatchHub } from './watch-hub.ts';
 
 /** Limits and collaborators of a replica's state. */

@@ -9,7 +9,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
-import { createLocalStore } from '../../src/store/local-store.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Store } from '../../src/store/types.ts';
 import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
 import { put } from '../support/store-values.ts';

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
-import { Availability } from '../../src/chaos/availability.ts';
-import { Leaders } from '../../src/chaos/leaders.ts';
+import { Availability, Leaders } from '../../src/chaos/observers.ts';
 import { describeVerdict, LAWS, type Law, passed, type Verdict } from '../../src/chaos/verdict.ts';
 
 const operations = {

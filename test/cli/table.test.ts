@@ -1,5 +1,5 @@
 import t from 'tap';
-import { formatTable } from '../../src/cli/table.ts';
+import { formatTable } from '../../src/cli/output.ts';
 
 t.test(
   'table: columns are as wide as their widest cell, lines have no trailing space',

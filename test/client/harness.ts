@@ -7,7 +7,7 @@ import { type Logger, silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { ConfigMap, Pod } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
-import { createLocalStore } from '../../src/store/local-store.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Store } from '../../src/store/types.ts';
 
 export type ClientHarness = {

@@ -54,7 +54,7 @@ t.test('client: a fenced client writes for as long as its term is the newest', a
   await mine.create('ConfigMap', configMap('a'));
   await store.claimFence('leader', 4);
   const late = await mine.delete('ConfigMap', key).catch((error: unknown) => error);
-  t.ok(isFenced(late));
+  t.has(late, { reason: 'Fenced' });
   t.ok(await client.get('ConfigMap', key));
 });
 

@@ -5,10 +5,9 @@
 import t from 'tap';
 import { asIndex } from '../../raft/types.ts';
 import { timingOf } from '../../src/consensus/consensus-options.ts';
-import { LeaderDuties } from '../../src/consensus/leader-duties.ts';
+import { LeaderDuties, StallWatch } from '../../src/consensus/leader-duties.ts';
 import type { MembershipOptions } from '../../src/consensus/membership.ts';
 import { QuorumProbe } from '../../src/consensus/quorum-probe.ts';
-import { StallWatch } from '../../src/consensus/stall-watch.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { bytes, Cluster } from '../raft/support/cluster.ts';

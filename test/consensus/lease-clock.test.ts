@@ -1,5 +1,5 @@
 import t from 'tap';
-import { LeaseClock } from '../../src/consensus/lease-clock.ts';
+import { LeaseClock } from '../../src/consensus/clocks.ts';
 import type { Clock } from '../../src/lib/clock.ts';
 
 function clocks() {

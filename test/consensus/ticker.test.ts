@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Ticker } from '../../src/consensus/ticker.ts';
+import { Ticker } from '../../src/consensus/clocks.ts';
 import type { Clock } from '../../src/lib/clock.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 

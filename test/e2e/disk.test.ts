@@ -10,9 +10,8 @@ import t, { type Test } from 'tap';
 import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
 import { ApiClient, statusOf } from '../../src/chaos/api-client.ts';
 import { audit } from '../../src/chaos/audit.ts';
-import { Availability } from '../../src/chaos/availability.ts';
 import { Clients } from '../../src/chaos/clients.ts';
-import { Leaders } from '../../src/chaos/leaders.ts';
+import { Availability, Leaders } from '../../src/chaos/observers.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 

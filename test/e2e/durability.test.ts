@@ -11,7 +11,7 @@ import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
 import { ApiClient, statusOf } from '../../src/chaos/api-client.ts';
 import { audit } from '../../src/chaos/audit.ts';
 import { Clients } from '../../src/chaos/clients.ts';
-import { Leaders } from '../../src/chaos/leaders.ts';
+import { Leaders } from '../../src/chaos/observers.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { DamagedCopy, sweepLog, sweepSnapshot } from '../support/power-loss.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { isLongStall, LOOP_CPU_MS_MAX } from '../../src/lab/stalls.ts';
+import { isLongStall, LOOP_CPU_MS_MAX } from '../../src/lab/access.ts';
 
 t.test("lab: a node's log tells of loops that its own code held for too long", async (t) => {
   const line = (facts: object) => JSON.stringify({ level: 'warn', stallMs: 9000, ...facts });

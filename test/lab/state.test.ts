@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process';
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { withLock } from '../../src/lab/lock.ts';
 import {
   createState,
   labRoot,
@@ -11,10 +10,11 @@ import {
   readState,
   removeLab,
   withLabLock,
+  withLock,
   writeState,
 } from '../../src/lab/state.ts';
 
-const LOCK = new URL('../../src/lab/lock.ts', import.meta.url).href;
+const LOCK = new URL('../../src/lab/state.ts', import.meta.url).href;
 
 /** A directory for the labs of one test. */
 function ownRoot(t: Test): string {

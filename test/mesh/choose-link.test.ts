@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { type Choosable, chooseLink } from '../../src/mesh/choose-link.ts';
+import { type Choosable, chooseLink } from '../../src/mesh/link.ts';
 
 t.test('choose link: both ends of the same connections choose the same one', async () => {
   const connection = fc.record({ dialledByA: fc.boolean(), sequence: fc.nat(5) });

@@ -16,7 +16,7 @@ import {
   numberField,
   readFields,
 } from '../../scripts/lib/bench-wire.ts';
-import { createLocalStore } from '../../src/store/local-store.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Key, Store } from '../../src/store/types.ts';
 
 async function start(t: Test, store: Store = createLocalStore()) {

@@ -419,7 +419,7 @@ export const mutants: readonly Mutant[] = [
   ),
   amidLeases(
     driver('a machine does not detect its sleep', [
-      'lease-clock.ts',
+      'clocks.ts',
       'if (leapMs > LEAP_MS) this.#leaptMs += leapMs;',
       '',
     ]),

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { VirtualClock } from '../../src/lib/clock.ts';
-import { createLocalStore } from '../../src/store/local-store.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Revision, Store, StoredObject, StoreEvent } from '../../src/store/types.ts';
 import { del, put } from '../support/store-values.ts';
 

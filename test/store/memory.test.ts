@@ -12,8 +12,7 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
-import { applyAtOnce } from '../../src/store/local-store.ts';
-import { createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { type Harness, setUp } from '../api/verbs/harness.ts';
 

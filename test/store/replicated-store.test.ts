@@ -2,8 +2,7 @@ import t from 'tap';
 import type { ProposeResult } from '../../src/consensus/types.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { applyAtOnce } from '../../src/store/local-store.ts';
-import { createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { put } from '../support/store-values.ts';
 

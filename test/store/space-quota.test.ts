@@ -1,6 +1,5 @@
 import t from 'tap';
-import { applyAtOnce } from '../../src/store/local-store.ts';
-import { createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { SpaceQuota } from '../../src/store/space-quota.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';

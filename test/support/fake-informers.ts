@@ -1,7 +1,7 @@
 /** Informers filled by tests, for agents whose tests concern the kernel rather than the API. */
 
 import type { Client, Informer, InformerEvent } from '../../src/client/types.ts';
-import { abortableWait } from '../../src/client/waiting.ts';
+import { abortableWait } from '../../src/lib/async.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
 
 class FakeInformer implements Informer<KubeObject> {

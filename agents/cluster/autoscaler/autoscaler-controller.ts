@@ -8,7 +8,7 @@ import type { ClusterUsage, NodeUsage } from '../../../src/lib/usage.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../common/kinds.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
 import {
   type AutoscalerDecision,

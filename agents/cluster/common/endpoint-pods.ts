@@ -1,11 +1,24 @@
-/** Common part of Endpoints and EndpointSlices: the pods of a Service, and their ports. Pure. */
+/**
+ * Common part of the Endpoints and EndpointSlice controllers: the pods of a Service, their ports,
+ * and the watches that map changes to Services.
+ */
 
+import { keyOf } from '../../../src/client/keys.ts';
+import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
+import type { Client } from '../../../src/client/types.ts';
 import type { Pod, Service, ServicePort } from './kinds.ts';
+import { addLabelIndex, labelledPods } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
-import { matchesLabels } from './selectors.ts';
+import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';
 
 /** Marks the endpoints of Services without a cluster IP. */
 export const HEADLESS_LABEL = 'service.kubernetes.io/headless';
+
+/** A Service maps to itself. */
+export const serviceWatch: WatchOf<'Service'> = {
+  kind: 'Service',
+  keys: OWN_KEY,
+};
 
 /**
  * True if controllers manage the Service's endpoints: it has a selector and is not an ExternalName.
@@ -79,4 +92,28 @@ export function endpointFacts(pod: Pod): string {
     isPodFinished(pod),
     pod.spec.nodeName,
   ]);
+}
+
+/** A pod maps to the Services that select it, before and after the change. */
+export function podWatch(client: Client): WatchOf<'Pod'> {
+  addLabelIndex(client.informer('Pod'));
+  addPlainSelectorIndex(client.informer('Service'));
+  return {
+    kind: 'Pod',
+    keys: (pod) => servicesOf(client, pod).map(keyOf),
+    since: 'now',
+    filter: (event) =>
+      event.type !== 'modified' || endpointFacts(event.object) !== endpointFacts(event.previous),
+  };
+}
+
+/** The pods that `service` currently selects. */
+export function podsOf(client: Client, service: Service): readonly Pod[] {
+  const { namespace = '' } = service.metadata;
+  const labelled = labelledPods(client.informer('Pod'), namespace, service.spec.selector ?? {});
+  return labelled.filter((pod) => selects(service, pod));
+}
+
+function servicesOf(client: Client, pod: Pod): readonly Service[] {
+  return plainSelecting(client.informer('Service'), pod).filter(isManaged);
 }

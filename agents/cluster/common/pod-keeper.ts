@@ -10,7 +10,7 @@ import type { ControllerContext } from './controller.ts';
 import { PodExpectations } from './expectations.ts';
 import type { Pod } from './kinds.ts';
 import type { PodOwner } from './owners.ts';
-import { deleteIfPresent } from './remove.ts';
+import { deleteIfPresent } from './writes.ts';
 
 /**
  * Why pods could not be created or deleted; `error` is thrown after the status has been written.

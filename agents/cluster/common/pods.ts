@@ -1,7 +1,11 @@
-/** Predicates on pods for controllers: counted, ready, available, finished. Pure. */
+/**
+ * Pods for controllers: predicates (counted, ready, available, finished), and pods from a template.
+ * Pure.
+ */
 
-import type { Pod, PodCondition } from './kinds.ts';
-import { sinceMs } from './stamps.ts';
+import type { KubeObject, OwnerReference } from '../../../src/resources/types.ts';
+import type { Pod, PodCondition, PodTemplateSpec } from './kinds.ts';
+import { sinceMs } from './times.ts';
 
 /** The pod's condition of the given type, if reported. */
 export function podCondition(pod: Pod, type: string): PodCondition | undefined {
@@ -59,4 +63,27 @@ export function msUntilAvailable(
   const readyMs = sinceMs(pod, ready.lastTransitionTime, nowMs);
   if (Number.isNaN(readyMs)) return minReadySeconds * 1000;
   return Math.max(0, readyMs + minReadySeconds * 1000 - nowMs);
+}
+
+/** A pod of `template` in the owner's namespace; the API gives it a name that starts with the owner's. */
+export function podFromTemplate(
+  owner: KubeObject,
+  template: PodTemplateSpec,
+  reference: OwnerReference,
+): Pod {
+  const { labels, annotations, finalizers } = template.metadata ?? {};
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: {
+      name: '',
+      generateName: `${owner.metadata.name}-`,
+      namespace: owner.metadata.namespace ?? '',
+      ...(labels === undefined ? {} : { labels: { ...labels } }),
+      ...(annotations === undefined ? {} : { annotations: { ...annotations } }),
+      ...(finalizers === undefined ? {} : { finalizers: [...finalizers] }),
+      ownerReferences: [reference],
+    },
+    spec: structuredClone(template.spec),
+  };
 }

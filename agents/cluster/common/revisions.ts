@@ -7,17 +7,18 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { type Int64, parseJson, toBigInt } from '../../../src/lib/exact-json.ts';
 import { compareInt64, nextCount } from '../../../src/resources/common/int64.ts';
-import { nameHash } from './hash.ts';
 import type { ControllerRevision, PodTemplateSpec } from './kinds.ts';
 import { ownedBy } from './owner-index.ts';
 import { controllerOf, controllerReference, type PodOwner } from './owners.ts';
-import { deleteIfPresent } from './remove.ts';
-import { canonicalJson } from './statuses.ts';
+import { canonicalJson, deleteIfPresent } from './writes.ts';
 
 /** Label with the name of the revision, on pods and revisions. */
 export const REVISION_LABEL = 'controller-revision-hash';
 /** Maximum of name collisions before creating a revision fails. */
 const COLLISIONS_MAX = 16;
+
+/** No vowels and no digits that resemble them, so that names never spell words. */
+const ALPHABET = 'bcdfghjklmnpqrstvwxz2456789';
 
 /** The revisions of `owner`, oldest first. Needs the owner index of ControllerRevisions. */
 export function revisionsOf(client: Client, owner: PodOwner): readonly ControllerRevision[] {
@@ -98,4 +99,19 @@ function dataOf(template: PodTemplateSpec): object {
   return parseJson(
     canonicalJson({ spec: { template: { ...template, $patch: 'replace' } } }),
   ) as object;
+}
+
+/** A hash of `text` for use in names; `collisionCount` yields another one if the name was taken. */
+export function nameHash(text: string, collisionCount: number | undefined): string {
+  const salt = collisionCount === undefined ? '' : `#${collisionCount}`;
+  const digits = String(fnv32a(text + salt));
+  return [...digits].map((digit) => ALPHABET[digit.charCodeAt(0) % ALPHABET.length]).join('');
+}
+
+function fnv32a(text: string): number {
+  let hash = 0x811c9dc5;
+  for (const byte of Buffer.from(text, 'utf8')) {
+    hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
+  }
+  return hash;
 }

@@ -7,7 +7,6 @@ import type { Informer } from '../../../src/client/types.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { LabelSelector } from './kinds.ts';
-import { matchesLabels } from './selectors.ts';
 
 type Label = readonly [key: string, value: string];
 /** Kinds with a LabelSelector, such as Deployments and PodDisruptionBudgets. */
@@ -19,6 +18,8 @@ type PlainSelecting = KubeObject & {
 
 const SELECTORS = 'cluster/selector';
 const PLAIN_SELECTORS = 'cluster/plain-selector';
+
+type Labels = Readonly<Record<string, string>>;
 
 /** Registers the index of a kind with a `LabelSelector`. Idempotent. */
 export function addSelectorIndex<T extends Selecting>(informer: Informer<T>): void {
@@ -109,3 +110,8 @@ function distinctive(labels: Readonly<Record<string, string>>): readonly Label[]
 const under = (namespace: string, labels: readonly Label[]) =>
   `${namespace} ${labels.map(([key, value]) => `${key}=${value}`).join()}`;
 const underNone = (namespace: string) => `${namespace} any`;
+
+/** True when `labels` has every pair of `selector`; an empty selector matches everything. */
+export function matchesLabels(selector: Labels, labels: Labels | undefined): boolean {
+  return Object.entries(selector).every(([key, value]) => labels?.[key] === value);
+}

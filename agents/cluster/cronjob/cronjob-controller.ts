@@ -9,9 +9,8 @@ import { type ControllerContext, type ControllerDeps, controller } from '../comm
 import type { CronJob, CronJobStatus, Job } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { byName, controllerOf } from '../common/owners.ts';
-import { deleteIfPresent } from '../common/remove.ts';
-import { sameStatus } from '../common/statuses.ts';
 import { isoSeconds } from '../common/times.ts';
+import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import { type CronDecision, decideCron } from './decide-cronjob.ts';
 
 const NAME = 'cronjob';

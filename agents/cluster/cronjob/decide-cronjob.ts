@@ -6,8 +6,7 @@
 import { parseSchedule, type Schedule } from '../../../src/resources/batch/schedule.ts';
 import type { CronJob, Job } from '../common/kinds.ts';
 import { controllerReference } from '../common/owners.ts';
-import { sinceMs } from '../common/stamps.ts';
-import { isoSeconds } from '../common/times.ts';
+import { isoSeconds, sinceMs } from '../common/times.ts';
 
 const SCHEDULED_AT = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 const MINUTE_MS = 60_000;

@@ -10,11 +10,15 @@ import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { API_SERVER } from '../common/accounts.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
-import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { deleteIfPresent } from '../common/remove.ts';
+import {
+  API_SERVER,
+  type ControllerContext,
+  type ControllerDeps,
+  controller,
+} from '../common/controller.ts';
 import { isoSeconds } from '../common/times.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 
 type Definition = KindMap['CustomResourceDefinition'];
 

@@ -2,7 +2,7 @@
 
 import type { DaemonSet, Pod, Toleration } from '../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
-import { podFromTemplate } from '../common/pod-template.ts';
+import { podFromTemplate } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 
 const GENERATION = 'deprecated.daemonset.template.generation';

@@ -15,7 +15,7 @@ import {
   REVISION_LABEL,
   revisionsOf,
 } from '../common/revisions.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import { daemonPod, ownerOf } from './daemon-pod.ts';
 import { decideDaemons } from './decide-daemonset.ts';
 

@@ -9,8 +9,7 @@ import type {
   DeploymentStatus,
   ReplicaSet,
 } from '../common/kinds.ts';
-import { sinceMs } from '../common/stamps.ts';
-import { isoSeconds } from '../common/times.ts';
+import { isoSeconds, sinceMs } from '../common/times.ts';
 
 export type Conditions = readonly DeploymentCondition[];
 type News = Pick<DeploymentCondition, 'type' | 'status'> & { reason: string; message: string };

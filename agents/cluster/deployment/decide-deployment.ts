@@ -9,13 +9,6 @@ import { compareInt64 } from '../../../src/resources/common/int64.ts';
 import type { Deployment, DeploymentStatus, ReplicaSet } from '../common/kinds.ts';
 import { controllerReference } from '../common/owners.ts';
 import {
-  currentAnnotations,
-  nextRevision,
-  REVISION,
-  revisionOf,
-  withSizes,
-} from './annotations.ts';
-import {
   type Conditions,
   isComplete,
   msToDeadline,
@@ -25,7 +18,16 @@ import {
   withProgress,
   withReplicaFailure,
 } from './conditions.ts';
-import { HASH_LABEL, sameTemplate, templateHash } from './hash.ts';
+import {
+  currentAnnotations,
+  HASH_LABEL,
+  nextRevision,
+  REVISION,
+  revisionOf,
+  sameTemplate,
+  templateHash,
+  withSizes,
+} from './metadata.ts';
 import {
   byCreation,
   isRecreate,

@@ -14,10 +14,8 @@ import type { Deployment, Pod, ReplicaSet } from '../common/kinds.ts';
 import { addOwnerIndex, claimable, ownedBy } from '../common/owner-index.ts';
 import { byName, controllerOf, controllerReference, decideClaim } from '../common/owners.ts';
 import { isPodFinished } from '../common/pods.ts';
-import { deleteIfPresent } from '../common/remove.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
-import { sameStatus } from '../common/statuses.ts';
-import { REVISION } from './annotations.ts';
+import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import { withFailedCreate } from './conditions.ts';
 import {
   type Action,
@@ -25,7 +23,7 @@ import {
   findCurrent,
   type RolloutDecision,
 } from './decide-deployment.ts';
-import { sameTemplate } from './hash.ts';
+import { REVISION, sameTemplate } from './metadata.ts';
 import { isRecreate, sizeOf } from './sizes.ts';
 
 const NAME = 'deployment';

@@ -3,8 +3,7 @@
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
-import { sinceMs } from '../common/stamps.ts';
-import { isoSeconds } from '../common/times.ts';
+import { isoSeconds, sinceMs } from '../common/times.ts';
 
 /** An entry in disruptedPods expires after this time if its pod was not deleted. */
 const EVICTION_MS_MAX = 120_000;

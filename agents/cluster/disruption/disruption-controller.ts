@@ -13,7 +13,7 @@ import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
 import { addLabelIndex, selectedPods } from '../common/pod-index.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import { decideBudget } from './decide-disruption.ts';
 
 const NAME = 'disruption';

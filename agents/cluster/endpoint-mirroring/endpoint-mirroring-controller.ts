@@ -8,8 +8,7 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { EndpointSlice } from '../common/kinds.ts';
-import { deleteIfPresent } from '../common/remove.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import {
   CONTROLLER,
   isMirrored,

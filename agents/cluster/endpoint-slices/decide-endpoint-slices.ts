@@ -21,7 +21,7 @@ import type {
 } from '../common/kinds.ts';
 import { controllerReference } from '../common/owners.ts';
 import { isPodReady } from '../common/pods.ts';
-import { canonicalJson } from '../common/statuses.ts';
+import { canonicalJson } from '../common/writes.ts';
 
 export const SERVICE_LABEL = 'kubernetes.io/service-name';
 export const MANAGED_BY_LABEL = 'endpointslice.kubernetes.io/managed-by';

@@ -4,10 +4,9 @@ import { parseKey } from '../../../src/client/keys.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { isManaged } from '../common/endpoint-pods.ts';
+import { isManaged, podsOf, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
 import type { EndpointSlice } from '../common/kinds.ts';
-import { deleteIfPresent } from '../common/remove.ts';
-import { podsOf, podWatch, serviceWatch } from '../common/service-watches.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 import {
   CONTROLLER,
   decideSlices,

@@ -18,7 +18,7 @@ import type {
   Service,
 } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
-import { canonicalJson } from '../common/statuses.ts';
+import { canonicalJson } from '../common/writes.ts';
 
 /**
  * Maximum of addresses in one Endpoints object; it is truncated beyond that, with an annotation.

@@ -4,9 +4,8 @@ import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { isManaged } from '../common/endpoint-pods.ts';
-import { deleteIfPresent } from '../common/remove.ts';
-import { podsOf, podWatch, serviceWatch } from '../common/service-watches.ts';
+import { isManaged, podsOf, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
 const NAME = 'endpoints';

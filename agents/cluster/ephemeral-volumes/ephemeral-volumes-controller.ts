@@ -9,10 +9,11 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
-import { controllerOf } from '../common/owners.ts';
-import { claimConflict, ephemeralClaims } from './decide-ephemeral-volumes.ts';
+import { controllerOf, controllerReference, isControlledBy } from '../common/owners.ts';
 
 const NAME = 'ephemeral-volumes';
+
+type EphemeralVolume = { readonly volume: string; readonly claim: PersistentVolumeClaim };
 
 /** Creates the controller of ephemeral volumes. */
 export function createEphemeralVolumesController(deps: ControllerDeps) {
@@ -78,4 +79,33 @@ async function reconcile(
     }
   }
   return { kind: 'done' };
+}
+
+/**
+ * One claim per ephemeral volume, named after pod and volume and owned by the pod, so that it is
+ * deleted with it.
+ */
+function ephemeralClaims(pod: Pod): readonly EphemeralVolume[] {
+  const { namespace, name } = pod.metadata;
+  const reference = controllerReference(pod, 'v1', 'Pod');
+  return (pod.spec.volumes ?? []).flatMap(({ name: volume, ephemeral }) => {
+    const template = ephemeral?.volumeClaimTemplate;
+    if (template === undefined) return [];
+    const { labels, annotations } = template.metadata ?? {};
+    const metadata = {
+      name: `${name}-${volume}`,
+      namespace,
+      ...(labels === undefined ? {} : { labels }),
+      ...(annotations === undefined ? {} : { annotations }),
+      ownerReferences: [reference],
+    };
+    return [{ volume, claim: { metadata, spec: template.spec } }];
+  });
+}
+
+/** Why an existing claim with that name cannot be used; undefined if it belongs to the pod. */
+function claimConflict(claim: PersistentVolumeClaim, pod: Pod): string | undefined {
+  if (isControlledBy(claim, pod)) return undefined;
+  const { namespace, name } = pod.metadata;
+  return `PVC ${namespace}/${claim.metadata.name} was not created for pod ${namespace}/${name} (pod is not owner)`;
 }

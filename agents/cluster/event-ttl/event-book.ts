@@ -4,6 +4,8 @@
  * is ever sorted.
  */
 
+import type { Event } from '../common/kinds.ts';
+
 /** The data kept for an Event. */
 export type BookEntry = {
   readonly namespace: string;
@@ -26,6 +28,9 @@ export type EventBookOptions = {
 const CLEARED_SHARE = 0.1;
 
 type Kept = { readonly entry: BookEntry; readonly slot: number };
+
+/** Maximum clock skew between nodes; a time further ahead is invalid. */
+const CLOCK_SKEW_MS_MAX = 5 * 60_000;
 
 export class EventBook {
   readonly #options: EventBookOptions;
@@ -152,4 +157,26 @@ function remaining(max: number): number {
 
 function keyOf({ namespace, name }: Pick<BookEntry, 'namespace' | 'name'>): string {
   return `${namespace}/${name}`;
+}
+
+/**
+ * The last occurrence of an Event, in milliseconds since the epoch: the newest of its timestamps.
+ * Timestamps in the future do not count, or they would keep the Event for ever.
+ */
+export function lastToldMs(event: Event, nowMs: number): number {
+  const { metadata, eventTime, firstTimestamp, lastTimestamp, series } = event;
+  const times = [
+    metadata.creationTimestamp,
+    eventTime,
+    firstTimestamp,
+    lastTimestamp,
+    series?.lastObservedTime,
+  ];
+  let newest: number | undefined;
+  for (const time of times) {
+    const ms = Date.parse(time ?? '');
+    if (Number.isNaN(ms) || ms > nowMs + CLOCK_SKEW_MS_MAX) continue;
+    if (newest === undefined || ms > newest) newest = ms;
+  }
+  return newest ?? nowMs;
 }

@@ -7,12 +7,15 @@ import { isConflict } from '../../../src/client/errors.ts';
 import type { InformerEvent } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { API_SERVER } from '../common/accounts.ts';
-import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
+import {
+  API_SERVER,
+  type ControllerContext,
+  type ControllerDeps,
+  controller,
+} from '../common/controller.ts';
 import type { Event } from '../common/kinds.ts';
-import { deleteIfPresent } from '../common/remove.ts';
-import { lastToldMs } from './decide-event-ttl.ts';
-import { type BookEntry, EventBook } from './event-book.ts';
+import { deleteIfPresent } from '../common/writes.ts';
+import { type BookEntry, EventBook, lastToldMs } from './event-book.ts';
 
 export type EventTtlOptions = {
   /** How long an Event is kept after its last occurrence. Default 1 h. */

@@ -17,8 +17,9 @@ import {
   sweptKinds,
 } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { deleteIfPresent } from '../common/remove.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 import {
+  Dependents,
   decideOwned,
   decideOwner,
   FOREGROUND,
@@ -28,7 +29,6 @@ import {
   unblocked,
   withoutOwners,
 } from './decide-garbage-collector.ts';
-import { Dependents } from './dependents.ts';
 
 export type GarbageCollectorOptions = {
   /** Every kind the API serves. */

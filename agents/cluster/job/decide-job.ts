@@ -6,8 +6,7 @@
 
 import type { Job, JobCondition, JobStatus, Pod } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
-import { pastMs, sinceMs } from '../common/stamps.ts';
-import { isoSeconds } from '../common/times.ts';
+import { isoSeconds, pastMs, sinceMs } from '../common/times.ts';
 import { type Count, countedStatus, countPods } from './count.ts';
 import { earlierFailures, endedMs, indexOf, isOver, jobPod } from './job-pod.ts';
 import { deadlineOf, decideOutcome, holds } from './outcome.ts';

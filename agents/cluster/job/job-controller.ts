@@ -3,7 +3,7 @@
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
-import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
+import type { Informer, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { Job, Pod } from '../common/kinds.ts';
@@ -12,15 +12,19 @@ import { controllerOf } from '../common/owners.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import { isPodActive } from '../common/pods.ts';
-import { deleteIfPresent } from '../common/remove.ts';
 import { selecting } from '../common/selector-index.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import { decideJob } from './decide-job.ts';
 import { isTracked, jobNameOf, ownerOf, TRACKING } from './job-pod.ts';
-import { addTrackedIndex, TRACKED_INDEX, trackedKeys } from './tracked-index.ts';
 
 /** The value of `managedBy` for Jobs of this controller, if it is set. */
 const OWN_NAME = 'kubernetes.io/job-controller';
+
+/**
+ * Tracked pods by the key of the Job that controls them; orphans by that of the Job that created
+ * them.
+ */
+const TRACKED_INDEX = 'job/tracked';
 
 /** Creates the Job controller. */
 export function createJobController(deps: ControllerDeps) {
@@ -136,4 +140,17 @@ class JobController implements PodOwnersWork<Job> {
 
 function isManagedElsewhere({ spec }: Job): boolean {
   return (spec.managedBy ?? OWN_NAME) !== OWN_NAME;
+}
+
+/** Registers the index. Idempotent. */
+export function addTrackedIndex(pods: Informer<Pod>): void {
+  pods.addIndex(TRACKED_INDEX, trackedKeys, [TRACKING]);
+}
+
+/** The key of the Job that tracks the pod, if any. */
+function trackedKeys(pod: Pod): readonly string[] {
+  if (!isTracked(pod)) return [];
+  const owner = controllerOf(pod);
+  if (owner !== undefined && owner.kind !== 'Job') return [];
+  return [`${pod.metadata.namespace ?? ''}/${owner?.name ?? jobNameOf(pod)}`];
 }

@@ -3,7 +3,7 @@
 import { JOB_NAME_LABELS } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
-import { podFromTemplate } from '../common/pod-template.ts';
+import { podFromTemplate } from '../common/pods.ts';
 
 /** The tracking finalizer: keeps a finished pod until its Job has counted it. */
 export const TRACKING = 'batch.kubernetes.io/job-tracking';

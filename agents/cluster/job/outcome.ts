@@ -2,7 +2,7 @@
 
 import { indexesOf } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../common/kinds.ts';
-import { sinceMs } from '../common/stamps.ts';
+import { sinceMs } from '../common/times.ts';
 import type { Count } from './count.ts';
 
 export type Outcome =

@@ -7,10 +7,9 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { API_SERVER } from '../common/accounts.ts';
-import { type ControllerDeps, controller } from '../common/controller.ts';
+import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node } from '../common/kinds.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import {
   apiAddresses,
   kubernetesEndpoints,

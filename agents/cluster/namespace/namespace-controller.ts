@@ -16,7 +16,7 @@ import {
 } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Namespace } from '../common/kinds.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import {
   decideConditions,
   type EmptyingReport,

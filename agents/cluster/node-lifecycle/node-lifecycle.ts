@@ -19,10 +19,9 @@ import {
 import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
 import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
 import { podCondition } from '../common/pods.ts';
-import { deleteIfPresent } from '../common/remove.ts';
 import { mustEndFirst } from '../common/single-writer.ts';
-import { sameStatus } from '../common/statuses.ts';
 import { isoSeconds } from '../common/times.ts';
+import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import {
   decideConditions,
   decideEviction,

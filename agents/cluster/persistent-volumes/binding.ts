@@ -10,8 +10,7 @@ import {
   BOUND_BY_CONTROLLER,
 } from '../../../src/resources/core/volumes/storage.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../common/kinds.ts';
-import { sameStatus } from '../common/statuses.ts';
-import { reserveVolume } from '../common/volume-reservation.ts';
+import { reserveVolume, sameStatus } from '../common/writes.ts';
 
 /** Binds the two to each other; skips writes that are done already. */
 export async function bind(

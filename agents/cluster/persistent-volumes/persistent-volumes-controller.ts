@@ -21,7 +21,6 @@ import type {
   StorageClass,
 } from '../common/kinds.ts';
 import type { ProvisionerOptions } from '../common/provisioners.ts';
-import { deleteIfPresent } from '../common/remove.ts';
 import {
   addVolumeIndexes,
   claimKeysOf,
@@ -30,6 +29,7 @@ import {
   volumesOn,
 } from '../common/volume-index.ts';
 import { isDelayed } from '../common/volume-matching.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 import { bind, setClaimStatus, setPhase, unbind } from './binding.ts';
 import { type ClaimDecision, type ClaimView, decideClaim, type Note } from './claims.ts';
 import { isReady, viewOf } from './view.ts';

@@ -9,7 +9,7 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
-import { deleteIfPresent } from '../common/remove.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 
 export type PodGcOptions = {
   /** How long pods of a missing node are kept. Default 40 s. */

@@ -22,8 +22,7 @@ import {
 } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Pod, ResourceQuota } from '../common/kinds.ts';
-import { sameStatus } from '../common/statuses.ts';
-import { mayReleaseQuota } from './decide-quota.ts';
+import { sameStatus } from '../common/writes.ts';
 
 export type QuotaOptions = {
   /** Every kind the API serves. */
@@ -33,6 +32,9 @@ export type QuotaOptions = {
 const NAME = 'quota';
 /** Deletions come in bursts; one count covers all within this time. */
 const GATHER_MS = 50;
+
+/** Kinds whose usage may decrease with an update. */
+const SHRINKING: ReadonlySet<string> = new Set(['Service', 'PersistentVolumeClaim']);
 
 /** Creates the quota controller. */
 export function createQuotaController(deps: ControllerDeps, options: QuotaOptions) {
@@ -110,4 +112,24 @@ function nextEnd(client: ControllerContext['client'], namespace: string, nowMs: 
     .map((pod: Pod) => chargedUntilMs(pod))
     .filter((endMs) => endMs > nowMs);
   return ends.reduce((first, endMs) => Math.min(first, endMs), Number.POSITIVE_INFINITY);
+}
+
+/** True if the event may have released quota; the kind determines the object's type. */
+function mayReleaseQuota(kind: string, event: InformerEvent<KubeObject>): boolean {
+  switch (event.type) {
+    case 'added':
+      return false;
+    case 'deleted':
+      return true;
+    case 'modified': {
+      const { object, previous } = event;
+      if (object.metadata.uid !== previous.metadata.uid) return true;
+      if (kind === 'Pod') return chargedUntilMs(object as Pod) !== chargedUntilMs(previous as Pod);
+      return SHRINKING.has(kind) && !sameStatus(specOf(object), specOf(previous));
+    }
+  }
+}
+
+function specOf(object: KubeObject): unknown {
+  return (object as KubeObject & { readonly spec?: unknown }).spec;
 }

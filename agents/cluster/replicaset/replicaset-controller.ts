@@ -11,9 +11,8 @@ import { ownedBy } from '../common/owner-index.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
 import type { PodFailure, PodKeeper } from '../common/pod-keeper.ts';
 import { type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
-import { podFromTemplate } from '../common/pod-template.ts';
-import { isPodActive, isPodFinished } from '../common/pods.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { isPodActive, isPodFinished, podFromTemplate } from '../common/pods.ts';
+import { sameStatus } from '../common/writes.ts';
 import { decideReplicas, decideStatus } from './decide-replicaset.ts';
 import { REPLICA_SETS, REPLICATION_CONTROLLERS, type ReplicaKind } from './replica-kinds.ts';
 

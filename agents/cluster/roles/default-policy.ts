@@ -1,18 +1,18 @@
 /** The default roles and bindings as objects. */
 
+import { invariant } from '../../../src/lib/invariant.ts';
 import type {
   ClusterRole,
   ClusterRoleBinding,
+  PolicyRule,
   RbacSubject,
   Role,
   RoleBinding,
   RoleRef,
 } from '../../../src/resources/generated/kinds.ts';
 import { CLUSTER_BINDINGS, CLUSTER_ROLES, type DefaultRole } from './cluster-roles.ts';
-import { CONTROLLER_ROLES, NAMESPACED_ROLES } from './controller-roles.ts';
+import { CONTROLLER_ROLES, NAMESPACED_ROLES, OWN_ROLES } from './controller-roles.ts';
 import { aggregatedRules } from './decide-roles.ts';
-import { OWN_ROLES } from './own-roles.ts';
-import { rulesOfTable } from './rule-table.ts';
 
 /** Roles precede their bindings. */
 export type DefaultPolicy = {
@@ -26,6 +26,14 @@ const GROUP = 'rbac.authorization.k8s.io';
 const API_VERSION = `${GROUP}/v1`;
 const CONTROLLER = 'system:controller:';
 const OWN = 'system:skein:';
+
+const READ = ['get', 'list', 'watch'];
+const WRITE = ['create', 'delete', 'deletecollection', 'patch', 'update'];
+const TOGETHER: Readonly<Record<string, readonly string[]>> = {
+  read: READ,
+  write: WRITE,
+  change: [...READ, 'patch', 'update'],
+};
 
 /** The default policy. Aggregated roles already have their final rules. */
 export function defaultPolicy(): DefaultPolicy {
@@ -108,4 +116,35 @@ function subjectOf(text: string): RbacSubject {
   if (kind !== undefined && name !== undefined) return { apiGroup: GROUP, kind, name };
   const [namespace = '', account = ''] = text.split('/');
   return { kind: 'ServiceAccount', name: account, namespace };
+}
+
+/**
+ * RBAC rules as text: `<verbs> <groups> <resources> [<names>]`, or `<verbs> url <paths>`, with
+ * comma-separated lists. The core group is `core`; read, write and change are abbreviations for
+ * sets of verbs. Parses the rules of a table. Throws InvariantError for a malformed line.
+ */
+function rulesOfTable(table: string): PolicyRule[] {
+  return table
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '')
+    .map(ruleOfLine);
+}
+
+function ruleOfLine(line: string): PolicyRule {
+  const [verbs, groups, resources, names, ...rest] = line.split(/\s+/).map(listOf);
+  const complete = verbs !== undefined && groups !== undefined && resources !== undefined;
+  invariant(complete && rest.length === 0, 'a rule has verbs, groups and resources', { line });
+  const all = verbs.flatMap((verb) => TOGETHER[verb] ?? verb).sort();
+  if (groups[0] === 'url') return { verbs: all, nonResourceURLs: resources };
+  return {
+    verbs: all,
+    apiGroups: groups.map((group) => (group === 'core' ? '' : group)).sort(),
+    resources: resources.sort(),
+    ...(names === undefined ? {} : { resourceNames: names }),
+  };
+}
+
+function listOf(text: string): string[] {
+  return text.split(',');
 }

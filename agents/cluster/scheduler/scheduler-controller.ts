@@ -16,9 +16,9 @@ import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { isPodFinished, podCondition } from '../common/pods.ts';
-import { deleteIfPresent } from '../common/remove.ts';
 import { isoSeconds } from '../common/times.ts';
 import { addVolumeIndexes } from '../common/volume-index.ts';
+import { deleteIfPresent } from '../common/writes.ts';
 import { type Decision, decide } from './decide-placement.ts';
 import type { ClusterEvent, ClusterView } from './plugin.ts';
 import { helpedBy } from './plugins/filters.ts';

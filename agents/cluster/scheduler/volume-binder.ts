@@ -12,7 +12,7 @@ import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes
 import type { Node, PersistentVolumeClaim } from '../common/kinds.ts';
 import { volumesFor } from '../common/volume-index.ts';
 import { reaches } from '../common/volume-matching.ts';
-import { reserveVolume } from '../common/volume-reservation.ts';
+import { reserveVolume } from '../common/writes.ts';
 import type { StorageView, VolumePlan } from './storage.ts';
 
 /** Timeout of a provisioner; the pod is then scheduled again. */

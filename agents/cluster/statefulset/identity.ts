@@ -4,7 +4,7 @@
 
 import type { PersistentVolumeClaim, Pod, PodTemplateSpec, StatefulSet } from '../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
-import { podFromTemplate } from '../common/pod-template.ts';
+import { podFromTemplate } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';

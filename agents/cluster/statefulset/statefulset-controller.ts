@@ -19,7 +19,7 @@ import {
   revisionsOf,
   templateOf,
 } from '../common/revisions.ts';
-import { sameStatus } from '../common/statuses.ts';
+import { sameStatus } from '../common/writes.ts';
 import { addClaimIndex, makeClaims, reconcileClaims, setsOfClaim } from './claims.ts';
 import { decideSteps, describeSet, type StatefulInputs } from './decide-statefulset.ts';
 import { ordinalOf, ownerOf, statefulPod } from './identity.ts';

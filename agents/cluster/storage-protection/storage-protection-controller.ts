@@ -9,8 +9,9 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import {
   attributesClassesOf,
+  claimsHeldBy,
   claimsOf,
-  type PROTECTION,
+  PROTECTION,
 } from '../../../src/resources/common/protection.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import type {
@@ -20,11 +21,6 @@ import type {
   VolumeAttributesClass,
 } from '../common/kinds.ts';
 import { addVolumeIndexes, usersOf } from '../common/volume-index.ts';
-import {
-  finalizersOfClaim,
-  finalizersOfClass,
-  finalizersOfVolume,
-} from './decide-storage-protection.ts';
 
 const NAME = 'storage-protection';
 /** Only few claims and volumes have a VolumeAttributesClass. */
@@ -33,6 +29,8 @@ const CLASS_FIELDS = [
   'currentVolumeAttributesClassName',
   'targetVolumeAttributesClassName',
 ];
+
+type ProtectedObject = { readonly metadata: PersistentVolume['metadata'] };
 
 /** Creates the storage protection controller. */
 export function createStorageProtectionController(deps: ControllerDeps) {
@@ -127,4 +125,42 @@ function finalizersLeft(
     default:
       return unreachable(kind);
   }
+}
+
+/** The remaining finalizers of a deleted claim that no pod uses; undefined if nothing changes. */
+function finalizersOfClaim(
+  claim: PersistentVolumeClaim,
+  pods: readonly Pod[],
+): readonly string[] | undefined {
+  const isUsed = pods.some((pod) => claimsHeldBy(pod).includes(claim.metadata.name));
+  return isUsed ? undefined : without(claim, PROTECTION.PersistentVolumeClaim);
+}
+
+/** The remaining finalizers of a deleted volume that is not bound; undefined if nothing changes. */
+function finalizersOfVolume(volume: PersistentVolume): readonly string[] | undefined {
+  return volume.status?.phase === 'Bound'
+    ? undefined
+    : without(volume, PROTECTION.PersistentVolume);
+}
+
+/**
+ * The remaining finalizers of a deleted class that neither a claim nor a volume uses; undefined if
+ * nothing changes.
+ */
+function finalizersOfClass(
+  attributes: VolumeAttributesClass,
+  claims: readonly PersistentVolumeClaim[],
+  volumes: readonly PersistentVolume[],
+): readonly string[] | undefined {
+  const { name } = attributes.metadata;
+  const isUsed =
+    claims.some((claim) => attributesClassesOf(claim).includes(name)) ||
+    volumes.some(({ spec }) => spec.volumeAttributesClassName === name);
+  return isUsed ? undefined : without(attributes, PROTECTION.VolumeAttributesClass);
+}
+
+function without({ metadata }: ProtectedObject, finalizer: string): readonly string[] | undefined {
+  const { deletionTimestamp, finalizers = [] } = metadata;
+  if (deletionTimestamp === undefined || !finalizers.includes(finalizer)) return undefined;
+  return finalizers.filter((one) => one !== finalizer);
 }

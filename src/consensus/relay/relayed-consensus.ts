@@ -8,8 +8,8 @@ import { abortError } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, SkeinError } from '../../lib/errors.ts';
 import type { ThreadCalls } from '../../lib/thread-calls.ts';
-import { diskSilence } from '../disk-silence.ts';
 import type { LevelReport } from '../level-keeper.ts';
+import { diskSilence } from '../read-barrier.ts';
 import type { OldestStored } from '../storage.ts';
 import type {
   Consensus,

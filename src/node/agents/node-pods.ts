@@ -8,11 +8,17 @@ import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/common/labels.ts'
 import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { createPodsAgent, type PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
-import type { ContainerRuntime, PodNetwork } from '../../../agents/node/pods/ports.ts';
+import type {
+  ContainerRuntime,
+  PodNetwork,
+  ServiceAccountTokens,
+} from '../../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { localVolumes } from '../../../agents/node/volumes/agent.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { gitVersion } from '../../api/discovery/version.ts';
 import type { TokenIssuer } from '../../api/types.ts';
+import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -28,7 +34,6 @@ import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 import type { ClusterImages } from './node-images.ts';
 import { LOG_DIRECTORY } from './node-inside.ts';
-import { podTokens } from './pod-tokens.ts';
 
 export type NodePodsComponents = {
   readonly client: Client;
@@ -50,6 +55,26 @@ const ORPHANS_DEADLINE_MS = 5000;
 
 /** 0s means no limit. */
 const ageOf = (text: string) => readDuration(text) || Number.POSITIVE_INFINITY;
+
+type NodeVolumesComponents = {
+  readonly actors: ActorSystem;
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly paths: DataPaths;
+};
+
+/** Upstream has no such controller: its roles are in agents/cluster/roles/controller-roles.ts. */
+const PROVISIONER = 'system:serviceaccount:kube-system:local-volume-provisioner';
+const SERVICE_ACCOUNTS = ['system:serviceaccounts', 'system:authenticated'];
+
+type PodTokenComponents = {
+  readonly client: Pick<Client, 'requestToken' | 'informer'>;
+  /** Signs with the cluster's key. */
+  readonly issuer: TokenIssuer;
+  readonly log: Logger;
+};
 
 /** Starts the pod agent as user system:node:<name>, like a kubelet. */
 export async function startNodePods(
@@ -138,4 +163,53 @@ async function releaseOrphans(
   } catch (error) {
     log.warn({ error: messageOf(error) }, 'addresses of pods that are gone may still be taken');
   }
+}
+
+/** Starts the provisioner; it stops with the actor system. */
+export function startNodeVolumes(
+  { actors, client, log, paths, ...rest }: NodeVolumesComponents,
+  { nodeName }: NodeConfig,
+): void {
+  const deps = {
+    ...rest,
+    client: client.as(PROVISIONER, SERVICE_ACCOUNTS).named('skein-volumes'),
+    log: log.child({ agent: 'volumes' }),
+  };
+  const behaviour = localVolumes(deps, { nodeName, root: paths.volumes });
+  actors.spawn(behaviour, { name: 'local-volumes' });
+}
+
+/**
+ * Service account tokens for this node's pods. They come from the API, which checks that account
+ * and pod exist. A partitioned node signs them itself, from its replica: its pods could not restart
+ * without tokens. Every member has the key; account and pod are checked again whenever a token is
+ * used. Returns the token source for one node's pods.
+ */
+export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceAccountTokens {
+  // Started early, so that it has synced when it is needed.
+  const accounts = client.informer('ServiceAccount');
+  return {
+    async create({ namespace, serviceAccount, ...request }) {
+      try {
+        return await client.requestToken({ namespace, name: serviceAccount }, request);
+      } catch (error) {
+        const uid = accounts.get({ namespace, name: serviceAccount })?.metadata.uid;
+        if (!isTransient(error) || uid === undefined) throw error;
+        const { pod, audiences, expirationSeconds } = request;
+        const { token, expirationTimestamp } = await issuer.issue({
+          namespace,
+          serviceAccount,
+          serviceAccountUid: uid,
+          audiences,
+          expirationSeconds,
+          ...(pod ? { boundObject: { kind: 'Pod', ...pod } } : {}),
+        });
+        log.info(
+          { namespace, serviceAccount, pod: pod?.name },
+          'without a quorum: signed a service account token on this node',
+        );
+        return { token, expiresAtMs: Date.parse(expirationTimestamp) };
+      }
+    },
+  };
 }

@@ -4,11 +4,12 @@ import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
 import type { Client } from '../../client/types.ts';
-import type { ControlRoutes } from '../../control/server.ts';
+import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { encodeToken } from '../../mesh/join-token.ts';
+import type { ClusterKey } from '../../sealing/cluster-key.ts';
 import type { ClusterImages } from '../agents/node-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { issueToken, listTokens, revokeToken, TOKEN_TTL_SECONDS } from '../joining/join-tokens.ts';
@@ -16,10 +17,8 @@ import { readMembers } from '../members/members.ts';
 import { removeNode } from '../members/removal.ts';
 import { Backups } from '../recovery/backup.ts';
 import type { SecretsAtRest } from '../secrets/secrets-at-rest.ts';
-import { secretsRoutes } from '../secrets/secrets-routes.ts';
 import { adminKubeconfig } from '../serving/certificates.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { imageRoutes } from './image-routes.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
 
 export type ControlComponents = {
@@ -43,6 +42,8 @@ const ADDRESSES_MAX = 16;
 
 const withPeer = (address: string, peer: string): string =>
   address.includes('/p2p/') ? address : `${address}/p2p/${peer}`;
+
+const ACTIONS = ['rotate', 'enable', 'disable'] as const;
 
 /** Returns the routes of one node's control socket. */
 export function controlRoutes(components: ControlComponents): ControlRoutes {
@@ -106,4 +107,36 @@ function requireLevel(consensus: ClusterCore['consensus'], needed: number): void
   if (level >= needed) return;
   const why = `the cluster is at feature level ${level}, and this needs level ${needed}, which it reaches by itself when every node runs this release`;
   throw new SkeinError('config-invalid', why);
+}
+
+/** Returns the routes of `skein images` and `skein image`. */
+function imageRoutes(images: ClusterImages): ControlRoutes {
+  return {
+    'GET /images': async () => ({ nodes: await images.list() }),
+    'POST /images': new ControlUpload(async (archive) => ({ names: await images.load(archive) })),
+    'POST /images/spread': async ({ name, node }) => {
+      if (typeof name !== 'string' || typeof node !== 'string') {
+        throw new SkeinError('config-invalid', 'expected the name of an image and of a node');
+      }
+      await images.spread(name, node);
+      return {};
+    },
+  };
+}
+
+/** The routes of the control socket for `skein secrets`. */
+function secretsRoutes(secrets: SecretsAtRest, clusterKey: ClusterKey): ControlRoutes {
+  return {
+    'GET /secrets': () => secrets.status(),
+    'POST /secrets': async ({ action, kinds }) => {
+      const known = ACTIONS.find((candidate) => candidate === action);
+      const named = Array.isArray(kinds) && kinds.every((kind) => typeof kind === 'string');
+      if (known === undefined || !(named || kinds === undefined)) {
+        throw new SkeinError('config-invalid', 'the request cannot be read');
+      }
+      await secrets.change({ action: known, ...(named ? { kinds } : {}) });
+      return secrets.status();
+    },
+    'GET /secrets/key': () => ({ key: clusterKey.toText() }),
+  };
 }

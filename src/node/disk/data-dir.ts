@@ -289,3 +289,13 @@ function checked(value: unknown): ClusterFile {
 export async function writeClusterFile(path: string, file: ClusterFile): Promise<void> {
   await writePrivateFile(path, `${JSON.stringify(file, null, 2)}\n`);
 }
+
+/**
+ * Returns the cluster key; in clusters older than cluster keys it is derived, equal on every
+ * member. Throws config-invalid when it is malformed.
+ */
+export function clusterKeyOf({ secretsKey, caKeyPem }: ClusterKeys): ClusterKey {
+  return secretsKey === undefined
+    ? ClusterKey.fromAuthority(caKeyPem)
+    : ClusterKey.fromText(secretsKey);
+}

@@ -16,6 +16,7 @@ import type { JoinableMesh } from '../../mesh/mesh.ts';
 import { ClusterKey } from '../../sealing/cluster-key.ts';
 import {
   type ClusterFile,
+  clusterKeyOf,
   type DataPaths,
   logDirectory,
   type MemberRecord,
@@ -27,7 +28,6 @@ import {
   readMachineRecord,
   writeMachineRecord,
 } from '../disk/machine-record.ts';
-import { clusterKeyOf } from '../secrets/cluster-key.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 import { type JoinGrant, parseGrant } from './join-grant.ts';
 import { identityFault, rejoinRemedy } from './own-identity.ts';

@@ -15,9 +15,9 @@ import type { Logger } from '../../lib/logger.ts';
 import { ClusterKey } from '../../sealing/cluster-key.ts';
 import type { Store } from '../../store/types.ts';
 import type { ClusterFile, ClusterKeys, ClusterSettings, MemberRecord } from '../disk/data-dir.ts';
+import { clusterKeyOf } from '../disk/data-dir.ts';
 import { type MemberList, putMember, readMemberList } from '../members/members.ts';
-import { clusterKeyOf } from '../secrets/cluster-key.ts';
-import { isNodeName, NODE_NAME_RULE } from '../settings/node-name.ts';
+import { isNodeName, NODE_NAME_RULE } from '../settings/setting-readers.ts';
 
 export type JoinRequest = MemberRecord & {
   readonly version: string;

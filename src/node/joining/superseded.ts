@@ -23,11 +23,6 @@ export type SupersededRecord = {
 
 export const supersededKey = (peer: string): string => internalKey(AREA, peer);
 
-/** Returns the record of a former member, or undefined. */
-export function readSuperseded(store: StoreReader, peer: string): SupersededRecord | undefined {
-  return store.get(supersededKey(peer))?.object as SupersededRecord | undefined;
-}
-
 /** How long after its start a member counts as returning, not as working in a cluster. */
 const COMING_BACK_MS = 15_000;
 

@@ -14,7 +14,7 @@ import {
 import { promisify } from 'node:util';
 import { SkeinError } from '../../lib/errors.ts';
 import type { ClusterKeys } from '../disk/data-dir.ts';
-import { clusterKeyOf } from '../secrets/cluster-key.ts';
+import { clusterKeyOf } from '../disk/data-dir.ts';
 
 /** Always with the cluster key, also where a node derives it from the CA's. */
 export type BackupKeys = Required<ClusterKeys>;

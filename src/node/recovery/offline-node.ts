@@ -24,6 +24,7 @@ import { StoreState } from '../../store/state.ts';
 import {
   type ClusterFile,
   type ClusterKeys,
+  clusterKeyOf,
   type DataPaths,
   dataPaths,
   logDirectory,
@@ -31,7 +32,6 @@ import {
 } from '../disk/data-dir.ts';
 import { readMachineRecord } from '../disk/machine-record.ts';
 import { identityFault } from '../joining/own-identity.ts';
-import { clusterKeyOf } from '../secrets/cluster-key.ts';
 
 /** A reason other than its log that prevents the node from starting. */
 export type IdentityFault = { readonly file: string; readonly what: string };

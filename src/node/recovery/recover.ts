@@ -14,6 +14,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { access, mkdir, rename, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { membersOf } from '../../../raft/config-change.ts';
 import { inspectStorage, newestConfState } from '../../consensus/inspect-storage.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -75,6 +76,8 @@ type Survivor = OfflineNode & {
   /** All current and former members of the group. */
   readonly former: readonly string[];
 };
+
+const ANSWER_MS = 1500;
 
 /**
  * Returns the plan for a recovery of the node in `root`. Changes nothing. Rejects like recoverNode.
@@ -235,4 +238,28 @@ async function keepClusterFile(root: string, file: ClusterFile, nowMs: number): 
   await syncDirectory(kept);
   await syncDirectory(root);
   return kept;
+}
+
+/** Returns the members whose API port accepts a connection. */
+export async function livingMembers<M extends Pick<MemberRecord, 'api'>>(
+  members: readonly M[],
+): Promise<readonly M[]> {
+  const answers = await Promise.all(members.map(({ api }) => answersAt(api)));
+  return members.filter((_, at) => answers[at]);
+}
+
+function answersAt(api: string): Promise<boolean> {
+  const at = api.lastIndexOf(':');
+  const port = Number(api.slice(at + 1));
+  if (at < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const socket = connect({ host: api.slice(0, at), port, timeout: ANSWER_MS });
+    const end = (answered: boolean) => {
+      socket.destroy();
+      resolve(answered);
+    };
+    socket.once('connect', () => end(true));
+    socket.once('timeout', () => end(false));
+    socket.once('error', () => end(false));
+  });
 }

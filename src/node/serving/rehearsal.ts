@@ -27,7 +27,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
 import { allKinds } from '../../resources/registry.ts';
-import { createLocalStore } from '../../store/local-store.ts';
+import { createLocalStore } from '../../store/replicated-store.ts';
 
 export type RehearsalOptions = {
   /** Ends the rehearsal early. */

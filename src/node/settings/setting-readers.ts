@@ -4,6 +4,7 @@
  */
 
 import { isIPv4 } from 'node:net';
+import { multiaddr } from '@multiformats/multiaddr';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 
 export const expected = (what: string): never => {
@@ -49,3 +50,44 @@ export const atLeastOne =
     const items = read(value);
     return items.length > 0 ? items : expected('at least one value');
   };
+
+/** The limit for the value of the label kubernetes.io/hostname. */
+const CHARACTERS_MAX = 63;
+const LABEL = '[a-z0-9]([a-z0-9-]*[a-z0-9])?';
+const SUBDOMAIN = new RegExp(`^${LABEL}(\\.${LABEL})*$`);
+
+/** The format of a valid name, for messages. */
+export const NODE_NAME_RULE =
+  '1 to 63 lower-case letters, digits, dashes and dots, each part beginning and ending with a letter or digit (RFC 1123)';
+
+/** True for a valid name of a Node. */
+export const isNodeName = (name: string): boolean =>
+  name.length <= CHARACTERS_MAX && SUBDOMAIN.test(name);
+
+const DEFAULT_PORT = 7946;
+const DNS_NAME =
+  /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*$/;
+const WHAT = 'host, host:port (default 7946) or a multiaddr such as /ip4/10.0.0.5/tcp/7946';
+
+/**
+ * Addresses of members in settings: `10.0.0.5`, `node1.example:7946`,
+ * `/dns4/node1.example/tcp/7946`. Converts such an address to a multiaddr, without a peer id, which
+ * the handshake reveals. Throws an Error with the expected format.
+ */
+export function readPeerAddress(value: unknown): string {
+  if (typeof value !== 'string' || value === '') throw new Error(`expected ${WHAT}`);
+  if (value.startsWith('/')) {
+    try {
+      return multiaddr(value)
+        .toString()
+        .replace(/\/p2p\/[^/]+$/, '');
+    } catch (cause) {
+      throw new Error(`expected ${WHAT}`, { cause });
+    }
+  }
+  const [, host = '', digits] = /^([^:]+)(?::(\d{1,5}))?$/.exec(value) ?? [];
+  const port = digits === undefined ? DEFAULT_PORT : Number(digits);
+  const named = DNS_NAME.test(host) && !/^[\d.]+$/.test(host);
+  if (!(isIPv4(host) || named) || port < 1 || port > 65_535) throw new Error(`expected ${WHAT}`);
+  return `/${isIPv4(host) ? 'ip4' : 'dns4'}/${host}/tcp/${port}`;
+}

@@ -11,17 +11,18 @@ import { ACCESS_SETTINGS, type AccessConfig } from './access-settings.ts';
 import { AUDIT_SETTINGS, type AuditConfig } from './audit-settings.ts';
 import { defaultAddress } from './default-address.ts';
 import { IMAGE_SETTINGS, type ImageConfig } from './image-settings.ts';
-import { isNodeName, NODE_NAME_RULE } from './node-name.ts';
-import { readPeerAddress } from './peer-address.ts';
 import { RESOURCE_SETTINGS, type ResourceConfig } from './resource-settings.ts';
 import {
   atLeastOne,
   expected,
   ipv4,
+  isNodeName,
   list,
+  NODE_NAME_RULE,
   oneOf,
   path,
   reachable,
+  readPeerAddress,
   text,
   trueOrFalse,
   whole,

@@ -1,6 +1,9 @@
 import t from 'tap';
-import { API_SERVER } from '../../../agents/cluster/common/accounts.ts';
-import { CLUSTER_FENCE, controller } from '../../../agents/cluster/common/controller.ts';
+import {
+  API_SERVER,
+  CLUSTER_FENCE,
+  controller,
+} from '../../../agents/cluster/common/controller.ts';
 import { isFenced } from '../../../src/client/errors.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -31,7 +34,7 @@ t.test('controller: writes of a former leader are refused', async (t) => {
   await cluster.store.claimFence(CLUSTER_FENCE, 2);
   await cluster.pass(500);
   t.equal(cluster.list('ConfigMap').length, 2);
-  t.ok(isFenced(outcomes.at(-1)));
+  t.has(outcomes.at(-1), { reason: 'Fenced' });
   cluster.spawn('second', write, 2);
   await cluster.until('the new leader writes', () => cluster.list('ConfigMap').length === 3);
 });

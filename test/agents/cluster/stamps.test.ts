@@ -4,7 +4,7 @@ import t from 'tap';
 import { propose } from '../../../agents/cluster/autoscaler/measure.ts';
 import type { Deployment, Job, Pod } from '../../../agents/cluster/common/kinds.ts';
 import { msUntilAvailable } from '../../../agents/cluster/common/pods.ts';
-import { sinceMs } from '../../../agents/cluster/common/stamps.ts';
+import { sinceMs } from '../../../agents/cluster/common/times.ts';
 import { decideCron } from '../../../agents/cluster/cronjob/decide-cronjob.ts';
 import { decideDaemons } from '../../../agents/cluster/daemonset/decide-daemonset.ts';
 import { msToDeadline } from '../../../agents/cluster/deployment/conditions.ts';

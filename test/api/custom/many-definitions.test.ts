@@ -11,7 +11,7 @@ import type { KindMap, KindName } from '../../../src/client/types.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import { TestCluster } from '../../agents/cluster/support.ts';
 import { putDefaultPolicy } from '../../support/default-policy.ts';
 import { charactersParsed, objectsRead } from '../../support/reading-cost.ts';

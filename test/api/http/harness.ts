@@ -38,7 +38,7 @@ import type { NodeInside } from '../../../src/lib/node-details.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { ClusterUsage } from '../../../src/lib/usage.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { putDefaultPolicy } from '../../support/default-policy.ts';
 import { type Http2Client, http2Client } from './http2-client.ts';

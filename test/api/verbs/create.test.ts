@@ -1,5 +1,5 @@
 import t from 'tap';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { configMap, failing, NOW_ISO, parse, pod, setUp } from './harness.ts';
 

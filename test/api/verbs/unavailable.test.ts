@@ -1,8 +1,11 @@
 import t from 'tap';
-import { diskSilence } from '../../../src/consensus/disk-silence.ts';
+import { diskSilence } from '../../../src/consensus/read-barrier.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { applyAtOnce, createLocalStore } from '../../../src/store/local-store.ts';
-import { createReplicatedStore } from '../../../src/store/replicated-store.ts';
+import {
+  applyAtOnce,
+  createLocalStore,
+  createReplicatedStore,
+} from '../../../src/store/replicated-store.ts';
 import { SpaceQuota } from '../../../src/store/space-quota.ts';
 import { StoreState } from '../../../src/store/state.ts';
 import type { Store } from '../../../src/store/types.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store, StoredObject } from '../../../src/store/types.ts';
 import { configMap, failing, parse, pod, setUp } from './harness.ts';
 

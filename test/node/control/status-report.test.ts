@@ -8,7 +8,7 @@ import type { MemberRecord } from '../../../src/node/disk/data-dir.ts';
 import { putMember } from '../../../src/node/members/members.ts';
 import { resolveConfig } from '../../../src/node/settings/config.ts';
 import { objectKey } from '../../../src/store/keys.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const record = (number: number): MemberRecord => ({
   peer: `p${number}`,

@@ -10,7 +10,7 @@ import {
   putMember,
   readMembers,
 } from '../../../src/node/members/members.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const MEMBER = { peer: 'p1', node: 'node1', api: '10.0.0.1:6443', addresses: ['/ip4/10.0.0.1'] };
 const GRANT = {

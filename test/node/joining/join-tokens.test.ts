@@ -6,7 +6,7 @@ import {
   revokeToken,
   tokenSecret,
 } from '../../../src/node/joining/join-tokens.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const SECOND = 1000;
 

@@ -19,7 +19,7 @@ import { Supersession } from '../../../src/node/joining/superseded.ts';
 import { deleteMember, putMember, readMembers } from '../../../src/node/members/members.ts';
 import { REMOVED_METHOD } from '../../../src/node/members/removal.ts';
 import { resolveConfig } from '../../../src/node/settings/config.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import { until } from '../../support/consensus-cluster.ts';
 
 const OWN: MemberRecord = {

@@ -2,7 +2,7 @@ import t from 'tap';
 import { whyNoHostPort, whyNoServicePort } from '../../../src/lib/cluster-addresses.ts';
 import { clusterAddressesOf } from '../../../src/node/members/cluster-addresses.ts';
 import { putMember } from '../../../src/node/members/members.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 t.test(
   'cluster addresses: settings say it of this node, member records of the others',

@@ -9,7 +9,7 @@ import {
   putMember,
   readMembers,
 } from '../../../src/node/members/members.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 
 const record = (peer: string, node: string, address = '10.0.0.1'): MemberRecord => ({

@@ -5,7 +5,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { putMember, readMembers } from '../../../src/node/members/members.ts';
 import { REMOVED_METHOD, removeNode } from '../../../src/node/members/removal.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 type World = {
   /** The calls, in order. */

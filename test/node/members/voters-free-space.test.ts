@@ -3,7 +3,7 @@ import { emptyConfState } from '../../../raft/config-change.ts';
 import type { DiskShortage } from '../../../src/node/disk/free-space.ts';
 import { memberKey } from '../../../src/node/members/members.ts';
 import { neededForQuorum, VotersFreeSpace } from '../../../src/node/members/voters-free-space.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const SHORT = { freeMib: 40, reserveMib: 128 };
 const GROWTH = { bytes: 5_000, essential: false };

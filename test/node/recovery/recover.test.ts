@@ -8,7 +8,7 @@ import {
   readClusterFile,
   takeDataDir,
 } from '../../../src/node/disk/data-dir.ts';
-import { readSuperseded } from '../../../src/node/joining/superseded.ts';
+import { supersededKey } from '../../../src/node/joining/superseded.ts';
 import { readMembers } from '../../../src/node/members/members.ts';
 import { REVISION_JUMP } from '../../../src/node/recovery/group-files.ts';
 import { rebuildState } from '../../../src/node/recovery/offline-node.ts';
@@ -86,12 +86,12 @@ t.test(
       readMembers(state).map(({ node }) => node),
       ['node1'],
     );
-    t.match(readSuperseded(state, 'peer2'), {
+    t.match(state.get(supersededKey('peer2'))?.object, {
       node: 'node2',
       clusterId: CLUSTER_ID,
       supersededBy: clusterId,
     });
-    t.equal(readSuperseded(state, node.peer), undefined);
+    t.equal(state.get(supersededKey(node.peer))?.object, undefined);
     t.equal(state.revision(), revision);
     t.ok(revision > REVISION_JUMP, 'no revision that the lost members gave is given again');
     t.equal(state.oldestRevision(), revision, 'and watches of theirs are too old');

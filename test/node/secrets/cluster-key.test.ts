@@ -1,11 +1,15 @@
 import { writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { type ClusterFile, dataPaths, readClusterFile } from '../../../src/node/disk/data-dir.ts';
+import {
+  type ClusterFile,
+  clusterKeyOf,
+  dataPaths,
+  readClusterFile,
+} from '../../../src/node/disk/data-dir.ts';
 import { acceptJoin, parseGrant } from '../../../src/node/joining/join-grant.ts';
-import { clusterKeyOf } from '../../../src/node/secrets/cluster-key.ts';
 import { ClusterKey } from '../../../src/sealing/cluster-key.ts';
-import { createLocalStore } from '../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const FIRST_RELEASE: ClusterFile = {
   clusterId: 'c',

@@ -1,8 +1,7 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import t from 'tap';
 import { VirtualClock } from '../../../src/lib/clock.ts';
-import { watchAddress } from '../../../src/node/settings/address-watch.ts';
-import { chooseAddress } from '../../../src/node/settings/default-address.ts';
+import { chooseAddress, watchAddress } from '../../../src/node/settings/default-address.ts';
 
 /** A machine that announced `announced`, and has other addresses now. */
 function machine(announced: string, ...first: string[]) {

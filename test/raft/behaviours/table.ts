@@ -125,7 +125,7 @@ export const behaviours: readonly Behaviour[] = [
     guards: [
       play(
         'prevote-rejoin',
-        core('tick.ts', "maybeCampaign(core, 'pre-vote');", "maybeCampaign(core, 'transfer');"),
+        core('step.ts', "maybeCampaign(core, 'pre-vote');", "maybeCampaign(core, 'transfer');"),
       ),
       guard(
         election,
@@ -152,9 +152,9 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         election,
         'a leader without a quorum steps down, one with a quorum stays',
-        core('tick.ts', '!quorumIsActive(core)', '!quorumIsActive(core) && core.term < 0'),
+        core('step.ts', '!quorumIsActive(core)', '!quorumIsActive(core) && core.term < 0'),
       ),
-      play('checkquorum', core('tick.ts', '!quorumIsActive(core)', 'core.term < 0')),
+      play('checkquorum', core('step.ts', '!quorumIsActive(core)', 'core.term < 0')),
     ],
   },
   {
@@ -474,7 +474,7 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         'consensus/lost-data.test.ts',
         'lost data: a member with an older copy of its disk stops with the remedy',
-        driver('lost-data.ts', 'if (commit <= lastIndex) return undefined;', 'return undefined;'),
+        driver('open-state.ts', 'if (commit <= lastIndex) return undefined;', 'return undefined;'),
       ),
       guard(
         replication,
@@ -557,12 +557,12 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         'consensus/leader-duties.test.ts',
         'stalls: a leader * transfers leadership, and is not elected again',
-        driver('stall-watch.ts', 'ageMs >= applyMs', 'standingMs < 0'),
+        driver('leader-duties.ts', 'ageMs >= applyMs', 'standingMs < 0'),
       ),
       guard(
         'consensus/leader-duties.test.ts',
         'stalls: a leader * transfers leadership, and is not elected again',
-        driver('stall-watch.ts', 'writeAgeMs >= diskMs', 'writeAgeMs < 0'),
+        driver('leader-duties.ts', 'writeAgeMs >= diskMs', 'writeAgeMs < 0'),
       ),
       guard(
         pace,
@@ -719,7 +719,7 @@ export const behaviours: readonly Behaviour[] = [
       ),
       play(
         'transfer-times-out',
-        core('tick.ts', "    abortTransfer(core, 'it took an election timeout');\n"),
+        core('step.ts', "    abortTransfer(core, 'it took an election timeout');\n"),
       ),
       play(
         'transfer-aborted-by-removal',
@@ -807,7 +807,7 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         'consensus/lease-clock.test.ts',
         'lease clock: advances by the time that the machine slept',
-        driver('lease-clock.ts', 'this.#leaptMs += leapMs', 'this.#leaptMs += 0'),
+        driver('clocks.ts', 'this.#leaptMs += leapMs', 'this.#leaptMs += 0'),
       ),
       guard(
         'consensus/leadership.test.ts',

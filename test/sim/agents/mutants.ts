@@ -30,7 +30,7 @@ export const clusterMutants: readonly Mutant[] = [
     "active: owned.filter((pod) => isPodActive(pod) && (pod.spec.nodeName ?? '') !== ''),",
   ]),
   agent('a pod subnet is allocated without checking the others', [
-    'cluster/node-ipam/decide-node-ipam.ts',
+    'cluster/node-ipam/node-ipam-controller.ts',
     'const taken = nodes.flatMap((other) => subnetsOf(other));',
     'const taken: { start: number; end: number }[] = [];',
   ]),

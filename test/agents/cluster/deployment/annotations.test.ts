@@ -5,7 +5,7 @@ import type { ReplicaSet } from '../../../../agents/cluster/common/kinds.ts';
 import {
   currentAnnotations,
   nextRevision,
-} from '../../../../agents/cluster/deployment/annotations.ts';
+} from '../../../../agents/cluster/deployment/metadata.ts';
 import { deployment } from '../objects.ts';
 
 const REVISION = 'deployment.kubernetes.io/revision';

@@ -1,8 +1,11 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { Event } from '../../../../agents/cluster/common/kinds.ts';
-import { lastToldMs } from '../../../../agents/cluster/event-ttl/decide-event-ttl.ts';
-import { type BookEntry, EventBook } from '../../../../agents/cluster/event-ttl/event-book.ts';
+import {
+  type BookEntry,
+  EventBook,
+  lastToldMs,
+} from '../../../../agents/cluster/event-ttl/event-book.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { TestCluster } from '../support.ts';
 

@@ -3,7 +3,7 @@ import type { Node } from '../../../../agents/cluster/common/kinds.ts';
 import {
   clusterRange,
   decideSubnet,
-} from '../../../../agents/cluster/node-ipam/decide-node-ipam.ts';
+} from '../../../../agents/cluster/node-ipam/node-ipam-controller.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 
 const RANGE = clusterRange('10.244.0.0/16', 24);

@@ -4,7 +4,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
 } from '../../../../agents/cluster/common/kinds.ts';
-import { reserveVolume } from '../../../../agents/cluster/common/volume-reservation.ts';
+import { reserveVolume } from '../../../../agents/cluster/common/writes.ts';
 import type { ControllersOptions } from '../../../../agents/cluster/index.ts';
 import { isConflict } from '../../../../src/client/errors.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';

@@ -29,7 +29,7 @@ import { type Logger, silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
 import { Sealer } from '../../../../../src/sealing/sealer.ts';
-import { createLocalStore } from '../../../../../src/store/local-store.ts';
+import { createLocalStore } from '../../../../../src/store/replicated-store.ts';
 import { until } from '../../../../support/dockerd.ts';
 
 export const NODE = 'node-a';

@@ -1,7 +1,12 @@
-/** Annotations of Deployments and their ReplicaSets for revisions and sizes. Pure. */
+/**
+ * Metadata of Deployments and their ReplicaSets: annotations for revisions and sizes, and the
+ * pod-template-hash. Pure.
+ */
 
 import { compareInt64, parseInt64 } from '../../../src/resources/common/int64.ts';
-import type { Deployment, ReplicaSet } from '../common/kinds.ts';
+import type { Deployment, PodTemplateSpec, ReplicaSet } from '../common/kinds.ts';
+import { nameHash } from '../common/revisions.ts';
+import { canonicalJson, sameStatus } from '../common/writes.ts';
 
 export const REVISION = 'deployment.kubernetes.io/revision';
 const REVISION_HISTORY = 'deployment.kubernetes.io/revision-history';
@@ -22,6 +27,9 @@ const OWN: readonly string[] = [
 const HISTORY_LENGTH_MAX = 2000;
 
 type Annotations = Readonly<Record<string, string>>;
+
+/** The label that distinguishes the pods of a Deployment's ReplicaSets. */
+export const HASH_LABEL = 'pod-template-hash';
 
 /** The revision of a Deployment or ReplicaSet; 0 when it has none. */
 export function revisionOf(object: Deployment | ReplicaSet): bigint {
@@ -80,4 +88,26 @@ function countOf(replicaSet: ReplicaSet, annotation: string): number | undefined
   const text = replicaSet.metadata.annotations?.[annotation];
   const count = Number(text);
   return text === undefined || !Number.isInteger(count) ? undefined : count;
+}
+
+/**
+ * The hash of `template`; `collisionCount` yields another one if the name was taken by a different
+ * template.
+ */
+export function templateHash(
+  template: PodTemplateSpec,
+  collisionCount: number | undefined,
+): string {
+  return nameHash(canonicalJson(template), collisionCount);
+}
+
+/** True if two templates are equal except for the hash label. */
+export function sameTemplate(a: PodTemplateSpec, b: PodTemplateSpec): boolean {
+  return sameStatus(withoutHash(a), withoutHash(b));
+}
+
+function withoutHash(template: PodTemplateSpec): unknown {
+  const { [HASH_LABEL]: _hash, ...labels } = template.metadata?.labels ?? {};
+  const { creationTimestamp: _none, ...metadata } = template.metadata ?? {};
+  return { ...template, metadata: { ...metadata, labels } };
 }

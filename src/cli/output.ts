@@ -1,10 +1,32 @@
-/** Output of secrets: kubeconfigs, tokens, keys. */
+/**
+ * Output of commands: plain text tables like those of kubectl, and secrets (kubeconfigs, tokens,
+ * keys).
+ */
 
 import { fchmodSync, fstatSync } from 'node:fs';
 import { messageOf } from '../lib/errors.ts';
 
 const STANDARD_OUTPUT = 1;
 const FOR_OTHERS = 0o077;
+
+/** Returns the lines of a table; undefined cells show as `-`. */
+export function formatTable(
+  header: readonly string[],
+  rows: readonly (readonly (string | number | undefined)[])[],
+): string {
+  const texts = [header, ...rows.map((row) => row.map((cell) => String(cell ?? '-')))];
+  const widths = header.map((_, column) =>
+    Math.max(...texts.map((row) => (row[column] ?? '').length)),
+  );
+  return texts
+    .map((row) =>
+      row
+        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+        .join('  ')
+        .trimEnd(),
+    )
+    .join('\n');
+}
 
 /**
  * Prints a secret. If standard output is a file (`skein kubeconfig > file`), which the shell has

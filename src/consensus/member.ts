@@ -1,0 +1,496 @@
+/**
+ * One member of the group: composes core, storage, transport and the services on top. All access to
+ * the core goes through the engine; everything here runs in one thread and never blocks its event
+ * loop.
+ */
+
+import { rememberingContext } from '../../raft/config-change.ts';
+import type { RaftNode } from '../../raft/raw-node.ts';
+import type {
+  Entry,
+  InitialState,
+  LogIndex,
+  Message,
+  NodeId,
+  RaftStatus,
+  SnapshotMeta,
+  Term,
+} from '../../raft/types.ts';
+import { abortableWait, abortError } from '../lib/async.ts';
+import { SkeinError } from '../lib/errors.ts';
+import type { PeerEvent } from '../mesh/types.ts';
+import { LeaseClock, Ticker } from './clocks.ts';
+import { ConsensusMetrics } from './consensus-metrics.ts';
+import type { ConsensusComponents } from './consensus-options.ts';
+import { type ConsensusOptions, type Timing, timingOf } from './consensus-options.ts';
+import { CONTROL_METHOD, Control } from './control.ts';
+import { Engine } from './engine.ts';
+import { FastCampaign } from './fast-campaign.ts';
+import { Forwarder, PROPOSE_METHOD, serveProposals } from './forwarding.ts';
+import { LeaderDuties } from './leader-duties.ts';
+import { Leadership } from './leadership.ts';
+import { LevelKeeper, type LevelReport } from './level-keeper.ts';
+import { atLevel, lostDataError } from './open-state.ts';
+import { ProposalRouter } from './proposal-router.ts';
+import { type LocalOutcome, Proposals } from './proposals.ts';
+import { QuorumProbe } from './quorum-probe.ts';
+import { diskSilence, ReadBarrier } from './read-barrier.ts';
+import type { SnapshotVerdict } from './snapshot-transfer.ts';
+import { SnapshotTransfer } from './snapshot-transfer.ts';
+import { lowestMatchIndex, Snapshotter } from './snapshotter.ts';
+import type { OldestStored } from './storage.ts';
+import { Transport } from './transport.ts';
+import {
+  type ConsensusMember,
+  type ConsensusStatus,
+  type LeadershipEvent,
+  type ProposeOptions,
+  type ProposeResult,
+  STATUS_METHOD,
+} from './types.ts';
+import type { VersionedMachine } from './versioned-machine.ts';
+import { FIRST_LEVELS, OUR_LEVELS, REMEMBERING_LEVEL } from './versions.ts';
+
+const READ_DEADLINE_MS = 5_000;
+const RAISE_AFTER_MS = 30_000;
+
+type MemberComponents = ConsensusComponents & { readonly stateMachine: VersionedMachine };
+
+export class Member implements ConsensusMember {
+  readonly nodeId: NodeId;
+  readonly #components: MemberComponents;
+  readonly #options: ConsensusOptions;
+  readonly #raft: RaftNode;
+  readonly #engine: Engine;
+  readonly #transport: Transport;
+  readonly #transfer: SnapshotTransfer;
+  readonly #snapshotter: Snapshotter;
+  readonly #proposals: Proposals;
+  readonly #forwarder: Forwarder;
+  readonly #router: ProposalRouter;
+  readonly #fastCampaign: FastCampaign;
+  readonly #barrier: ReadBarrier;
+  readonly #leadership: Leadership;
+  readonly #duties: LeaderDuties;
+  readonly #levels: LevelKeeper;
+  readonly #quorumProbe: QuorumProbe;
+  readonly #control: Control;
+  readonly #ticker: Ticker;
+  readonly #metrics: ConsensusMetrics;
+  #status: RaftStatus;
+  #stopped = false;
+  #forgetPeers: () => void = () => {};
+  #tellStatus: () => void = () => {};
+
+  constructor(
+    components: MemberComponents,
+    options: ConsensusOptions,
+    raft: RaftNode,
+    initial: InitialState,
+  ) {
+    const snapshotIndex = initial.snapshot.index;
+    const { mesh, clock, stateMachine, logger } = components;
+    this.nodeId = mesh.self;
+    this.#components = components;
+    this.#options = options;
+    this.#raft = raft;
+    this.#status = raft.status();
+    this.#metrics = new ConsensusMetrics(components.metrics);
+    this.#leadership = new Leadership(logger);
+    const timing = timingOf(options);
+    this.#engine = this.#createEngine(snapshotIndex, timing);
+    this.#transport = new Transport(
+      components,
+      {
+        onMessage: (message) => this.#step(message),
+        onUnreachable: (peer) => this.#whileRunning((core) => core.reportUnreachable(peer)),
+      },
+      options.transport,
+    );
+    this.#transfer = this.#createSnapshotTransfer();
+    this.#snapshotter = this.#createSnapshotter(snapshotIndex);
+    this.#snapshotter.begin(initial.retained?.entries ?? []);
+    const append = (data: readonly Uint8Array[]) => this.#append(data);
+    this.#proposals = new Proposals(append, clock, options.proposals);
+    this.#forwarder = new Forwarder(mesh, clock);
+    this.#router = new ProposalRouter({
+      self: mesh.self,
+      clock,
+      leadership: this.#leadership,
+      proposals: this.#proposals,
+      forwarder: this.#forwarder,
+    });
+    this.#fastCampaign = new FastCampaign({
+      clock,
+      random: components.random,
+      vacant: () =>
+        this.#status.leader === undefined && this.#status.confState.voters.includes(this.nodeId),
+      campaign: () => this.#whileRunning((core) => core.campaign()),
+      promisedMs: timing.promisedMs,
+    });
+    this.#barrier = new ReadBarrier({
+      clock,
+      random: components.random,
+      request: (id) => this.#engine.running && this.#engine.use((core) => core.readIndex(id)),
+      applied: () => this.#engine.applied,
+      diskSilence: () => this.diskSilence(),
+    });
+    const changeContext = () =>
+      stateMachine.level >= REMEMBERING_LEVEL ? rememberingContext : new Uint8Array(0);
+    this.#quorumProbe = new QuorumProbe({ mesh, status: () => raft.status() });
+    this.#control = new Control({
+      mesh,
+      clock,
+      engine: this.#engine,
+      leadership: this.#leadership,
+      status: () => raft.status(),
+      quorumProbe: this.#quorumProbe,
+      changeContext,
+    });
+    this.#ticker = this.#createTicker(timing);
+    this.#duties = new LeaderDuties(
+      {
+        clock,
+        logger,
+        engine: this.#engine,
+        machine: stateMachine,
+        quorumProbe: this.#quorumProbe,
+        changeContext,
+        use: (action) => this.#whileRunning(action),
+      },
+      timing,
+      options.membership,
+    );
+    this.#levels = this.#createLevelKeeper();
+  }
+
+  #createEngine(snapshotIndex: LogIndex, timing: Timing): Engine {
+    const { storage, stateMachine, clock } = this.#components;
+    const leaseClock = timing.promiseMs === undefined ? undefined : new LeaseClock(clock);
+    const parts = {
+      raft: this.#raft,
+      storage,
+      machine: stateMachine,
+      clock,
+      ...(leaseClock === undefined ? {} : { leaseNowMs: () => leaseClock.nowMs() }),
+    };
+    return new Engine(parts, snapshotIndex, {
+      send: (message) => this.#send(message),
+      onApplied: (entry, result) => this.#onApplied(entry, result),
+      onProgress: (index, term) => this.#onProgress(index, term),
+      onInstalled: (index) => this.#snapshotter.installed(index),
+      onRead: (state) => this.#barrier.confirmed(state),
+      onStatus: (status) => this.#onStatus(status),
+      onFatal: (error) => this.#onFatal(error),
+    });
+  }
+
+  #createSnapshotTransfer(): SnapshotTransfer {
+    return new SnapshotTransfer(
+      this.#components,
+      {
+        onSent: (node, ok) => this.#whileRunning((core) => core.reportSnapshot(node, ok)),
+        onReceived: (message) => this.#step(message),
+        verdict: (meta) => this.#judgeSnapshot(meta),
+        progressOf: (node) => this.#raft.status().progress.find((one) => one.node === node),
+        lastIndex: () => this.#raft.status().lastIndex,
+      },
+      this.#options.snapshotTransfer,
+    );
+  }
+
+  #createSnapshotter(snapshotIndex: LogIndex): Snapshotter {
+    const { storage, stateMachine, clock, logger } = this.#components;
+    return new Snapshotter(
+      {
+        storage,
+        machine: stateMachine,
+        clock,
+        logger,
+        lowestMatchIndex: () => lowestMatchIndex(this.#raft.status()),
+        applied: () => (this.#engine.installing ? undefined : this.#engine.applied),
+        whenSettled: (action) => this.#engine.whenSettled(action),
+        metaAt: (index) => atLevel(this.#raft.snapshotMeta(index), stateMachine.level),
+        retain: () => this.#transfer.oldestNeeded,
+        compact: (meta, keepFrom) => this.#whileRunning((core) => core.compact(meta, keepFrom)),
+        onFatal: (error) => this.#onFatal(error),
+      },
+      snapshotIndex,
+      this.#options.snapshots,
+    );
+  }
+
+  #createTicker({ tickMs }: Timing): Ticker {
+    const { clock, logger } = this.#components;
+    return new Ticker(
+      clock,
+      () => this.#tick(),
+      () => this.#status.role !== 'leader',
+      {
+        tickMs,
+        onLate: (lateMs) => this.#duties.electionTimeout.late(lateMs),
+        onStall: (lateMs) => logger.warn({ lateMs: Math.round(lateMs) }, 'the event loop stalled'),
+      },
+    );
+  }
+
+  #createLevelKeeper(): LevelKeeper {
+    const { mesh, stateMachine, clock, logger } = this.#components;
+    const {
+      understood = OUR_LEVELS,
+      product = 'unnamed',
+      raiseAfterMs,
+    } = this.#options.levels ?? {};
+    return new LevelKeeper(
+      {
+        mesh,
+        clock,
+        logger,
+        level: () => stateMachine.level,
+        propose: (data) => void this.#append([data]),
+        fault: (level) => stateMachine.fault(level),
+        onFatal: (error) => this.#onFatal(error),
+      },
+      { ...understood, product },
+      raiseAfterMs ?? RAISE_AFTER_MS,
+    );
+  }
+
+  start(): void {
+    const { mesh } = this.#components;
+    mesh.serve(PROPOSE_METHOD, (body, from) => this.#serveProposals(body, from));
+    mesh.serve(CONTROL_METHOD, (body) => this.#control.serve(body));
+    mesh.serve(STATUS_METHOD, () => Promise.resolve(this.status()));
+    this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
+    this.#levels.start();
+    this.#ticker.start();
+    this.#engine.wake();
+    const { voters } = this.#status.confState;
+    // A sole voter needs no answer from peers.
+    if (voters.length === 1 && voters[0] === this.nodeId) {
+      this.#engine.use((core) => core.campaign());
+    }
+  }
+
+  propose(data: Uint8Array, options: ProposeOptions = {}): Promise<ProposeResult> {
+    return this.#router.propose(data, options);
+  }
+
+  async readBarrier(options: { deadlineMs?: number; signal?: AbortSignal } = {}): Promise<void> {
+    const { deadlineMs = READ_DEADLINE_MS, signal } = options;
+    if (signal?.aborted) throw abortError(signal);
+    if (this.#stopped) throw new SkeinError('aborted', 'the node is stopping');
+    return abortableWait(this.#barrier.wait(deadlineMs), signal);
+  }
+
+  async readPosition(deadlineMs: number): Promise<LogIndex> {
+    if (this.#stopped) throw new SkeinError('aborted', 'the node is stopping');
+    return this.#barrier.position(deadlineMs);
+  }
+
+  writeAgeMs(): number {
+    return this.#engine.writeAgeMs;
+  }
+
+  onStatus(listener: () => void): void {
+    this.#tellStatus = listener;
+  }
+
+  diskSilence(): SkeinError | undefined {
+    return diskSilence(this.#engine.writeAgeMs);
+  }
+
+  status(): ConsensusStatus {
+    const { id, role, term, leader, commit, applied, confState, progress } = this.#raft.status();
+    return { nodeId: id, role, term, leader, commit, applied, confState, progress };
+  }
+
+  onLeadership(listener: (event: LeadershipEvent) => void): () => void {
+    return this.#leadership.subscribe(listener);
+  }
+
+  transferLeadership(target?: NodeId): Promise<void> {
+    return this.#control.give({ order: 'transfer', node: target });
+  }
+
+  addMember(node: NodeId): Promise<void> {
+    return this.#control.give({ order: 'add', node });
+  }
+
+  removeMember(node: NodeId): Promise<void> {
+    return this.#control.give({ order: 'remove', node });
+  }
+
+  levels(): LevelReport {
+    return this.#levels.report();
+  }
+
+  oldestStored(): Promise<OldestStored> {
+    return this.#components.storage.oldest();
+  }
+
+  async discardOld(upTo: LogIndex): Promise<void> {
+    if (!this.#stopped && this.#engine.running) await this.#snapshotter.discard(upTo);
+  }
+
+  async stop(): Promise<void> {
+    if (this.#stopped) return;
+    this.#shut();
+    await this.#snapshotter.stop();
+    try {
+      await this.#engine.end();
+    } finally {
+      await this.#components.storage.close();
+    }
+  }
+
+  /** Stops everything that can stop at once. */
+  #shut(): void {
+    this.#stopped = true;
+    this.#ticker.stop();
+    this.#fastCampaign.stop();
+    this.#router.stop();
+    this.#forgetPeers();
+    this.#levels.stop();
+    this.#transport.stop();
+    this.#transfer.stop();
+    this.#proposals.stop();
+    this.#forwarder.stop();
+    this.#barrier.stop();
+    this.#quorumProbe.stop();
+    this.#control.stop();
+    this.#leadership.stop();
+  }
+
+  #step(message: Message): void {
+    this.#whileRunning((core) => {
+      if (message.type === 'heartbeat') {
+        // The core would fail an invariant as well, but without a remedy.
+        const lost = lostDataError(message.from, message.commit, core.status().lastIndex);
+        if (lost !== undefined) throw lost;
+      }
+      this.#duties.received(message);
+      core.step(message);
+    });
+  }
+
+  /** Events may arrive after the stop. An error of the core is a violated invariant. */
+  #whileRunning(action: (core: RaftNode) => void): void {
+    if (!this.#engine.running || this.#stopped) return;
+    try {
+      this.#engine.use(action);
+    } catch (error) {
+      this.#onFatal(error);
+    }
+  }
+
+  #send(message: Message): void {
+    this.#duties.sent(message);
+    if (message.type === 'snapshot') this.#transfer.send(message);
+    else this.#transport.send(message);
+  }
+
+  #judgeSnapshot(meta: SnapshotMeta): SnapshotVerdict {
+    if (!this.#engine.running || this.#engine.installing) return 'busy';
+    const fault = this.#components.stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
+    if (fault !== undefined) {
+      this.#onFatal(fault);
+      return 'busy';
+    }
+    return meta.index > this.#engine.applied ? 'wanted' : 'known';
+  }
+
+  #append(data: readonly Uint8Array[]): ReturnType<RaftNode['propose']> {
+    if (!this.#engine.running) return { kind: 'dropped', reason: 'the node is stopping' };
+    this.#metrics.proposed(data.length);
+    return this.#engine.use((core) => core.propose(data));
+  }
+
+  #onApplied(entry: Entry, result: unknown): void {
+    this.#proposals.applied(entry, entry.kind === 'data' ? result : undefined);
+    this.#leadership.applied(entry);
+    if (entry.kind === 'config') this.#onMembers();
+    this.#snapshotter.count(entry.index, entry.data.length);
+  }
+
+  #onProgress(index: LogIndex, term: Term): void {
+    this.#control.applied(index, term);
+    this.#barrier.applied();
+    // While a leader's snapshot is installed, the core's log begins after it already.
+    if (!this.#engine.installing) this.#snapshotter.consider(index);
+  }
+
+  #onMembers(): void {
+    const { voters, votersOutgoing, learners, learnersNext } = this.#raft.status().confState;
+    this.#components.logger.info({ voters, votersOutgoing, learners }, 'the membership changed');
+    this.#transport.keepOnly(new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]));
+    this.#tellStatus();
+  }
+
+  #onStatus(status: RaftStatus): void {
+    const was = this.#status;
+    this.#status = status;
+    if (was.role !== 'leader' && status.role === 'leader') this.#duties.becameLeader();
+    const changed = this.#leadership.observe(status);
+    if (changed.lost) {
+      this.#proposals.leadershipLost();
+      this.#control.leadershipLost();
+    }
+    if (changed.leader) {
+      this.#forwarder.follow(status.leader === this.nodeId ? undefined : status.leader);
+      this.#barrier.leaderChanged();
+    }
+    this.#metrics.observe(status, this.#proposals.pending);
+    if (changed.leader || was.role !== status.role || was.term !== status.term) this.#tellStatus();
+  }
+
+  #tick(): void {
+    this.#duties.tick();
+    this.#whileRunning((core) => core.tick());
+    this.#levels.observe(this.#status);
+    this.#proposals.sweep();
+    this.#barrier.sweep();
+    this.#tellStatus();
+  }
+
+  #onPeer(event: PeerEvent): void {
+    if (event.kind === 'connected') this.#levels.connected(event.peer);
+    else {
+      this.#levels.disconnected(event.peer);
+      this.#duties.electionTimeout.forget(event.peer);
+    }
+    if (event.kind === 'connected') this.#transport.connected(event.peer);
+    else if (event.peer === this.#leadership.leader) {
+      this.#components.logger.warn({ leader: event.peer }, 'the connection to the leader is lost');
+      this.#whileRunning((core) => core.forgetLeader());
+      this.#fastCampaign.begin();
+    }
+  }
+
+  async #serveProposals(body: unknown, from: NodeId): Promise<readonly LocalOutcome[]> {
+    if (this.#status.role !== 'leader') {
+      throw new SkeinError('not-leader', 'this node does not lead', { retryable: true });
+    }
+    const outcomes = await serveProposals(body, this.#proposals);
+    // A client that writes through a follower also reads there: send it the commit index with the
+    // answer.
+    this.#transport.hurry(from);
+    if (outcomes === undefined) throw new SkeinError('config-invalid', 'malformed proposals');
+    return outcomes;
+  }
+
+  #onFatal(error: unknown): void {
+    if (this.#stopped) return;
+    this.#components.logger.error({ error }, 'this member must stop');
+    this.#shut();
+    void this.#engine.end().catch(() => {});
+    const onFatal =
+      this.#options.onFatal ??
+      ((cause) => {
+        setImmediate(() => {
+          throw cause;
+        });
+      });
+    onFatal(error);
+  }
+}
