@@ -1,13 +1,17 @@
 /**
- * The layers, and which of them each may import (docs/architecture.md, "Folders"). `npm run check` fails on any other import between them, on an
- * agent that imports another, and on a raft core that imports anything at all.
+ * The import rules of raft/, src/ and agents/ (docs/architecture.md, "Folders"). The gate fails on:
+ *
+ * - an import between layers that MAY_IMPORT does not list, and an entry there that nothing uses;
+ * - an import of a controller or node agent by another one, or by their common code;
+ * - any package in raft/, and libp2p outside src/mesh/;
+ * - a cycle between sibling folders at any depth, and a cycle of run-time imports between files.
  */
 
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 
-/** Each layer with the layers it may import, besides itself. `types` only: src/resources from agents. */
-const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
+/** Each layer with the layers it may import, besides itself. */
+export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   raft: [],
   'src/lib': [],
   'src/actors': ['src/lib', 'src/mesh'],
@@ -36,10 +40,11 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/lab': ['src/lib', 'src/control'],
   'src/chaos': ['src/lib', 'src/lab'],
+  'src/cli': ['src/lib', 'src/actors', 'src/control', 'src/node', 'src/lab', 'src/chaos'],
 };
 
-/** Nobody imports these, and they may import everything. */
-const TOP = ['src/cli', 'scripts', 'test'];
+/** Outside the product: they may import everything, and no layer imports them. */
+const TOP = ['scripts/', 'test/'];
 
 const IMPORT =
   /^\s*(?:import|export)\b[^'"]*?from\s*['"]([^'"]+)['"]|import\(\s*['"]([^'"]+)['"]\s*\)|^\s*import\s+['"]([^'"]+)['"]/gm;
@@ -53,11 +58,13 @@ function layerOf(path: string): string | undefined {
   throw new Error(`${path} lies in no layer of scripts/lib/layering.ts; give it a place there`);
 }
 
-/** `agents/cluster/scheduler` for a file below it; what several agents share belongs to none. */
+/**
+ * Returns `agents/cluster/scheduler` for a file below it, and undefined for common code. A registry
+ * (`agents/cluster/index.ts`) counts as an agent of its own.
+ */
 function agentOf(path: string): string | undefined {
   const parts = path.split('/');
-  if (parts[0] !== 'agents' || parts.length < 4 || parts[2] === 'common') return undefined;
-  return parts.slice(0, 3).join('/');
+  return parts[2] === 'common' ? undefined : parts.slice(0, 3).join('/');
 }
 
 /** Why `file` may not import `target` (both relative to the repository), or undefined when it may. */
@@ -65,29 +72,50 @@ export function whyForbidden(file: string, target: string): string | undefined {
   const from = layerOf(file);
   if (from === undefined) return undefined;
   const to = layerOf(target);
-  if (to === undefined) return `${from} may not import ${target}: it composes the layers`;
+  if (to === undefined || (to === 'src/cli' && from !== to))
+    return `${from} may not import ${target}: it composes the layers`;
   if (from !== to && !MAY_IMPORT[from]?.includes(to)) return `${from} may not import ${to}`;
-  const fromAgent = agentOf(file);
-  const toAgent = agentOf(target);
-  if (fromAgent && toAgent && fromAgent !== toAgent) return `no agent imports another`;
-  return undefined;
+  const isRegistry = file.split('/').length === 3;
+  if (from !== 'agents' || to !== 'agents' || isRegistry) return undefined;
+  const agent = agentOf(target);
+  return agent === undefined || agent === agentOf(file) ? undefined : 'no agent imports another';
 }
 
-type Import = { readonly file: string; readonly target: string };
+/** Why `file` may not import the package `name`, or undefined when it may. */
+function whyPackageForbidden(file: string, name: string): string | undefined {
+  if (file.startsWith('raft/')) return 'raft imports nothing';
+  const isMisplaced = name.includes('libp2p') && !file.startsWith('src/mesh/');
+  return isMisplaced ? 'only src/mesh imports libp2p' : undefined;
+}
 
-/**
- * Folders that import each other in a circle, each with an import that leads on to the next; undefined if there are none. Folders side by side count, with all
- * that is below them: files directly in a folder put its parts together.
- */
-export function circleIn(imports: readonly Import[]): readonly Import[] | undefined {
+type Import = { readonly file: string; readonly target: string; readonly typeOnly?: boolean };
+
+/** The two vertices that an import connects; undefined if it does not count. */
+type EdgeOf = (one: Import) => readonly [string, string] | undefined;
+
+/** Sibling folders, with everything below them. Files directly in their parent compose them. */
+const betweenFolders: EdgeOf = ({ file, target }) => {
+  const from = file.split('/');
+  const to = target.split('/');
+  const fork = from.findIndex((part, index) => part !== to[index]);
+  // src/ and agents/ are no layers: MAY_IMPORT orders their folders.
+  if (fork < 1 || fork >= from.length - 1 || fork >= to.length - 1) return undefined;
+  return [from.slice(0, fork + 1).join('/'), to.slice(0, fork + 1).join('/')];
+};
+
+const betweenFiles: EdgeOf = ({ file, target, typeOnly }) =>
+  typeOnly ? undefined : [file, target];
+
+/** Returns the imports that form one cycle, or undefined if there is none. */
+export function circleIn(
+  imports: readonly Import[],
+  edgeOf = betweenFolders,
+): readonly Import[] | undefined {
   const next = new Map<string, Map<string, Import>>();
   for (const one of imports) {
-    const from = one.file.split('/');
-    const to = one.target.split('/');
-    const fork = from.findIndex((part, index) => part !== to[index]);
-    // Of the layers the table says more.
-    if (fork < 1 || fork >= from.length - 1 || fork >= to.length - 1) continue;
-    const [a, b] = [from, to].map((path) => path.slice(0, fork + 1).join('/')) as [string, string];
+    const edge = edgeOf(one);
+    if (edge === undefined) continue;
+    const [a, b] = edge;
     const known = next.get(a) ?? new Map<string, Import>();
     if (!known.has(b)) known.set(b, one);
     next.set(a, known);
@@ -134,24 +162,33 @@ export async function findViolations(root: string): Promise<Violation[]> {
       const text = await readFile(join(root, file), 'utf8');
       for (const match of text.matchAll(IMPORT)) {
         const specifier = match[1] ?? match[2] ?? match[3] ?? '';
-        const local = specifier.startsWith('.');
-        if (!local && file.startsWith('raft/')) {
-          violations.push({ file, imports: specifier, why: 'raft imports nothing' });
+        if (!specifier.startsWith('.')) {
+          const why = whyPackageForbidden(file, specifier);
+          if (why) violations.push({ file, imports: specifier, why });
+          continue;
         }
-        if (!local) continue;
         const target = relative(root, resolve(root, dirname(file), specifier));
-        imports.push({ file, target });
+        imports.push({ file, target, typeOnly: /^\s*\w+ type\b/.test(match[0]) });
         const why = whyForbidden(file, target);
         if (why) violations.push({ file, imports: target, why });
       }
     }
   }
-  for (const { file, target } of circleIn(imports) ?? []) {
-    violations.push({
-      file,
-      imports: target,
-      why: 'its folder and others import each other in a circle',
-    });
-  }
-  return violations;
+  const cycle = (edgeOf: EdgeOf, why: string) =>
+    (circleIn(imports, edgeOf) ?? []).map(({ file, target }) => ({ file, imports: target, why }));
+  return [
+    ...violations,
+    ...cycle(betweenFolders, 'its folder and others import each other in a circle'),
+    ...cycle(betweenFiles, 'modules import each other in a circle at run time'),
+    ...unusedPermissions(imports),
+  ];
+}
+
+function unusedPermissions(imports: readonly Import[]): Violation[] {
+  const used = new Set(imports.map(({ file, target }) => `${layerOf(file)} ${layerOf(target)}`));
+  return Object.entries(MAY_IMPORT).flatMap(([from, layers]) =>
+    layers
+      .filter((to) => !used.has(`${from} ${to}`))
+      .map((to) => ({ file: from, imports: to, why: 'unused: remove it from MAY_IMPORT' })),
+  );
 }

@@ -1,5 +1,8 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import t from 'tap';
-import { circleIn, whyForbidden } from '../../scripts/lib/layering.ts';
+import { circleIn, findViolations, MAY_IMPORT, whyForbidden } from '../../scripts/lib/layering.ts';
 
 t.test('layering: imports go up the list, never down', async (t) => {
   t.equal(whyForbidden('src/store/state.ts', 'src/consensus/types.ts'), undefined);
@@ -12,13 +15,16 @@ t.test('layering: no agent imports another, but both import what they share', as
   const scheduler = 'agents/cluster/scheduler/decide-placement.ts';
   t.match(whyForbidden(scheduler, 'agents/cluster/deployment/decide-deployment.ts'), 'no agent');
   t.match(whyForbidden(scheduler, 'agents/node/pods/ports.ts'), 'no agent');
+  t.match(whyForbidden(scheduler, 'agents/cluster/index.ts'), 'no agent');
+  t.match(whyForbidden('agents/cluster/common/pods.ts', scheduler), 'no agent');
   t.equal(whyForbidden(scheduler, 'agents/cluster/common/pods.ts'), undefined);
   t.equal(whyForbidden(scheduler, 'agents/cluster/scheduler/filters.ts'), undefined);
 });
 
 t.test('layering: nothing imports the module that composes it', async (t) => {
   t.match(whyForbidden('src/api/verbs/get.ts', 'src/cli/main.ts'), 'composes');
-  t.equal(whyForbidden('src/cli/main.ts', 'src/store/state.ts'), undefined);
+  t.equal(whyForbidden('src/cli/main.ts', 'src/node/node.ts'), undefined);
+  t.match(whyForbidden('src/cli/main.ts', 'test/support/lab.ts'), 'may not import');
 });
 
 t.test('layering: folders do not import each other in circles', async (t) => {
@@ -37,3 +43,57 @@ t.test('layering: folders do not import each other in circles', async (t) => {
     'a file above puts them together',
   );
 });
+
+t.test(
+  'layering: cycles of files, misplaced packages and unused permissions are found',
+  async (t) => {
+    const root = await mkdtemp(join(tmpdir(), 'skein-layering-'));
+    t.teardown(() => rm(root, { recursive: true }));
+    const files = {
+      'src/lib/a.ts': "import type { B } from './b.ts';",
+      'src/lib/b.ts': "import { a } from './a.ts';",
+      'src/store/c.ts': "import { d } from './deep/d.ts';",
+      'src/store/deep/d.ts': "import { c } from '../c.ts';",
+      'src/mesh/e.ts': "import { tcp } from '@libp2p/tcp';",
+      'src/node/f.ts': "import { tcp } from '@libp2p/tcp';",
+      'src/sealing/g.ts': "import { a } from '../lib/a.ts';",
+      'raft/h.ts': "import { join } from 'node:path';",
+    };
+    for (const [file, text] of Object.entries(files)) {
+      await mkdir(dirname(join(root, file)), { recursive: true });
+      await writeFile(join(root, file), text);
+    }
+    const found = (await findViolations(root)).map(({ file }) => file);
+    t.same(found.filter((file) => file in files).sort(), [
+      'raft/h.ts',
+      'src/node/f.ts',
+      'src/store/c.ts',
+      'src/store/deep/d.ts',
+    ]);
+    t.same([found.includes('src/control'), found.includes('src/sealing')], [true, false]);
+  },
+);
+
+t.test(
+  'layering: the table in docs/architecture.md is MAY_IMPORT, and points upwards',
+  async (t) => {
+    const page = await readFile(new URL('../../docs/architecture.md', import.meta.url), 'utf8');
+    const short = (layer: string) => layer.replace('src/', '');
+    const above = new Set<string>();
+    for (const [, layer = '', cell = ''] of page.matchAll(
+      /^\| \[?(raft|agents|src\/\w+)\/.*\| ([^|]*?) *\|$/gm,
+    )) {
+      const listed =
+        cell === 'everything above'
+          ? [...above]
+          : cell.split(', ').filter((name) => name !== 'nothing');
+      t.same(listed.sort(), MAY_IMPORT[layer]?.map(short).sort(), layer);
+      t.ok(
+        listed.every((name) => above.has(name)),
+        `${layer} imports only from rows above it`,
+      );
+      above.add(short(layer));
+    }
+    t.same([...above].sort(), Object.keys(MAY_IMPORT).map(short).sort());
+  },
+);
