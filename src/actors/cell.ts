@@ -202,7 +202,7 @@ export class Cell<M, S> {
     const incarnation = newIncarnation<S>();
     this.#incarnation = incarnation;
     this.#context = new CellContext(this, incarnation, this.#log);
-    this.#settle(
+    this.#runStep(
       () => this.#behaviour.init(this.#context),
       () => {
         if (this.#phase === 'starting') this.#phase = 'running';
@@ -215,7 +215,7 @@ export class Cell<M, S> {
    * Runs a step of the behaviour and keeps the state it returns. True if it ended synchronously
    * without an error.
    */
-  #settle(step: () => S | Promise<S>, then?: () => void): boolean {
+  #runStep(step: () => S | Promise<S>, then?: () => void): boolean {
     const incarnation = this.#incarnation;
     let result: S | Promise<S>;
     try {
@@ -266,7 +266,7 @@ export class Cell<M, S> {
       this.#processed++;
       this.#rate.count(clock.monotonicMs());
       const step = () => this.#behaviour.receive(state.value, next.message, this.#context);
-      if (!this.#settle(step)) return;
+      if (!this.#runStep(step)) return;
     }
     this.#scheduled = true;
     clock.soon(() => this.#work());

@@ -173,7 +173,7 @@ export class RegisterClient {
         ? reached
           ? 'unknown'
           : 'refused'
-        : this.#judge(answer, `${method} ${key} at ${host}`);
+        : this.#classify(answer, `${method} ${key} at ${host}`);
     if (verdict === 'done' && answer) {
       const revision = Number((JSON.parse(answer.text) as Register).metadata.resourceVersion);
       this.tally.writes++;
@@ -191,7 +191,7 @@ export class RegisterClient {
     return verdict;
   }
 
-  #judge(answer: Answer, what: string): Verdict {
+  #classify(answer: Answer, what: string): Verdict {
     if (answer.code < 300) return 'done';
     if (isRefusal(answer)) {
       this.tally.refused++;

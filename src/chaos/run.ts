@@ -189,7 +189,7 @@ class ChaosRun {
       await this.#containers.look(host);
       await this.#leaders.readLog(`${this.#cluster.directory(host)}/skein.log`).catch(quiet);
     }
-    const verdict = this.#judge(found, await longStalls(this.#options.name));
+    const verdict = this.#buildVerdict(found, await longStalls(this.#options.name));
     const [cluster, clients, journal] = [this.#cluster, this.#clients, this.#journal];
     const { history } = clients;
     const { keepBelow } = this.#options;
@@ -203,7 +203,7 @@ class ChaosRun {
     return { verdict: { ...verdict, violations }, clients, kept };
   }
 
-  #judge({ lost, wrong }: Audit, stalls: readonly string[]): Verdict {
+  #buildVerdict({ lost, wrong }: Audit, stalls: readonly string[]): Verdict {
     const nowMs = performance.now();
     const faults = this.#clients.checkHistories();
     const texts = (kind: 'stale' | 'contradiction') =>

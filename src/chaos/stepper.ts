@@ -50,7 +50,7 @@ export class Stepper {
         this.unrecovered.push(`step ${step.number}: ${messageOf(error)}`);
         this.#components.report(`FAILED: ${messageOf(error)}`);
         // The audit needs every host, if possible.
-        await this.#mend().catch(() => {});
+        await this.#heal().catch(() => {});
         return;
       }
       await pause(step.quietMs, end);
@@ -65,7 +65,7 @@ export class Stepper {
     for (const fault of step.faults) over.push(await this.#begin(step, fault, lasting));
     await pause(Math.max(0, step.lastMs - (performance.now() - fromMs)), end);
     const endMs = performance.now();
-    await this.#mend();
+    await this.#heal();
     for (const ended of over) ended();
     const nowMs = performance.now();
     const recoveryMs = nowMs - endMs;
@@ -102,7 +102,7 @@ export class Stepper {
   }
 
   /** Ends every fault, starts hosts that are down, and waits until all follow one leader. */
-  async #mend(): Promise<void> {
+  async #heal(): Promise<void> {
     const { cluster, report } = this.#components;
     await cluster.heal();
     for (const host of cluster.hosts) {

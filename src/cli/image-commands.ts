@@ -76,7 +76,7 @@ async function load(path: string, { dataDir, allNodes = false }: Loading): Promi
   if (!allNodes) return;
   const { nodes } = await listImages(dataDir);
   const failed = await Promise.all(
-    nodes.flatMap(({ node }) => names.map((name) => spread(socket, name, node))),
+    nodes.flatMap(({ node }) => names.map((name) => copyToNode(socket, name, node))),
   );
   if (!failed.includes(true)) return;
   const text = 'not every node has the images; the others bring them when a pod needs them';
@@ -84,7 +84,7 @@ async function load(path: string, { dataDir, allNodes = false }: Loading): Promi
 }
 
 /** Copies an image to a node; returns true after printing an error. */
-async function spread(socket: string, name: string, node: string): Promise<boolean> {
+async function copyToNode(socket: string, name: string, node: string): Promise<boolean> {
   try {
     const body = { name, node };
     const deadlineMs = SPREAD_DEADLINE_MS;

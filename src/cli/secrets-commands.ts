@@ -39,7 +39,7 @@ export function addSecretsCommands(program: Command): void {
   )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, output }: Reading) => show(await read(dataDir), output));
-  changing(
+  addChangeAction(
     localCommand(
       secrets,
       'rotate',
@@ -51,11 +51,11 @@ export function addSecretsCommands(program: Command): void {
     'resources to encrypt from now on, with commas: secrets,configmaps',
     list,
   );
-  changing(
+  addChangeAction(
     localCommand(secrets, 'enable', 'encrypt Secrets, and delete what was written in plain'),
     'enable',
   ).option('--kinds <kinds>', 'resources to encrypt, with commas (default: secrets)', list);
-  changing(
+  addChangeAction(
     localCommand(secrets, 'disable', 'write Secrets in plain from now on').requiredOption(
       '--yes',
       'yes, in plain',
@@ -87,7 +87,7 @@ function show(status: SecretsStatus, output: string): void {
   say(output === 'json' ? JSON.stringify(status, null, 2) : describeSecrets(status));
 }
 
-function changing(command: Command, action: string): Command {
+function addChangeAction(command: Command, action: string): Command {
   return command
     .option('--no-wait', 'return as soon as the change is in force')
     .option(

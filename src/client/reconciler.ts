@@ -42,7 +42,7 @@ export type WatchOf<K extends KindName> = {
    * Texts (field names or values) that an object must contain; others are ignored without being
    * parsed. Default: none.
    */
-  readonly mentions?: readonly string[];
+  readonly prefilter?: readonly string[];
   /** Selects the events that enqueue keys. Default: all. */
   readonly filter?: (event: InformerEvent<KindMap[K]>) => boolean;
 };
@@ -131,7 +131,7 @@ function subscribe<K extends KindName>(
   queue: WorkQueue,
 ): () => void {
   // The union's members differ only in their type argument, so one call handles all of them.
-  const { kind, keys, since, filter, mentions } = watch as WatchOf<K>;
+  const { kind, keys, since, filter, prefilter } = watch as WatchOf<K>;
   const informer = client.informer(kind);
   const hear = (event: InformerEvent<KindMap[K]>): void => {
     if (filter !== undefined && !filter(event)) return;
@@ -146,7 +146,7 @@ function subscribe<K extends KindName>(
     for (const key of keys(event.object)) add(key);
     if (event.type === 'modified') for (const key of keys(event.previous)) queue.add(key);
   };
-  return informer.subscribe(hear, mentions, { changesOnly: since === 'now' });
+  return informer.subscribe(hear, prefilter, { changesOnly: since === 'now' });
 }
 
 async function work(
@@ -204,10 +204,10 @@ async function reconcileOnce(
     else logger.warn(facts, `reconcile failed, will retry: ${messageOf(error)}`);
     return;
   }
-  conclude(options, queue, key, result);
+  requeueByResult(options, queue, key, result);
 }
 
-function conclude(
+function requeueByResult(
   options: ReconcilerOptions,
   queue: WorkQueue,
   key: string,

@@ -132,22 +132,22 @@ export interface Informer<T> {
   countByIndex(index: string, value: string): number;
   /**
    * Registers an index once; the same name twice is an error unless the function is the same.
-   * `mentions` (field names or values): objects that contain none of them have no value in the
+   * `prefilter` (field names or values): objects that contain none of them have no value in the
    * index, and are not parsed for it.
    */
   addIndex(
     index: string,
     extract: (object: T) => readonly string[],
-    mentions?: readonly string[],
+    prefilter?: readonly string[],
   ): void;
   /**
    * Calls the listener with 'added' for every existing object, then for every change. Returns an
-   * unsubscribe function. With `mentions`, events of objects that contain none of them may be
+   * unsubscribe function. With `prefilter`, events of objects that contain none of them may be
    * omitted, except deletions.
    */
   subscribe(
     listener: (event: InformerEvent<T>) => void,
-    mentions?: readonly string[],
+    prefilter?: readonly string[],
     options?: SubscribeOptions,
   ): () => void;
 }

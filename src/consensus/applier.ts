@@ -140,17 +140,17 @@ export class Applier {
     const results =
       first.kind === 'data' ? this.#machine.apply(page as CommittedEntry[], onLean) : [];
     if (!(results instanceof Promise)) {
-      this.#settle(page, results, lean);
+      this.#finishPage(page, results, lean);
       return undefined;
     }
     this.#pageUnderWay = true;
     return results.then((arrived) => {
       this.#pageUnderWay = false;
-      this.#settle(page, arrived, lean);
+      this.#finishPage(page, arrived, lean);
     });
   }
 
-  #settle(page: readonly Entry[], results: readonly unknown[], lean: readonly Entry[]): void {
+  #finishPage(page: readonly Entry[], results: readonly unknown[], lean: readonly Entry[]): void {
     const last = page.at(-1);
     if (last === undefined) return;
     if (last.kind === 'config') this.#events.onConfig(last);

@@ -51,7 +51,7 @@ type AppliedWaiter = { readonly index: LogIndex; readonly term: Term; done(ok: b
 /** Sends and serves the commands of one node. */
 export class Control {
   readonly #components: ControlComponents;
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
   #waiters: AppliedWaiter[] = [];
 
   constructor(components: ControlComponents) {
@@ -74,14 +74,14 @@ export class Control {
         const text = `${order.order} ${order.node ?? ''} was not done in time: ${answer.reason}`;
         throw new SkeinError(code, text, { retryable: true });
       }
-      await sleep(PAUSE_MS, clock, this.#ending.signal);
+      await sleep(PAUSE_MS, clock, this.#shutdown.signal);
     }
   }
 
   /** Serves a command from the network on the leader. */
   async serve(body: unknown): Promise<ControlAnswer> {
     const { order, node } = (body ?? {}) as Partial<Record<string, unknown>>;
-    if (order === 'ping') return this.#present();
+    if (order === 'ping') return this.#answerPing();
     const known = order === 'add' || order === 'remove' || order === 'transfer';
     const named = typeof node === 'string' && node !== '';
     if (!known || !(named || (order === 'transfer' && (node === undefined || node === null)))) {
@@ -91,7 +91,7 @@ export class Control {
   }
 
   /** A member that does not acknowledge entries is not present, whatever else it answers. */
-  #present(): ControlAnswer {
+  #answerPing(): ControlAnswer {
     const silence = diskSilence(this.#components.engine.writeAgeMs);
     return silence === undefined ? { kind: 'done' } : { kind: 'again', reason: silence.message };
   }
@@ -111,7 +111,7 @@ export class Control {
   }
 
   stop(): void {
-    this.#ending.abort(new SkeinError('aborted', 'the node is stopping'));
+    this.#shutdown.abort(new SkeinError('aborted', 'the node is stopping'));
     this.leadershipLost();
   }
 
@@ -123,13 +123,13 @@ export class Control {
     try {
       const answer = await mesh.request(leader, CONTROL_METHOD, order, {
         deadlineMs: ATTEMPT_MS,
-        signal: this.#ending.signal,
+        signal: this.#shutdown.signal,
       });
       const { kind, reason } = (answer ?? {}) as Partial<Record<string, unknown>>;
       if (kind === 'done') return { kind };
       return { kind: kind === 'refused' ? 'refused' : 'again', reason: String(reason) };
     } catch (error) {
-      if (hasCode(error, 'aborted') && this.#ending.signal.aborted) throw error;
+      if (hasCode(error, 'aborted') && this.#shutdown.signal.aborted) throw error;
       return { kind: 'again', reason: messageOf(error) };
     }
   }
@@ -206,7 +206,7 @@ export class Control {
         if (wanted === undefined || leader === wanted) return { kind: 'done' };
         return { kind: 'again', reason: `${leader} leads` };
       }
-      await sleep(PAUSE_MS / 2, clock, this.#ending.signal);
+      await sleep(PAUSE_MS / 2, clock, this.#shutdown.signal);
     }
     return { kind: 'again', reason: `${target} did not take over` };
   }

@@ -66,7 +66,7 @@ export class ElectionTimeout {
       this.#secondEndMs += passed * 1_000;
       for (let left = Math.min(passed, MEMORY); left > 0; left--) this.#needsMs.unshift(0);
       this.#needsMs.length = Math.min(this.#needsMs.length, MEMORY);
-      this.#judge(nowMs);
+      this.#adjust(nowMs);
     }
     return Math.ceil(this.#waitMs / this.#options.tickMs);
   }
@@ -127,7 +127,7 @@ export class ElectionTimeout {
     this.#needsMs[0] = Math.max(this.#needsMs[0] ?? 0, ms);
   }
 
-  #judge(nowMs: number): void {
+  #adjust(nowMs: number): void {
     const ranked = [...this.#needsMs].sort((a, b) => b - a);
     const leastMs = this.#shortestMs * (nowMs < this.#startEndMs ? AT_START : 1);
     this.#waitMs = Math.max(leastMs, ranked[RANK - 1] ?? 0);

@@ -65,7 +65,7 @@ export class LevelKeeper {
   readonly #raiseAfterMs: number;
   readonly #known = new Map<NodeId, MemberLevels>();
   readonly #asking = new Set<NodeId>();
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
   #possible: { readonly level: number; readonly sinceMs: number } | undefined;
   #nextRoundMs = 0;
   #proposedMs = Number.NEGATIVE_INFINITY;
@@ -83,7 +83,7 @@ export class LevelKeeper {
   }
 
   stop(): void {
-    this.#ending.abort();
+    this.#shutdown.abort();
   }
 
   connected(peer: NodeId): void {
@@ -106,7 +106,7 @@ export class LevelKeeper {
     const nowMs = clock.monotonicMs();
     if (nowMs < this.#nextRoundMs) return;
     this.#nextRoundMs = nowMs + ROUND_MS;
-    const common = status.role === 'leader' ? this.#common(status) : undefined;
+    const common = status.role === 'leader' ? this.#commonLevel(status) : undefined;
     if (common === undefined || common <= level()) {
       this.#possible = undefined;
       return;
@@ -119,7 +119,7 @@ export class LevelKeeper {
     propose(encodeGroupCommand({ kind: 'level', level: common }));
   }
 
-  #common({ confState }: RaftStatus): number | undefined {
+  #commonLevel({ confState }: RaftStatus): number | undefined {
     const { voters, votersOutgoing, learners, learnersNext } = confState;
     const { mesh } = this.#components;
     const others = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]);
@@ -129,11 +129,11 @@ export class LevelKeeper {
   }
 
   async #ask(peer: NodeId): Promise<void> {
-    if (this.#asking.has(peer) || this.#ending.signal.aborted) return;
+    if (this.#asking.has(peer) || this.#shutdown.signal.aborted) return;
     const { mesh, logger } = this.#components;
     this.#asking.add(peer);
     try {
-      const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#ending.signal };
+      const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
       const answer = await mesh.request(peer, LEVELS_METHOD, {}, options);
       const { level, product } = (answer ?? {}) as { level?: unknown; product?: unknown };
       const understood = parseLevels(answer);

@@ -80,7 +80,7 @@ export class Member implements ConsensusMember {
   #status: RaftStatus;
   #stopped = false;
   #forgetPeers: () => void = () => {};
-  #tellStatus: () => void = () => {};
+  #notifyStatus: () => void = () => {};
 
   constructor(
     components: MemberComponents,
@@ -191,7 +191,7 @@ export class Member implements ConsensusMember {
       {
         onSent: (node, ok) => this.#whileRunning((core) => core.reportSnapshot(node, ok)),
         onReceived: (message) => this.#step(message),
-        verdict: (meta) => this.#judgeSnapshot(meta),
+        verdict: (meta) => this.#checkSnapshot(meta),
         progressOf: (node) => this.#raft.status().progress.find((one) => one.node === node),
         lastIndex: () => this.#raft.status().lastIndex,
       },
@@ -293,7 +293,7 @@ export class Member implements ConsensusMember {
   }
 
   onStatus(listener: () => void): void {
-    this.#tellStatus = listener;
+    this.#notifyStatus = listener;
   }
 
   diskSilence(): SkeinError | undefined {
@@ -335,7 +335,7 @@ export class Member implements ConsensusMember {
 
   async stop(): Promise<void> {
     if (this.#stopped) return;
-    this.#shut();
+    this.#stopParts();
     await this.#snapshotter.stop();
     try {
       await this.#engine.end();
@@ -345,7 +345,7 @@ export class Member implements ConsensusMember {
   }
 
   /** Stops everything that can stop at once. */
-  #shut(): void {
+  #stopParts(): void {
     this.#stopped = true;
     this.#ticker.stop();
     this.#fastCampaign.stop();
@@ -390,7 +390,7 @@ export class Member implements ConsensusMember {
     else this.#transport.send(message);
   }
 
-  #judgeSnapshot(meta: SnapshotMeta): SnapshotVerdict {
+  #checkSnapshot(meta: SnapshotMeta): SnapshotVerdict {
     if (!this.#engine.running || this.#engine.installing) return 'busy';
     const fault = this.#components.stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
     if (fault !== undefined) {
@@ -424,7 +424,7 @@ export class Member implements ConsensusMember {
     const { voters, votersOutgoing, learners, learnersNext } = this.#raft.status().confState;
     this.#components.logger.info({ voters, votersOutgoing, learners }, 'the membership changed');
     this.#transport.keepOnly(new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]));
-    this.#tellStatus();
+    this.#notifyStatus();
   }
 
   #onStatus(status: RaftStatus): void {
@@ -441,7 +441,8 @@ export class Member implements ConsensusMember {
       this.#barrier.leaderChanged();
     }
     this.#metrics.observe(status, this.#proposals.pending);
-    if (changed.leader || was.role !== status.role || was.term !== status.term) this.#tellStatus();
+    if (changed.leader || was.role !== status.role || was.term !== status.term)
+      this.#notifyStatus();
   }
 
   #tick(): void {
@@ -450,7 +451,7 @@ export class Member implements ConsensusMember {
     this.#levels.observe(this.#status);
     this.#proposals.sweep();
     this.#barrier.sweep();
-    this.#tellStatus();
+    this.#notifyStatus();
   }
 
   #onPeer(event: PeerEvent): void {
@@ -482,7 +483,7 @@ export class Member implements ConsensusMember {
   #onFatal(error: unknown): void {
     if (this.#stopped) return;
     this.#components.logger.error({ error }, 'this member must stop');
-    this.#shut();
+    this.#stopParts();
     void this.#engine.end().catch(() => {});
     const onFatal =
       this.#options.onFatal ??

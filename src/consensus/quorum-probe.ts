@@ -27,7 +27,7 @@ const ANSWER_MS = 1_000;
 /** Probes the voters for the leader. */
 export class QuorumProbe {
   readonly #components: QuorumProbeComponents;
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
 
   constructor(components: QuorumProbeComponents) {
     this.#components = components;
@@ -50,12 +50,12 @@ export class QuorumProbe {
   }
 
   stop(): void {
-    this.#ending.abort();
+    this.#shutdown.abort();
   }
 
   async #answering(nodes: readonly NodeId[]): Promise<ReadonlySet<NodeId>> {
     const { mesh } = this.#components;
-    const options = { deadlineMs: ANSWER_MS, signal: this.#ending.signal };
+    const options = { deadlineMs: ANSWER_MS, signal: this.#shutdown.signal };
     const answers = await Promise.all(
       nodes.map((node) =>
         mesh.request(node, CONTROL_METHOD, { order: 'ping' }, options).then(

@@ -103,7 +103,7 @@ export class SnapshotFiles {
   /** Appends trailer and footer to a complete payload, and renames the file. */
   async #finish(handle: FileHandle, temporary: string, identity: SnapshotIdentity): Promise<void> {
     const { meta, size, checksum } = identity;
-    await writeAll(handle, this.#ending(meta, checksum), size);
+    await writeAll(handle, this.#trailer(meta, checksum), size);
     await handle.sync();
     await handle.close();
     const path = join(this.#directory, nameOf(meta));
@@ -163,7 +163,7 @@ export class SnapshotFiles {
     }
   }
 
-  #ending(meta: SnapshotMeta, checksum: number): Buffer {
+  #trailer(meta: SnapshotMeta, checksum: number): Buffer {
     const { nodeId, clusterId } = this.#owner;
     const { index, term, confState, level } = meta;
     // The first release wrote no level, and ignores it.

@@ -72,7 +72,7 @@ export class SnapshotTransfer {
    * are kept for them.
    */
   readonly #catchingUp = new Map<NodeId, number>();
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
 
   constructor(
     components: SnapshotTransferComponents,
@@ -86,7 +86,7 @@ export class SnapshotTransfer {
     this.#sendsMax = sendsMax;
     this.#catchUpMs = catchUpMs;
     const progress = new TransferProgress(clock, logger, metrics);
-    const bounds = { stallMs, clock, signal: this.#ending.signal };
+    const bounds = { stallMs, clock, signal: this.#shutdown.signal };
     const isActive = (node: NodeId) => events.progressOf(node)?.recentlyActive === true;
     this.#sender = new SnapshotSender(components, { ...bounds, attemptsMax, isActive }, progress);
     const receiver = new SnapshotReceiver(components, events, bounds, progress);
@@ -127,7 +127,7 @@ export class SnapshotTransfer {
   }
 
   stop(): void {
-    this.#ending.abort();
+    this.#shutdown.abort();
   }
 
   async #send(node: NodeId, term: Term): Promise<void> {
@@ -145,6 +145,6 @@ export class SnapshotTransfer {
     } finally {
       this.#sending.delete(node);
     }
-    if (!this.#ending.signal.aborted) this.#events.onSent(node, ok);
+    if (!this.#shutdown.signal.aborted) this.#events.onSent(node, ok);
   }
 }

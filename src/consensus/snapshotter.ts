@@ -110,7 +110,9 @@ export class Snapshotter {
         resolve();
         const index = applied();
         if (index === undefined || index === 0 || this.#stopped || this.#running) return;
-        this.#begin(index, (taken) => this.#limited(Math.min(taken, lowestMatchIndex()) + 1));
+        this.#begin(index, (taken) =>
+          this.#retainForTransfers(Math.min(taken, lowestMatchIndex()) + 1),
+        );
       });
     });
     await this.#running;
@@ -180,11 +182,11 @@ export class Snapshotter {
     );
     const byBytes = this.#marks.find((mark) => mark.bytes > this.#bytes - trailingBytes);
     const oldest = Math.max(index - trailingEntries, byBytes?.index ?? 0);
-    return this.#limited(Math.min(oldest, index) + 1);
+    return this.#retainForTransfers(Math.min(oldest, index) + 1);
   }
 
   /** Lowers `keepFrom` to the entries that a snapshot transfer needs. */
-  #limited(keepFrom: number): LogIndex {
+  #retainForTransfers(keepFrom: number): LogIndex {
     return Math.max(1, Math.min(keepFrom, this.#components.retain() + 1)) as LogIndex;
   }
 }

@@ -150,7 +150,7 @@ class Channel {
   readonly #events: TransportEvents;
   readonly #options: Required<TransportOptions>;
   readonly #queue: BoundedQueue<Message>;
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
   #queuedBytes = 0;
   #stream: MeshStream | undefined;
   #sending = false;
@@ -210,7 +210,7 @@ class Channel {
   }
 
   stop(): void {
-    this.#ending.abort();
+    this.#shutdown.abort();
     this.#pause?.cancel();
     this.#linger?.cancel();
     this.#lingering.clear();
@@ -235,7 +235,7 @@ class Channel {
     try {
       // Messages that the core emits in this turn of the event loop share a frame.
       await Promise.resolve();
-      while (this.#queue.length + this.#lingering.size > 0 && !this.#ending.signal.aborted) {
+      while (this.#queue.length + this.#lingering.size > 0 && !this.#shutdown.signal.aborted) {
         const stream = await this.#connect();
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
@@ -253,9 +253,9 @@ class Channel {
     if (this.#stream !== undefined && !this.#stream.closed.aborted) return this.#stream;
     this.#stream = await this.#components.mesh.openStream(this.#peer, RAFT_PROTOCOL, {
       deadlineMs: this.#options.connectDeadlineMs,
-      signal: this.#ending.signal,
+      signal: this.#shutdown.signal,
     });
-    if (this.#ending.signal.aborted) this.#stream.abort();
+    if (this.#shutdown.signal.aborted) this.#stream.abort();
     return this.#stream;
   }
 
@@ -277,7 +277,7 @@ class Channel {
 
   /** Drops the queue: its messages would be outdated when the peer is back. */
   #fail(error: unknown): void {
-    if (this.#ending.signal.aborted) return;
+    if (this.#shutdown.signal.aborted) return;
     const { clock, random, logger } = this.#components;
     this.#stream?.abort();
     this.#stream = undefined;

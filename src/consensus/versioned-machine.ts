@@ -51,7 +51,7 @@ export class VersionedMachine implements StateMachine {
   ): readonly unknown[] | Promise<readonly unknown[]> {
     if (first === undefined) return [];
     // An entry of a former leader may follow that of its successor.
-    this.#reach(Math.max(this.#level, decodeGroupCommand(first.data).level));
+    this.#setLevel(Math.max(this.#level, decodeGroupCommand(first.data).level));
     return joined([null], others.length === 0 ? [] : this.apply(others, onLean));
   }
 
@@ -66,7 +66,7 @@ export class VersionedMachine implements StateMachine {
   ): Promise<void> {
     this.#check(level);
     await this.#inner.restore(chunks, level);
-    this.#reach(level);
+    this.#setLevel(level);
   }
 
   silentMs(): number {
@@ -84,7 +84,7 @@ export class VersionedMachine implements StateMachine {
     if (fault !== undefined) throw fault;
   }
 
-  #reach(level: number): void {
+  #setLevel(level: number): void {
     this.#check(level);
     if (level === this.#level) return;
     this.#level = level;

@@ -189,7 +189,7 @@ export class LabCluster {
 
   /** Starts a program on a host with piped output; it ends with the host at the latest. */
   async spawnOnHost(host: string, command: readonly string[]): Promise<ChildProcess> {
-    const args = [...(await this.#entrance(host)), ...command];
+    const args = [...(await this.#enterCommand(host)), ...command];
     return spawn('nsenter', args, { stdio: ['ignore', 'pipe', 'pipe'] });
   }
 
@@ -205,7 +205,7 @@ export class LabCluster {
 
   /** Runs a program on a host and resolves with its output. */
   async onHost(host: string, command: readonly string[]): Promise<string> {
-    return runCommand('nsenter', [...(await this.#entrance(host)), ...command]);
+    return runCommand('nsenter', [...(await this.#enterCommand(host)), ...command]);
   }
 
   /** Returns ids and start times of a host's containers, to check that they were not restarted. */
@@ -222,7 +222,7 @@ export class LabCluster {
     return hostOf(this.#plan, name);
   }
 
-  async #entrance(host: string): Promise<string[]> {
+  async #enterCommand(host: string): Promise<string[]> {
     const { state } = await loadLab(this.name);
     const init = state.hosts[host]?.init;
     if (!init) throw new SkeinError('config-invalid', `host ${host} is down`);

@@ -34,7 +34,7 @@ export class AddressExchange {
 
   /** Sends all records to a peer that has just connected. */
   greet(peer: PeerId): void {
-    this.#tell(peer, this.#options.book.records);
+    this.#sendRecords(peer, this.#options.book.records);
   }
 
   /** Takes records from an RPC body or a datagram. */
@@ -60,14 +60,14 @@ export class AddressExchange {
     for (const record of news) this.#options.onNews(record);
     for (const peer of this.#options.connected()) {
       if (peer === from) continue;
-      this.#tell(
+      this.#sendRecords(
         peer,
         news.filter((record) => record.peer !== peer),
       );
     }
   }
 
-  #tell(peer: PeerId, records: readonly AddressRecord[]): void {
+  #sendRecords(peer: PeerId, records: readonly AddressRecord[]): void {
     for (let at = 0; at < records.length; at += RECORDS_PER_REQUEST) {
       const page = records.slice(at, at + RECORDS_PER_REQUEST).map(({ envelope }) => envelope);
       this.#options.request(peer, { records: page }, DEADLINE_MS).catch((error: unknown) => {

@@ -295,21 +295,21 @@ export class PeerTable {
         other.close('the peer started anew');
       }
     }
-    this.#settle(entry);
+    this.#selectLink(entry);
   }
 
   #onDown(entry: Entry, link: Link, reason: string): void {
     if (!entry.links.delete(link)) return;
     const { log } = this.#options;
     log.debug({ peer: entry.peer, reason }, 'a connection ended');
-    this.#settle(entry);
+    this.#selectLink(entry);
     if (entry.active === undefined && entry.redial === undefined && entry.dialling === undefined) {
       this.#scheduleDial(entry, this.#deferMs(entry.peer) + this.#backoffMs(entry));
     }
   }
 
   /** Chooses the link in use, marks the others surplus, and notifies listeners. */
-  #settle(entry: Entry): void {
+  #selectLink(entry: Entry): void {
     const previous = entry.active;
     const next = chooseLink([...entry.links], this.#options.self);
     const nowMs = this.#options.clock.monotonicMs();

@@ -76,22 +76,22 @@ export class RpcClient {
       );
       const forget = () => signal?.removeEventListener('abort', onAbort);
       this.#pending.set(id, { resolve, reject, timer, forget });
-      this.#stream.send(frame).catch((error: Error) => this.#settle(id)?.reject(error));
+      this.#stream.send(frame).catch((error: Error) => this.#takePending(id)?.reject(error));
     });
   }
 
   /** Fails all pending requests and closes the stream. */
   stop(error: SkeinError): void {
     this.#stream.abort(error);
-    for (const id of [...this.#pending.keys()]) this.#settle(id)?.reject(error);
+    for (const id of [...this.#pending.keys()]) this.#takePending(id)?.reject(error);
   }
 
   async #readAnswers(): Promise<void> {
     try {
       for await (const bytes of this.#stream.frames) {
         const frame = decodeRpcFrame(bytes);
-        if (frame.kind === 'answer') this.#settle(frame.id)?.resolve(frame.body);
-        else if (frame.kind === 'failure') this.#settle(frame.id)?.reject(frame.error);
+        if (frame.kind === 'answer') this.#takePending(frame.id)?.resolve(frame.body);
+        else if (frame.kind === 'failure') this.#takePending(frame.id)?.reject(frame.error);
       }
       this.stop(this.#lost(undefined));
     } catch (cause) {
@@ -105,7 +105,7 @@ export class RpcClient {
   }
 
   #giveUp(id: number, error: SkeinError): void {
-    const pending = this.#settle(id);
+    const pending = this.#takePending(id);
     if (pending === undefined) return;
     pending.reject(error);
     this.#stream.send(encodeRpcFrame({ kind: 'cancel', id })).catch(() => {
@@ -113,7 +113,7 @@ export class RpcClient {
     });
   }
 
-  #settle(id: number): Pending | undefined {
+  #takePending(id: number): Pending | undefined {
     const pending = this.#pending.get(id);
     if (pending === undefined) return undefined;
     this.#pending.delete(id);

@@ -39,7 +39,7 @@ export class ParseCache {
   add(version: Parsed): void {
     this.#ring.push(version);
     this.#bytes += version.textBytes;
-    while (this.#bytes > this.#bytesMax) this.#turn();
+    while (this.#bytes > this.#bytesMax) this.#evictOrRequeue();
     if (this.#head > 1024 && this.#head * 2 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#head);
       this.#head = 0;
@@ -55,7 +55,7 @@ export class ParseCache {
   }
 
   /** Checks the oldest version: evicts it, or moves it to the end of the queue. */
-  #turn(): void {
+  #evictOrRequeue(): void {
     const oldest = this.#ring[this.#head] as Parsed;
     this.#ring[this.#head++] = undefined;
     if (oldest.takeUsed()) {

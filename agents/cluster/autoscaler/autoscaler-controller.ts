@@ -74,13 +74,13 @@ class Autoscaler {
           this.#histories.delete(key);
           return { kind: 'done' };
         }
-        await this.#look(key, autoscaler);
+        await this.#evaluate(key, autoscaler);
         return { kind: 'again', afterMs: PERIOD_MS };
       },
     }).stopped;
   }
 
-  async #look(key: string, autoscaler: HorizontalPodAutoscaler): Promise<void> {
+  async #evaluate(key: string, autoscaler: HorizontalPodAutoscaler): Promise<void> {
     const { client, clock, events } = this.#context;
     const subject = { apiVersion: 'autoscaling/v2', kind: KIND, metadata: autoscaler.metadata };
     const { namespace = '' } = autoscaler.metadata;
@@ -107,7 +107,7 @@ class Autoscaler {
       wanted: scale.spec.replicas ?? 0,
       present: scale.status?.replicas ?? 0,
       pods,
-      figures: figuresOf(await this.#figures(), namespace),
+      figures: figuresOf(await this.#readUsage(), namespace),
       history: this.#histories.get(key) ?? NO_HISTORY,
       nowMs: clock.nowMs(),
     });
@@ -130,7 +130,7 @@ class Autoscaler {
     await this.#report(autoscaler, decision.status);
   }
 
-  #figures(): ReturnType<ClusterUsage> {
+  #readUsage(): ReturnType<ClusterUsage> {
     const nowMs = this.#context.clock.monotonicMs();
     if (this.#shared === undefined || nowMs - this.#shared.askedMs >= SHARED_MS) {
       this.#shared = { askedMs: nowMs, figures: this.#usage() };

@@ -68,8 +68,8 @@ export function bound(
   const stabilized = calm === wanted ? {} : { stabilized: stabilization(calm > wanted) };
   const added = (seconds: number) =>
     recent(changes, seconds * 1000).reduce((sum, { pods }) => sum + pods, 0);
-  const ceiling = Math.max(current, reach(up, current, added, 1));
-  const floor = Math.min(current, reach(down, current, added, -1));
+  const ceiling = Math.max(current, scaleLimit(up, current, added, 1));
+  const floor = Math.min(current, scaleLimit(down, current, added, -1));
   const { minReplicas = 1, maxReplicas } = spec;
   const replicas = Math.min(Math.max(calm, floor, minReplicas), ceiling, maxReplicas);
   const limited =
@@ -85,7 +85,7 @@ export function changed(history: History, pods: number, atMs: number): History {
 }
 
 /** How far the policies allow scaling from `current`, up (1) or down (-1). */
-function reach(
+function scaleLimit(
   { policies = [], selectPolicy = 'Max' }: HPAScalingRules,
   current: number,
   added: (seconds: number) => number,

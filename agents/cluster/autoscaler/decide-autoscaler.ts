@@ -44,7 +44,10 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
   const { minReplicas = 1, maxReplicas } = autoscaler.spec;
   if (wanted === 0 && minReplicas > 0) {
     const text = 'scaling is disabled since the replica count of the target is zero';
-    return settled(inputs, 0, [READABLE, news('ScalingActive', false, 'ScalingDisabled', text)]);
+    return mergeConditions(inputs, 0, [
+      READABLE,
+      news('ScalingActive', false, 'ScalingDisabled', text),
+    ]);
   }
   if (wanted > maxReplicas) {
     return resized(inputs, maxReplicas, 'Current number of replicas above Spec.MaxReplicas', [
@@ -74,7 +77,7 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
     const conditions = [READABLE, news('ScalingActive', false, first.reason, text)];
     const message = `invalid metrics (${failed.length} invalid out of ${metrics.length}), first error is: ${first.message}`;
     return {
-      ...settled(inputs, wanted, conditions, currentMetrics),
+      ...mergeConditions(inputs, wanted, conditions, currentMetrics),
       failure: { reason: 'FailedComputeMetricsReplicas', message },
     };
   }
@@ -95,7 +98,7 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
     news('ScalingLimited', bounded.limited !== undefined, limits.reason, limits.message),
   ];
   const next = { ...inputs, history: bounded.history };
-  if (bounded.replicas === wanted) return settled(next, wanted, conditions, currentMetrics);
+  if (bounded.replicas === wanted) return mergeConditions(next, wanted, conditions, currentMetrics);
   const reason =
     bounded.replicas > wanted ? `${most.metric} above target` : 'All metrics below target';
   return resized(next, bounded.replicas, reason, conditions, currentMetrics);
@@ -128,7 +131,7 @@ export function news(type: string, status: boolean, reason: string, message: str
 
 type CurrentMetrics = HorizontalPodAutoscalerStatus['currentMetrics'];
 
-function settled(
+function mergeConditions(
   { autoscaler, present, history, nowMs }: AutoscalerInputs,
   desiredReplicas: number,
   conditions: readonly News[],
@@ -157,7 +160,7 @@ function resized(
   const { wanted, nowMs, history } = inputs;
   const text = `the HPA controller was able to update the target scale to ${replicas}`;
   const told = [...conditions.slice(1), news('AbleToScale', true, 'SucceededRescale', text)];
-  const { status } = settled(inputs, replicas, told, currentMetrics);
+  const { status } = mergeConditions(inputs, replicas, told, currentMetrics);
   return {
     status: { ...status, lastScaleTime: isoSeconds(nowMs) },
     history: changed(history, replicas - wanted, nowMs),

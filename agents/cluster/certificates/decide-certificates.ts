@@ -47,7 +47,7 @@ export function approvingPermission(
 
 export type Phase = 'pending' | 'approved' | 'issued' | 'denied' | 'failed';
 
-/** What has become of a request. */
+/** The state of a request. */
 export function phaseOf({ status }: CertificateSigningRequest): Phase {
   const has = (type: string) => (status?.conditions ?? []).some((one) => one.type === type);
   if (has('Denied')) return 'denied';

@@ -40,7 +40,7 @@ export function controllerReference(
   };
 }
 
-/** What to do with one object that an owner may claim. */
+/** The action for one object that an owner may claim. */
 export type Claim = 'own' | 'adopt' | 'release' | 'ignore';
 
 /**

@@ -82,12 +82,12 @@ function candidates<T>(
 function selectorIndex({ metadata, spec }: Selecting): readonly string[] {
   if (spec.selector === undefined) return [];
   const { namespace = '' } = metadata;
-  const labels = distinctive(spec.selector.matchLabels ?? {});
+  const labels = distinctiveLabels(spec.selector.matchLabels ?? {});
   return [labels.length === 0 ? underNone(namespace) : under(namespace, labels)];
 }
 
 function plainSelectorIndex({ metadata, spec }: PlainSelecting): readonly string[] {
-  const labels = distinctive(spec.selector ?? {});
+  const labels = distinctiveLabels(spec.selector ?? {});
   return labels.length === 0 ? [] : [under(metadata.namespace ?? '', labels)];
 }
 
@@ -95,7 +95,7 @@ function plainSelectorIndex({ metadata, spec }: PlainSelecting): readonly string
  * The labels by which a selector is indexed, sorted: all of them, or one if the maximum of sets is
  * exceeded.
  */
-function distinctive(labels: Readonly<Record<string, string>>): readonly Label[] {
+function distinctiveLabels(labels: Readonly<Record<string, string>>): readonly Label[] {
   const sorted = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
   if (sorted.length < 2) return sorted;
   const keys = sorted.map(([key]) => key);

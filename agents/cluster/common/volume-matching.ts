@@ -36,7 +36,7 @@ export function findVolume(
     }
     const reserved = isReservedFor(volume, claim);
     if (volume.spec.claimRef !== undefined && !reserved) continue;
-    const { size, mode, access } = shortcomings(volume, claim);
+    const { size, mode, access } = findMismatches(volume, claim);
     if (size || mode || access) continue;
     const reachable = node === undefined || reaches(volume, node);
     if (reserved) return reachable ? volume : undefined;
@@ -55,7 +55,7 @@ export function whyMismatched(
   volume: PersistentVolume,
   claim: PersistentVolumeClaim,
 ): string | undefined {
-  const { size, mode, access } = shortcomings(volume, claim);
+  const { size, mode, access } = findMismatches(volume, claim);
   if (size) return 'requested PV is too small';
   if ((storageClassOf(volume) ?? '') !== (storageClassOf(claim) ?? '')) {
     return 'storageClassName does not match';
@@ -87,7 +87,7 @@ export function isDelayed(storageClass: StorageClass | undefined): boolean {
   return storageClass?.volumeBindingMode === 'WaitForFirstConsumer';
 }
 
-function shortcomings(volume: PersistentVolume, claim: PersistentVolumeClaim) {
+function findMismatches(volume: PersistentVolume, claim: PersistentVolumeClaim) {
   const modes = volume.spec.accessModes ?? [];
   return {
     size: compareQuantities(capacityOf(volume), requestedStorage(claim)) < 0,

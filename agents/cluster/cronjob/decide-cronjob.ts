@@ -27,8 +27,8 @@ export function decideCron(cronJob: CronJob, jobs: readonly Job[], nowMs: number
   const { spec } = cronJob;
   const active = jobs.filter((job) => endOf(job) === undefined && !isLeaving(job));
   const old = [
-    ...beyond(jobs, 'Complete', spec.successfulJobsHistoryLimit ?? 3),
-    ...beyond(jobs, 'Failed', spec.failedJobsHistoryLimit ?? 1),
+    ...jobsBeyondHistoryLimit(jobs, 'Complete', spec.successfulJobsHistoryLimit ?? 3),
+    ...jobsBeyondHistoryLimit(jobs, 'Failed', spec.failedJobsHistoryLimit ?? 1),
   ];
   const successes = jobs.flatMap(({ status }) => status?.completionTime ?? []);
   const lastSuccessfulTime = [...successes, cronJob.status?.lastSuccessfulTime ?? '']
@@ -89,7 +89,11 @@ function jobOf(cronJob: CronJob, scheduledMs: number): Job {
 }
 
 /** Finished Jobs with one outcome, oldest first, without the newest `limit`. */
-function beyond(jobs: readonly Job[], end: 'Complete' | 'Failed', limit: number): Job[] {
+function jobsBeyondHistoryLimit(
+  jobs: readonly Job[],
+  end: 'Complete' | 'Failed',
+  limit: number,
+): Job[] {
   const finished = jobs.filter((job) => endOf(job) === end && !isLeaving(job));
   const started = ({ metadata, status }: Job) =>
     status?.startTime ?? metadata.creationTimestamp ?? '';

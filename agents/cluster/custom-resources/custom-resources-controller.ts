@@ -47,7 +47,7 @@ export function createCustomResourcesController(deps: ControllerDeps) {
         reconcile: (name) => reconcile(context, name),
       });
       const unsubscribe = outlines.subscribe(({ key }) => {
-        for (const name of concerned(context, key.name)) reconciler.add(name);
+        for (const name of affectedDefinitions(context, key.name)) reconciler.add(name);
       });
       return reconciler.stopped.finally(unsubscribe);
     },
@@ -55,7 +55,7 @@ export function createCustomResourcesController(deps: ControllerDeps) {
 }
 
 /** The definition itself, and those of its group that wait for a name. */
-function concerned({ client }: ControllerContext, name: string): string[] {
+function affectedDefinitions({ client }: ControllerContext, name: string): string[] {
   // A definition is named `<plural>.<group>`: `crontabs.example.com`.
   const group = name.slice(name.indexOf('.') + 1);
   const waiting = client.definitionOutlines().byIndex(WAITING_INDEX, group);
@@ -86,7 +86,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
     return { kind: 'done' };
   }
   const marked = await markInProgress(context, definition);
-  if (!(await empty(context, marked))) return { kind: 'again', afterMs: RECHECK_MS };
+  if (!(await deleteInstances(context, marked))) return { kind: 'again', afterMs: RECHECK_MS };
   const left = finalizers.filter((one) => one !== CLEANUP_FINALIZER);
   const metadata = { ...marked.metadata, finalizers: left };
   try {
@@ -114,7 +114,10 @@ async function markInProgress(
 }
 
 /** Deletes every object; returns true if none was left. */
-async function empty({ client }: ControllerContext, definition: Definition): Promise<boolean> {
+async function deleteInstances(
+  { client }: ControllerContext,
+  definition: Definition,
+): Promise<boolean> {
   const { kind } = customKindOf(definition);
   // A definition that was never Established has no objects.
   if (!isTrue(definition.status?.conditions, 'Established')) return true;

@@ -174,7 +174,7 @@ function withSize(begun: Step, deployment: Deployment, current: ReplicaSet, size
   );
   const others = begun.actions.filter((action) => action !== pending);
   const basis = pending?.kind === 'update' ? pending.replicaSet : current;
-  const replicaSet = sized(deployment, basis, size);
+  const replicaSet = withReplicas(deployment, basis, size);
   return { ...begun, actions: [{ kind: 'update', replicaSet, before: current }, ...others] };
 }
 
@@ -253,7 +253,7 @@ function newRevision(deployment: Deployment, current: ReplicaSet): string | unde
 function resize(deployment: Deployment, sizes: Sizes): Action[] {
   const actions: Action[] = [];
   for (const [before, size] of sizes) {
-    const replicaSet = sized(deployment, before, size);
+    const replicaSet = withReplicas(deployment, before, size);
     const { annotations = {} } = before.metadata;
     const remembered = Object.entries(replicaSet.metadata.annotations ?? {}).every(
       ([key, value]) => annotations[key] === value,
@@ -264,7 +264,7 @@ function resize(deployment: Deployment, sizes: Sizes): Action[] {
   return actions;
 }
 
-function sized(deployment: Deployment, replicaSet: ReplicaSet, size: number): ReplicaSet {
+function withReplicas(deployment: Deployment, replicaSet: ReplicaSet, size: number): ReplicaSet {
   invariant(size >= 0, 'a ReplicaSet has no fewer than 0 pods', { size });
   const wanted = wantedReplicas(deployment);
   const present = replicaSet.metadata.annotations ?? {};

@@ -51,7 +51,7 @@ async function reconcile(client: Client, key: string): Promise<ReconcileResult> 
   for (const slice of wanted) {
     const known = present.find(({ metadata }) => metadata.name === slice.metadata.name);
     if (!known) await client.create('EndpointSlice', slice);
-    else if (!sameStatus(facts(known), facts(slice))) {
+    else if (!sameStatus(comparedFields(known), comparedFields(slice))) {
       const { labels = {}, ownerReferences = [] } = slice.metadata;
       const metadata = { ...known.metadata, labels, ownerReferences };
       await client.update('EndpointSlice', { ...slice, metadata });
@@ -64,7 +64,7 @@ async function reconcile(client: Client, key: string): Promise<ReconcileResult> 
   return { kind: 'done' };
 }
 
-function facts({ metadata, endpoints, ports }: EndpointSlice): unknown {
+function comparedFields({ metadata, endpoints, ports }: EndpointSlice): unknown {
   return [metadata.labels, metadata.ownerReferences, endpoints ?? [], ports ?? []];
 }
 

@@ -161,7 +161,7 @@ function fill(
   const staying = [...full, ...spare];
   const update = staying.flatMap(({ slice, kept }) => {
     const next = withEndpoints(service, slice, kept);
-    return facts(next) === facts(slice) ? [] : [next];
+    return comparedFields(next) === comparedFields(slice) ? [] : [next];
   });
   return {
     create: fresh.map((endpoints) => newSlice(service, family, group.ports, endpoints)),
@@ -229,6 +229,6 @@ function labelsOf(service: Service): Record<string, string> {
   };
 }
 
-function facts({ endpoints = [], metadata }: EndpointSlice): string {
+function comparedFields({ endpoints = [], metadata }: EndpointSlice): string {
   return canonicalJson([endpoints, metadata.labels ?? {}, metadata.ownerReferences ?? []]);
 }

@@ -29,7 +29,7 @@ export function createEphemeralVolumesController(deps: ControllerDeps) {
             kind: 'Pod',
             keys: keysOfPod,
             filter: ({ type }) => type === 'added',
-            mentions: ['ephemeral'],
+            prefilter: ['ephemeral'],
           },
           // Deletion of a conflicting claim, or of one that was deleted too early.
           {

@@ -163,7 +163,7 @@ function keyOf({ namespace, name }: Pick<BookEntry, 'namespace' | 'name'>): stri
  * The last occurrence of an Event, in milliseconds since the epoch: the newest of its timestamps.
  * Timestamps in the future do not count, or they would keep the Event for ever.
  */
-export function lastToldMs(event: Event, nowMs: number): number {
+export function lastOccurrenceMs(event: Event, nowMs: number): number {
   const { metadata, eventTime, firstTimestamp, lastTimestamp, series } = event;
   const times = [
     metadata.creationTimestamp,

@@ -15,7 +15,7 @@ import {
 } from '../common/controller.ts';
 import type { Event } from '../common/kinds.ts';
 import { deleteIfPresent } from '../common/writes.ts';
-import { type BookEntry, EventBook, lastToldMs } from './event-book.ts';
+import { type BookEntry, EventBook, lastOccurrenceMs } from './event-book.ts';
 
 export type EventTtlOptions = {
   /** How long an Event is kept after its last occurrence. Default 1 h. */
@@ -58,7 +58,7 @@ async function run(context: ControllerContext, options: EventTtlOptions): Promis
   const note = ({ type, object }: InformerEvent<Event>) => {
     const entry = entryOf(object);
     if (type === 'deleted') return book.remove(entry);
-    alarm.ringAt(book.put(entry, lastToldMs(object, clock.nowMs()) + ttlMs));
+    alarm.ringAt(book.put(entry, lastOccurrenceMs(object, clock.nowMs()) + ttlMs));
     if (book.overfull) alarm.ring();
   };
   const informer = client.informer('Event');

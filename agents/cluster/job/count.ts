@@ -105,7 +105,7 @@ function evaluateFailurePolicy({ spec }: Job, pod: Pod): Verdict {
   return { kind: 'Count' };
 }
 
-/** What matches in the pod, with upstream's message. */
+/** The part of the pod that matches, with upstream's message. */
 function matchOf({ onExitCodes, onPodConditions }: PodFailurePolicyRule, pod: Pod) {
   const { namespace = '', name } = pod.metadata;
   const subject = `pod ${namespace}/${name}`;

@@ -72,7 +72,7 @@ export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDec
     ...base,
     create: work.create,
     delete: work.delete,
-    status: ending && settled ? declared(status, nowMs) : status,
+    status: ending && settled ? withFinalCondition(status, nowMs) : status,
     againMs: due.length === 0 ? undefined : Math.min(...due),
   };
 }
@@ -105,7 +105,7 @@ function conditionsOf(job: Job, count: Count, now: Now): JobCondition[] {
 }
 
 /** The status of a finished Job: adds the final condition beside the decided outcome. */
-function declared(status: JobStatus, nowMs: number): JobStatus {
+function withFinalCondition(status: JobStatus, nowMs: number): JobStatus {
   const decision = status.conditions?.find(({ type }) => ENDINGS.has(type));
   if (decision === undefined) return status;
   const at = isoSeconds(nowMs);

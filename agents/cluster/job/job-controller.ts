@@ -39,7 +39,7 @@ export function createJobController(deps: ControllerDeps) {
 class JobController implements PodOwnersWork<Job> {
   /** Existing pods as well: their Job may have been deleted. */
   readonly watches: readonly ReconcilerWatch[] = [
-    { kind: 'Pod', keys: trackedKeys, mentions: [TRACKING] },
+    { kind: 'Pod', keys: trackedKeys, prefilter: [TRACKING] },
   ];
   readonly #context: ControllerContext;
   readonly #keeper: PodKeeper;

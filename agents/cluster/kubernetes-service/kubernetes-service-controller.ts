@@ -49,7 +49,8 @@ export function createKubernetesServiceController(
             kind: 'Node',
             keys: () => ['all'],
             filter: (event) =>
-              event.type !== 'modified' || reach(event.object) !== reach(event.previous),
+              event.type !== 'modified' ||
+              endpointFields(event.object) !== endpointFields(event.previous),
           },
           { kind: 'Service', keys: isKey },
           { kind: 'Endpoints', keys: isKey },
@@ -111,7 +112,7 @@ async function writeSlice(
   }
 }
 
-function reach(node: Node): string {
+function endpointFields(node: Node): string {
   const ready = node.status?.conditions?.find((condition) => condition.type === 'Ready')?.status;
   return JSON.stringify([ready, node.status?.addresses]);
 }

@@ -28,38 +28,38 @@ export function decideConditions(
   const left = report.remaining.filter(({ objects }) => objects.length > 0);
   const finalizers = countFinalizers(left);
   const news = [
-    fact('NamespaceDeletionDiscoveryFailure', false, {
+    buildCondition('NamespaceDeletionDiscoveryFailure', false, {
       reason: 'ResourcesDiscovered',
       message: 'All resources successfully discovered',
     }),
-    fact('NamespaceDeletionGroupVersionParsingFailure', false, {
+    buildCondition('NamespaceDeletionGroupVersionParsingFailure', false, {
       reason: 'ParsedGroupVersions',
       message: 'All legacy kube types successfully parsed',
     }),
     report.failures.length === 0
-      ? fact('NamespaceDeletionContentFailure', false, {
+      ? buildCondition('NamespaceDeletionContentFailure', false, {
           reason: 'ContentDeleted',
           message: 'All content successfully deleted, may be waiting on finalization',
         })
-      : fact('NamespaceDeletionContentFailure', true, {
+      : buildCondition('NamespaceDeletionContentFailure', true, {
           reason: 'ContentDeletionFailed',
           message: `Failed to delete all resource types, ${report.failures.length} remaining: ${report.failures.join(', ')}`,
         }),
     left.length === 0
-      ? fact('NamespaceContentRemaining', false, {
+      ? buildCondition('NamespaceContentRemaining', false, {
           reason: 'ContentRemoved',
           message: 'All content successfully removed',
         })
-      : fact('NamespaceContentRemaining', true, {
+      : buildCondition('NamespaceContentRemaining', true, {
           reason: 'SomeResourcesRemain',
           message: `Some resources are remaining: ${describe(left)}`,
         }),
     finalizers.size === 0
-      ? fact('NamespaceFinalizersRemaining', false, {
+      ? buildCondition('NamespaceFinalizersRemaining', false, {
           reason: 'ContentHasNoFinalizers',
           message: 'All content-preserving finalizers finished',
         })
-      : fact('NamespaceFinalizersRemaining', true, {
+      : buildCondition('NamespaceFinalizersRemaining', true, {
           reason: 'SomeFinalizersRemain',
           message: `Some content in the namespace has finalizers remaining: ${[...finalizers]
             .map(([name, count]) => `${name} in ${count} resource instances`)
@@ -74,7 +74,7 @@ export function isEmpty({ remaining }: EmptyingReport): boolean {
   return remaining.every(({ objects }) => objects.length === 0);
 }
 
-function fact(
+function buildCondition(
   type: string,
   holds: boolean,
   said: { readonly reason: string; readonly message: string },

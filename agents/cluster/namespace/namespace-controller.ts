@@ -72,7 +72,7 @@ function watchDeletions(
     if (type !== 'deleted') return;
     const name = key.namespace ?? '';
     const dying = namespaces.get({ name })?.metadata.deletionTimestamp !== undefined;
-    if (dying) look(name);
+    if (dying) countRemaining(name);
   };
   return metadataInformer(client, kind).subscribe(listener, undefined, { changesOnly: true });
 }
@@ -134,12 +134,15 @@ async function empty(
   const pods = kinds.filter(({ kind }) => kind === 'Pod');
   const others = kinds.filter(({ kind }) => kind !== 'Pod');
   for (const kind of pods) failures.push(...(await sweep(context, kind, namespace)));
-  const podsLeft = await look(context, pods, namespace);
+  const podsLeft = await countRemaining(context, pods, namespace);
   if (podsLeft.some(({ objects }) => objects.length > 0)) {
-    return { remaining: [...podsLeft, ...(await look(context, others, namespace))], failures };
+    return {
+      remaining: [...podsLeft, ...(await countRemaining(context, others, namespace))],
+      failures,
+    };
   }
   for (const kind of others) failures.push(...(await sweep(context, kind, namespace)));
-  return { remaining: await look(context, kinds, namespace), failures };
+  return { remaining: await countRemaining(context, kinds, namespace), failures };
 }
 
 /** Deletes every object of a kind; returns the errors. */
@@ -172,7 +175,7 @@ async function sweep(
 }
 
 /** Counts through the API, not a cache: the namespace is removed on the result. */
-async function look(
+async function countRemaining(
   { client }: ControllerContext,
   kinds: readonly SweptKind[],
   namespace: string,

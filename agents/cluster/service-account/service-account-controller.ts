@@ -42,7 +42,7 @@ export function createServiceAccountController(
           },
           {
             kind: 'ConfigMap',
-            mentions: [ROOT_CA],
+            prefilter: [ROOT_CA],
             keys: ({ metadata }) => (metadata.name === ROOT_CA ? [metadata.namespace ?? ''] : []),
           },
         ],

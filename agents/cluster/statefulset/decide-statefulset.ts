@@ -87,13 +87,13 @@ export function describeSet(inputs: StatefulInputs): {
     ...(conditions === undefined ? {} : { conditions }),
     observedGeneration: set.metadata.generation ?? 0,
     replicas: present.length,
-    ...counted('readyReplicas', ready),
+    ...omitIfZero('readyReplicas', ready),
     availableReplicas: waits.filter((ms) => ms === 0).length,
-    ...counted(
+    ...omitIfZero(
       'currentReplicas',
       staying.filter((pod) => revisionOf(pod) === currentRevision).length,
     ),
-    ...counted('updatedReplicas', updated),
+    ...omitIfZero('updatedReplicas', updated),
     currentRevision,
     updateRevision: update,
   };
@@ -177,6 +177,6 @@ function revisionOf({ metadata }: Pod): string | undefined {
 }
 
 /** Omits zero counts, as upstream's encoding does. */
-function counted<K extends string>(field: K, count: number): { [key in K]?: number } {
+function omitIfZero<K extends string>(field: K, count: number): { [key in K]?: number } {
   return count > 0 ? ({ [field]: count } as { [key in K]?: number }) : {};
 }

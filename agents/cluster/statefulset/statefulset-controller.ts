@@ -141,7 +141,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
       await client.updateStatus('StatefulSet', { ...set, status });
     }
     if (failure) throw failure.error;
-    await this.#tidy(set, inputs());
+    await this.#syncRevisionsAndClaims(set, inputs());
     const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];
     return waits.length === 0
       ? { kind: 'done' }
@@ -149,7 +149,10 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
   }
 
   /** Deletes old revisions, and reconciles the claims. */
-  async #tidy(set: StatefulSet, { pods, current, update }: StatefulInputs): Promise<void> {
+  async #syncRevisionsAndClaims(
+    set: StatefulSet,
+    { pods, current, update }: StatefulInputs,
+  ): Promise<void> {
     const { client } = this.#context;
     const revisions = pods.map(({ metadata }) => metadata.labels?.[REVISION_LABEL] ?? '');
     const used = new Set([current, update, ...revisions]);

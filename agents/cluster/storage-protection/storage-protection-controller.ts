@@ -53,13 +53,13 @@ export function createStorageProtectionController(deps: ControllerDeps) {
         {
           kind: 'PersistentVolumeClaim',
           keys: (claim) => classKeys(attributesClassesOf(claim)),
-          mentions: CLASS_FIELDS,
+          prefilter: CLASS_FIELDS,
         },
         {
           kind: 'PersistentVolume',
           keys: ({ spec }) =>
             classKeys(spec.volumeAttributesClassName ? [spec.volumeAttributesClassName] : []),
-          mentions: CLASS_FIELDS,
+          prefilter: CLASS_FIELDS,
         },
       ],
       reconcile: (key) => reconcile(context.client, key),

@@ -46,7 +46,7 @@ export function createTokenSecretsController(deps: ControllerDeps, options: Toke
         watches: [
           {
             kind: 'Secret',
-            mentions: [ACCOUNT_TOKEN, BOOTSTRAP_TOKEN],
+            prefilter: [ACCOUNT_TOKEN, BOOTSTRAP_TOKEN],
             keys: (secret) => (isToken(secret) ? [keyOf(secret)] : []),
           },
           {

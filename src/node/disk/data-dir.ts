@@ -254,7 +254,7 @@ export async function readClusterFile(path: string): Promise<ClusterFile | undef
     throw error;
   }
   try {
-    return checked(JSON.parse(content));
+    return validateClusterFile(JSON.parse(content));
   } catch (cause) {
     throw new SkeinError(
       'data-damaged',
@@ -276,7 +276,7 @@ const TEXTS = [
 ] as const;
 
 /** Validates the file. Throws an Error that names the first missing field. */
-function checked(value: unknown): ClusterFile {
+function validateClusterFile(value: unknown): ClusterFile {
   const file = (value ?? {}) as Partial<Record<keyof ClusterFile, unknown>>;
   const lacking = TEXTS.find((name) => typeof file[name] !== 'string' || file[name] === '');
   if (lacking !== undefined) throw new Error(`it lacks ${lacking}`);

@@ -49,7 +49,7 @@ export class FreeSpace implements WriteGate {
 
   /** Checks once, and then regularly until `stop`. */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#measure();
   }
 
   stop(): void {
@@ -86,20 +86,20 @@ export class FreeSpace implements WriteGate {
       : new SkeinError('store-full', problem, { retryable: true });
   }
 
-  async #look(): Promise<void> {
+  async #measure(): Promise<void> {
     const { clock, log, freeBytes = askKernel } = this.#components;
     try {
       this.#freeBytes = await freeBytes(this.#options.directory);
-      this.#tell();
+      this.#report();
     } catch (error) {
       // Without a result writes are not refused; the log reports its own errors.
       log.debug({ error: messageOf(error) }, 'free disk space could not be read');
     }
     if (this.#stopped) return;
-    this.#timer = clock.after(INTERVAL_MS, () => void this.#look());
+    this.#timer = clock.after(INTERVAL_MS, () => void this.#measure());
   }
 
-  #tell(): void {
+  #report(): void {
     const { clock, log } = this.#components;
     const problem = this.problem();
     const nowMs = clock.monotonicMs();

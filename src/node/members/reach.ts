@@ -57,7 +57,7 @@ export class ReachTracker {
       return;
     }
     if (link.connected === connected) return;
-    this.#judge(link, nowMs);
+    this.#evaluate(link, nowMs);
     if (!connected) {
       const heldMs = nowMs - link.sinceMs;
       if (heldMs >= TRIALS_TO_FORGET * link.trialMs) link.trialMs = this.#limits.trialMs;
@@ -74,13 +74,13 @@ export class ReachTracker {
 
   /** Returns the members that are unreachable now. */
   lost(nowMs: number): readonly PeerId[] {
-    return [...this.#links].flatMap(([peer, link]) => (this.#judge(link, nowMs) ? [peer] : []));
+    return [...this.#links].flatMap(([peer, link]) => (this.#evaluate(link, nowMs) ? [peer] : []));
   }
 
   /** Returns when the result may change without a change of a link; undefined if it cannot. */
   nextMs(nowMs: number): number | undefined {
     const due = [...this.#links.values()].flatMap((link) => {
-      this.#judge(link, nowMs);
+      this.#evaluate(link, nowMs);
       if (link.brokenMs === undefined) return [];
       if (link.connected) return [link.sinceMs + link.trialMs];
       return link.lost ? [] : [link.brokenMs + this.#limits.lostMs];
@@ -88,7 +88,7 @@ export class ReachTracker {
     return due.length === 0 ? undefined : Math.min(...due);
   }
 
-  #judge(link: Link, nowMs: number): boolean {
+  #evaluate(link: Link, nowMs: number): boolean {
     const { brokenMs, connected, sinceMs, trialMs } = link;
     if (brokenMs === undefined) return false;
     if (connected && nowMs - sinceMs >= trialMs) {

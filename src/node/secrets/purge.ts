@@ -30,7 +30,7 @@ const RETRY = { initialMs: 250, maxMs: 30_000 };
 /** Deletes data older than the current sealing record. */
 export class Purge {
   readonly #components: PurgeComponents;
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
   readonly #unfollow: () => void;
   #running: Promise<void> | undefined;
   /** Something changed that the current run may have missed. */
@@ -56,14 +56,14 @@ export class Purge {
   }
 
   async stop(): Promise<void> {
-    this.#ending.abort();
+    this.#shutdown.abort();
     this.#unfollow();
     await this.#running;
   }
 
   #wake(): void {
     this.#again = this.#running !== undefined;
-    if (this.#again || this.#ending.signal.aborted) return;
+    if (this.#again || this.#shutdown.signal.aborted) return;
     this.#running = this.#run().finally(() => {
       this.#running = undefined;
       if (this.#again) this.#wake();
@@ -72,7 +72,7 @@ export class Purge {
 
   async #run(): Promise<void> {
     const { consensus, sealing, clock, random, log } = this.#components;
-    const { signal } = this.#ending;
+    const { signal } = this.#shutdown;
     try {
       for (let attempt = 0; !signal.aborted; attempt++) {
         const left = await this.left();

@@ -62,7 +62,7 @@ const TAKE_OVER_RETRY = { initialMs: 500, maxMs: 10_000 };
 export class SecretsAtRest {
   readonly #components: SecretsComponents;
   readonly #purge: Purge;
-  readonly #ending = new AbortController();
+  readonly #shutdown = new AbortController();
   readonly #unfollow: () => void;
   #leading = false;
   #retry: Timer | undefined;
@@ -109,7 +109,7 @@ export class SecretsAtRest {
       throw new SkeinError('config-invalid', 'nothing is encrypted: skein secrets enable');
     }
     if (action === 'disable' && !on) return;
-    const wanted = checked(kinds ?? (current?.key ? current.kinds : DEFAULT_KINDS));
+    const wanted = validateKinds(kinds ?? (current?.key ? current.kinds : DEFAULT_KINDS));
     if (action === 'enable' && on && String(wanted) === String(current?.kinds)) return;
     this.#requireAbleMembers();
     const key = action === 'disable' ? undefined : clusterKey;
@@ -119,7 +119,7 @@ export class SecretsAtRest {
   }
 
   async stop(): Promise<void> {
-    this.#ending.abort();
+    this.#shutdown.abort();
     this.#leading = false;
     this.#retry?.cancel();
     this.#unfollow();
@@ -174,7 +174,7 @@ export class SecretsAtRest {
   async #ask(peer: string): Promise<Progress> {
     const { mesh } = this.#components;
     if (peer === mesh.self) return this.#progress();
-    const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#ending.signal };
+    const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
     const answer = await mesh.request(peer, SECRETS_METHOD, {}, options);
     const { record, left } = (answer ?? {}) as Partial<Record<string, unknown>>;
     return {
@@ -217,7 +217,7 @@ export class SecretsAtRest {
   }
 }
 
-function checked(kinds: readonly string[]): readonly string[] {
+function validateKinds(kinds: readonly string[]): readonly string[] {
   try {
     return checkKinds(kinds);
   } catch (cause) {

@@ -23,7 +23,7 @@ export type ConfigSources = {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Keys of the YAML file, and its path for messages. */
   readonly file?: { readonly path: string; readonly values: Readonly<Record<string, unknown>> };
-  /** What was settled when the node joined: it goes before defaults, which may have changed since. */
+  /** Values recorded when the node joined: they override defaults, which may have changed since. */
   readonly settled?: { readonly nodeName: string };
 };
 

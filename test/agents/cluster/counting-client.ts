@@ -17,7 +17,7 @@ export function countingClient(inner: Client): Counted {
   let looked = 0;
   let asked = 0;
   let read = 0;
-  // Whoever is one cache for the agents is one here.
+  // An informer that controllers share stays shared here.
   const counted = new WeakMap<object, unknown>();
   const countReads = <T>(event: InformerEvent<T>): InformerEvent<T> =>
     new Proxy(event, {
@@ -41,9 +41,9 @@ export function countingClient(inner: Client): Counted {
     list: (namespace) => countAll(informer.list(namespace)),
     byIndex: (index, value) => countAll(informer.byIndex(index, value)),
     countByIndex: (index, value) => informer.countByIndex(index, value),
-    addIndex: (index, extract, mentions) => informer.addIndex(index, extract, mentions),
-    subscribe: (listener, mentions, options) =>
-      informer.subscribe((event) => listener(countReads(event)), mentions, options),
+    addIndex: (index, extract, prefilter) => informer.addIndex(index, extract, prefilter),
+    subscribe: (listener, prefilter, options) =>
+      informer.subscribe((event) => listener(countReads(event)), prefilter, options),
   });
   const wrap = (client: Client): Client => ({
     get: (kind, key, options) => client.get(kind, key, options),

@@ -17,7 +17,7 @@ const GROWTH_MAX = 1.3;
 
 type Case = {
   readonly agents: readonly string[];
-  /** What the agents make, one for each. */
+  /** The objects that the controllers create, one for each. */
   readonly makes: KindName;
   readonly make: (name: string) => readonly KubeObject[];
 };

@@ -88,7 +88,7 @@ function runPods(client: LocalClient): () => void {
     const { metadata, spec, status } = object;
     if (type === 'deleted' || !spec.nodeName) return;
     const goes = metadata.deletionTimestamp !== undefined;
-    // Whatever changed meanwhile comes back as another event.
+    // A concurrent change comes back as another event.
     if (goes && metadata.deletionGracePeriodSeconds !== 0) void remove(object).catch(() => {});
     else if (!goes && status?.phase === 'Pending') void report(object).catch(() => {});
   });

@@ -4,7 +4,7 @@ import type { Event } from '../../../../agents/cluster/common/kinds.ts';
 import {
   type BookEntry,
   EventBook,
-  lastToldMs,
+  lastOccurrenceMs,
 } from '../../../../agents/cluster/event-ttl/event-book.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { TestCluster } from '../support.ts';
@@ -25,7 +25,9 @@ const names = (entries: readonly BookEntry[]) => entries.map(({ name }) => name)
 t.test('event ttl: the newest timestamp counts, except for those in the future', async (t) => {
   const at = (more: Partial<Event>, creationTimestamp = '2026-01-01T10:00:00Z') => {
     const { metadata, ...rest } = event('e', more);
-    return new Date(lastToldMs({ metadata: { ...metadata, creationTimestamp }, ...rest }, NOW))
+    return new Date(
+      lastOccurrenceMs({ metadata: { ...metadata, creationTimestamp }, ...rest }, NOW),
+    )
       .toISOString()
       .slice(11, 19);
   };

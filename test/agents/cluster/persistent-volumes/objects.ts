@@ -74,7 +74,7 @@ export function claim(name: string, options: ClaimOptions = {}): PersistentVolum
   };
 }
 
-/** What a volume says of the claim that has it; without a uid it is only reserved. */
+/** The claimRef of a volume; without a uid it is only reserved. */
 export function referenceTo(
   name: string,
   uid?: string,
