@@ -301,4 +301,3 @@ class FrameReader {
     return Buffer.from(whole.buffer, whole.byteOffset, length);
   }
 }
-

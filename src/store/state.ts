@@ -111,7 +111,7 @@ export class StoreState implements StateMachine, StoreReader {
   }
 
   /**
-   * Returns a text that is equal on every replica that has applied the same entries; see digest.ts.
+   * Returns a text that is equal on every replica that has applied the same entries; see compare.ts.
    */
   digest(): string {
     return digestOf(this.#image());

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { isAlreadyExists, isConflict, isFenced, isNotFound } from '../../src/client/errors.ts';
+import { isAlreadyExists, isConflict, isNotFound } from '../../src/client/errors.ts';
 import { configMap, pod, setUp } from './harness.ts';
 
 const key = { namespace: 'default', name: 'a' };

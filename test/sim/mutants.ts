@@ -400,7 +400,7 @@ export const mutants: readonly Mutant[] = [
     'return core.term > 0;',
   ]),
   core('a leadership transfer never times out', [
-    'tick.ts',
+    'step.ts',
     "abortTransfer(core, 'it took an election timeout');",
     '',
   ]),

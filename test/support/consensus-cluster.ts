@@ -3,8 +3,11 @@
  * survive them. Time is real; tests wait for conditions.
  */
 
-import { type ConsensusComponents, createConsensus } from '../../src/consensus/consensus.ts';
-import type { ConsensusOptions } from '../../src/consensus/consensus-options.ts';
+import { createConsensus } from '../../src/consensus/consensus.ts';
+import type {
+  ConsensusComponents,
+  ConsensusOptions,
+} from '../../src/consensus/consensus-options.ts';
 import { relayConsensus } from '../../src/consensus/relay/consensus-relay.ts';
 import { MachineRelay } from '../../src/consensus/relay/machine-relay.ts';
 import { startRelayedConsensus } from '../../src/consensus/relay/relayed-consensus.ts';

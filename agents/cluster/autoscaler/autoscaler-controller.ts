@@ -12,8 +12,8 @@ import { sameStatus } from '../common/writes.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
 import {
   type AutoscalerDecision,
+  conditionUpdate,
   decideSize,
-  news,
   updateConditions,
 } from './decide-autoscaler.ts';
 import type { PodFigures } from './measure.ts';
@@ -92,14 +92,20 @@ class Autoscaler {
       const text = messageOf(error);
       events.event(subject, 'Warning', 'FailedGetScale', text);
       const message = `the HPA controller was unable to get the target's current scale: ${text}`;
-      await this.#fail(autoscaler, news('AbleToScale', false, 'FailedGetScale', message));
+      await this.#fail(
+        autoscaler,
+        conditionUpdate('AbleToScale', false, 'FailedGetScale', message),
+      );
       return;
     }
     const pods = podsOf(client, namespace, scale.status?.selector);
     if (pods === undefined) {
       const message = "the HPA target's scale is missing a selector";
       events.event(subject, 'Warning', 'SelectorRequired', message);
-      await this.#fail(autoscaler, news('ScalingActive', false, 'InvalidSelector', message));
+      await this.#fail(
+        autoscaler,
+        conditionUpdate('ScalingActive', false, 'InvalidSelector', message),
+      );
       return;
     }
     const decision = decideSize({
@@ -121,7 +127,10 @@ class Autoscaler {
         const text = messageOf(error);
         events.event(subject, 'Warning', 'FailedRescale', `${size}; error: ${text}`);
         const message = `the HPA controller was unable to update the target scale: ${text}`;
-        await this.#fail(autoscaler, news('AbleToScale', false, 'FailedUpdateScale', message));
+        await this.#fail(
+          autoscaler,
+          conditionUpdate('AbleToScale', false, 'FailedUpdateScale', message),
+        );
         return;
       }
       events.event(subject, 'Normal', 'SuccessfulRescale', size);
@@ -138,7 +147,10 @@ class Autoscaler {
     return this.#shared.figures;
   }
 
-  async #fail(autoscaler: HorizontalPodAutoscaler, change: ReturnType<typeof news>): Promise<void> {
+  async #fail(
+    autoscaler: HorizontalPodAutoscaler,
+    change: ReturnType<typeof conditionUpdate>,
+  ): Promise<void> {
     const { status = { desiredReplicas: 0 } } = autoscaler;
     const conditions = updateConditions(
       status.conditions ?? [],

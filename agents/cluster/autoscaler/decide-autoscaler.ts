@@ -29,9 +29,9 @@ export type AutoscalerDecision = {
   readonly failure?: { readonly reason: string; readonly message: string };
 };
 
-type News = Omit<HorizontalPodAutoscalerCondition, 'lastTransitionTime'>;
+type ConditionUpdate = Omit<HorizontalPodAutoscalerCondition, 'lastTransitionTime'>;
 
-const READABLE = news(
+const READABLE = conditionUpdate(
   'AbleToScale',
   true,
   'SucceededGetScale',
@@ -44,18 +44,18 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
   const { minReplicas = 1, maxReplicas } = autoscaler.spec;
   if (wanted === 0 && minReplicas > 0) {
     const text = 'scaling is disabled since the replica count of the target is zero';
-    return mergeConditions(inputs, 0, [
+    return decideStatus(inputs, 0, [
       READABLE,
-      news('ScalingActive', false, 'ScalingDisabled', text),
+      conditionUpdate('ScalingActive', false, 'ScalingDisabled', text),
     ]);
   }
   if (wanted > maxReplicas) {
-    return resized(inputs, maxReplicas, 'Current number of replicas above Spec.MaxReplicas', [
+    return decideRescale(inputs, maxReplicas, 'Current number of replicas above Spec.MaxReplicas', [
       READABLE,
     ]);
   }
   if (wanted < minReplicas) {
-    return resized(inputs, minReplicas, 'Current number of replicas below Spec.MinReplicas', [
+    return decideRescale(inputs, minReplicas, 'Current number of replicas below Spec.MinReplicas', [
       READABLE,
     ]);
   }
@@ -74,10 +74,10 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
   // pods.
   if (first !== undefined && (valid.length === 0 || most.replicas < wanted)) {
     const text = `the HPA was unable to compute the replica count: ${first.message}`;
-    const conditions = [READABLE, news('ScalingActive', false, first.reason, text)];
+    const conditions = [READABLE, conditionUpdate('ScalingActive', false, first.reason, text)];
     const message = `invalid metrics (${failed.length} invalid out of ${metrics.length}), first error is: ${first.message}`;
     return {
-      ...mergeConditions(inputs, wanted, conditions, currentMetrics),
+      ...decideStatus(inputs, wanted, conditions, currentMetrics),
       failure: { reason: 'FailedComputeMetricsReplicas', message },
     };
   }
@@ -93,15 +93,15 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
   const limits = bounded.limited ?? within;
   const active = `the HPA was able to successfully calculate a replica count from ${most.metric}`;
   const conditions = [
-    news('AbleToScale', true, able.reason, able.message),
-    news('ScalingActive', true, 'ValidMetricFound', active),
-    news('ScalingLimited', bounded.limited !== undefined, limits.reason, limits.message),
+    conditionUpdate('AbleToScale', true, able.reason, able.message),
+    conditionUpdate('ScalingActive', true, 'ValidMetricFound', active),
+    conditionUpdate('ScalingLimited', bounded.limited !== undefined, limits.reason, limits.message),
   ];
   const next = { ...inputs, history: bounded.history };
-  if (bounded.replicas === wanted) return mergeConditions(next, wanted, conditions, currentMetrics);
+  if (bounded.replicas === wanted) return decideStatus(next, wanted, conditions, currentMetrics);
   const reason =
     bounded.replicas > wanted ? `${most.metric} above target` : 'All metrics below target';
-  return resized(next, bounded.replicas, reason, conditions, currentMetrics);
+  return decideRescale(next, bounded.replicas, reason, conditions, currentMetrics);
 }
 
 const NOTHING = { replicas: 0, metric: '' };
@@ -112,29 +112,34 @@ const NOTHING = { replicas: 0, metric: '' };
  */
 export function updateConditions(
   before: readonly HorizontalPodAutoscalerCondition[],
-  changes: readonly News[],
+  changes: readonly ConditionUpdate[],
   nowMs: number,
 ): HorizontalPodAutoscalerCondition[] {
   const kept = before.filter(({ type }) => !changes.some((one) => one.type === type));
-  const told = changes.map((change) => {
+  const updates = changes.map((change) => {
     const former = before.find(({ type }) => type === change.type);
     const same = former?.status === change.status && former.lastTransitionTime;
     return { ...change, lastTransitionTime: same || isoSeconds(nowMs) };
   });
-  return [...told, ...kept];
+  return [...updates, ...kept];
 }
 
 /** A condition without its time. */
-export function news(type: string, status: boolean, reason: string, message: string): News {
+export function conditionUpdate(
+  type: string,
+  status: boolean,
+  reason: string,
+  message: string,
+): ConditionUpdate {
   return { type, status: status ? 'True' : 'False', reason, message };
 }
 
 type CurrentMetrics = HorizontalPodAutoscalerStatus['currentMetrics'];
 
-function mergeConditions(
+function decideStatus(
   { autoscaler, present, history, nowMs }: AutoscalerInputs,
   desiredReplicas: number,
-  conditions: readonly News[],
+  conditions: readonly ConditionUpdate[],
   currentMetrics: CurrentMetrics = autoscaler.status?.currentMetrics,
 ): AutoscalerDecision {
   const { lastScaleTime, conditions: before = [] } = autoscaler.status ?? {};
@@ -150,17 +155,20 @@ function mergeConditions(
   return { status, history };
 }
 
-function resized(
+function decideRescale(
   inputs: AutoscalerInputs,
   replicas: number,
   reason: string,
-  conditions: readonly News[],
+  conditions: readonly ConditionUpdate[],
   currentMetrics?: CurrentMetrics,
 ): AutoscalerDecision {
   const { wanted, nowMs, history } = inputs;
   const text = `the HPA controller was able to update the target scale to ${replicas}`;
-  const told = [...conditions.slice(1), news('AbleToScale', true, 'SucceededRescale', text)];
-  const { status } = mergeConditions(inputs, replicas, told, currentMetrics);
+  const updates = [
+    ...conditions.slice(1),
+    conditionUpdate('AbleToScale', true, 'SucceededRescale', text),
+  ];
+  const { status } = decideStatus(inputs, replicas, updates, currentMetrics);
   return {
     status: { ...status, lastScaleTime: isoSeconds(nowMs) },
     history: changed(history, replicas - wanted, nowMs),

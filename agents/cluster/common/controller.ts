@@ -33,7 +33,7 @@ export type ControllerOptions = {
   readonly name: string;
   /** source.component of its events: `deployment-controller`. */
   readonly component: string;
-  /** The identity that determines its permissions (accounts.ts). Default: the component. */
+  /** The identity that determines its permissions (see identityOf). Default: the component. */
   readonly account?: string;
 };
 

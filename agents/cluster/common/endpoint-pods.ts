@@ -33,7 +33,7 @@ export function isHeadless(service: Service): boolean {
 }
 
 /** True when `service` selects `pod`. */
-export function selects(service: Service, pod: Pod): boolean {
+function selects(service: Service, pod: Pod): boolean {
   return isManaged(service) && matchesLabels(service.spec.selector ?? {}, pod.metadata.labels);
 }
 
@@ -81,7 +81,7 @@ export function targetRefOf(pod: Pod) {
 }
 
 /** The fields of a pod that endpoints depend on: other changes are ignored. */
-export function endpointFacts(pod: Pod): string {
+function endpointFacts(pod: Pod): string {
   return JSON.stringify([
     pod.metadata.uid,
     pod.metadata.labels,

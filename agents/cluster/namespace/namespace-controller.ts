@@ -64,7 +64,7 @@ export function createNamespaceController(deps: ControllerDeps, options: Namespa
 function watchDeletions(
   { client }: ControllerContext,
   { kind, namespaced }: SweptKind,
-  look: (namespace: string) => void,
+  requeue: (namespace: string) => void,
 ): () => void {
   if (!namespaced) return () => undefined;
   const namespaces = client.informer('Namespace');
@@ -72,7 +72,7 @@ function watchDeletions(
     if (type !== 'deleted') return;
     const name = key.namespace ?? '';
     const dying = namespaces.get({ name })?.metadata.deletionTimestamp !== undefined;
-    if (dying) countRemaining(name);
+    if (dying) requeue(name);
   };
   return metadataInformer(client, kind).subscribe(listener, undefined, { changesOnly: true });
 }

@@ -1,7 +1,7 @@
 /**
  * The roles of upstream's controllers, each bound to the service account of that name in
- * kube-system. This cluster's controllers use these accounts (accounts.ts) and are limited to their
- * permissions; further ones are in own-roles.ts.
+ * kube-system. This cluster's controllers use these accounts (controller.ts) and are limited to their
+ * permissions; further ones are in OWN_ROLES.
  */
 
 const EVENTS = 'create,patch,update core,events.k8s.io events';
@@ -249,7 +249,6 @@ export const NAMESPACED_ROLES: readonly NamespacedRole[] = [
     subjects: ['kube-system/bootstrap-signer'],
   },
 ];
-
 
 /** Checks a pod that is missing in the cache before replacing it. */
 const ASKS_FOR_PODS = 'get core pods';

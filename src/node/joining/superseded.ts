@@ -6,7 +6,6 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import { internalKey } from '../../store/keys.ts';
-import type { StoreReader } from '../../store/types.ts';
 
 const AREA = 'superseded';
 export const SUPERSEDED_PREFIX = `/skein/${AREA}/`;

@@ -17,7 +17,6 @@ const INTERNAL = /^(docker|br-|veth|skein|cni|virbr|flannel)/;
 /** The address of a machine without a network: other machines cannot reach it. */
 export const NO_ADDRESS = '127.0.0.1';
 
-
 type AddressWatchComponents = {
   readonly clock: Clock;
   /** Default: the machine's interfaces. */

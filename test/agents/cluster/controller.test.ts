@@ -4,7 +4,6 @@ import {
   CLUSTER_FENCE,
   controller,
 } from '../../../agents/cluster/common/controller.ts';
-import { isFenced } from '../../../src/client/errors.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { TestCluster } from './support.ts';
