@@ -198,8 +198,8 @@ function handleHeartbeatResponse(
 }
 
 /**
- * Ticks: election timeouts of followers and candidates, heartbeats and check-quorum of the leader.
- * Advances the clock by one tick.
+ * Advances the clock by one tick: election timeouts of followers and candidates, heartbeats and
+ * check-quorum of the leader.
  */
 export function tick(core: Core): void {
   core.electionElapsed++;

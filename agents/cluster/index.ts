@@ -141,10 +141,9 @@ function declaredTtl(kinds: readonly ResourceKind[]): EventTtlOptions {
 }
 
 /**
- * Caches that nodes keep ready while they do not lead: informers of all kinds, the indexes that
- * controllers share, and the scheduler's snapshot. A new leader then starts at once, without
- * reading every object. Starts the caches of all stored kinds and the shared indexes; they are kept
- * from then on.
+ * Starts the caches that nodes keep ready while they do not lead: informers of all kinds, the
+ * indexes that controllers share, and the scheduler's snapshot. A new leader then starts at once,
+ * without reading every object.
  */
 export function startStandbyCaches(client: Client, kinds: readonly ResourceKind[]): void {
   for (const { kind, computed } of kinds) {

@@ -187,7 +187,7 @@ const OBSTACLES: Readonly<Record<Stall['of'], string>> = {
 /**
  * Detects a member that sends heartbeats but makes no progress: its disk does not answer, or its
  * state machine does not apply committed entries. As a leader it has to transfer leadership, and it
- * must not be elected meanwhile. Watches one member.
+ * must not be elected meanwhile.
  */
 export class StallWatch {
   readonly #options: StallOptions;

@@ -266,9 +266,10 @@ function costOf(event: StoreEvent): number {
 }
 
 /**
- * Returns one page. `former` has, for every key under `prefix` that changed since, its version at
- * that time (undefined: it did not exist). The cost is that of the page and the changes, however
- * many objects there are.
+ * Lists one page at an earlier resourceVersion: the current objects, with later changes undone.
+ * `former` has, for every key under `prefix` that changed since, its version at that time
+ * (undefined: it did not exist). The cost is that of the page and the changes, however many objects
+ * there are.
  */
 export function listFormer(
   present: SortedReader<StoredObject>,

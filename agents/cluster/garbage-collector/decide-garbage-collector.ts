@@ -106,8 +106,7 @@ function policyOf(object: KubeObject): 'Background' | 'Foreground' | 'Orphan' {
 
 /**
  * Index of dependents by owner over all kinds, so that a deletion costs the same with ten kinds and
- * with a thousand. It holds keys only; the objects are read from the informers. Keys of objects by
- * the uids of their owners.
+ * with a thousand. It holds keys only; the objects are read from the informers.
  */
 export class Dependents {
   /** Most owners have a single dependent, for which a set would be wasteful. */

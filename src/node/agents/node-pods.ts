@@ -183,7 +183,7 @@ export function startNodeVolumes(
  * Service account tokens for this node's pods. They come from the API, which checks that account
  * and pod exist. A partitioned node signs them itself, from its replica: its pods could not restart
  * without tokens. Every member has the key; account and pod are checked again whenever a token is
- * used. Returns the token source for one node's pods.
+ * used.
  */
 export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceAccountTokens {
   // Started early, so that it has synced when it is needed.
