@@ -277,7 +277,7 @@ t.test('cli: an invalid chaos run is refused with the valid choices', async (t) 
   t.match((await skein(['lab', 'disk', 'node1', 'broken'])).err, /use healthy, slow:<ms>/);
 });
 
-t.test('cli: what needs root says so in a line', async (t) => {
+t.test('cli: a command that needs root says so in one line', async (t) => {
   const user = 65_534;
   const { getuid } = process;
   t.teardown(() => Object.assign(process, { getuid }));

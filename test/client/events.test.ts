@@ -90,7 +90,7 @@ t.test('events: one that cannot be written does not affect others', async (t) =>
   t.match(await events({ client }), [{ reason: 'Found' }]);
 });
 
-t.test('events: a clock that is set back silences nobody', async (t) => {
+t.test('events: a clock that is set back suppresses no Event', async (t) => {
   const { recorder: _other, subject, clock, ...harness } = await withRecorder();
   let aheadMs = 20 * 3_600_000;
   const set = { ...harness, clock: { ...bound(clock), nowMs: () => clock.nowMs() + aheadMs } };

@@ -81,7 +81,7 @@ t.test('informer: an object whose value changes moves within the index', async (
 });
 
 t.test(
-  'informer: who waits for a field hears of objects that have it, have lost it or are gone',
+  'informer: a prefilter passes objects that have its field, have lost it or were deleted',
   async (t) => {
     const { client } = await setUp();
     const informer = client.informer('ConfigMap');

@@ -134,24 +134,21 @@ t.test('work queue: a closed queue drops its keys and accepts no more', async (t
   t.ok(queue.idle);
 });
 
-t.test(
-  'work queue: what is added before the work begins does not bring the key back',
-  async (t) => {
-    const { queue, take } = setUp();
-    queue.add('a');
-    await take();
-    queue.add('a');
-    queue.begin('a');
-    queue.done('a');
-    t.equal(queue.depth, 0);
-    queue.add('a');
-    await take();
-    queue.begin('a');
-    queue.add('a');
-    queue.done('a');
-    t.equal(queue.depth, 1);
-  },
-);
+t.test('work queue: adding a key again before its work begins does not requeue it', async (t) => {
+  const { queue, take } = setUp();
+  queue.add('a');
+  await take();
+  queue.add('a');
+  queue.begin('a');
+  queue.done('a');
+  t.equal(queue.depth, 0);
+  queue.add('a');
+  await take();
+  queue.begin('a');
+  queue.add('a');
+  queue.done('a');
+  t.equal(queue.depth, 1);
+});
 
 t.test(
   'work queue: keys that can wait come behind the others, and come all the same',

@@ -93,7 +93,7 @@ t.test(
 );
 
 t.test(
-  'election timeout: what cannot be waited for is an outage, and changes nothing',
+  'election timeout: a very long delay counts as an outage, and changes nothing',
   async (t) => {
     const timeout = settled();
     const endMs = repeat(timeout, 5, (_, nowMs) => {

@@ -104,15 +104,12 @@ t.test('membership: a gone voter is demoted, and then its replacement promoted',
   t.strictSame(steps(view('abc', '', { c: 'gone' })), []);
 });
 
-t.test(
-  'membership: who the cluster does not know goes first, learners before voters',
-  async (t) => {
-    t.strictSame(steps(view('abcde', 'fg', { c: 'stale', d: 'gone', g: 'stale' })), ['remove g']);
-    t.strictSame(steps(view('abcde', 'f', { c: 'stale', b: 'gone' })), ['remove c']);
-    t.strictSame(steps(view('abde', 'f', { b: 'gone' })), ['add-learner b']);
-    t.strictSame(steps(view('abc', '', { b: 'stale', c: 'silent' })), [], 'the rest cannot go on');
-  },
-);
+t.test('membership: unknown members are removed first, learners before voters', async (t) => {
+  t.strictSame(steps(view('abcde', 'fg', { c: 'stale', d: 'gone', g: 'stale' })), ['remove g']);
+  t.strictSame(steps(view('abcde', 'f', { c: 'stale', b: 'gone' })), ['remove c']);
+  t.strictSame(steps(view('abde', 'f', { b: 'gone' })), ['add-learner b']);
+  t.strictSame(steps(view('abc', '', { b: 'stale', c: 'silent' })), [], 'the rest cannot go on');
+});
 
 t.test('membership: learners that never connect do not delay promotions', async (t) => {
   t.strictSame(steps(view('a', 'bcd', { b: 'gone' })), ['add-voter c', 'add-voter d']);

@@ -62,7 +62,7 @@ t.test('lab: labs created concurrently have different indexes', async (t) => {
 });
 
 t.test(
-  'lab: an unknown lab is told with the command that starts it; a damaged one by name',
+  'lab: an unknown lab is reported with the command that starts it; a damaged one by name',
   async (t) => {
     const root = ownRoot(t);
     await t.rejects(loadLab('mine'), { code: 'config-invalid', message: /lab up --name mine/ });

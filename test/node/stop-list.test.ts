@@ -55,7 +55,7 @@ t.test('stop-list: a part that hangs is skipped at its deadline', async (t) => {
 });
 
 t.test(
-  'stop-list: whoever stops a second time waits for the first, and nothing stops twice',
+  'stop-list: a second stop waits for the first one, and no part is stopped twice',
   async (t) => {
     const stops = new StopList(silentLogger, new VirtualClock());
     let count = 0;

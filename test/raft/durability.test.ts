@@ -96,7 +96,7 @@ t.test(
 );
 
 t.test(
-  'durability: what the others committed is applied here once it is durable here',
+  'durability: an entry that others committed is applied once it is durable here',
   async (t) => {
     const solo = new Solo();
     solo.lead();

@@ -10,7 +10,7 @@ import { Solo } from './support/solo.ts';
 const upToDate = { lastIndex: 1, lastTerm: 1 };
 
 t.test(
-  'election: who was refused because of a lease asks again within half a timeout',
+  'election: a candidate refused because of a lease retries within half a timeout',
   async (t) => {
     const solo = new Solo({ electionTicks: 10, heartbeatTicks: 2, random: () => 0.99 });
     t.equal(solo.tick(19).length, 2, 'the follower waits almost twice the shortest timeout');

@@ -24,7 +24,7 @@ t.test('reads: a leader answers after a quorum confirmed its leadership', async 
 });
 
 t.test(
-  'reads: who asks confirms the leader, and is answered at once if that is a majority',
+  'reads: a request confirms the leader, and is answered at once if that is a majority',
   async (t) => {
     const asks = (solo: Solo, from: string) => {
       solo.drain();

@@ -137,7 +137,7 @@ t.test(
 );
 
 t.test(
-  'exactly once: when its session has expired meanwhile, the writer is told that it cannot know',
+  'exactly once: when its session has expired meanwhile, the outcome of a write is unknown',
   async (t) => {
     // The pauses between attempts do not keep the process alive.
     const alive = setInterval(() => {}, 1000);

@@ -136,7 +136,7 @@ async function run(group: Group, steps: readonly Step[]): Promise<void> {
 }
 
 t.test(
-  'sealing: whoever lags, jumps or restarts, replicas are equal and nothing plain is left',
+  'sealing: after lags, snapshots and restarts, replicas are equal and nothing plain is left',
   async (t) => {
     await fc.assert(
       fc.asyncProperty(fc.boolean(), fc.array(step, { maxLength: 40 }), async (sealed, steps) => {

@@ -24,7 +24,7 @@ async function nearlyFull() {
 }
 
 t.test(
-  'quota: what is used is the text and keys of the present objects, whatever came before',
+  'quota: usage is the text and keys of the current objects, regardless of history',
   async (t) => {
     const { state, write } = setUp();
     const expected = () => {

@@ -101,7 +101,7 @@ t.test('join: garbage from the network is an ordinary refusal, never a crash', a
 });
 
 t.test(
-  'join: who joins is known by the key of its connection, not by what it claims',
+  'join: a joining node is identified by the key of its connection, not by what it claims',
   async (t) => {
     const { added, store, components } = cluster();
     await putMember(store, MEMBER);

@@ -20,23 +20,20 @@ function machine(announced: string, ...first: string[]) {
   return { clock, moves, has, stop };
 }
 
-t.test(
-  'address: a new one in place of the old is told once, when it has come to stay',
-  async (t) => {
-    const { clock, moves, has } = machine('10.0.0.5', '10.0.0.5');
-    has('10.0.0.5').for(60);
-    has('10.0.0.7', '10.0.0.5').for(60);
-    has().for(60);
-    has('10.0.0.5').for(60);
-    t.strictSame(moves, [], 'neither another one beside it nor a network that was away');
-    has('10.0.0.8').for(4);
-    has('10.0.0.9').for(3);
-    t.strictSame(moves, [], 'not while it changes');
-    has('10.0.0.9').for(60);
-    t.strictSame(moves, ['10.0.0.9']);
-    t.equal(clock.msToNext(), undefined, 'nothing is left to watch');
-  },
-);
+t.test('address: a new one in place of the old is reported once, when it is stable', async (t) => {
+  const { clock, moves, has } = machine('10.0.0.5', '10.0.0.5');
+  has('10.0.0.5').for(60);
+  has('10.0.0.7', '10.0.0.5').for(60);
+  has().for(60);
+  has('10.0.0.5').for(60);
+  t.strictSame(moves, [], 'neither another one beside it nor a network that was away');
+  has('10.0.0.8').for(4);
+  has('10.0.0.9').for(3);
+  t.strictSame(moves, [], 'not while it changes');
+  has('10.0.0.9').for(60);
+  t.strictSame(moves, ['10.0.0.9']);
+  t.equal(clock.msToNext(), undefined, 'nothing is left to watch');
+});
 
 t.test('address: a machine that started without a network gets one', async (t) => {
   const { clock, moves, has, stop } = machine('127.0.0.1');

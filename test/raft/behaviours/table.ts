@@ -666,7 +666,7 @@ export const behaviours: readonly Behaviour[] = [
       ),
       guard(
         voters,
-        'membership: who the cluster does not know goes first, learners before voters',
+        'membership: unknown members are removed first, learners before voters',
         driver('membership.ts', 'rules.removeStale() ??'),
       ),
       guard(
@@ -743,7 +743,7 @@ export const behaviours: readonly Behaviour[] = [
       ),
       guard(
         reads,
-        'reads: who asks confirms the leader, and is answered at once if that is a majority',
+        'reads: a request confirms the leader, and is answered at once if that is a majority',
         core('read-index.ts', '(node === id || node === from ? 1 : 0)', '(node === id ? 1 : 0)'),
       ),
       play(

@@ -71,7 +71,7 @@ t.test('cronjob: creates one Job per scheduled time, across leaders', async (t) 
   t.match(cluster.list('Job')[0]?.metadata.ownerReferences, [{ kind: 'CronJob', name: 'tick' }]);
 });
 
-t.test('cronjob: a Job that somebody deleted while it ran is told as missing', async (t) => {
+t.test('cronjob: a Job that was deleted while it ran is reported as missing', async (t) => {
   const cluster = await TestCluster.start();
   t.teardown(() => cluster.stop());
   await cluster.lead('cronjob');
