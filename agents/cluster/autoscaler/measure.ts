@@ -11,7 +11,7 @@ import type {
   Pod,
 } from '../common/kinds.ts';
 import { podCondition } from '../common/pods.ts';
-import { sinceMs } from '../common/stamps.ts';
+import { sinceMs } from '../common/times.ts';
 
 /** Usage of a pod's containers by name, in thousandths of the resource's unit. */
 export type PodFigures = {

@@ -8,8 +8,8 @@ import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../common/kinds.ts';
 import { admitsNode } from '../common/node-selectors.ts';
 import { isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
-import { pastMs } from '../common/stamps.ts';
 import { firstUntolerated } from '../common/taints.ts';
+import { pastMs } from '../common/times.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 
 export type DaemonInputs = {
