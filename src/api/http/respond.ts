@@ -1,6 +1,7 @@
 /** Sends responses: one header list per response, bodies as existing bytes. */
 
 import type { ServerResponse } from 'node:http';
+import { Http2ServerResponse } from 'node:http2';
 import { parseJson } from '../../lib/exact-json.ts';
 import { encodeProtobuf } from '../protobuf/envelope.ts';
 import type { StatusObject } from '../types.ts';
@@ -81,7 +82,7 @@ function write(
 ): void {
   if (response.headersSent || response.destroyed) return;
   headers.push('Content-Length', String(lengthOf(parts)));
-  response.writeHead(code, headers);
+  writeHead(response, code, headers);
   const [only] = parts;
   if (parts.length === 1) {
     response.end(only);
@@ -90,6 +91,25 @@ function write(
   response.cork();
   for (const part of parts) response.write(part);
   response.end();
+}
+
+/**
+ * Node's compatibility class for HTTP/2 always waits for trailers, which costs each response another
+ * frame and another turn of the event loop. It is needed only to merge headers set earlier.
+ */
+function writeHead(
+  response: ServerResponse | Http2ServerResponse,
+  code: number,
+  headers: string[],
+): void {
+  if (!(response instanceof Http2ServerResponse) || response.getHeaderNames().length > 0) {
+    (response as ServerResponse).writeHead(code, headers);
+    return;
+  }
+  const { stream } = response;
+  if (stream.destroyed || stream.closed) return;
+  response.statusCode = code;
+  stream.respond([':status', String(code), ...headers]);
 }
 
 /**
