@@ -336,20 +336,8 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
   }
 
   #eventOf(event: StoreEvent): InformerEvent<T> {
-    const { object, previous } = event;
-    const reading = this.#reading;
-    const told = {
-      type: typeOf(event),
-      key: this.#keyOf(object.key),
-      get object() {
-        return reading.keep(object);
-      },
-      get previous() {
-        return previous && reading.keep(previous);
-      },
-    };
     // Only 'modified' events have `previous`.
-    return told as InformerEvent<T>;
+    return new LazyEvent(event, this.#keyOf(event.object.key), this.#reading) as InformerEvent<T>;
   }
 
   /** An error of a listener must affect neither the store's apply nor other listeners. */
@@ -363,6 +351,30 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
         'an informer listener threw',
       );
     }
+  }
+}
+
+/** An event that parses its objects on access. Getters of an object literal would be created anew each time. */
+class LazyEvent<T> {
+  readonly type: InformerEvent<T>['type'];
+  readonly key: ObjectKey;
+  readonly #event: StoreEvent;
+  readonly #reading: Reading<T>;
+
+  constructor(event: StoreEvent, key: ObjectKey, reading: Reading<T>) {
+    this.type = typeOf(event);
+    this.key = key;
+    this.#event = event;
+    this.#reading = reading;
+  }
+
+  get object(): T {
+    return this.#reading.keep(this.#event.object);
+  }
+
+  get previous(): T | undefined {
+    const { previous } = this.#event;
+    return previous && this.#reading.keep(previous);
   }
 }
 

@@ -6,6 +6,7 @@
 import type { Entry, LogIndex, ProposeOutcome, Term } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { InFlightMap } from '../lib/in-flight-map.ts';
 import type { ProposeResult } from './types.ts';
 
 export type ProposalsOptions = {
@@ -39,7 +40,7 @@ export class Proposals {
   readonly #bytesMax: number;
   readonly #pendingMax: number;
   #waiting: Waiting[] = [];
-  readonly #placed = new Map<LogIndex, Placed>();
+  readonly #placed = new InFlightMap<LogIndex, Placed>();
   #scheduled = false;
 
   /** @param append appends entries to the core's log and schedules the next batch. */

@@ -4,24 +4,29 @@
  * request's cost.
  */
 
+import { InFlightMap } from './in-flight-map.ts';
+
 export class ShutdownSignal {
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new InFlightMap<number, () => void>();
+  #lastId = 0;
   #ended = false;
 
-  /** Calls `listener` on shutdown, or now if it has begun. */
-  add(listener: () => void): void {
+  /** Calls `listener` on shutdown, or now if it has begun. Returns the id for `delete`. */
+  add(listener: () => void): number {
+    const id = ++this.#lastId;
     if (this.#ended) listener();
-    else this.#listeners.add(listener);
+    else this.#listeners.set(id, listener);
+    return id;
   }
 
-  delete(listener: () => void): void {
-    this.#listeners.delete(listener);
+  delete(id: number): void {
+    this.#listeners.delete(id);
   }
 
   end(): void {
     this.#ended = true;
-    for (const listener of this.#listeners) {
-      this.#listeners.delete(listener);
+    for (const [id, listener] of this.#listeners) {
+      this.#listeners.delete(id);
       listener();
     }
   }

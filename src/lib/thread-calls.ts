@@ -6,6 +6,7 @@
 
 import { abortError } from './async.ts';
 import { SkeinError, toOperational, toSkeinError } from './errors.ts';
+import { InFlightMap } from './in-flight-map.ts';
 import type { ThreadPort } from './thread-port.ts';
 
 /**
@@ -32,9 +33,9 @@ export class ThreadCalls {
   readonly #port: ThreadPort;
   readonly #handlers = new Map<string, CallHandler>();
   readonly #listeners = new Map<string, TellHandler>();
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new InFlightMap<number, Waiting>();
   /** Cancellable calls of the other side that are running. */
-  readonly #served = new Map<number, AbortController>();
+  readonly #served = new InFlightMap<number, AbortController>();
   #lastId = 0;
   #ended: SkeinError | undefined;
 

@@ -152,6 +152,14 @@ export function transactionFault(transaction: Transaction): string | undefined {
   return undefined;
 }
 
+/**
+ * Copies a string. The decoder returns slices of a longer one, which a stored key would keep in
+ * memory, and which V8 compares many times slower.
+ */
+function detached(text: unknown): unknown {
+  return typeof text === 'string' ? JSON.parse(JSON.stringify(text)) : text;
+}
+
 function decodeTransaction(body: readonly unknown[]): Transaction | string {
   const [rawChecks, rawOperations, rawFence] = body;
   if (!Array.isArray(rawChecks) || rawChecks.length % 2 !== 0) return 'bad checks';
@@ -170,7 +178,7 @@ function decodeTransaction(body: readonly unknown[]): Transaction | string {
     else {
       operations.push({
         op: 'put',
-        key: key as string,
+        key: detached(key) as string,
         value: value as Uint8Array,
         revisionOffset: revisionOffset as number,
       });

@@ -11,6 +11,7 @@ import { abortError, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { InFlightMap } from '../lib/in-flight-map.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
 import { type CommandResult, encodeCommand, transactionFault } from './commands.ts';
 import { SESSION_RESULTS_MAX } from './sessions.ts';
@@ -122,6 +123,7 @@ export function createReplicatedStore(
    * write, or reject.
    */
   async function waitUntilReadable(revision: Revision, remainingMs: number): Promise<void> {
+    if (revision <= state.revision()) return;
     await waitForRevision(revision, { deadlineMs: remainingMs }).catch(() => {});
   }
 }
@@ -139,7 +141,7 @@ class Writer {
   readonly #client: string;
   readonly #deadlineMs: number;
   /** Sequences without a result yet, in order, each with its callback for the apply here. */
-  readonly #outstanding = new Map<number, (result: CommandResult) => void>();
+  readonly #outstanding = new InFlightMap<number, (result: CommandResult) => void>();
   #sequence = 0;
 
   constructor(components: ReplicatedStoreComponents, options: ReplicatedStoreOptions) {

@@ -2,12 +2,11 @@ import t from 'tap';
 import { ShutdownSignal } from '../../src/lib/shutdown-signal.ts';
 
 t.test(
-  'shutdown: who waits hears of it once, who left does not, who comes later does at once',
+  'shutdown: a listener is called once, a deleted one never, a late one at once',
   async (t) => {
     const shutdown = new ShutdownSignal();
     const heard: string[] = [];
-    const gone = () => heard.push('gone');
-    shutdown.add(gone);
+    const gone = shutdown.add(() => heard.push('gone'));
     shutdown.add(() => heard.push('waiting'));
     shutdown.delete(gone);
     shutdown.end();
@@ -26,9 +25,7 @@ t.test(
       for (let count = 0; count < waiting; count++) shutdown.add(() => count);
       const before = process.cpuUsage();
       for (let count = 0; count < 20_000; count++) {
-        const listener = () => {};
-        shutdown.add(listener);
-        shutdown.delete(listener);
+        shutdown.delete(shutdown.add(() => {}));
       }
       return process.cpuUsage(before).user / 1000;
     };

@@ -69,9 +69,10 @@ function watchReturns(
   if (!namespaced) return () => {};
   const quotas = client.informer('ResourceQuota');
   const listener = (event: InformerEvent<KubeObject>) => {
-    if (!mayReleaseQuota(kind, event)) return;
     const { namespace = '' } = event.key;
-    if (quotas.list(namespace).length > 0) reconciler.addAfter(namespace, GATHER_MS);
+    // Most namespaces have no quota: their objects need not be parsed.
+    if (event.type === 'added' || quotas.list(namespace).length === 0) return;
+    if (mayReleaseQuota(kind, event)) reconciler.addAfter(namespace, GATHER_MS);
   };
   return metadataInformer(client, kind).subscribe(listener, undefined, { changesOnly: true });
 }

@@ -34,6 +34,7 @@ export type DecodeOptions = {
 const SUMMARY_BYTES = 30;
 /** The type into which Go decodes a body first. */
 const TYPE_META = String.raw`struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }`;
+const BACKSLASH = 0x5c;
 /** Prefixes of escaped surrogates, in JSON and in YAML. */
 const HALVES = ['\\ud', '\\uD', '\\U'];
 
@@ -61,7 +62,9 @@ export function safe(bytes: Buffer, value: unknown): unknown {
   // A level of nesting takes at least one byte.
   if (bytes.length > NESTING_MAX) requireShallow(value);
   // A lone surrogate can only come from an escape. It could neither be encoded nor stand in a path.
-  return HALVES.some((half) => bytes.includes(half)) ? wellFormed(value) : value;
+  return bytes.includes(BACKSLASH) && HALVES.some((half) => bytes.includes(half))
+    ? wellFormed(value)
+    : value;
 }
 
 /** The message about duplicate keys in a JSON text. */

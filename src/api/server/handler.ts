@@ -213,9 +213,10 @@ export class RequestHandler {
     const onClosing = () => controller.abort(stopping());
     const timer = clock.after(requestTimeoutMs, expire);
     response.once('close', onClose);
-    this.#cutting.add(onClosing);
+    const cuttingId = this.#cutting.add(onClosing);
     let leave = () => void this.#short--;
-    let isLong = false;
+    /** Set for watches and streams. */
+    let closingId: number | undefined;
     this.#short++;
     return {
       control: () => {
@@ -224,20 +225,19 @@ export class RequestHandler {
         leave = () => void this.#controlled--;
       },
       lengthen: () => {
-        if (isLong) return;
+        if (closingId !== undefined) return;
         if (this.#long >= longRequestsMax) throw tooManyRequests();
-        isLong = true;
         leave();
         this.#long++;
         leave = () => void this.#long--;
         timer.cancel();
-        this.#closing.add(onClosing);
+        closingId = this.#closing.add(onClosing);
       },
       release: () => {
         timer.cancel();
         response.off('close', onClose);
-        this.#closing.delete(onClosing);
-        this.#cutting.delete(onClosing);
+        if (closingId !== undefined) this.#closing.delete(closingId);
+        this.#cutting.delete(cuttingId);
         leave();
       },
     };
