@@ -6,7 +6,7 @@
  */
 
 import { isIPv4 } from 'node:net';
-import { containsIpv4 } from './ipv4.ts';
+import { containsIpv4 } from './ip.ts';
 
 export type OwnPort = {
   readonly protocol: 'TCP' | 'UDP';

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { schemaTable, typeSchema } from '../../src/resources/common/schema.ts';
-import { allKinds, createKindRegistry } from '../../src/resources/registry.ts';
+import { allKinds } from '../../src/resources/registry.ts';
+import { createKindRegistry } from './kind-registry.ts';
 import { registry } from './support.ts';
 
 t.test('registry: resources are found by every group version that serves them', async (t) => {

@@ -1,7 +1,6 @@
 import t from 'tap';
 import {
   fieldsOf,
-  formatFieldSelector,
   matchesFieldSelector,
   parseFieldSelector,
   selectableFieldNames,
@@ -16,7 +15,7 @@ import {
   parseLabelSelector,
 } from '../../src/resources/common/labels.ts';
 import { podKind } from '../../src/resources/core/pod/pod.ts';
-import { admit, MINIMAL_POD, registry } from './support.ts';
+import { admit, formatFieldSelector, MINIMAL_POD, registry } from './support.ts';
 
 function selects(text: string, labels: Record<string, string>): boolean {
   const parsed = parseLabelSelector(text);

@@ -1,10 +1,12 @@
 /** What an API server does with an object before storing it, cut down to what src/resources does: for tests. */
+
 import { readFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';
 import { checkStructure } from '../../src/resources/common/decode.ts';
 import { fieldErrorText } from '../../src/resources/common/field-errors.ts';
-import { createKindRegistry } from '../../src/resources/registry.ts';
+import type { FieldSelector } from '../../src/resources/common/fields.ts';
 import type { KubeObject, ResourceKind } from '../../src/resources/types.ts';
+import { createKindRegistry } from './kind-registry.ts';
 
 export const registry = createKindRegistry();
 
@@ -101,3 +103,14 @@ export const MINIMAL_SERVICE = {
   metadata: { name: 'web', namespace: 'default' },
   spec: { selector: { app: 'web' }, ports: [{ port: 80 }] },
 };
+
+/** The text form of a field selector. */
+export function formatFieldSelector(selector: FieldSelector): string {
+  return selector
+    .map(({ field, operator, value }) => `${field}${operator}${escapeValue(value)}`)
+    .join(',');
+}
+
+function escapeValue(value: string): string {
+  return value.replaceAll(/[\\,=]/g, (char) => `\\${char}`);
+}

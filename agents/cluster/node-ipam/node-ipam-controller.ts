@@ -7,7 +7,7 @@
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
-import { formatIpv4, parseIpv4Range } from '../../../src/lib/ipv4.ts';
+import { formatIpv4, parseIpv4Range } from '../../../src/lib/ip.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node } from '../common/kinds.ts';
 

@@ -8,7 +8,7 @@ import type { Client } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
-import { parseIpv4Range } from '../../../src/lib/ipv4.ts';
+import { parseIpv4Range } from '../../../src/lib/ip.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { type CniConfig, defaultConfig, readConfig } from './cni.ts';

@@ -4,7 +4,7 @@
  * the node's own address and subnet must be known (the scheme of flannel's vxlan backend). Pure.
  */
 
-import { containsIpv4 } from '../../../src/lib/ipv4.ts';
+import { cidrAddress, containsIpv4 } from '../../../src/lib/ip.ts';
 
 export type PodNetworkMode = 'vxlan' | 'auto';
 
@@ -34,11 +34,6 @@ export type RemotePlan = {
 
 export type NetworkPlan = { readonly link: LinkPlan; readonly remotes: readonly RemotePlan[] };
 
-/** The first address of a subnet in text. */
-export function subnetAddress(cidr: string): string {
-  return cidr.split('/')[0] ?? cidr;
-}
-
 /** A locally administered hardware address made from an IPv4 address. */
 export function macOf(address: string): string {
   const bytes = address.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'));
@@ -55,13 +50,13 @@ export function planNetwork(
   others: readonly NodeNetwork[],
   options: { readonly mode: PodNetworkMode; readonly linkCidrs: readonly string[] },
 ): NetworkPlan {
-  const own = subnetAddress(self.podCidr);
+  const own = cidrAddress(self.podCidr);
   const remotes = others
     .filter((node) => node.name !== self.name && node.podCidr !== self.podCidr)
     .map((node): RemotePlan => {
       const shared = options.linkCidrs.some((cidr) => containsIpv4(cidr, node.address));
       const direct = options.mode === 'auto' && shared;
-      const gateway = subnetAddress(node.podCidr);
+      const gateway = cidrAddress(node.podCidr);
       return {
         podCidr: node.podCidr,
         nodeAddress: node.address,

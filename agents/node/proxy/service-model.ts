@@ -5,7 +5,7 @@
  */
 
 import { isIPv4 } from 'node:net';
-import { containsIpv4, formatIpv4, parseIpv4Range } from '../../../src/lib/ipv4.ts';
+import { containsIpv4, formatIpv4, parseIpv4Range } from '../../../src/lib/ip.ts';
 import { SOURCE_RANGES_ANNOTATION } from '../../../src/resources/core/service/service-validation.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 

@@ -3,7 +3,7 @@
  * whoever goes on sending from one port keeps the way of that packet, to a pod that is gone or to nobody at all. Pure.
  */
 
-import { containsIpv4 } from '../../../src/lib/ipv4.ts';
+import { containsIpv4 } from '../../../src/lib/ip.ts';
 import type { Flow, FlowEnd } from './ports.ts';
 import type { BaseOptions, HostPortRule } from './ruleset.ts';
 import type { ServicePortModel } from './service-model.ts';

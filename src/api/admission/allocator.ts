@@ -5,7 +5,7 @@
  */
 
 import { SkeinError } from '../../lib/errors.ts';
-import { parseIpv4Range } from '../../lib/ipv4.ts';
+import { parseIpv4Range } from '../../lib/ip.ts';
 import { internalKey } from '../../store/keys.ts';
 import type { Key } from '../../store/types.ts';
 import type { AdmissionRequest } from './types.ts';

@@ -5,7 +5,7 @@
  */
 
 import { whyNoHostPort } from '../../lib/cluster-addresses.ts';
-import { formatIpv4, parseIpv4 } from '../../lib/ipv4.ts';
+import { formatIpv4, parseIpv4 } from '../../lib/ip.ts';
 import { forbidden, invalid } from '../../resources/common/field-errors.ts';
 import {
   HEADLESS,
@@ -16,6 +16,7 @@ import {
   needsHealthPort,
   needsNodePorts,
 } from '../../resources/core/service/service-changes.ts';
+import { nodePortRangeError } from '../../resources/core/service/service-validation.ts';
 import type { Service, ServicePort, ServiceSpec } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { failure, invalid as refusal, subjectOf } from '../status.ts';
@@ -164,11 +165,11 @@ function takePort(request: AdmissionRequest, asked: number, at: string): void {
   const taken = take(request, pool, asked);
   if (taken === 'ok') return;
   const range = `${pool.first}-${pool.last}`;
-  const why = {
-    taken: 'provided port is already allocated',
-    reserved: whyNoNodePort(request, asked) ?? '',
-    'out-of-range': `provided port is not in the valid range. The range of valid ports is ${range}`,
-  }[taken];
+  if (taken === 'out-of-range') refuse(request, [nodePortRangeError(at, asked, range)]);
+  const why =
+    taken === 'taken'
+      ? 'provided port is already allocated'
+      : (whyNoNodePort(request, asked) ?? '');
   refuse(request, [invalid(at, asked, why)]);
 }
 

@@ -129,11 +129,6 @@ export async function issueClient(
   ]);
 }
 
-/** The certificate's expiry, milliseconds since the epoch. */
-export function expiresAtMs(certificatePem: string): number {
-  return new X509Certificate(certificatePem).notAfter.getTime();
-}
-
 /** SHA-256 of the certificate's DER form, by which join tokens identify the CA. */
 export function authorityHash(certificatePem: string): Buffer {
   const der = Buffer.from(new X509Certificate(certificatePem).rawData);

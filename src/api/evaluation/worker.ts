@@ -45,9 +45,10 @@ async function validate(
       return runValidator(kind, task.validation);
     }
     case 'built-in': {
-      const { createKindRegistry } = await import('../../resources/registry.ts');
+      const { fixedKinds, KindCatalog } = await import('../discovery/catalog.ts');
+      const { allKinds } = await import('../../resources/registry.ts');
       const { group, version, plural } = task.resource;
-      const found = createKindRegistry().byGroupVersionResource(group, version, plural);
+      const found = new KindCatalog(fixedKinds(allKinds)).find(group, version, plural);
       invariant(found !== undefined, 'both threads have the same built-in kinds', task.resource);
       return runValidator(found.served?.validators ?? found.kind, task.validation);
     }

@@ -3,7 +3,9 @@
  * where possible; whole lists are built at most once per change.
  */
 
+import { stringify } from 'yaml';
 import type { Clock } from '../../lib/clock.ts';
+import { parseJson } from '../../lib/exact-json.ts';
 import type { StoredObject, StoreReader } from '../../store/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { formOf } from '../objects/versions.ts';
@@ -37,7 +39,7 @@ import { measureItems, streamList } from './list-stream.ts';
 import { PROTOBUF, type Representation } from './negotiate.ts';
 import { METADATA_LISTS, messageOf, ProtobufObjects } from './protobuf-objects.ts';
 import { send, sendFormatted } from './respond.ts';
-import { inYaml } from './yaml-list.ts';
+import { YAML_STYLE } from './yaml.ts';
 
 /**
  * Above this many items, tables and metadata are built while they are sent, since each item must be
@@ -76,6 +78,15 @@ type Asked = {
   readonly exchange: Exchange;
   readonly target: Target;
   readonly representation: Representation;
+};
+
+/** Larger items stay JSON, which is valid YAML: converting a megabyte would take a second. */
+const BLOCK_BYTES_MAX = 32 * 1024;
+
+type JsonListing = {
+  readonly head: (itemsBytes: number) => Buffer;
+  readonly bytesOf: (item: StoredObject) => Buffer;
+  readonly punctuation: Punctuation;
 };
 
 /** Sends the results of the verbs. */
@@ -277,4 +288,25 @@ function notAList({ kind }: Target) {
   return notAcceptable(
     `you requested PartialObjectMetadataList, but the requested object is not a list (*${packageOf(kind)}.${kind.kind})`,
   );
+}
+
+/**
+ * Long lists as YAML, item by item: a hundred thousand objects at once would take half a minute.
+ * Converts the parts of a JSON list to YAML. The list must not be empty.
+ */
+function inYaml({ head, bytesOf, punctuation }: JsonListing): JsonListing {
+  return {
+    punctuation: { separator: Buffer.alloc(0), tail: Buffer.alloc(0) },
+    head: (itemsBytes) => {
+      const empty: unknown = parseJson(`${head(itemsBytes)}${punctuation.tail}`);
+      // `items` is the last field, and still empty.
+      return Buffer.from(stringify(empty, YAML_STYLE).replace(/ \[\]\n$/, '\n'));
+    },
+    bytesOf: (item) => {
+      const json = bytesOf(item).toString();
+      if (json.length > BLOCK_BYTES_MAX) return Buffer.from(`- ${json}\n`);
+      const list = stringify({ items: [parseJson(json)] }, YAML_STYLE);
+      return Buffer.from(list.slice(list.indexOf('\n') + 1));
+    },
+  };
 }

@@ -4,7 +4,7 @@
  * subset.
  */
 
-import { ProtoWriter } from '../protobuf/writer.ts';
+import { ProtoWriter } from '../../lib/protobuf.ts';
 
 export type Json = { readonly [key: string]: unknown };
 

@@ -4,6 +4,7 @@
  */
 
 import { parseJson } from '../../lib/exact-json.ts';
+import { WIRE, WireError, WireReader } from '../../lib/protobuf.ts';
 import { isZero, keepsZero } from '../../resources/common/pointers.ts';
 import { MAGIC } from './envelope.ts';
 import { formOf } from './forms.ts';
@@ -16,7 +17,6 @@ import {
   messageOfKind,
   type Scalar,
 } from './messages.ts';
-import { WIRE, WireError, WireReader } from './wire.ts';
 
 /** Maximum nesting of messages: only the schemas in custom resource definitions are recursive. */
 const DEPTH_MAX = 64;

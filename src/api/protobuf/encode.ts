@@ -6,9 +6,9 @@
 
 import type { Int64 } from '../../lib/exact-json.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { ProtoWriter } from '../../lib/protobuf.ts';
 import { formOf } from './forms.ts';
 import { INLINE, type MessageField, messageNamed, type Scalar } from './messages.ts';
-import { ProtoWriter } from './writer.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 /** Writes the fields of a message. */

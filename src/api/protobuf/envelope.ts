@@ -3,9 +3,9 @@
  * contains the object's kind and bytes.
  */
 
+import { ProtoWriter, varintBytes } from '../../lib/protobuf.ts';
 import { encodeMessage } from './encode.ts';
 import { messageOfKind } from './messages.ts';
-import { ProtoWriter, varintBytes } from './writer.ts';
 
 /** Prefix of every body and response. */
 export const MAGIC = Buffer.from([0x6b, 0x38, 0x73, 0x00]);

@@ -4,7 +4,7 @@
  */
 
 import { parseJson } from '../../lib/exact-json.ts';
-import { WireError } from './wire.ts';
+import { WireError } from '../../lib/protobuf.ts';
 
 /** Fields of a message by name. Those of type bytes are base64 when read, and may be bytes when written. */
 export type Fields = Record<string, unknown>;

@@ -2,10 +2,10 @@
  * Lists of encoded items. As in JSON, a list is the concatenation of its items after a small head.
  */
 
+import { varintBytes, writeVarint } from '../../lib/protobuf.ts';
 import { encodeMessage } from './encode.ts';
 import { envelopeHead } from './envelope.ts';
 import { messageNamed, messageOfKind } from './messages.ts';
-import { varintBytes, writeVarint } from './writer.ts';
 
 const LIST_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta';
 const LENGTH_DELIMITED = 2;

@@ -50,12 +50,6 @@ export function messageNamed(name: string): Message | undefined {
   return message;
 }
 
-/** The full names of all messages. */
-export function messageNames(): readonly string[] {
-  table ??= load();
-  return Object.keys(table);
-}
-
 /** Groups whose package is neither named after the group nor after its part before `.k8s.io`. */
 const PACKAGES: Readonly<Record<string, string>> = {
   '': 'core',

@@ -9,7 +9,7 @@ import {
 import { kubeconfigText } from '../../api/auth/kubeconfig.ts';
 import { issueClient, issueServing, type KeyPair } from '../../api/auth/pki.ts';
 import { invariant } from '../../lib/invariant.ts';
-import { formatIpv4, parseIpv4Range } from '../../lib/ipv4.ts';
+import { formatIpv4, parseIpv4Range } from '../../lib/ip.ts';
 import type { ClusterFile } from '../disk/data-dir.ts';
 
 type AuthorityFile = Pick<ClusterFile, 'caCertificatePem' | 'caKeyPem'>;

@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
 import { readThresholds } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { overlapIpv4 } from '../../lib/ipv4.ts';
+import { overlapIpv4 } from '../../lib/ip.ts';
 import {
   flagOf,
   type NodeConfig,

@@ -5,7 +5,7 @@
 
 import { hostname } from 'node:os';
 import { ADMISSION_PLUGINS } from '../../api/admission/plugin-names.ts';
-import { formatIpv4, parseIpv4Range } from '../../lib/ipv4.ts';
+import { formatIpv4, parseIpv4Range } from '../../lib/ip.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import { ACCESS_SETTINGS, type AccessConfig } from './access-settings.ts';
 import { AUDIT_SETTINGS, type AuditConfig } from './audit-settings.ts';

@@ -1,5 +1,7 @@
 /** The IP and CIDR libraries of CEL in Kubernetes. */
-import { BlockList, isIP, isIPv6 } from 'node:net';
+
+import { isIP } from 'node:net';
+import { canonicalIp, cidrAddress, containsIp, parseCidr } from '../../lib/ip.ts';
 import type { CelEnvironment } from './language.ts';
 
 class Address {
@@ -17,13 +19,10 @@ class Address {
     this.family = family === 4 ? 4 : 6;
   }
   get canonical(): string {
-    return this.family === 4 ? this.text : new URL(`http://[${this.text}]`).hostname.slice(1, -1);
+    return canonicalIp(this.text);
   }
   isIn(...ranges: readonly string[]): boolean {
-    return ranges.some((range) => {
-      const { ip, bits } = new Range(range);
-      return ip.family === this.family && contains(ip, bits, this);
-    });
+    return ranges.some((range) => hasIp(new Range(range), this));
   }
 }
 
@@ -31,13 +30,12 @@ class Range {
   readonly ip: Address;
   readonly bits: number;
   constructor(text: string) {
-    const [address = '', bits = '', ...rest] = text.split('/');
-    this.ip = new Address(address);
-    this.bits = Number(bits);
-    const max = this.ip.family === 4 ? 32 : 128;
-    if (rest.length > 0 || !/^\d{1,3}$/.test(bits) || this.bits > max) {
+    this.ip = new Address(cidrAddress(text));
+    const block = parseCidr(text);
+    if (block === undefined || /\/\d{4}/.test(text)) {
       throw new Error(`network address parse error during conversion from string: ${text}`);
     }
+    this.bits = block.bits;
   }
 }
 
@@ -83,8 +81,6 @@ export function addressLibrary(env: CelEnvironment): void {
 }
 
 function rangeFunctions(env: CelEnvironment): void {
-  const hasIp = ({ ip, bits }: Range, address: Address) =>
-    ip.family === address.family && contains(ip, bits, address);
   const hasRange = (outer: Range, inner: Range) =>
     inner.bits >= outer.bits && hasIp(outer, inner.ip);
   env
@@ -100,11 +96,8 @@ function rangeFunctions(env: CelEnvironment): void {
     .registerFunction(`${CIDR}.prefixLength(): int`, ({ bits }: Range) => BigInt(bits));
 }
 
-function contains(network: Address, bits: number, address: Address): boolean {
-  const list = new BlockList();
-  const family = isIPv6(network.text) ? 'ipv6' : 'ipv4';
-  list.addSubnet(network.text, bits, family);
-  return list.check(address.text, family);
+function hasIp({ ip, bits }: Range, { text }: Address): boolean {
+  return containsIp({ address: ip.text, bits }, text);
 }
 
 function succeeds(make: () => unknown): boolean {

@@ -1,8 +1,9 @@
-/** Validation of IP addresses and CIDR blocks in canonical form. */
-import { isIPv6 } from 'node:net';
+/** Validation of IP addresses and CIDR blocks. */
+
+import { isIP, isIPv6 } from 'node:net';
+import { canonicalIp, hasHostBits, isIpv4Mapped, parseCidr } from '../../lib/ip.ts';
 import type { FieldError } from '../types.ts';
 import { invalid } from './field-errors.ts';
-import { validateCidr, validateIp } from './values-validation.ts';
 
 const LEADING_ZERO = /(^|\.)0\d/;
 
@@ -14,10 +15,10 @@ export function validateCanonicalIp(address: string, field: string): FieldError[
   if (LEADING_ZERO.test(address)) return [invalid(field, address, 'must not have leading 0s')];
   const errors = validateIp(address, field);
   if (errors.length > 0 || !isIPv6(address)) return errors;
-  if (isMapped(address)) {
+  if (isIpv4Mapped(address)) {
     return [invalid(field, address, 'must not be an IPv4-mapped IPv6 address')];
   }
-  return spellingErrors(address, canonical(address), field);
+  return spellingErrors(address, canonicalIp(address), field);
 }
 
 /** As `validateCanonicalIp`, for a CIDR block: its address must be the first of the block. */
@@ -28,10 +29,10 @@ export function validateCanonicalCidr(block: string, field: string): FieldError[
   }
   const errors = validateCidr(block, field);
   if (errors.length > 0) return errors;
-  if (!isFirst(address, Number(length))) {
+  if (hasHostBits({ address, bits: Number(length) })) {
     return [invalid(field, block, 'must not have bits set beyond the prefix length')];
   }
-  return isIPv6(address) ? spellingErrors(block, `${canonical(address)}/${length}`, field) : [];
+  return isIPv6(address) ? spellingErrors(block, `${canonicalIp(address)}/${length}`, field) : [];
 }
 
 function spellingErrors(given: string, wanted: string, field: string): FieldError[] {
@@ -39,23 +40,30 @@ function spellingErrors(given: string, wanted: string, field: string): FieldErro
   return [invalid(field, given, `must be in canonical form (${JSON.stringify(wanted)})`)];
 }
 
-/** The form of RFC 5952, which URLs use as well. */
-const canonical = (address: string): string => new URL(`http://[${address}]`).hostname.slice(1, -1);
-
-const isMapped = (address: string): boolean => /^::ffff:[^:]+:[^:]+$/.test(canonical(address));
-
-/** True if no bit is set behind the prefix of `length` bits. */
-function isFirst(address: string, length: number): boolean {
-  const bits = isIPv6(address)
-    ? groups(address).map((group) => Number.parseInt(group, 16).toString(2).padStart(16, '0'))
-    : address.split('.').map((byte) => Number(byte).toString(2).padStart(8, '0'));
-  return !bits.join('').slice(length).includes('1');
+/** Refuses `address` if it is not an IP address. */
+export function validateIp(address: string, field: string): FieldError[] {
+  if (isIP(address) !== 0) return [];
+  return [invalid(field, address, 'must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)')];
 }
 
-/** The eight groups of an IPv6 address. */
-function groups(address: string): string[] {
-  const [front = [], back = []] = canonical(address)
-    .split('::')
-    .map((part) => part.split(':').filter((group) => group !== ''));
-  return [...front, ...Array(8 - front.length - back.length).fill('0'), ...back];
+/** Refuses `block` if it is not a CIDR block. */
+export function validateCidr(block: string, field: string): FieldError[] {
+  if (parseCidr(block) !== undefined) return [];
+  return [invalid(field, block, 'must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)')];
+}
+
+/** Refuses endpoint addresses that are loopback, link-local or unspecified. */
+export function specialAddressErrors(address: string, field: string): FieldError[] {
+  const lower = address.toLowerCase();
+  const text =
+    lower === '0.0.0.0' || lower === '::'
+      ? `may not be unspecified (${address})`
+      : lower.startsWith('127.') || lower === '::1'
+        ? 'may not be in the loopback range (127.0.0.0/8, ::1/128)'
+        : lower.startsWith('169.254.') || /^fe[89ab]/.test(lower)
+          ? 'may not be in the link-local range (169.254.0.0/16, fe80::/10)'
+          : lower.startsWith('224.0.0.') || lower.startsWith('ff02:')
+            ? 'may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)'
+            : undefined;
+  return text === undefined ? [] : [invalid(field, address, text)];
 }

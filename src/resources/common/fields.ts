@@ -2,6 +2,7 @@
  * Field selectors: `spec.nodeName=a,status.phase!=Running`. Only the fields that a kind declares can be
  * selected on, besides name and namespace.
  */
+
 import type { KubeObject, ResourceKind } from '../types.ts';
 
 export type FieldRequirement = {
@@ -36,13 +37,6 @@ export function parseFieldSelector(text: string): ParsedFieldSelector {
     selector.push(parsed);
   }
   return { kind: 'ok', selector };
-}
-
-/** The text form of a field selector. */
-export function formatFieldSelector(selector: FieldSelector): string {
-  return selector
-    .map(({ field, operator, value }) => `${field}${operator}${escapeValue(value)}`)
-    .join(',');
 }
 
 /** The first field of `selector` that `kind` cannot select on, in upstream's words; undefined if all are fine. */
@@ -120,10 +114,6 @@ function splitTerms(text: string): string[] {
   }
   terms.push(current);
   return terms;
-}
-
-function escapeValue(value: string): string {
-  return value.replaceAll(/[\\,=]/g, (char) => `\\${char}`);
 }
 
 /** Undefined if an escape is unknown or a bare `=` occurs. */

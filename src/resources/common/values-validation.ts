@@ -1,5 +1,5 @@
 /** Validation of single values, shared by many kinds. */
-import { isIP } from 'node:net';
+
 import type { Int64 } from '../../lib/exact-json.ts';
 import type { FieldError } from '../types.ts';
 import { invalid, notSupported, required } from './field-errors.ts';
@@ -115,22 +115,6 @@ export function validatePortOrName(port: number | string | undefined, field: str
 /** Refuses a port number that is out of range. */
 export function validatePortNumber(port: number | undefined, field: string): FieldError[] {
   return portNumberProblems(port ?? 0).map((problem) => invalid(field, port ?? 0, problem));
-}
-
-/** Refuses `address` if it is not an IP address. */
-export function validateIp(address: string, field: string): FieldError[] {
-  if (isIP(address) !== 0) return [];
-  return [invalid(field, address, 'must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)')];
-}
-
-/** Refuses `block` if it is not a CIDR block. */
-export function validateCidr(block: string, field: string): FieldError[] {
-  const [address = '', length = '', ...rest] = block.split('/');
-  const family = isIP(address);
-  const bits = Number(length);
-  const fits = /^\d+$/.test(length) && bits <= (family === 4 ? 32 : 128);
-  if (family !== 0 && rest.length === 0 && fits) return [];
-  return [invalid(field, block, 'must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)')];
 }
 
 /** Refuses a path that is absolute or contains `..`. */

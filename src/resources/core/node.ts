@@ -1,11 +1,11 @@
 /** Nodes: one per machine, written by the machine's node agent. */
 
+import { validateCidr } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../common/columns.ts';
 import { declareKind, PROXY_VERBS } from '../common/declare-kind.ts';
 import { meaningOf, repeats, sameMeaning } from '../common/equality.ts';
 import { duplicate, forbidden, invalid } from '../common/field-errors.ts';
 import { validateQuantity } from '../common/resources-validation.ts';
-import { validateCidr } from '../common/values-validation.ts';
 import type { Node } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 import { validateTaints } from './pod/validation/scheduling.ts';

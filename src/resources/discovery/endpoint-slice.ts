@@ -1,7 +1,11 @@
 /** EndpointSlices: the endpoints of a Service, in slices of limited size. */
 
 import { isIP } from 'node:net';
-import { validateCanonicalIp } from '../common/addresses-validation.ts';
+import {
+  specialAddressErrors,
+  validateCanonicalIp,
+  validateIp,
+} from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, listCell, NAME_COLUMN } from '../common/columns.ts';
 import { countGeneration, declareKind, PLAIN, startGeneration } from '../common/declare-kind.ts';
 import { repeats } from '../common/equality.ts';
@@ -13,9 +17,8 @@ import {
   labelValueProblems,
 } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateChoice, validateIp, validateOptionalName } from '../common/values-validation.ts';
+import { validateChoice, validateOptionalName } from '../common/values-validation.ts';
 import { givenErrors, PROTOCOLS } from '../core/service/endpoints.ts';
-import { specialAddressErrors } from '../core/service/service-validation.ts';
 import type { Endpoint, EndpointSlice } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 

@@ -1,17 +1,14 @@
 /** NetworkPolicies: the allowed ingress and egress traffic of pods. */
 
-import { BlockList, isIPv6 } from 'node:net';
+import { containsIp, parseCidr } from '../../lib/ip.ts';
+import { validateCidr } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateLabelSelector } from '../common/selectors-validation.ts';
-import {
-  validateCidr,
-  validatePortNumber,
-  validatePortOrName,
-} from '../common/values-validation.ts';
+import { validatePortNumber, validatePortOrName } from '../common/values-validation.ts';
 import type {
   IPBlock,
   NetworkPolicy,
@@ -141,11 +138,7 @@ function blockErrors({ cidr = '', except = [] }: IPBlock, at: string): FieldErro
 }
 
 function isWithin(part: string, whole: string): boolean {
-  const [address = '', length] = part.split('/');
-  const [network = '', wholeLength] = whole.split('/');
-  const family = isIPv6(network) ? 'ipv6' : 'ipv4';
-  if (isIPv6(address) !== isIPv6(network) || Number(length) <= Number(wholeLength)) return false;
-  const block = new BlockList();
-  block.addSubnet(network, Number(wholeLength), family);
-  return block.check(address, family);
+  const [inner, outer] = [parseCidr(part), parseCidr(whole)];
+  if (inner === undefined || outer === undefined) return false;
+  return inner.bits > outer.bits && containsIp(outer, inner.address);
 }

@@ -3,6 +3,7 @@
  */
 
 import { isIP } from 'node:net';
+import { cidrAddress } from '../../lib/ip.ts';
 import { validateCanonicalCidr, validateCanonicalIp } from '../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, METADATA_PARTS, PLAIN } from '../common/declare-kind.ts';
@@ -83,7 +84,7 @@ function validateServiceCidr({ spec }: ServiceCIDR): FieldError[] {
   if (cidrs.length === 0) return [required(at, 'at least one CIDR required')];
   if (cidrs.length > 2) return [invalid(at, spec, 'may only hold up to 2 values')];
   const errors: FieldError[] = [];
-  const [one = 0, other = 0] = cidrs.map((cidr) => isIP(cidr.split('/')[0] ?? ''));
+  const [one = 0, other = 0] = cidrs.map((cidr) => isIP(cidrAddress(cidr)));
   if (one !== 0 && one === other) {
     const why =
       'may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64';

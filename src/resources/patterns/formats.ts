@@ -5,6 +5,7 @@
  */
 
 import { isIPv4, isIPv6 } from 'node:net';
+import { cidrAddress, parseCidr } from '../../lib/ip.ts';
 import { spend } from '../../lib/work-budget.ts';
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})$/;
@@ -114,10 +115,9 @@ function isDateTime(value: string): boolean {
 }
 
 function isCidr(value: string): boolean {
-  const [address = '', bits = '', ...rest] = value.split('/');
-  if (rest.length > 0 || !/^\d+$/.test(bits)) return false;
-  if (isIPv4(withoutZeros(address))) return Number(bits) <= 32;
-  return isIPv6(address) && Number(bits) <= 128;
+  const address = cidrAddress(value);
+  const ipv4 = withoutZeros(address);
+  return parseCidr(isIPv4(ipv4) ? ipv4 + value.slice(address.length) : value) !== undefined;
 }
 
 /** An IPv4 address without leading zeros, which older programs write. */

@@ -5,12 +5,7 @@ import { connect } from 'node:tls';
 import { decodeJwt } from 'jose';
 import t from 'tap';
 import { createAuthenticator } from '../../../src/api/auth/authenticator.ts';
-import {
-  createAuthority,
-  expiresAtMs,
-  issueClient,
-  issueServing,
-} from '../../../src/api/auth/pki.ts';
+import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
 import {
   createServiceAccountTokens,
   createTokenKey,
@@ -23,6 +18,8 @@ import { startServer } from '../http/harness.ts';
 
 const DAY_MS = 86_400_000;
 const PODS = '/api/v1/namespaces/default/pods';
+
+const expiresAtMs = (pem: string) => new X509Certificate(pem).validToDate.getTime();
 
 t.test('pki: certificates chain to the CA and have their usages', async (t) => {
   const clock = new VirtualClock();

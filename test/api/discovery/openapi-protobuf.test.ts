@@ -4,7 +4,7 @@ import t from 'tap';
 import { fixedKinds, KindCatalog } from '../../../src/api/discovery/catalog.ts';
 import { OpenApiDocuments } from '../../../src/api/openapi/documents.ts';
 import { encodeV3 } from '../../../src/api/openapi/v3-protobuf.ts';
-import { WIRE, WireReader } from '../../../src/api/protobuf/wire.ts';
+import { WIRE, WireReader } from '../../../src/lib/protobuf.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { startServer } from '../http/harness.ts';
 

@@ -1,7 +1,7 @@
 /** Requests as clients send them, for every kind in every version, and the same ones damaged. */
 
-import { createKindRegistry, type FoundKind } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { createKindRegistry, type FoundKind } from '../../resources/kind-registry.ts';
 import { everyKind } from '../../support/every-kind.ts';
 import { type Draw, damageText, damageValue, pick } from './mutations.ts';
 

@@ -3,7 +3,7 @@
 import t from 'tap';
 import { decodeProtobuf } from '../../../src/api/protobuf/decode.ts';
 import { encodeProtobuf } from '../../../src/api/protobuf/envelope.ts';
-import { WireReader } from '../../../src/api/protobuf/wire.ts';
+import { WireReader } from '../../../src/lib/protobuf.ts';
 import { type Ask, type Harness, startServer } from './harness.ts';
 
 const PROTOBUF = 'application/vnd.kubernetes.protobuf';

@@ -5,11 +5,11 @@ import { decodeProtobuf, schemaName } from '../../../src/api/protobuf/decode.ts'
 import { encodeMessage } from '../../../src/api/protobuf/encode.ts';
 import { encodeProtobuf } from '../../../src/api/protobuf/envelope.ts';
 import { durationNanos, durationText } from '../../../src/api/protobuf/forms.ts';
+import messageTable from '../../../src/api/protobuf/messages.generated.json' with { type: 'json' };
 import {
   INLINE,
   type Message,
   messageNamed,
-  messageNames,
   messageOfKind,
 } from '../../../src/api/protobuf/messages.ts';
 import { keepsZero } from '../../../src/resources/common/pointers.ts';
@@ -186,7 +186,9 @@ t.test('protobuf: messages and schemas have the same field names', async (t) => 
       if (name !== INLINE || type.kind !== 'message') return [name];
       return names(messageNamed(type.message) ?? new Map());
     });
-  const messages = new Map(messageNames().map((name) => [schemaName(name), messageNamed(name)]));
+  const messages = new Map(
+    Object.keys(messageTable).map((name) => [schemaName(name), messageNamed(name)]),
+  );
   let compared = 0;
   for (const [type, schema] of Object.entries(schemaTable())) {
     const message = messages.get(type);

@@ -1,7 +1,8 @@
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
-import { allKinds, createKindRegistry } from '../../../src/resources/registry.ts';
+import { allKinds } from '../../../src/resources/registry.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
+import { createKindRegistry } from '../../resources/kind-registry.ts';
 import { failing, type Harness, type Loose, pod, setUp } from './harness.ts';
 
 const present = createKindRegistry().byKind('PodDisruptionBudget');

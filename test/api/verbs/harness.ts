@@ -8,10 +8,11 @@ import { VirtualClock } from '../../../src/lib/clock.ts';
 import { parseJson } from '../../../src/lib/exact-json.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { allKinds, createKindRegistry } from '../../../src/resources/registry.ts';
+import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { createKindRegistry } from '../../resources/kind-registry.ts';
 
 export const NOW_ISO = '2020-01-01T00:00:00Z';
 

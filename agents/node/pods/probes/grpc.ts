@@ -1,6 +1,7 @@
 /** The gRPC health check (grpc.health.v1.Health/Check) over clear HTTP/2, as probes use it. */
 
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
+import { ProtoWriter } from '../../../../src/lib/protobuf.ts';
 import type { CheckResult } from './thresholds.ts';
 
 export type GrpcTarget = { readonly host: string; readonly port: number; readonly service: string };
@@ -96,9 +97,9 @@ function decodedMessage(text: string): string {
 
 /** A length-prefixed HealthCheckRequest: field 1 is the service's name. */
 function requestFrame(service: string): Buffer {
-  const name = Buffer.from(service, 'utf8');
-  const message =
-    name.length === 0 ? name : Buffer.concat([Buffer.from([0x0a]), varint(name.length), name]);
+  const out = new ProtoWriter();
+  if (service !== '') out.string(1, service);
+  const message = out.finish();
   const header = Buffer.alloc(5);
   header.writeUInt32BE(message.length, 1);
   return Buffer.concat([header, message]);
@@ -108,14 +109,4 @@ function requestFrame(service: string): Buffer {
 function servingStatus(body: Buffer): number {
   const message = body.subarray(5);
   return message[0] === 0x08 ? (message[1] ?? 0) : 0;
-}
-
-function varint(value: number): Buffer {
-  const bytes: number[] = [];
-  let rest = value;
-  while (rest > 0x7f) {
-    bytes.push((rest & 0x7f) | 0x80);
-    rest >>>= 7;
-  }
-  return Buffer.from([...bytes, rest]);
 }

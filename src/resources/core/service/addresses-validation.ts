@@ -3,8 +3,8 @@
  * assigned.
  */
 import { isIPv4, isIPv6 } from 'node:net';
+import { validateIp } from '../../common/addresses-validation.ts';
 import { duplicate, invalid, notSupported, required } from '../../common/field-errors.ts';
-import { validateIp } from '../../common/values-validation.ts';
 import type { ServiceSpec } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
 

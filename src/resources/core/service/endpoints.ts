@@ -1,6 +1,7 @@
 /** Endpoints: the addresses behind a Service, in the older of the two APIs. */
 
 import { isIP } from 'node:net';
+import { specialAddressErrors, validateIp } from '../../common/addresses-validation.ts';
 import { AGE_COLUMN, ageCell, column, listCell, NAME_COLUMN } from '../../common/columns.ts';
 import { declareKind, PLAIN } from '../../common/declare-kind.ts';
 import { invalid, required } from '../../common/field-errors.ts';
@@ -11,13 +12,11 @@ import {
 } from '../../common/names-validation.ts';
 import {
   validateChoice,
-  validateIp,
   validateOptionalName,
   validatePortNumber,
 } from '../../common/values-validation.ts';
 import type { EndpointAddress, EndpointSubset, Endpoints } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
-import { specialAddressErrors } from './service-validation.ts';
 
 /** The protocols of a port, in Endpoints and EndpointSlices. */
 export const PROTOCOLS: readonly string[] = ['SCTP', 'TCP', 'UDP'];

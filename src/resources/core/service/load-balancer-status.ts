@@ -1,8 +1,8 @@
 /** Validation of `status.loadBalancer` of Services and Ingresses. */
 import { isIP } from 'node:net';
+import { validateIp } from '../../common/addresses-validation.ts';
 import { forbidden, invalid, notSupported, required } from '../../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../../common/names-validation.ts';
-import { validateIp } from '../../common/values-validation.ts';
 import type { Ingress, LoadBalancerIngress, Service } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
 

@@ -1,4 +1,10 @@
 /** Validation of Services: ports, addresses, and immutable allocations. */
+
+import {
+  specialAddressErrors,
+  validateCidr,
+  validateIp,
+} from '../../common/addresses-validation.ts';
 import { duplicate, forbidden, invalid, required } from '../../common/field-errors.ts';
 import { validateLabels } from '../../common/metadata-validation.ts';
 import {
@@ -8,8 +14,6 @@ import {
 } from '../../common/names-validation.ts';
 import {
   validateChoice,
-  validateCidr,
-  validateIp,
   validateName,
   validateOptionalChoice,
   validateOptionalName,
@@ -84,22 +88,6 @@ export function validateServiceUpdate(service: Service, old: Service): FieldErro
 export function nodePortRangeError(field: string, port: number, range: string): FieldError {
   const why = `provided port is not in the valid range. The range of valid ports is ${range}`;
   return invalid(field, port, why);
-}
-
-/** Refuses endpoint addresses that are loopback, link-local or unspecified. */
-export function specialAddressErrors(address: string, field: string): FieldError[] {
-  const lower = address.toLowerCase();
-  const text =
-    lower === '0.0.0.0' || lower === '::'
-      ? `may not be unspecified (${address})`
-      : lower.startsWith('127.') || lower === '::1'
-        ? 'may not be in the loopback range (127.0.0.0/8, ::1/128)'
-        : lower.startsWith('169.254.') || /^fe[89ab]/.test(lower)
-          ? 'may not be in the link-local range (169.254.0.0/16, fe80::/10)'
-          : lower.startsWith('224.0.0.') || lower.startsWith('ff02:')
-            ? 'may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)'
-            : undefined;
-  return text === undefined ? [] : [invalid(field, address, text)];
 }
 
 function classUpdateErrors({ spec }: Service, old: Service): FieldError[] {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { nodeNetwork } from '../../../../agents/node/network/network.ts';
-import { macOf, planNetwork, subnetAddress } from '../../../../agents/node/network/plan.ts';
+import { macOf, planNetwork } from '../../../../agents/node/network/plan.ts';
+import { cidrAddress } from '../../../../src/lib/ip.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 
 const node = (number: number, address = `10.0.0.${number}`) => ({
@@ -40,7 +41,7 @@ t.test('plan: a node that claims our subnet gets no route', async (t) => {
 });
 
 t.test('plan: hardware addresses follow from addresses', async (t) => {
-  t.equal(subnetAddress('10.244.3.0/24'), '10.244.3.0');
+  t.equal(cidrAddress('10.244.3.0/24'), '10.244.3.0');
   t.equal(macOf('10.244.255.0'), '0a:58:0a:f4:ff:00');
 });
 

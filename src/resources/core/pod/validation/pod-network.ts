@@ -3,17 +3,14 @@
  * ports.
  */
 import { isOneLine } from '../../../../lib/one-line.ts';
+import { validateIp } from '../../../common/addresses-validation.ts';
 import { invalid, required } from '../../../common/field-errors.ts';
 import {
   dnsLabelProblems,
   dnsSubdomainProblems,
   searchDomainProblems,
 } from '../../../common/names-validation.ts';
-import {
-  validateChoice,
-  validateIp,
-  validateOptionalName,
-} from '../../../common/values-validation.ts';
+import { validateChoice, validateOptionalName } from '../../../common/values-validation.ts';
 import type { HostAlias, PodSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 

@@ -1,9 +1,10 @@
 /** Validation of pod status updates. */
 import { isIPv6 } from 'node:net';
+import { validateIp } from '../../../common/addresses-validation.ts';
 import { invalid } from '../../../common/field-errors.ts';
 import { validateObjectMetaUpdate } from '../../../common/metadata-validation.ts';
 import { dnsSubdomainProblems, labelKeyProblems } from '../../../common/names-validation.ts';
-import { validateIp, validateOptionalName } from '../../../common/values-validation.ts';
+import { validateOptionalName } from '../../../common/values-validation.ts';
 import type { Pod, PodCondition, PodIP, PodStatus } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 

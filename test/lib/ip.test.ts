@@ -1,11 +1,16 @@
 import t from 'tap';
 import {
+  canonicalIp,
+  containsIp,
   containsIpv4,
   formatIpv4,
+  hasHostBits,
+  isIpv4Mapped,
   overlapIpv4,
+  parseCidr,
   parseIpv4,
   parseIpv4Range,
-} from '../../src/lib/ipv4.ts';
+} from '../../src/lib/ip.ts';
 
 t.test('ipv4: an address is a number, and nothing else is an address', async (t) => {
   t.equal(parseIpv4('10.244.3.1'), 183_763_713);
@@ -41,4 +46,28 @@ t.test('ipv4: ranges overlap when one holds a part of the other', async (t) => {
   t.ok(overlapIpv4('10.0.0.0/8', '10.96.0.0/16'));
   t.ok(overlapIpv4('10.96.0.0/16', '10.0.0.0/8'));
   t.notOk(overlapIpv4('10.96.0.0/16', '10.97.0.0/16'));
+});
+
+t.test('ip: a CIDR block has an address and a prefix length that fits its family', async (t) => {
+  t.strictSame(parseCidr('2001:db8::/128'), { address: '2001:db8::', bits: 128 });
+  for (const text of ['10.0.0.0/33', '::/129', '10.0.0.0', '10.0.0.0/8/8', 'x/8', '::/-1']) {
+    t.equal(parseCidr(text), undefined, text);
+  }
+});
+
+t.test('ip: the prefix length separates network and host bits', async (t) => {
+  t.notOk(hasHostBits({ address: '10.128.0.0', bits: 9 }));
+  t.ok(hasHostBits({ address: '10.128.0.0', bits: 8 }));
+  t.notOk(hasHostBits({ address: '2001:db8::8000', bits: 113 }));
+  t.ok(hasHostBits({ address: '2001:db8::8000', bits: 112 }));
+  t.ok(containsIp({ address: 'fe80::', bits: 10 }, 'febf::1'));
+  t.notOk(containsIp({ address: 'fe80::', bits: 10 }, 'fec0::1'));
+  t.notOk(containsIp({ address: '::', bits: 0 }, '10.0.0.1'));
+});
+
+t.test('ip: every spelling of an IPv6 address has one canonical form', async (t) => {
+  t.equal(canonicalIp('2001:0DB8:0:0:0:0:0:1'), '2001:db8::1');
+  t.equal(canonicalIp('fe80::1%eth0'), 'fe80::1');
+  t.ok(isIpv4Mapped('0:0:0:0:0:FFFF:10.0.0.1'));
+  t.notOk(isIpv4Mapped('::ffff:1'));
 });
