@@ -134,15 +134,16 @@ export type ServedVersion<T extends KubeObject = KubeObject> = {
   /** Applies this version's own defaults; runs before toStorage. Mutates. */
   readonly defaults?: (object: T) => void;
   /**
-   * Converts an object of this version to the storage version (apiVersion included). Mutates or
-   * returns a new object.
-   */
-  /**
    * Validators of writes in this version, on objects of the storage version. Default: the kind's
    * own.
    */
   readonly validators?: Validators<T>;
+  /**
+   * Converts an object of this version to the storage version (apiVersion included). Mutates or
+   * returns a new object.
+   */
   readonly toStorage: (object: KubeObject) => T;
+  /** The reverse of toStorage. */
   readonly fromStorage: (object: T) => KubeObject;
 };
 

@@ -1,4 +1,4 @@
-/** Definitions of a megabyte: their validation takes long, and nobody else waits for it. */
+/** CustomResourceDefinitions of a megabyte: their slow validation blocks no other request. */
 
 import t from 'tap';
 import { sampleDefinitions, sampleObject } from '../../scripts/lib/sample-definitions.ts';

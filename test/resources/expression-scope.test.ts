@@ -1,4 +1,4 @@
-/** What expressions about a request may speak of, and how they are refused. */
+/** Variables that admission expressions may use, and the errors for others. */
 
 import t from 'tap';
 import { ExpressionScope } from '../../src/resources/admissionregistration/expression-scope.ts';

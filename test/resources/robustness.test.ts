@@ -1,4 +1,7 @@
-/** Whatever passes the structural check must be defaulted, validated and shown without throwing. */
+/**
+ * Every object that passes the structural check must be defaulted, validated and shown without
+ * throwing.
+ */
 import fc from 'fast-check';
 import t from 'tap';
 import { checkStructure } from '../../src/resources/common/decode.ts';

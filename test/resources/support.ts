@@ -1,4 +1,4 @@
-/** What an API server does with an object before storing it, cut down to what src/resources does: for tests. */
+/** The steps of a write that src/resources implements, without an API server: for tests. */
 
 import { readFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';

@@ -1,4 +1,4 @@
-/** One object, many versions: what a version can say survives being stored and read again. */
+/** Version conversion: the fields of each version survive being stored and read again. */
 import fc from 'fast-check';
 import t from 'tap';
 import { checkStructure } from '../../src/resources/common/decode.ts';

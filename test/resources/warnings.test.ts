@@ -29,7 +29,7 @@ t.test('warnings: the path of a pod template is that in the workload', async (t)
   );
 });
 
-/** What is said of a pod with `fields` in its spec. */
+/** Warnings about a pod with `fields` in its spec. */
 function warningsOf(fields: object): readonly string[] {
   const { object } = admit(withAt(MINIMAL_POD, 'spec', { ...MINIMAL_POD.spec, ...fields }));
   return podKind.warnings?.(object as Pod) ?? [];

@@ -29,7 +29,7 @@ import { mutatingPolicies } from './policies/mutate.ts';
 import { validatingPolicies } from './policies/plugin.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
-import { nodeTaint, podDefaults, podPriority } from './scheduling.ts';
+import { defaultTolerationSeconds, podPriority, taintNodesByCondition } from './scheduling.ts';
 import { serviceAllocation } from './service-allocation.ts';
 import { claimResize, defaultStorageClass, storageProtection } from './storage.ts';
 import type { AdmissionPlugin, AdmissionRequest, OwnKind, VerbRequest } from './types.ts';
@@ -41,12 +41,12 @@ const PLUGINS: readonly (readonly [AdmissionPlugin, 'on' | 'off'])[] = [
   [limitRanger, 'on'],
   [podServiceAccount, 'on'],
   [nodeRestriction, 'on'],
-  [nodeTaint, 'on'],
+  [taintNodesByCondition, 'on'],
   [alwaysPullImages, 'off'],
   [podSecurity, 'on'],
   [podNodeSelector, 'off'],
   [podPriority, 'on'],
-  [podDefaults, 'on'],
+  [defaultTolerationSeconds, 'on'],
   [extendedResourceToleration, 'off'],
   [defaultStorageClass, 'on'],
   [storageProtection, 'on'],

@@ -25,7 +25,7 @@ const PLURAL = 'limitranges';
 const ANNOTATION = 'kubernetes.io/limit-ranger';
 
 /** Requests and limits by resource name. */
-type Asked = { readonly requests: Amounts; readonly limits: Amounts };
+type Requirements = { readonly requests: Amounts; readonly limits: Amounts };
 
 export const limitRanger: AdmissionPlugin = {
   name: 'LimitRanger',
@@ -51,17 +51,20 @@ function checkLimits(request: AdmissionRequest): void {
   const { verbs, object, old } = request;
   if (old?.metadata.deletionTimestamp !== undefined) return;
   for (const stored of rulesOf(verbs, PLURAL, object)) {
-    const objections = objectionsTo(request, stored.object as LimitRange);
-    if (objections.length === 0) continue;
-    const texts = [...new Set(objections)];
+    const violations = limitViolations(request, stored.object as LimitRange);
+    if (violations.length === 0) continue;
+    const texts = [...new Set(violations)];
     refuse(request, texts.length === 1 ? `${texts[0]}` : `[${texts.join(', ')}]`);
   }
 }
 
-function objectionsTo({ target, object }: AdmissionRequest, range: LimitRange): readonly string[] {
+function limitViolations(
+  { target, object }: AdmissionRequest,
+  range: LimitRange,
+): readonly string[] {
   return target.kind.kind === 'Pod'
-    ? podObjections(object as Pod, range)
-    : claimObjections(object as PersistentVolumeClaim, range);
+    ? podViolations(object as Pod, range)
+    : claimViolations(object as PersistentVolumeClaim, range);
 }
 
 /** Sets the LimitRange's default requests and limits on every container without them. Mutates. */
@@ -94,18 +97,18 @@ function setDefaultLimits(pod: Pod, { spec }: LimitRange): void {
 }
 
 /** Violations of the LimitRange by a pod. */
-function podObjections(pod: Pod, { spec }: LimitRange): readonly string[] {
+function podViolations(pod: Pod, { spec }: LimitRange): readonly string[] {
   const containers = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])];
   return spec.limits.flatMap((item) => {
     switch (item.type) {
       case 'Container':
         return containers.flatMap(({ resources }) => {
           const requests = readAmounts(resources?.requests);
-          return objections(item, { requests, limits: readAmounts(resources?.limits) });
+          return violations(item, { requests, limits: readAmounts(resources?.limits) });
         });
       case 'Pod': {
         const requests = podAmounts(pod.spec, 'requests');
-        return objections(item, { requests, limits: podAmounts(pod.spec, 'limits') });
+        return violations(item, { requests, limits: podAmounts(pod.spec, 'limits') });
       }
       default:
         return [];
@@ -114,7 +117,7 @@ function podObjections(pod: Pod, { spec }: LimitRange): readonly string[] {
 }
 
 /** Violations of the LimitRange by a PersistentVolumeClaim. */
-function claimObjections(claim: PersistentVolumeClaim, { spec }: LimitRange): string[] {
+function claimViolations(claim: PersistentVolumeClaim, { spec }: LimitRange): string[] {
   const requests = readAmounts(claim.spec.resources?.requests);
   const items = spec.limits.filter(({ type }) => type === 'PersistentVolumeClaim');
   return items.flatMap((item) => [
@@ -135,11 +138,11 @@ function missingOf(
   return Object.fromEntries(Object.entries(defaults).filter(([name]) => !(name in present)));
 }
 
-function objections(item: LimitRangeItem, asked: Asked): string[] {
+function violations(item: LimitRangeItem, asked: Requirements): string[] {
   return [...belowMinimum(item, asked), ...aboveMaximum(item, asked), ...beyondRatio(item, asked)];
 }
 
-function belowMinimum(item: LimitRangeItem, { requests, limits }: Asked): string[] {
+function belowMinimum(item: LimitRangeItem, { requests, limits }: Requirements): string[] {
   return [...readAmounts(item.min)].flatMap(([name, min]) => {
     const text = `minimum ${name} usage per ${item.type} is ${formatQuantity(min)}`;
     const request = requests.get(name);
@@ -150,7 +153,7 @@ function belowMinimum(item: LimitRangeItem, { requests, limits }: Asked): string
   });
 }
 
-function aboveMaximum(item: LimitRangeItem, { requests, limits }: Asked): string[] {
+function aboveMaximum(item: LimitRangeItem, { requests, limits }: Requirements): string[] {
   return [...readAmounts(item.max)].flatMap(([name, max]) => {
     const text = `maximum ${name} usage per ${item.type} is ${formatQuantity(max)}`;
     const request = requests.get(name);
@@ -161,7 +164,7 @@ function aboveMaximum(item: LimitRangeItem, { requests, limits }: Asked): string
   });
 }
 
-function beyondRatio(item: LimitRangeItem, { requests, limits }: Asked): string[] {
+function beyondRatio(item: LimitRangeItem, { requests, limits }: Requirements): string[] {
   return [...readAmounts(item.maxLimitRequestRatio)].flatMap(([name, ratio]) => {
     const text = `${name} max limit to request ratio per ${item.type} is ${formatQuantity(ratio)}`;
     const request = requests.get(name)?.nanos ?? 0n;

@@ -8,7 +8,7 @@ import { invalid as refusal, subjectOf } from '../status.ts';
 import { defaultClasses } from './look-up.ts';
 import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
 
-type Place = { readonly field: string; readonly address: string };
+type AddressField = { readonly field: string; readonly address: string };
 
 const GROUP = 'networking.k8s.io';
 const CLASSES = { group: GROUP, plural: 'ingressclasses' };
@@ -24,21 +24,24 @@ export const serviceAddresses: AdmissionPlugin = {
   name: 'ServiceAddresses',
   handles: ({ kind }, operation) =>
     kind.kind === 'Service' && kind.group === '' && operation !== 'delete',
-  validate: (request) => judge(request, placesInSpec),
+  validate: (request) => validateAddresses(request, addressesInSpec),
   validateSubresource(request) {
-    if (request.target.subresource === 'status') judge(request, placesInStatus);
+    if (request.target.subresource === 'status') validateAddresses(request, addressesInStatus);
   },
 };
 
-function judge(request: AdmissionRequest, placesOf: (service: Service) => readonly Place[]): void {
+function validateAddresses(
+  request: AdmissionRequest,
+  addressesOf: (service: Service) => readonly AddressField[],
+): void {
   const { target, object } = request;
   const service = object as Service;
-  const places = placesOf(service);
-  if (places.length === 0) return;
+  const addresses = addressesOf(service);
+  if (addresses.length === 0) return;
   const old = request.old as Service | undefined;
-  const before = old === undefined ? [] : errorsOf(request, old, placesOf(old));
+  const before = old === undefined ? [] : errorsOf(request, old, addressesOf(old));
   const known = new Set(before.map(({ badValue, detail }) => `${badValue} ${detail}`));
-  const errors = errorsOf(request, service, places).filter(
+  const errors = errorsOf(request, service, addresses).filter(
     ({ badValue, detail }) => !known.has(`${badValue} ${detail}`),
   );
   if (errors.length > 0) throw refusal(subjectOf(target), object.metadata.name, errors);
@@ -47,10 +50,10 @@ function judge(request: AdmissionRequest, placesOf: (service: Service) => readon
 function errorsOf(
   { verbs }: AdmissionRequest,
   { spec }: Service,
-  places: readonly Place[],
+  addresses: readonly AddressField[],
 ): FieldError[] {
   const cluster = verbs.settings.clusterAddresses();
-  return places.flatMap(({ field, address }) => {
+  return addresses.flatMap(({ field, address }) => {
     // Some controllers report the cluster IP as the external address.
     if (spec.clusterIPs?.includes(address)) return [];
     const why = whyNoServiceAddress(cluster, address);
@@ -62,7 +65,7 @@ function errorsOf(
   });
 }
 
-function placesInSpec({ spec }: Service): readonly Place[] {
+function addressesInSpec({ spec }: Service): readonly AddressField[] {
   const { type, externalIPs = [], loadBalancerIP = '' } = spec;
   return [
     ...externalIPs.map((address, index) => ({ field: `spec.externalIPs[${index}]`, address })),
@@ -72,7 +75,7 @@ function placesInSpec({ spec }: Service): readonly Place[] {
   ];
 }
 
-function placesInStatus({ status }: Service): readonly Place[] {
+function addressesInStatus({ status }: Service): readonly AddressField[] {
   return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip = '' }, index) =>
     ip === '' ? [] : [{ field: `status.loadBalancer.ingress[${index}].ip`, address: ip }],
   );

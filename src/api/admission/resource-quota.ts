@@ -25,7 +25,7 @@ export const resourceQuota: AdmissionPlugin = {
       (operation === 'update' && kind.group === '' && GROWING.has(kind.kind))),
   validate(request) {
     const quotas = rulesOf(request.verbs, PLURAL, request.object);
-    return quotas.length === 0 ? undefined : chargeInTurn(request);
+    return quotas.length === 0 ? undefined : chargeUnderMutex(request);
   },
   /** An in-place resize of a pod that increases its resources. */
   validateSubresource(request) {
@@ -39,7 +39,7 @@ export const resourceQuota: AdmissionPlugin = {
  * fails because others keep winning the race. Creates through other nodes still race, and the
  * losers retry.
  */
-async function chargeInTurn(request: AdmissionRequest): Promise<void> {
+async function chargeUnderMutex(request: AdmissionRequest): Promise<void> {
   const { verbs, context, object, onSettled } = request;
   if (onSettled !== undefined && context.dryRun !== true) {
     onSettled.push(await verbs.quotaMutex.take(object.metadata.namespace ?? '', context.signal));

@@ -77,7 +77,7 @@ function globalDefault(verbs: ApiContext): PriorityClass | undefined {
  * TaintNodesByCondition: a new node gets the not-ready taint; the node lifecycle controller removes
  * it.
  */
-export const nodeTaint: AdmissionPlugin = {
+export const taintNodesByCondition: AdmissionPlugin = {
   name: 'TaintNodesByCondition',
   handles: writing('', 'Node', 'create'),
   mutate({ object }) {
@@ -93,7 +93,7 @@ export const nodeTaint: AdmissionPlugin = {
  * DefaultTolerationSeconds: tolerations that keep a pod on a node during a short failure, unless
  * the pod sets its own.
  */
-export const podDefaults: AdmissionPlugin = {
+export const defaultTolerationSeconds: AdmissionPlugin = {
   name: 'DefaultTolerationSeconds',
   handles: writing('', 'Pod', 'create', 'update'),
   mutate({ object, verbs }) {

@@ -104,7 +104,7 @@ function assignAddress(
   const pool = addressPool(request);
   if (asked === '') {
     const value = takeAny(request, pool);
-    if (value === undefined) throw exhausted(`failed to allocate a serviceIP: range is full`);
+    if (value === undefined) throw rangeFullError(`failed to allocate a serviceIP: range is full`);
     spec.clusterIP = formatIpv4(value);
     spec.clusterIPs = [spec.clusterIP];
     return;
@@ -175,11 +175,11 @@ function takePort(request: AdmissionRequest, asked: number, at: string): void {
 
 function anyPort(request: AdmissionRequest): number {
   const value = takeAny(request, portPool(request));
-  if (value === undefined) throw exhausted('failed to allocate a nodePort: range is full');
+  if (value === undefined) throw rangeFullError('failed to allocate a nodePort: range is full');
   return value;
 }
 
-function exhausted(message: string): Error {
+function rangeFullError(message: string): Error {
   return failure(500, 'InternalError', `Internal error occurred: ${message}`);
 }
 

@@ -6,7 +6,7 @@
 import { sameJson } from '../../resources/common/equality.ts';
 import { type KeyedMerge, LEAF, type MergeType } from '../../resources/common/merge-types.ts';
 import { isRecord } from '../objects/json.ts';
-import { asMember, type FieldSet, type Growing, MEMBER, NOTHING } from './field-set.ts';
+import { asMember, type FieldSet, MEMBER, type MutableFieldSet, NOTHING } from './field-set.ts';
 import { fieldType, isDeclared, nodeOf } from './ownership.ts';
 import { fieldStep, itemStep, valueStep } from './path-element.ts';
 
@@ -30,8 +30,8 @@ export function compare(type: MergeType, before: object, after: object): Compari
  * case.
  */
 class Difference {
-  changed: Growing | undefined;
-  removed: Growing | undefined;
+  changed: MutableFieldSet | undefined;
+  removed: MutableFieldSet | undefined;
 
   change(step: string, node: FieldSet): void {
     this.changed ??= {};

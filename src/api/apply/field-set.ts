@@ -9,7 +9,7 @@
 
 export type FieldSet = { readonly [step: string]: FieldSet };
 /** A set under construction. */
-export type Growing = { [step: string]: FieldSet };
+export type MutableFieldSet = { [step: string]: FieldSet };
 
 const SELF = '.';
 
@@ -37,7 +37,7 @@ export function asMember(node: FieldSet): FieldSet {
 /** The union of two sets. */
 export function union(a: FieldSet, b: FieldSet): FieldSet {
   if (a === b || isBare(b)) return a;
-  let result: Growing | undefined;
+  let result: MutableFieldSet | undefined;
   for (const step in b) {
     const theirs = b[step] as FieldSet;
     const ours = a[step];
@@ -80,7 +80,7 @@ export function outside(a: FieldSet, b: FieldSet): FieldSet {
 
 /** The intersection of two sets. */
 export function intersection(a: FieldSet, b: FieldSet): FieldSet {
-  const result: Growing = {};
+  const result: MutableFieldSet = {};
   for (const step in b) {
     const ours = a[step];
     if (ours === undefined || step === SELF) continue;
@@ -109,7 +109,7 @@ function without(
   b: FieldSet,
   reduce: (node: FieldSet, other: FieldSet) => FieldSet | undefined,
 ): FieldSet {
-  let result: Growing | undefined;
+  let result: MutableFieldSet | undefined;
   for (const step in b) {
     const node = a[step];
     if (node === undefined || step === SELF) continue;

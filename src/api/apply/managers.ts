@@ -3,7 +3,7 @@
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { isRecord } from '../objects/json.ts';
-import { type FieldSet, type Growing, isBare, MEMBER, union } from './field-set.ts';
+import { type FieldSet, isBare, MEMBER, type MutableFieldSet, union } from './field-set.ts';
 import { canonicalStep } from './path-element.ts';
 
 /** The identity of a manager; for Apply, it does not include the version. */
@@ -86,7 +86,7 @@ function readEntry(given: unknown): Entry | undefined {
 /** Parses a client's FieldsV1 into canonical form; undefined if it is malformed. */
 function readFields(given: unknown): FieldSet | undefined {
   if (!isRecord(given)) return undefined;
-  const result: Growing = {};
+  const result: MutableFieldSet = {};
   for (const key of Object.keys(given)) {
     const step = key === '.' ? key : canonicalStep(key);
     const node = key === '.' ? MEMBER : readFields(given[key]);

@@ -1,7 +1,7 @@
 /** The fields that a writer of a value owns: all that it contains, by the rules of its type. */
 
 import { type MergeType, OPEN } from '../../resources/common/merge-types.ts';
-import { asMember, type FieldSet, type Growing, MEMBER, NOTHING } from './field-set.ts';
+import { asMember, type FieldSet, MEMBER, type MutableFieldSet, NOTHING } from './field-set.ts';
 import { fieldStep, itemStep, valueStep } from './path-element.ts';
 
 /**
@@ -75,7 +75,7 @@ function nodeFrom(
     return last.node;
   }
   const isList = type.shape === 'keyed' || type.shape === 'set';
-  const node: Growing = {};
+  const node: MutableFieldSet = {};
   for (const [at, name] of names.entries()) {
     const inner = below[at] ?? MEMBER;
     if (isList) node[name] = asMember(inner);

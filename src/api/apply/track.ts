@@ -31,7 +31,7 @@ export function managerOf(
  * The entries of a new object: its creator owns the fields that it sent, in the target's version.
  * Fields set by defaulting and admission have no owner, as after an apply.
  */
-export function ownedByMaker(
+export function entriesOfCreator(
   manager: Manager,
   target: Target,
   written: KubeObject,

@@ -50,7 +50,7 @@ const CLOSE_GRACE_MS = 2_000;
 const AUDIT_ID = /^[\w.:-]{1,64}$/;
 
 /** Builds and emits events. */
-export type Desk = { readonly clock: Clock; readonly emit: (event: object) => void };
+export type AuditEmitter = { readonly clock: Clock; readonly emit: (event: object) => void };
 
 const ANNOTATION_CHARS_MAX = 10_000;
 
@@ -209,12 +209,12 @@ function sourcesOf({ headers, socket }: IncomingMessage): string[] {
 class AuditEntry {
   readonly recording: Recording;
   readonly #facts: RequestFacts;
-  readonly #desk: Desk;
+  readonly #desk: AuditEmitter;
   readonly #annotations: Record<string, string> = {};
   /** The impersonated user, if any. */
   impersonated: UserInfo | undefined;
 
-  constructor(recording: Recording, facts: RequestFacts, desk: Desk) {
+  constructor(recording: Recording, facts: RequestFacts, desk: AuditEmitter) {
     this.recording = recording;
     this.#facts = facts;
     this.#desk = desk;

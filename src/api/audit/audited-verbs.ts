@@ -30,7 +30,7 @@ export function auditedVerbs(verbs: ApiVerbs, audit: AuditLog): ApiVerbs {
     responseObject: bytes.length > OBJECT_BYTES_MAX ? truncated : item?.object,
   });
   const object = (write: Omit<Write<ObjectAnswer>, 'outcome'>) =>
-    noted(audit, { ...write, outcome: ofObject });
+    auditWrite(audit, { ...write, outcome: ofObject });
   return {
     get: (context, target, options) => verbs.get(context, target, options),
     list: (context, target, options) => verbs.list(context, target, options),
@@ -57,7 +57,7 @@ export function auditedVerbs(verbs: ApiVerbs, audit: AuditLog): ApiVerbs {
       const run = (known: RequestContext) =>
         verbs.deleteCollection(known, target, options, selection);
       const outcome = () => ({ code: 200 });
-      return noted(audit, {
+      return auditWrite(audit, {
         ...{ verb: 'deletecollection', context, target, body: options },
         ...{ run, outcome },
       });
@@ -65,7 +65,7 @@ export function auditedVerbs(verbs: ApiVerbs, audit: AuditLog): ApiVerbs {
   };
 }
 
-async function noted<T>(audit: AuditLog, write: Write<T>): Promise<T> {
+async function auditWrite<T>(audit: AuditLog, write: Write<T>): Promise<T> {
   const { verb, context, target, body, run, outcome } = write;
   const { kind, namespace = '', name = '', subresource = '' } = target;
   const place = { group: kind.group, resource: kind.plural, subresource, namespace, name };

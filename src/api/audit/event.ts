@@ -13,7 +13,7 @@ export type RequestFacts = {
   readonly auditId: string;
   readonly uri: string;
   readonly request: AuditedRequest;
-  /** Of the resource; absent for other paths. */
+  /** The resource's API version; absent for other paths. */
   readonly apiVersion?: string;
   readonly sourceIPs: readonly string[];
   readonly userAgent: string;

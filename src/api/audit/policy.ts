@@ -69,12 +69,12 @@ const RESOURCE_FIELDS = ['group', 'resources', 'resourceNames'] as const;
 /** Parses a policy in YAML or JSON. Throws config-invalid, naming every invalid field. */
 export function readAuditPolicy(text: string): AuditPolicy {
   const problems: string[] = [];
-  const policy = policyOf(parsed(text), problems);
+  const policy = policyOf(parsePolicyText(text), problems);
   if (problems.length === 0) return policy;
   throw new SkeinError('config-invalid', `the audit policy is invalid: ${problems.join('; ')}`);
 }
 
-function parsed(text: string): unknown {
+function parsePolicyText(text: string): unknown {
   try {
     return parse(text);
   } catch (error) {

@@ -8,7 +8,7 @@ export type AuditedRequest = Omit<Attributes, 'user'> & {
   readonly user?: Attributes['user'];
 };
 
-type Asked = Partial<Omit<Extract<Attributes, { resource: string }>, 'user'>>;
+type RequestAttributes = Partial<Omit<Extract<Attributes, { resource: string }>, 'user'>>;
 
 export type Recording = {
   readonly level: Level;
@@ -41,18 +41,21 @@ function fits(rule: PolicyRule, request: AuditedRequest): boolean {
   }
   if (verbs.length > 0 && !verbs.includes(verb)) return false;
   if (namespaces.length + resources.length > 0) {
-    return path === undefined && fitsResource(rule, request as Asked);
+    return path === undefined && fitsResource(rule, request as RequestAttributes);
   }
   if (nonResourceURLs.length === 0) return true;
   return path !== undefined && nonResourceURLs.some((pattern) => fitsPath(pattern, path));
 }
 
-function fitsResource({ namespaces, resources }: PolicyRule, asked: Asked): boolean {
+function fitsResource({ namespaces, resources }: PolicyRule, asked: RequestAttributes): boolean {
   if (namespaces.length > 0 && !namespaces.includes(asked.namespace ?? '')) return false;
   return resources.length === 0 || resources.some((group) => isAmong(group, asked));
 }
 
-function isAmong({ group, resources, resourceNames }: GroupResources, asked: Asked): boolean {
+function isAmong(
+  { group, resources, resourceNames }: GroupResources,
+  asked: RequestAttributes,
+): boolean {
   const { resource = '', subresource = '', name = '' } = asked;
   if (group !== asked.group) return false;
   if (resources.length === 0) return true;

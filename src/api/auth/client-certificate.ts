@@ -33,14 +33,14 @@ export class ClientCertificates {
   userOf(socket: TLSSocket): CertificateVerdict {
     let verdict = this.#verdicts.get(socket);
     if (verdict === undefined) {
-      verdict = this.#judge(socket.getPeerX509Certificate?.());
+      verdict = this.#verify(socket.getPeerX509Certificate?.());
       this.#verdicts.set(socket, verdict);
     }
     if (typeof verdict === 'string') return verdict;
     return verdict.notAfterMs > this.#clock.nowMs() ? verdict.user : 'rejected';
   }
 
-  #judge(certificate: NodeCertificate | undefined): Verdict {
+  #verify(certificate: NodeCertificate | undefined): Verdict {
     if (certificate === undefined) return 'none';
     const now = this.#clock.nowMs();
     const notAfterMs = Date.parse(certificate.validTo);

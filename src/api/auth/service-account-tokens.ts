@@ -242,7 +242,7 @@ function userOf(claims: KubernetesClaims, jti: string | undefined): UserInfo {
   };
 }
 
-/** What a token that nobody has verified yet says; undefined for a text that is none. */
+/** The `nbf` claim of a token, unverified; undefined if the text is not a JWT. */
 function notBeforeOf(token: string): number | undefined {
   try {
     return decodeJwt(token).nbf;

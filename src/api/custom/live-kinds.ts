@@ -31,7 +31,7 @@ export type CustomResource = {
 };
 
 /** A definition that has been read. */
-type Known = {
+type CachedDefinition = {
   /** The newest equivalent version: the kinds read their schemas from it when needed. */
   item: StoredObject;
   /** Absent while the definition is not Established, or cannot be served. */
@@ -52,7 +52,7 @@ export class LiveKinds implements KindSource {
   #seen = -1;
   #generation = 0;
   /** By the definition's name. */
-  #known = new Map<string, Known>();
+  #known = new Map<string, CachedDefinition>();
   #kinds: readonly ResourceKind[];
 
   constructor(components: LiveKindsComponents) {
@@ -93,7 +93,7 @@ export class LiveKinds implements KindSource {
     this.#seen = changedAt;
     const listed = store.list(DEFINITIONS);
     const before = this.#known;
-    const after = new Map<string, Known>();
+    const after = new Map<string, CachedDefinition>();
     for (const item of listed.kind === 'listed' ? listed.items : []) {
       const name = item.key.slice(item.key.lastIndexOf('/') + 1);
       after.set(name, this.#look(before.get(name), item));
@@ -106,7 +106,7 @@ export class LiveKinds implements KindSource {
   }
 
   /** Keeps the kinds if the new version would yield the same ones. */
-  #look(known: Known | undefined, item: StoredObject): Known {
+  #look(known: CachedDefinition | undefined, item: StoredObject): CachedDefinition {
     if (known !== undefined && known.item.revision === item.revision) return known;
     if (!isEstablished(outlineOf(item))) return { item, resource: undefined };
     if (known?.resource === undefined || !isSame(known.item, item)) return this.#make(item);
@@ -114,7 +114,7 @@ export class LiveKinds implements KindSource {
     return known;
   }
 
-  #make(item: StoredObject): Known {
+  #make(item: StoredObject): CachedDefinition {
     const source = { item };
     try {
       return Object.assign(source, { resource: this.#resourceOf(source) });
@@ -156,8 +156,8 @@ function isSame(before: StoredObject, after: StoredObject): boolean {
 }
 
 function sameResources(
-  before: ReadonlyMap<string, Known>,
-  after: ReadonlyMap<string, Known>,
+  before: ReadonlyMap<string, CachedDefinition>,
+  after: ReadonlyMap<string, CachedDefinition>,
 ): boolean {
   for (const [name, { resource }] of after) {
     if (before.get(name)?.resource !== resource) return false;

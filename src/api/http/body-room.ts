@@ -12,13 +12,13 @@ const BYTES_MAX = 128 * 1024 * 1024;
 /** Bodies that are known to be smaller are not counted. */
 const SMALL_BYTES = 64 * 1024;
 
-type Large = { bytes: number; readonly refuse: () => void };
+type LargeBody = { bytes: number; readonly refuse: () => void };
 
 /** One per server. */
 export class BodyRoom {
   readonly #bytesMax: number;
   /** Bodies that are still arriving, the oldest first. */
-  readonly #arriving = new Set<Large>();
+  readonly #arriving = new Set<LargeBody>();
   #bytes = 0;
 
   /** @param bytesMax of all large bodies. Default 128 MiB. */
@@ -36,7 +36,7 @@ export class BodyRoom {
     const arrival = receiveBody(request);
     const settled = arrival.bytes.then(ignore, ignore);
     if (encoding === undefined && Number(declared) <= SMALL_BYTES) return settled;
-    const large: Large = { bytes: 0, refuse: () => arrival.refuse(tooManyRequests()) };
+    const large: LargeBody = { bytes: 0, refuse: () => arrival.refuse(tooManyRequests()) };
     this.#arriving.add(large);
     request.on('data', (chunk: Buffer) => {
       if (!this.#arriving.has(large)) return;

@@ -16,7 +16,7 @@ export type Arrival = {
 };
 
 const ARRIVAL = Symbol('the body that arrives');
-type Asked = IncomingMessage & { [ARRIVAL]?: Arrival };
+type RequestWithBody = IncomingMessage & { [ARRIVAL]?: Arrival };
 
 /**
  * The body's bytes; repeated calls return the same ones. Rejects with ApiError 413 when too large,
@@ -27,12 +27,12 @@ export function readBody(request: IncomingMessage): Promise<Buffer> {
 }
 
 /** The body, if reading has started. */
-export function receivedBody(request: Asked): Promise<Buffer> | undefined {
+export function receivedBody(request: RequestWithBody): Promise<Buffer> | undefined {
   return request[ARRIVAL]?.bytes;
 }
 
 /** Starts to read a body, or continues. */
-export function receiveBody(request: Asked): Arrival {
+export function receiveBody(request: RequestWithBody): Arrival {
   request[ARRIVAL] ??= receive(request, BODY_BYTES_MAX);
   return request[ARRIVAL];
 }

@@ -11,7 +11,7 @@ import { jsonType } from '../../resources/common/decode.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type { PatchType } from '../types.ts';
-import { type DecodeOptions, duplicatesIn, safe } from './decode.ts';
+import { checkDecoded, type DecodeOptions, duplicatesIn } from './decode.ts';
 import { duplicateKeys } from './duplicate-keys.ts';
 import { duplicatesText } from './yaml.ts';
 import { parseYamlAside } from './yaml-thread.ts';
@@ -29,7 +29,7 @@ export async function decodePatch(
   const slices = new Slices(systemClock);
   const decoded = await decodeText(bytes.toString('utf8'), type, options, slices);
   if (slices.isOver) await slices.rest();
-  const value = safe(bytes, decoded);
+  const value = checkDecoded(bytes, decoded);
   if (slices.isOver) await slices.rest();
   return value;
 }

@@ -47,7 +47,7 @@ export async function decodeBody(
   const slices = new Slices(systemClock);
   const decoded = await decode(bytes, format, options, slices);
   if (slices.isOver) await slices.rest();
-  const value = safe(bytes, decoded) ?? {};
+  const value = checkDecoded(bytes, decoded) ?? {};
   if (slices.isOver) await slices.rest();
   if (typeof value === 'object' && !Array.isArray(value)) return value;
   const why = `json: cannot unmarshal ${jsonType(value)} into Go value of type ${TYPE_META}`;
@@ -58,7 +58,7 @@ export async function decodeBody(
  * Checks a value that came from `bytes`: throws 400 if it is nested too deeply, and replaces lone
  * surrogates.
  */
-export function safe(bytes: Buffer, value: unknown): unknown {
+export function checkDecoded(bytes: Buffer, value: unknown): unknown {
   // A level of nesting takes at least one byte.
   if (bytes.length > NESTING_MAX) requireShallow(value);
   // A lone surrogate can only come from an escape. It could neither be encoded nor stand in a path.

@@ -29,9 +29,9 @@ export type Exchange = {
    * limit.
    */
   readonly underFlowControl: () => void;
-  /** Of watches: reports that the watch has started, which ends the work of starting it. */
+  /** Watches only: reports that the watch has started, which ends the work of starting it. */
   readonly begun?: () => void;
-  /** Of patches and updates: throws 403 unless the user may create the object as well. */
+  /** Patches and updates only: throws 403 unless the user may create the object as well. */
   readonly requireCreate?: RequestContext['requireCreate'];
 };
 

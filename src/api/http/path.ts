@@ -93,7 +93,7 @@ function resourcePath(
   let namespace: string | undefined;
   // /namespaces/<name>/status and /finalize are subresources of the namespace; all other paths
   // below it are resources in it.
-  if (segments[0] === 'namespaces' && segments.length > 2 && !aboutNamespace(segments[2])) {
+  if (segments[0] === 'namespaces' && segments.length > 2 && !isNamespaceSubresource(segments[2])) {
     namespace = segments[1];
     segments = segments.slice(2);
   }
@@ -112,6 +112,6 @@ function resourcePath(
   };
 }
 
-function aboutNamespace(segment: string | undefined): boolean {
+function isNamespaceSubresource(segment: string | undefined): boolean {
   return segment === 'status' || segment === 'finalize';
 }

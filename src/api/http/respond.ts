@@ -8,7 +8,7 @@ import type { StatusObject } from '../types.ts';
 import { observerOf } from './exchange.ts';
 import { acceptsGzip, compress, GZIP_BYTES_MIN } from './gzip.ts';
 import { PROTOBUF, prefersProtobuf, type Representation } from './negotiate.ts';
-import { writeYamlAside } from './yaml-thread.ts';
+import { writeYamlInWorker } from './yaml-thread.ts';
 
 /**
  * Maximum of Warning headers on one response, and of their length, so that headers stay within
@@ -23,20 +23,20 @@ const NO_CACHE = 'no-cache, private';
 export const GZIP_HEADERS = ['Content-Encoding', 'gzip', 'Vary', 'Accept-Encoding'] as const;
 
 const FLOW = Symbol('headers of flow control');
-type Marked = ServerResponse & { [FLOW]?: readonly string[] };
+type ResponseWithFlow = ServerResponse & { [FLOW]?: readonly string[] };
 
 /** Adds headers, as alternating names and values, to whatever response will be sent. */
-export function markFlow(response: Marked, headers: readonly string[]): void {
+export function markFlow(response: ResponseWithFlow, headers: readonly string[]): void {
   response[FLOW] = headers;
 }
 
 /** The headers added by `markFlow`. */
-export function flowHeaders(response: Marked): readonly string[] {
+export function flowHeaders(response: ResponseWithFlow): readonly string[] {
   return response[FLOW] ?? [];
 }
 
 /** The headers of every response with a body, as alternating names and values. */
-export function commonHeaders(response: Marked, contentType: string): string[] {
+export function commonHeaders(response: ResponseWithFlow, contentType: string): string[] {
   return ['Content-Type', contentType, 'Cache-Control', NO_CACHE, ...flowHeaders(response)];
 }
 
@@ -134,7 +134,7 @@ export function sendFormatted(
   }
   const sendYaml = (text: string) =>
     send(response, code, 'application/yaml', [Buffer.from(text)], warnings);
-  const text = writeYamlAside(json);
+  const text = writeYamlInWorker(json);
   return typeof text === 'string' ? sendYaml(text) : text.then(sendYaml);
 }
 
@@ -150,7 +150,7 @@ export function sendText(response: ServerResponse, code: number, text: string): 
 
 /** Sends a failure Status, with Retry-After if it has one. */
 export function sendStatus(
-  response: Marked,
+  response: ResponseWithFlow,
   status: StatusObject,
   warnings: readonly string[] = [],
 ): void {

@@ -26,7 +26,7 @@ export async function parseYamlAside(text: string): Promise<YamlOutcome> {
  * Converts a JSON text to YAML, directly if it is short. Rejects with ApiError 429 as
  * parseYamlAside; what takes too long stays JSON, which is valid YAML.
  */
-export function writeYamlAside(json: string): string | Promise<string> {
+export function writeYamlInWorker(json: string): string | Promise<string> {
   if (json.length <= INLINE_CHARS_MAX) return writeYaml(json);
   return inThread({ do: 'write', text: json }).then((outcome) =>
     outcome.kind === 'value' ? String(outcome.value) : json,

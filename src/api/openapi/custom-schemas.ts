@@ -45,7 +45,10 @@ function schemaOf(source: JSONSchemaProps, dialect: Dialect): JsonSchema {
   return dialect === 'v3' ? schema : forOldClients(schema, source);
 }
 
-/** What old clients can cope with: a value without a type has neither fields nor items, and a list always has items. */
+/**
+ * Reduces a schema for old clients: a value without a type has neither fields nor items, and a list
+ * always has items.
+ */
 function forOldClients(schema: JsonSchema, source: JSONSchemaProps): JsonSchema {
   const { type, items, properties, required, ...rest } = schema;
   const keepsUnknown = source['x-kubernetes-preserve-unknown-fields'] === true;

@@ -16,7 +16,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { mediaRanges } from '../http/negotiate.ts';
 import { failure } from '../status.ts';
 import { writeDocument } from './document-writer.ts';
-import { encodeBeside } from './protobuf.ts';
+import { encodeInWorker } from './protobuf.ts';
 import type { Dialect } from './schemas.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
 import { OPENAPI_V3_PROTOBUF, OPENAPI_V3_PROTOBUF_ASKED } from './v3-protobuf.ts';
@@ -35,7 +35,7 @@ type Tagged = { readonly kinds: readonly ResourceKind[]; readonly etag: string }
 /** How long a document stays after its last use. */
 const KEEP_MS = 300_000;
 
-type Kept = { readonly document: Promise<Document>; usedMs: number };
+type CachedDocument = { readonly document: Promise<Document>; usedMs: number };
 
 /** Serves /openapi/v2 and /openapi/v3. */
 export class OpenApiDocuments {
@@ -123,7 +123,7 @@ export class OpenApiDocuments {
   }
 
   #inProtobuf(json: Planned, dialect: Dialect): Planned {
-    const write = async () => encodeBeside((await this.#write(json)).bytes, dialect);
+    const write = async () => encodeInWorker((await this.#write(json)).bytes, dialect);
     return { etag: hashOf([json.etag, 'protobuf']), write };
   }
 
@@ -214,7 +214,7 @@ function formOf(accept: string | undefined, protobuf: ReadonlySet<string>): Form
  */
 class DocumentCache {
   readonly #clock: Clock;
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, CachedDocument>();
   #sweeping = false;
 
   constructor(clock: Clock) {

@@ -18,7 +18,7 @@ export function encodeDocument(text: Buffer, dialect: Dialect): Buffer {
 }
 
 /** The same without blocking the event loop. */
-export function encodeBeside(text: Buffer, dialect: Dialect): Promise<Buffer> {
+export function encodeInWorker(text: Buffer, dialect: Dialect): Promise<Buffer> {
   if (text.length <= DIRECT_BYTES_MAX) return Promise.resolve(encodeDocument(text, dialect));
   return new Promise((resolve, reject) => {
     const worker = new Worker(new URL('./protobuf-thread.ts', import.meta.url), {

@@ -37,19 +37,19 @@ const MEASURES: readonly Measure[] = [
     'container_cpu_cfs_periods_total',
     'counter',
     'Number of elapsed enforcement period intervals.',
-    (one) => limited(one, one.cpu.periods),
+    (one) => ifCpuLimited(one, one.cpu.periods),
   ],
   [
     'container_cpu_cfs_throttled_periods_total',
     'counter',
     'Number of throttled period intervals.',
-    (one) => limited(one, one.cpu.throttledPeriods),
+    (one) => ifCpuLimited(one, one.cpu.throttledPeriods),
   ],
   [
     'container_cpu_cfs_throttled_seconds_total',
     'counter',
     'Total time duration the container has been throttled.',
-    (one) => limited(one, one.cpu.throttledNanoseconds / 1e9),
+    (one) => ifCpuLimited(one, one.cpu.throttledNanoseconds / 1e9),
   ],
   [
     'container_memory_usage_bytes',
@@ -152,13 +152,13 @@ const MEASURES: readonly Measure[] = [
     'container_spec_cpu_period',
     'gauge',
     'CPU period of the container.',
-    (one) => limited(one, CPU_PERIOD_US),
+    (one) => ifCpuLimited(one, CPU_PERIOD_US),
   ],
   [
     'container_spec_cpu_quota',
     'gauge',
     'CPU quota of the container.',
-    (one) => limited(one, one.limits.cpuQuotaUs),
+    (one) => ifCpuLimited(one, one.limits.cpuQuotaUs),
   ],
   [
     'container_spec_memory_limit_bytes',
@@ -200,7 +200,7 @@ export function cadvisorMetrics(details: NodeDetails): string {
       }),
     },
     ...measured,
-    faults(containers, atMs),
+    pageFaults(containers, atMs),
     ...networkFamilies(details),
     ...machineFamilies(details),
   ]);
@@ -220,11 +220,11 @@ function containerLabels(pod: PodDetails, container: ContainerDetails): Labels {
 }
 
 /** Only with a CPU limit: dashboards divide by the number of periods. */
-function limited({ limits }: ContainerDetails, value: number): number | undefined {
+function ifCpuLimited({ limits }: ContainerDetails, value: number): number | undefined {
   return limits.cpuQuotaUs > 0 ? value : undefined;
 }
 
-function faults(containers: readonly Labelled[], atMs: number): Family {
+function pageFaults(containers: readonly Labelled[], atMs: number): Family {
   return {
     name: 'container_memory_failures_total',
     type: 'counter',

@@ -9,7 +9,7 @@ import { verbOf } from './resources.ts';
 
 export type ResourceAttributes = Extract<Attributes, { resource: string }>;
 
-type Asked = {
+type RequestInfo = {
   readonly request: IncomingMessage;
   /** Still percent-encoded. */
   readonly path: string;
@@ -44,7 +44,7 @@ export function methodVerb({ method = 'GET' }: IncomingMessage): string {
 /**
  * The attributes of any request, including one that will be refused; with the resource's version.
  */
-export function attributesOf(asked: Asked): {
+export function attributesOf(asked: RequestInfo): {
   readonly attributes: Omit<Attributes, 'user'>;
   readonly apiVersion?: string;
 } {
@@ -57,7 +57,7 @@ export function attributesOf(asked: Asked): {
 }
 
 /** Unknown methods are refused later. */
-function verbFor(asked: Asked, path: ResourcePath): string {
+function verbFor(asked: RequestInfo, path: ResourcePath): string {
   try {
     return verbOf(asked, path);
   } catch {

@@ -55,8 +55,8 @@ type Metrics = {
   readonly inflight: Gauge;
 };
 
-type Asked = Pick<Exchange, 'request' | 'response' | 'path' | 'query'>;
-type OpenPath = (asked: Asked) => void;
+type IncomingRequest = Pick<Exchange, 'request' | 'response' | 'path' | 'query'>;
+type OpenPath = (asked: IncomingRequest) => void;
 
 /** Handles requests and upgrades of one server. */
 export class RequestHandler {
@@ -150,7 +150,7 @@ export class RequestHandler {
   }
 
   /** Invalid credentials are refused on public paths, too, or they would go unnoticed. */
-  async #serveOpen(asked: Asked, open: OpenPath): Promise<void> {
+  async #serveOpen(asked: IncomingRequest, open: OpenPath): Promise<void> {
     const { request, response } = asked;
     let trail: AuditTrail | undefined;
     try {
@@ -169,7 +169,7 @@ export class RequestHandler {
    * Starts the audit of the request, if the audit policy covers it. `user`: undefined for invalid
    * credentials.
    */
-  #follow(asked: Asked, user: UserInfo | undefined): AuditTrail | undefined {
+  #follow(asked: IncomingRequest, user: UserInfo | undefined): AuditTrail | undefined {
     const { audit } = this.#components;
     if (audit === undefined) return undefined;
     const { attributes, ...version } = attributesOf(asked);
@@ -210,7 +210,7 @@ export class RequestHandler {
       sendStatus(response, toApiError(error).status);
     };
     const onClose = () => controller.abort(new SkeinError('aborted', 'the client went away'));
-    const onClosing = () => controller.abort(stopping());
+    const onClosing = () => controller.abort(shutdownError());
     const timer = clock.after(requestTimeoutMs, expire);
     response.once('close', onClose);
     const cuttingId = this.#cutting.add(onClosing);
@@ -292,7 +292,7 @@ function createApiMetrics(registry: Registry): Metrics {
   };
 }
 
-function stopping(): SkeinError {
+function shutdownError(): SkeinError {
   return new SkeinError('aborted', 'the API server is stopping');
 }
 

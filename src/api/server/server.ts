@@ -172,7 +172,7 @@ export function createApiServer(
     });
   server.on('request', async (request, response) => {
     await answer(request, response);
-    if (!request.complete) cutLater(request, clock, requestTimeoutMs);
+    if (!request.complete) disconnectLater(request, clock, requestTimeoutMs);
     // A keep-alive connection would delay the server's shutdown.
     if (closing) request.socket.end();
   });
@@ -246,7 +246,7 @@ export function createApiServer(
  * A client that still sends after its response may finish, so that it reads the response, but only
  * until a deadline.
  */
-function cutLater(request: IncomingMessage, clock: Clock, afterMs: number): void {
+function disconnectLater(request: IncomingMessage, clock: Clock, afterMs: number): void {
   const timer = clock.after(afterMs, () => request.destroy());
   request.once('close', () => timer.cancel());
 }

@@ -34,7 +34,7 @@ export type ForwardedPod = {
   dial(port: number): Promise<ByteDuplex>;
 };
 
-type Half = { readonly error?: SpdyStream; readonly data?: SpdyStream };
+type PendingStreamPair = { readonly error?: SpdyStream; readonly data?: SpdyStream };
 
 /** Serves a SPDY connection (direct or tunnelled) until the client closes it. Never rejects. */
 export async function serveSpdyPortForward(
@@ -43,7 +43,7 @@ export async function serveSpdyPortForward(
   components: { readonly clock: Clock; readonly pod: ForwardedPod; readonly closed: AbortSignal },
 ): Promise<void> {
   const { clock, pod, closed } = components;
-  const waiting = new Map<string, Half>();
+  const waiting = new Map<string, PendingStreamPair>();
   const onStream = (stream: SpdyStream) => {
     const port = portOf(stream.headers.get('port') ?? '');
     const type = stream.headers.get('streamtype');

@@ -13,9 +13,9 @@ import { badRequest } from '../status.ts';
 export type IncludeObject = 'None' | 'Metadata' | 'Object';
 
 /** The parts of a stored object that a table needs. */
-export type Shown = Pick<StoredObject, 'bytes' | 'glance'>;
+export type TableItem = Pick<StoredObject, 'bytes' | 'glance'>;
 
-export type TableOptions<Item extends Shown = StoredObject> = {
+export type TableOptions<Item extends TableItem = StoredObject> = {
   readonly kind: Pick<ResourceKind, 'columns' | 'cells' | 'custom'>;
   readonly metaVersion: 'v1' | 'v1beta1';
   readonly include: IncludeObject;
@@ -56,11 +56,11 @@ export function tableHead(
   return `{"kind":"Table","apiVersion":"meta.k8s.io/${options.metaVersion}","metadata":${metadata},"columnDefinitions":${columns},"rows":[`;
 }
 
-/** What ends a table. */
+/** The end of a Table's JSON, after its rows. */
 const TABLE_TAIL = ']}';
 
 /** One row. */
-export function tableRow<Item extends Shown>(options: TableOptions<Item>, item: Item): string {
+export function tableRow<Item extends TableItem>(options: TableOptions<Item>, item: Item): string {
   const object = shownObject(options, item);
   const cells = JSON.stringify(options.kind.cells(object, options.nowMs));
   switch (options.include) {
@@ -74,7 +74,7 @@ export function tableRow<Item extends Shown>(options: TableOptions<Item>, item: 
 }
 
 /** Columns of a custom resource are those of one version; all others are of the storage version. */
-function shownObject<Item extends Shown>(
+function shownObject<Item extends TableItem>(
   { kind, bytesOf }: TableOptions<Item>,
   item: Item,
 ): KubeObject {
@@ -85,7 +85,7 @@ function shownObject<Item extends Shown>(
 }
 
 /** A whole table with the given rows. */
-export function table<Item extends Shown>(
+export function table<Item extends TableItem>(
   options: TableOptions<Item>,
   items: readonly Item[],
   metadata: string,

@@ -11,7 +11,7 @@ import type { Check, Key, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
 import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
-import { managerOf, ownedByMaker, setEntries } from '../apply/track.ts';
+import { entriesOfCreator, managerOf, setEntries } from '../apply/track.ts';
 import { convertAhead, toStoredForm } from '../custom/conversion.ts';
 import { decodeObject } from '../objects/body.ts';
 import { nowIso } from '../objects/context.ts';
@@ -47,7 +47,7 @@ export async function createObject(request: VerbRequest, body: unknown): Promise
   const slices = new Slices(verbs.clock);
   const base = decodeObject(request, body, {
     look: (written) => {
-      owned = ownedByMaker(maker, target, written, nowIso(verbs.clock));
+      owned = entriesOfCreator(maker, target, written, nowIso(verbs.clock));
     },
   });
   if (slices.isOver) await slices.rest();

@@ -257,7 +257,7 @@ function hasFinalizers(kind: ResourceKind, object: KubeObject): boolean {
 }
 
 /** True if the object is being deleted, and has neither finalizers nor a remaining grace period. */
-export function isReadyToGo(kind: ResourceKind, object: KubeObject): boolean {
+export function isRemovable(kind: ResourceKind, object: KubeObject): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = object.metadata;
   if (deletionTimestamp === undefined) return false;
   return deletionGracePeriodSeconds === 0 && !hasFinalizers(kind, object);

@@ -102,7 +102,7 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
   }
   const [stored] = budgets;
   if (stored === undefined) return plan;
-  if (mayGoUnready(stored.object as Budget, pod)) return plan;
+  if (mayEvictUnready(stored.object as Budget, pod)) return plan;
   const budget = cloneJson(stored.object as Budget);
   spend(budget, pod, nowIso(verbs.clock));
   const { key, revision } = stored;
@@ -117,7 +117,7 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
  * An unready pod may be evicted without a disruption if enough others are healthy, or by
  * unhealthyPodEvictionPolicy.
  */
-function mayGoUnready({ spec, status }: Budget, pod: Pod): boolean {
+function mayEvictUnready({ spec, status }: Budget, pod: Pod): boolean {
   const ready = pod.status?.conditions?.some(
     (condition) => condition.type === 'Ready' && condition.status === 'True',
   );

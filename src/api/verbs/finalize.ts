@@ -15,7 +15,7 @@ import { methodNotSupported, subjectOf } from '../status.ts';
 import type { ObjectAnswer } from '../types.ts';
 import { changeObject } from './change.ts';
 import { agreeOnName } from './create.ts';
-import { isReadyToGo } from './delete.ts';
+import { isRemovable } from './delete.ts';
 import { answerOf, checkPreconditions, planAfterValidation } from './update.ts';
 import { refuseChange } from './validate.ts';
 
@@ -50,7 +50,7 @@ export async function finalizeNamespace(
       checks: [],
       operations: [],
     };
-    return { ...(await planAfterValidation(admission)), removes: isReadyToGo(target.kind, object) };
+    return { ...(await planAfterValidation(admission)), removes: isRemovable(target.kind, object) };
   });
   return answerOf(target, changed);
 }

@@ -35,7 +35,7 @@ export async function patchObject(
     const slices = new Slices(verbs.clock);
     const patched = applyPatch(schema, servedObject(target, old), patch);
     if (slices.isOver) await slices.rest();
-    const object = decodeObject(request, patched, { refuse: unfit(patch) });
+    const object = decodeObject(request, patched, { refuse: invalidPatchResult(patch) });
     requireName(name, object);
     agreeOnNamespace(target, object);
     requireSameUid(target, object, old);
@@ -48,7 +48,7 @@ export async function patchObject(
  * Refuses an invalid result of a patch with 422. Upstream quotes the whole result; the patch is
  * enough, which the client knows, unlike an object that it may not read.
  */
-export const unfit =
+export const invalidPatchResult =
   ({ body }: PatchDocument) =>
   (why: string): Error =>
     invalid({ group: '', plural: '' }, '', [invalidField('patch', JSON.stringify(body), why)]);

@@ -25,7 +25,7 @@ import { requireManager } from './apply.ts';
 import { changeObject, type Planner } from './change.ts';
 import { agreeOnName } from './create.ts';
 import { getObject } from './get.ts';
-import { applyPatch, unfit } from './patch.ts';
+import { applyPatch, invalidPatchResult } from './patch.ts';
 import { plannerFor } from './update.ts';
 
 const SUBJECT = { group: 'autoscaling', plural: 'scales', kind: 'Scale' };
@@ -54,7 +54,7 @@ export function patchScale(request: VerbRequest, patch: Patch): Promise<ObjectAn
   return change(request, (old) => {
     const form = formOf(target);
     const present = cloneJson(scaleInForm(scaleOf(declaration, old), form));
-    return decodeScale(request, applyPatch(form.schema, present, patch), unfit(patch));
+    return decodeScale(request, applyPatch(form.schema, present, patch), invalidPatchResult(patch));
   });
 }
 

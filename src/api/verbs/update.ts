@@ -17,7 +17,7 @@ import {
 } from '../admission/chain.ts';
 import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
-import { managerOf, ownedByMaker, setEntries, trackChange } from '../apply/track.ts';
+import { entriesOfCreator, managerOf, setEntries, trackChange } from '../apply/track.ts';
 import { decodeObject } from '../objects/body.ts';
 import { nowIso } from '../objects/context.ts';
 import { cloneJson } from '../objects/json.ts';
@@ -36,7 +36,7 @@ import {
 import type { ObjectAnswer, Target } from '../types.ts';
 import { type Changed, changeOrAbsent, type Plan, type Planner } from './change.ts';
 import { agreeOnNamespace, createDecoded, requireName } from './create.ts';
-import { isReadyToGo } from './delete.ts';
+import { isRemovable } from './delete.ts';
 import { refuseChange, validateChange, validateStatusChange } from './validate.ts';
 
 /**
@@ -62,7 +62,7 @@ export async function updateObject(request: VerbRequest, body: unknown): Promise
   if (!creates || (wanted.metadata.uid ?? '') !== '') throw notFound(subjectOf(target), name);
   await context.requireCreate?.();
   const maker = managerOf(context, target, 'Update');
-  const owned = ownedByMaker(maker, target, servedObject(target, wanted), nowIso(verbs.clock));
+  const owned = entriesOfCreator(maker, target, servedObject(target, wanted), nowIso(verbs.clock));
   return createDecoded(request, wanted, owned);
 }
 
@@ -170,7 +170,7 @@ async function planMain(
   const checks: Check[] = [];
   const operations: Operation[] = [];
   // The write that removes the last finalizer removes the object, and releases its allocations.
-  const removes = old.metadata.deletionTimestamp !== undefined && isReadyToGo(kind, object);
+  const removes = old.metadata.deletionTimestamp !== undefined && isRemovable(kind, object);
   const operation = removes ? 'delete' : 'update';
   const admitted = removes ? old : object;
   const admission = {
@@ -206,7 +206,7 @@ async function planStatus(
   await validateStatusChange(request, { object, old });
   return {
     ...(await planAfterValidation({ ...admission, object })),
-    removes: isReadyToGo(kind, object),
+    removes: isRemovable(kind, object),
   };
 }
 

@@ -18,7 +18,7 @@ import {
 } from './request-expressions.ts';
 
 /** A violation, with the reason for the Status. */
-export type Objection = {
+export type Violation = {
   readonly message: string;
   readonly reason: string;
   /** Index of the policy's validation; absent if it has none. */
@@ -26,7 +26,7 @@ export type Objection = {
 };
 
 /** Returns the violations of a request, given the variables of expressions. */
-type ValidationCheck = (facts: RequestFacts) => readonly Objection[];
+type ValidationCheck = (facts: RequestFacts) => readonly Violation[];
 
 type Compiled = {
   readonly rule: Validation;
@@ -66,7 +66,7 @@ export function compileValidations({ spec }: ValidatingAdmissionPolicy): Validat
 }
 
 /** The violations of a policy that could not be evaluated. */
-export function applyFailurePolicy(failurePolicy: string | undefined, why: string): Objection[] {
+export function applyFailurePolicy(failurePolicy: string | undefined, why: string): Violation[] {
   return failurePolicy === 'Ignore' ? [] : [{ message: why, reason: 'Invalid' }];
 }
 

@@ -3,7 +3,7 @@
 import 'reflect-metadata';
 import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
 
-/** What a request says about who it is for. */
+/** The subject and subject alternative names of a certificate signing request. */
 export type RequestedSubject = {
   readonly commonName: string;
   readonly organizations: readonly string[];
@@ -45,7 +45,10 @@ export function isOwnSigner(signerName: string): boolean {
   return Object.hasOwn(SIGNERS, signerName);
 }
 
-/** Why the signer does not sign a request for `subject`; undefined if it does, or is somebody else's. */
+/**
+ * Why the signer does not sign a request for `subject`; undefined if it does, or is not a built-in
+ * signer.
+ */
 export function signerProblem(
   signerName: string,
   subject: RequestedSubject,
@@ -67,7 +70,7 @@ export function nodeSignerOf(encoded: string, usages: readonly string[]): string
   );
 }
 
-/** Whom a request is for. */
+/** Reads the subject and subject alternative names of a PKCS #10 request. */
 export function subjectOf(request: Pkcs10CertificateRequest): RequestedSubject {
   const names = alternativeNames(request)?.names.toJSON() ?? [];
   const ofType = (type: string) => names.flatMap((name) => (name.type === type ? name.value : []));

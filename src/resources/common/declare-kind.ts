@@ -36,9 +36,12 @@ export type KindDeclaration<T extends KubeObject> = Omit<
   ResourceKind<T>,
   'listKind' | 'singular' | keyof Validators
 > &
-  JudgesDeclaration<T>;
+  ValidatorsDeclaration<T>;
 
-type JudgesDeclaration<T extends KubeObject> = Pick<ResourceKind<T>, 'nameRule' | 'namespaced'> & {
+type ValidatorsDeclaration<T extends KubeObject> = Pick<
+  ResourceKind<T>,
+  'nameRule' | 'namespaced'
+> & {
   /** True if custom finalizers need no domain. Default: false. */
   readonly plainFinalizers?: boolean;
   readonly validate?: ResourceKind<T>['validate'];
@@ -73,7 +76,7 @@ export function declareKind<T extends KubeObject>(
 
 /** Validators of metadata and content, from a declaration's own checks. */
 export function validatorsOf<T extends KubeObject>(
-  declaration: JudgesDeclaration<T>,
+  declaration: ValidatorsDeclaration<T>,
 ): Required<Validators<T>> {
   const { validateCreate, plainFinalizers = false } = declaration;
   const validate = (object: T, old?: T): FieldError[] => [
@@ -97,7 +100,7 @@ export function validatorsOf<T extends KubeObject>(
 }
 
 /** An object whose spec changes are counted in metadata.generation. */
-type Counted = KubeObject & { spec?: object | undefined };
+type WithGeneration = KubeObject & { spec?: object | undefined };
 
 /** Sets the generation of a new object. Mutates. */
 export function startGeneration(object: KubeObject): void {
@@ -105,7 +108,7 @@ export function startGeneration(object: KubeObject): void {
 }
 
 /** Increments the generation if the spec changed. Mutates. */
-export function countGeneration<T extends Counted>(object: T, old: T): void {
+export function countGeneration<T extends WithGeneration>(object: T, old: T): void {
   const before = old.metadata.generation ?? 0;
   object.metadata.generation = sameMeaning(object.spec, old.spec) ? before : nextCount(before);
   if (object.metadata.generation === 0) delete object.metadata.generation;
@@ -117,7 +120,7 @@ type Replicated = KubeObject & {
 };
 
 /** The status subresource and generation of kinds with spec and status. */
-export function specAndStatus<T extends Counted & { status?: unknown }>(
+export function specAndStatus<T extends WithGeneration & { status?: unknown }>(
   initialStatus: () => T['status'],
 ): Pick<
   KindDeclaration<T>,

@@ -84,7 +84,7 @@ export function checkStructure(
   options: StructureOptions = {},
 ): readonly StructureProblem[] {
   const walk = new Walk(options.onUnknown !== 'keep');
-  const type = compiled(schemaName);
+  const type = compiledSchema(schemaName);
   if (!isObject(object)) {
     walk.addType(
       '',
@@ -189,7 +189,7 @@ class Walk {
         return;
       case 'object':
         if (!isObject(value)) this.#mismatch(value, field, place);
-        else if (field.ref !== undefined) this.object(value, compiled(field.ref), place.path);
+        else if (field.ref !== undefined) this.object(value, compiledSchema(field.ref), place.path);
         return;
       case 'array':
         if (!Array.isArray(value)) this.#mismatch(value, field, place);
@@ -301,7 +301,7 @@ function timeFault(value: string, type: FieldSchema['type']): string {
   return `parsing time ${JSON.stringify(value)}: day out of range`;
 }
 
-function compiled(schemaName: string): Compiled {
+function compiledSchema(schemaName: string): Compiled {
   const known = compiledTypes.get(schemaName);
   if (known !== undefined) return known;
   const fields = new Map(Object.entries(typeSchema(schemaName).fields));

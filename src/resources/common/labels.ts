@@ -132,14 +132,14 @@ function meets(requirement: Requirement, labels: Readonly<Record<string, string>
     case '!':
       return actual === undefined;
     case 'gt':
-      return compares(actual, values[0]) > 0;
+      return compareIntegers(actual, values[0]) > 0;
     case 'lt':
-      return compares(actual, values[0]) < 0;
+      return compareIntegers(actual, values[0]) < 0;
   }
 }
 
 /** As compareInt64; NaN, which is neither more nor less, if either text is not an integer. */
-function compares(actual: string | undefined, bound: string | undefined): number {
+function compareIntegers(actual: string | undefined, bound: string | undefined): number {
   const [a, b] = [parseInt64(actual), parseInt64(bound)];
   return a === undefined || b === undefined ? Number.NaN : compareInt64(a, b);
 }
@@ -244,7 +244,7 @@ class SelectorParser {
     if (next === '' || next === ',') return '';
     this.#take();
     if (!isWord(next)) throw unexpected(next, 'identifier');
-    return checked(key, next);
+    return checkLabelValue(key, next);
   }
 
   #number(key: string): string {
@@ -268,7 +268,7 @@ class SelectorParser {
         continue;
       }
       if (!isWord(next)) throw unexpected(next, "',', ')' or identifier");
-      values.add(checked(key, next));
+      values.add(checkLabelValue(key, next));
       const after = this.#take();
       if (after === ')') break;
       if (after !== ',') throw unexpected(after, "',' or ')'");
@@ -287,7 +287,7 @@ class SelectorParser {
   }
 }
 
-function checked(key: string, value: string): string {
+function checkLabelValue(key: string, value: string): string {
   const problems = labelValueProblems(value);
   if (problems.length === 0) return value;
   throw new SelectorSyntaxError(

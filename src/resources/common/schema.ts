@@ -22,18 +22,15 @@ export type ScalarType =
 
 export type FieldSchema = {
   type: ScalarType | 'object' | 'array' | 'map';
-  /** Of integers: int32 or int64. */
+  /** The format of an integer: int32 or int64. */
   format?: string;
-  /**
-   * Of strings with an enumeration: its values, for documents only. The kind's validation checks
-   * them.
-   */
+  /** The values of a string enumeration, for documents only. The kind's validation checks them. */
   enum?: string[];
-  /** Of objects: the type's name. */
+  /** The type name of an object. */
   ref?: string;
-  /** Of arrays. */
+  /** The schema of an array's items. */
   items?: FieldSchema;
-  /** Of maps. */
+  /** The schema of a map's values. */
   values?: FieldSchema;
   required?: true;
   /** Strategic merge: `merge`, `replace`, `retainKeys`, `merge,retainKeys`. */

@@ -18,7 +18,7 @@ import {
 } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateChoice, validateOptionalName } from '../common/values-validation.ts';
-import { givenErrors, PROTOCOLS } from '../core/service/endpoints.ts';
+import { optionalNameErrors, PROTOCOLS } from '../core/service/endpoints.ts';
 import type { Endpoint, EndpointSlice } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
@@ -62,7 +62,7 @@ export const endpointSliceKind = declareKind<EndpointSlice>({
     }
   },
   prepareCreate: startGeneration,
-  prepareUpdate: (slice, old) => countGeneration(counted(slice), counted(old)),
+  prepareUpdate: (slice, old) => countGeneration(generationFields(slice), generationFields(old)),
   validate: validateEndpointSlice,
   validateUpdate: validateEndpointSliceUpdate,
   columns: [
@@ -83,7 +83,7 @@ export const endpointSliceKind = declareKind<EndpointSlice>({
 });
 
 /** The part whose changes increment the generation. It includes labels, which name the Service. */
-function counted({ metadata, endpoints, ports }: EndpointSlice) {
+function generationFields({ metadata, endpoints, ports }: EndpointSlice) {
   return { metadata, spec: { endpoints, ports, labels: metadata.labels } };
 }
 
@@ -143,8 +143,8 @@ function endpointErrors(endpoint: Endpoint, type: string, at: string): FieldErro
   });
   return [
     ...errors,
-    ...givenErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
-    ...givenErrors(hostname, dnsLabelProblems, `${at}.hostname`),
+    ...optionalNameErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
+    ...optionalNameErrors(hostname, dnsLabelProblems, `${at}.hostname`),
     ...hintErrors(hints?.forZones, labelValueProblems, `${at}.hints.forZones`),
     ...hintErrors(hints?.forNodes, dnsSubdomainProblems, `${at}.hints.forNodes`),
   ];
@@ -189,7 +189,7 @@ function hintErrors(
     const at = `${field}[${index}].name`;
     return [
       ...(isRepeated[index] ? [duplicate(at, name)] : []),
-      ...givenErrors(name, problemsOf, at),
+      ...optionalNameErrors(name, problemsOf, at),
     ];
   });
 }
@@ -210,7 +210,7 @@ function slicePortErrors(slice: EndpointSlice): FieldError[] {
     if (port.protocol !== undefined && !PROTOCOLS.includes(port.protocol)) {
       errors.push(notSupported(`${at}.protocol`, port.protocol, PROTOCOLS));
     }
-    errors.push(...givenErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`));
+    errors.push(...optionalNameErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`));
   });
   return errors;
 }

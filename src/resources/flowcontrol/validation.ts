@@ -141,13 +141,22 @@ function rulesErrors(rules: PolicyRulesWithSubjects, at: string): FieldError[] {
 }
 
 /** Messages for an empty list, and for a list with `*` and other values. */
-type Words = readonly [missing: string, others: string];
-const GROUP_WORDS: Words = ['resource rules must supply at least one api group', 'api groups'];
-const RESOURCE_WORDS: Words = ['resource rules must supply at least one resource', 'resources'];
-const URL_WORDS: Words = ['nonResourceURLs must contain at least one value', 'non-resource URLs'];
-const VERB_WORDS: Words = ['verbs must contain at least one value', 'verbs'];
+type ListMessages = readonly [missing: string, others: string];
+const GROUP_WORDS: ListMessages = [
+  'resource rules must supply at least one api group',
+  'api groups',
+];
+const RESOURCE_WORDS: ListMessages = [
+  'resource rules must supply at least one resource',
+  'resources',
+];
+const URL_WORDS: ListMessages = [
+  'nonResourceURLs must contain at least one value',
+  'non-resource URLs',
+];
+const VERB_WORDS: ListMessages = ['verbs must contain at least one value', 'verbs'];
 
-function listErrors(values: readonly string[] = [], at: string, words: Words): FieldError[] {
+function listErrors(values: readonly string[] = [], at: string, words: ListMessages): FieldError[] {
   if (values.length === 0) return [required(at, words[0])];
   return values.length > 1 && values.includes('*')
     ? [invalid(at, values, `if '*' is present, must not specify other ${words[1]}`)]

@@ -15,7 +15,7 @@ function podLike({ spec, security, container }: Case, annotations = {}): PodLike
   return { metadata: { annotations }, spec: { containers: [main], ...spec } } as PodLike;
 }
 
-/** Everything that the restricted level wants to be told. */
+/** All settings that the restricted level requires. */
 const GOOD = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ['ALL'] },

@@ -1,4 +1,4 @@
-/** What must hold of applying whatever is applied. */
+/** Properties of server-side apply that hold for every configuration. */
 
 import t from 'tap';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
@@ -8,7 +8,7 @@ const ROUNDS = 60;
 const NAMES = ['one', 'two', 'three', 'four'];
 const KIND = { apiVersion: 'apps/v1', kind: 'Deployment' };
 
-/** A configuration that names some containers, each with some of what it may have, and some labels. */
+/** A configuration with random containers, container fields and labels. */
 function draw(random: Random, names: readonly string[], mark: string): Loose {
   const containers = names
     .filter(() => random.chance(0.6))
@@ -25,7 +25,7 @@ function draw(random: Random, names: readonly string[], mark: string): Loose {
   return { ...KIND, metadata, spec: { template: { spec: { containers } } } };
 }
 
-/** A deployment with a container that nobody in these tests touches. */
+/** A Deployment with a container that no manager in these tests changes. */
 async function withBase(): Promise<Harness> {
   const harness = await setUp();
   const spec = {
@@ -45,7 +45,7 @@ async function apply(harness: Harness, fieldManager: string, body: Loose): Promi
   return parse(await verbs.patch(context({ fieldManager }), where, { type: 'apply', body }));
 }
 
-/** What a user sees, whoever wrote it and in whatever order. */
+/** The object's content, independent of managers and order. */
 function content({ metadata, spec }: Loose): Loose {
   const containers = [...spec.template.spec.containers].sort((a, b) => (a.name < b.name ? -1 : 1));
   const { generation: _count, managedFields: _owners, ...rest } = metadata;

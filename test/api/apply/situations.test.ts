@@ -1,6 +1,6 @@
 /**
- * The situations that upstream documents for merging and ownership, as data: who writes what, in turn, and what comes of it. Each
- * runs through the real verbs on a real kind.
+ * The situations that upstream documents for merging and ownership, as data: a sequence of writes
+ * by managers, and the result. Each runs through the real verbs on a real kind.
  */
 
 import t from 'tap';
@@ -10,7 +10,7 @@ import { type Loose, parse, setUp } from '../verbs/harness.ts';
 type Step = {
   /** The manager. */
   readonly as: string;
-  /** Applies this on top of what the kind needs. */
+  /** Applies this, together with the kind's required fields. */
   readonly apply?: Loose;
   /** Merges this as an update. */
   readonly update?: Loose;
@@ -19,7 +19,7 @@ type Step = {
   readonly conflicts?: readonly string[];
   /** The step is refused with a text that has this in it. */
   readonly fails?: RegExp;
-  /** Of the object, afterwards. */
+  /** Expected in the object afterwards. */
   readonly gives?: Loose;
   /** Fields that are not there afterwards. */
   readonly lacks?: readonly string[];

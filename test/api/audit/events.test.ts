@@ -1,4 +1,4 @@
-/** What requests over HTTP leave in the audit log. */
+/** Audit events of HTTP requests. */
 
 import { join } from 'node:path';
 import t, { type Test } from 'tap';

@@ -1,4 +1,4 @@
-/** Where audit events go: a file that is rotated, and a server; neither may make anybody wait. */
+/** Audit sinks: a rotated file and a webhook; neither may block a request. */
 
 import { once } from 'node:events';
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Who is let in, as whom, and to what. */
+/** Authentication and authorization of requests. */
 
 import { X509Certificate } from 'node:crypto';
 import { connect } from 'node:tls';

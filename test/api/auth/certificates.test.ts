@@ -1,4 +1,4 @@
-/** Who may decide about certificate requests, with real kubectl. */
+/** Permissions to approve and sign CertificateSigningRequests, with real kubectl. */
 
 import t from 'tap';
 import { createAuthority } from '../../../src/api/auth/pki.ts';

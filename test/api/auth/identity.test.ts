@@ -1,4 +1,4 @@
-/** The ways to say who one is, over HTTP and as far as nothing but the server is needed. */
+/** The authentication methods that need no external provider, over HTTP. */
 
 import { createLocalJWKSet, decodeProtectedHeader, jwtVerify } from 'jose';
 import t from 'tap';

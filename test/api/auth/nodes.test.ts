@@ -1,4 +1,4 @@
-/** What a node may do over HTTP, and what it may not. */
+/** The node authorizer and NodeRestriction, over HTTP. */
 
 import t from 'tap';
 import { referencesOf } from '../../../src/api/auth/nodes/pod-references.ts';

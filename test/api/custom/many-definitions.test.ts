@@ -1,4 +1,7 @@
-/** Many large definitions cost what changes among them, not what there is: measured by the text that is parsed. */
+/**
+ * The cost of many large CustomResourceDefinitions follows their changes, not their number:
+ * measured by the text that is parsed.
+ */
 
 import t from 'tap';
 import { sampleDefinitions, sampleObject } from '../../../scripts/lib/sample-definitions.ts';
@@ -56,7 +59,7 @@ t.test(
     const documents = new OpenApiDocuments(new KindCatalog(live), '0', clock);
     const body = async (document: Promise<Document | undefined>) =>
       JSON.parse((await document)?.bytes.toString() ?? '{}');
-    // What every server parses once.
+    // Every server parses these once.
     t.ok(live.kinds().length > allKinds.length);
     await new OpenApiDocuments(new KindCatalog(fixedKinds(allKinds)), '0', clock).index();
     let paths: Record<string, { serverRelativeURL: string }> = {};

@@ -88,7 +88,7 @@ function read(reader: WireReader, wire: number, type: string): unknown {
   return type === 'yaml' ? JSON.parse(bytes.toString()) : decode(type, bytes);
 }
 
-/** Protobuf does not tell an empty list from none. */
+/** Protobuf does not distinguish an empty list from an absent one. */
 function withoutEmpty(_key: string, value: unknown): unknown {
   return Array.isArray(value) && value.length === 0 ? undefined : value;
 }

@@ -12,7 +12,7 @@ export type FuzzReport = {
   readonly requests: number;
   /** Objects that went through every version of their kind and came back. */
   readonly roundTrips: number;
-  /** How often each code was answered. */
+  /** Number of responses by status code. */
   readonly codes: Readonly<Record<number, number>>;
   /** Requests whose answers were wrong, with the reason; the first of them. */
   readonly faults: readonly string[];
@@ -22,7 +22,7 @@ export type FuzzReport = {
 
 const ROUND = 1000;
 const FAULTS_MAX = 20;
-/** What a 504 or 503 may say: a revision that is not there yet, a pod without a node. */
+/** Allowed messages of a 504 or 503: a future revision, an unscheduled pod. */
 const MEANT = /Too large resource version|not known|no node|cannot be reached|not scheduled/i;
 
 /** `count` requests drawn from `seed`. */
@@ -88,7 +88,7 @@ const isWrite = ({ method, path }: FuzzRequest, { code, body }: Answer) =>
   typeof body?.metadata?.uid === 'string' &&
   body.metadata.deletionTimestamp === undefined;
 
-/** Reads an object in every version and writes back what was read: nothing may change by it. */
+/** Reads an object in every version and writes it back: it must not change. */
 async function wrongRoundTrip(
   server: Harness,
   known: readonly Sample[],
@@ -123,9 +123,10 @@ type Read = {
 };
 
 /**
- * What an object says, without who wrote it and what may come of writing it again: the oldest versions of workloads give an object without
- * labels those of its template, a definition without a status gets one, an empty selector is written in one way, and autoscaling/v1 puts the
- * metric it has a field for behind the others.
+ * An object's content, without managedFields and the side effects of writing it again: the oldest
+ * versions of workloads give an object without labels those of its template, a definition without a
+ * status gets one, an empty selector is written in one way, and autoscaling/v1 puts the metric it
+ * has a field for behind the others.
  */
 function saying({ metadata, status, ...rest }: Read, before: Read): unknown {
   const { labels, resourceVersion: _, generation: __, managedFields: ___, ...others } = metadata;

@@ -136,7 +136,7 @@ function damage(draw: Draw, request: FuzzRequest): FuzzRequest {
   const { path, headers, body } = request;
   switch (draw(body === undefined ? 3 : 8)) {
     case 0: {
-      // HTTP's own syntax stays whole: what breaks it never reaches the API.
+      // The HTTP syntax stays valid: a malformed request never reaches the API.
       const damaged = encodeURI(damageText(draw, path)).replaceAll('%25', '%');
       return { ...request, path: damaged.startsWith('/') ? damaged : `/${damaged}` };
     }

@@ -1,4 +1,4 @@
-/** What is published about custom resources, and what kubectl makes of it. */
+/** OpenAPI documents of custom resources, and their use by kubectl. */
 
 import t, { type Test } from 'tap';
 import { type Harness, startServer } from './harness.ts';

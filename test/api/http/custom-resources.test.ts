@@ -1,4 +1,4 @@
-/** Custom resources over HTTP: defined, used at once, and told of everywhere. */
+/** Custom resources over HTTP: defined, used at once, and listed in discovery. */
 
 import { readFile } from 'node:fs/promises';
 import {

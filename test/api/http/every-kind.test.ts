@@ -37,7 +37,7 @@ async function create({ t, server, kind, name }: Walker): Promise<void> {
   t.equal(made.code, 201, made.text.slice(0, 500));
 }
 
-/** Discovery tells of the kind, of everything that can be done to it, and of its status. */
+/** Discovery lists the kind, its verbs and its status subresource. */
 async function discover({ t, server, kind }: Walker): Promise<void> {
   const { group, version, plural, hasStatus } = kind;
   const root = group === '' ? `/api/${version}` : `/apis/${group}/${version}`;
@@ -88,7 +88,7 @@ async function changeStatus({ t, server, kind, name }: Walker): Promise<void> {
   t.equal(put.code, 200, put.text.slice(0, 500));
 }
 
-/** What a version shows can be written back in it, and nothing has changed. */
+/** An object read in a version can be written back in it without a change. */
 async function readEverywhere({ t, server, kind, name }: Walker): Promise<void> {
   const before = await server.ask(`${collectionOf(kind)}/${name}`);
   for (const served of kind.served) {

@@ -1,4 +1,4 @@
-/** Fields that nobody knows, or that stand twice: found by the server when it is asked to be strict. */
+/** Unknown and duplicate fields, which `fieldValidation=Strict` refuses. */
 
 import t, { type Test } from 'tap';
 import { startServer } from './harness.ts';
@@ -27,7 +27,7 @@ t.test('field validation: unknown and duplicate fields of a Deployment are refus
   t.equal((await post('', '')).code, 201);
 });
 
-/** Applies boats of a definition with that schema, strictly; each answer is what the server said. */
+/** Applies boats of a definition with that schema, strictly; returns the server's responses. */
 async function startBoats(t: Test, openAPIV3Schema: object) {
   const server = await startServer(t);
   await server.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {

@@ -1,4 +1,4 @@
-/** Flow control as clients meet it: who floods is turned away, others are served. */
+/** Flow control over HTTP: a flooding client is rejected, others are served. */
 
 import { once } from 'node:events';
 import { request as httpsRequest } from 'node:https';
@@ -109,7 +109,7 @@ t.test(
     const flood = await server.user('flood', ['friends']);
     const calm = await server.user('calm', ['friends']);
     const ask = (as: typeof flood) => server.ask(`${PODS}/none`, { as });
-    // Connections are made first: what is measured is the order of requests.
+    // Connect first: the test measures the order of requests.
     await Promise.all([...Array.from({ length: 60 }, () => ask(flood)), ask(calm)]);
     let served = 0;
     let isOver = false;

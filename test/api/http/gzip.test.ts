@@ -1,4 +1,4 @@
-/** Large answers are compressed for those who ask, and nobody waits for it. */
+/** Large responses are compressed for clients that accept gzip, without blocking other requests. */
 
 import { gunzipSync } from 'node:zlib';
 import t from 'tap';

@@ -49,7 +49,7 @@ const KUBECTL_DEADLINE_MS = 30_000;
 export type HarnessOptions = Partial<Omit<ApiServerOptions, 'tls' | 'port'>> & {
   readonly streamsFor?: StreamsFor;
   readonly health?: readonly HealthCheck[];
-  /** What metrics.k8s.io shows. Default: the group is not served. */
+  /** The usage that metrics.k8s.io serves. Default: the group is not served. */
   readonly usage?: ClusterUsage;
   readonly inside?: NodeInside;
   readonly audit?: AuditLog;
@@ -201,7 +201,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     return agent;
   }
 
-  // What http2.test.ts runs once more.
+  // Set by http2.test.ts, which repeats tests over HTTP/2.
   const isHttp2 = process.env['SKEIN_TEST_HTTP'] === '2';
   const clients = new Map<KeyPair | 'nobody', Http2Client>();
   function clientOf(as: KeyPair | 'nobody'): Http2Client {

@@ -16,7 +16,7 @@ export type Http2Request = {
   readonly body?: Buffer | undefined;
 };
 
-/** What concerns one connection has no place in HTTP/2 (RFC 9113, 8.2.2). */
+/** HTTP/2 forbids connection-specific headers (RFC 9113, 8.2.2). */
 const OF_CONNECTIONS = /^(connection|upgrade|transfer-encoding)$/i;
 /** Large bodies wait in the client until the server takes them. */
 const SESSION_MEMORY_MB = 200;

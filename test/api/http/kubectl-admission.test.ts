@@ -13,7 +13,7 @@ async function started(t: Test) {
   return { server, run };
 }
 
-/** What the quota controller does when a quota is new. */
+/** Stands in for the quota controller on a new quota. */
 async function count(server: Harness, name: string): Promise<void> {
   const path = `/api/v1/namespaces/default/resourcequotas/${name}`;
   const quota = (await server.ask(path)).body;

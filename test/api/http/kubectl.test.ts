@@ -29,7 +29,7 @@ metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80}]}
 `;
 
-/** Runs kubectl; a failure shows what it said. */
+/** Runs kubectl; a failure includes its output. */
 async function run(server: Harness, command: string, options: KubectlOptions = {}) {
   const result = await server.kubectl(command.split(' '), options);
   if (result.code !== 0) throw new Error(`kubectl ${command}: ${result.stderr}`);

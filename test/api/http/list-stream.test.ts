@@ -10,7 +10,7 @@ const ITEMS = 400;
 const textOf = (n: number): string =>
   JSON.stringify({ n, text: 'x'.repeat(n === 7 ? 1e6 : 4_999) });
 
-/** A connection that reads what it was given only when somebody waits for it, or at the end. */
+/** A connection that drains only when the writer waits for it, or at the end. */
 class LateReader {
   #given: Uint8Array[] = [];
   #writes = 0;

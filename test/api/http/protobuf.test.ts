@@ -18,7 +18,7 @@ type Answer = {
   readonly body: any;
 };
 
-/** Asks as an operator does, and reads what comes by its type. */
+/** Sends a request as an operator does, and decodes the response by its Content-Type. */
 async function ask(
   server: Harness,
   path: string,
@@ -42,7 +42,7 @@ const pod = (name: string) => ({
   spec: { containers: [{ name: 'c', image: 'i', resources: { limits: { cpu: '0.1' } } }] },
 });
 
-/** Items of lists do not say what they are; the list does. */
+/** Items have no apiVersion and kind; the list has them. */
 const bare = ({ kind: _kind, apiVersion: _version, ...rest }: Record<string, unknown>) => rest;
 
 t.test('protobuf answers: objects and lists equal those in JSON', async (t) => {
@@ -194,7 +194,7 @@ t.test('protobuf answers: discovery, old and aggregated', async (t) => {
   t.equal(other.statusCode, 200, 'the tag is that of one form');
 });
 
-/** Without what says nothing: protobuf has no sign for it. */
+/** Drops empty values: protobuf cannot represent them. */
 function filled(value: unknown): unknown {
   const nothing = new Set(['""', 'false', 'null', '{}', '[]']);
   return JSON.parse(JSON.stringify(value), (_key, one) =>

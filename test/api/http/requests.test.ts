@@ -1,4 +1,4 @@
-/** One request, one answer: what clients see over HTTPS, right and wrong. */
+/** Responses to single requests over HTTPS, valid and invalid. */
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -460,7 +460,7 @@ t.test('http: a silent connection is closed, also before TLS starts', async (t) 
   const server = await startServer(t, { handshakeTimeoutMs: 200 });
   const socket = connect({ host: '127.0.0.1', port: server.port });
   t.teardown(() => socket.destroy());
-  // Its own side stays open: nobody helps the server.
+  // The client's side stays open: the server must close the connection itself.
   socket.on('error', () => {}).resume();
   await new Promise((resolve) => socket.once('close', resolve));
   t.pass('closed');

@@ -60,7 +60,7 @@ function viewOf(clock: VirtualClock, options: SendBacklogOptions = {}): WatchVie
   };
 }
 
-/** A server whose every request is an endless watch, and clients that read when they are told to. */
+/** A server whose every request is an endless watch, and clients that read on demand. */
 async function setUp(t: Test, options: SendBacklogOptions = {}) {
   const clock = new VirtualClock();
   const view = viewOf(clock, options);
@@ -184,7 +184,7 @@ t.test('frames: small ones hold no more memory than is counted', async (t) => {
   const frames = new FrameCache(1024 * 1024);
   const kept = Array.from({ length: 500 }, (_, n) => {
     const one = item(n, 500);
-    // Most of what shares a slab with a frame is soon forgotten.
+    // Most buffers that share a slab with a frame are short-lived.
     for (let other = 0; other < 20; other++) Buffer.from('x'.repeat(1000));
     return frames.frame(one, 'ADDED', () => Buffer.from(one.bytes));
   });

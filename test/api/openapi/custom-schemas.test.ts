@@ -1,4 +1,6 @@
-/** Schemas of custom resources in version 2 of OpenAPI: old clients refuse what these do not name. */
+/**
+ * Schemas of custom resources in version 2 of OpenAPI: old clients refuse fields that these omit.
+ */
 
 import t from 'tap';
 import { customSchema } from '../../../src/api/openapi/custom-schemas.ts';
@@ -15,7 +17,7 @@ t.test('openapi v2: an object that keeps unknown fields names none', async (t) =
   t.strictSame(Object.keys(v3.properties), ['spec', 'apiVersion', 'kind', 'metadata']);
 });
 
-t.test('openapi v2: what is open or may be null has neither fields nor items', async (t) => {
+t.test('openapi v2: an open or nullable schema has neither fields nor items', async (t) => {
   const object: JSONSchemaProps = { type: 'object', properties: { a: text }, required: ['a'] };
   const properties: Record<string, JSONSchemaProps> = {
     plain: object,

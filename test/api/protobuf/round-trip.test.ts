@@ -13,7 +13,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { drawObject, generatorOf } from '../../resources/random-objects.ts';
 import { registry } from '../../resources/support.ts';
 
-/** What a Go client makes of the object, and sends back. */
+/** Encodes and decodes the object, as a Go client does. */
 function roundTrip(apiVersion: string, kind: string, object: object): KubeObject {
   const message = messageOfKind(apiVersion, kind);
   if (message === undefined) throw new Error(`no message for ${apiVersion} ${kind}`);
@@ -24,8 +24,8 @@ function roundTrip(apiVersion: string, kind: string, object: object): KubeObject
 }
 
 /**
- * Without what neither Go's JSON nor protobuf keeps: empty lists and maps, and zeros. Which zeros say something is for another
- * test, by name; an empty object always does.
+ * Drops the values that neither Go's JSON nor protobuf keeps: empty lists and maps, and zeros.
+ * Another test covers significant zeros; an empty object is always significant.
  */
 function kept(value: unknown, field: FieldSchema): unknown {
   switch (field.type) {
@@ -59,7 +59,8 @@ function unless<T>(list: readonly T[]): readonly T[] | undefined {
 function keptFields(object: object, type: string): object {
   const { fields, gvk } = typeSchema(type);
   const entries = Object.entries(object).flatMap(([name, value]) => {
-    // The envelope says what an object is; an object within another, as a claim's template, does not say it.
+    // The envelope has apiVersion and kind; an embedded object, such as a claim template, has
+    // neither.
     if (gvk !== undefined && (name === 'kind' || name === 'apiVersion')) return [];
     if (TYPED.test(`${type}.${name}`)) return [];
     const field = fields[name];

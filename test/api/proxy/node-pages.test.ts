@@ -107,7 +107,7 @@ t.test('node pages: stats/summary has all fields of a kubelet', async (t) => {
           { name: 'token', usedBytes: 5000 },
           { name: 'kept', usedBytes: 800, pvcRef: { name: 'claim', namespace: 'default' } },
         ],
-        // What lies in memory is not on the disk.
+        // Data in memory does not count as disk usage.
         'ephemeral-storage': { ...fs, usedBytes: 70 + 30 + 900, inodesUsed: 17 },
         process_stats: { process_count: 3 },
       },

@@ -1,4 +1,4 @@
-/** Requests through the API to what listens in a pod: real HTTP and TLS servers stand in for containers. */
+/** Requests through the API to a pod's port: real HTTP and TLS servers stand in for containers. */
 
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -67,7 +67,7 @@ function listen(t: Test, server: Server): Promise<number> {
   });
 }
 
-/** A container that says what it was asked. */
+/** A container that echoes the request. */
 const mirror = () =>
   createServer(async (request, response) => {
     const { method, url, headers } = request;

@@ -5,7 +5,7 @@ import { startServer } from '../http/harness.ts';
 import { fakeContainers } from './fake-container.ts';
 
 const CHUNK = Buffer.alloc(64 * 1024, 'x');
-/** What sockets and streams take on the way, with room to spare. */
+/** Bytes that sockets and streams may buffer, with a margin. */
 const UNDER_WAY_MAX = 16 * 1024 * 1024;
 
 t.test('log: backpressure reaches the source, and its end is noticed', async (t) => {

@@ -1,4 +1,7 @@
-/** What kubectl does not use but other clients do: base64 channels, channel port-forward, client-node; and slow readers. */
+/**
+ * Stream protocols of clients other than kubectl: base64 channels, channel port-forward,
+ * client-node; and slow readers.
+ */
 
 import { PassThrough, Writable } from 'node:stream';
 import { Attach, Exec, KubeConfig, Log, PortForward } from '@kubernetes/client-node';

@@ -1,7 +1,8 @@
 /**
- * Some ten thousand objects, fit and unfit, and what Kubernetes' own API server answers to each: defaults, refusals and their wording,
- * and what may not change. The tables in `answers/` were recorded from it (record.ts); Skein must answer the same. By hand, for some
- * samples only: SAMPLES=service,pod node test/api/upstream/answers.test.ts
+ * Some ten thousand objects, valid and invalid, and kube-apiserver's response to each: defaults,
+ * validation errors and immutable fields. The tables in `answers/` were recorded from it
+ * (record.ts); Skein must answer the same. By hand, for some samples only: SAMPLES=service,pod node
+ * test/api/upstream/answers.test.ts
  */
 
 import t from 'tap';
@@ -11,7 +12,7 @@ import { KNOWN, type Known } from './known.ts';
 import { lineOf, readTable, samples } from './tables.ts';
 
 const words = (process.env['SAMPLES'] ?? '').split(',');
-/** How many differences of a table are shown. */
+/** Maximum of differences shown for a table. */
 const SHOWN = Number(process.env['SHOWN'] ?? 20);
 
 // The runner's deadline is the only one.

@@ -3,7 +3,7 @@
  * there is taken away.
  */
 
-/** One place of an object (RFC 6901), and what it becomes; `undefined` takes it away. */
+/** A JSON pointer (RFC 6901) and its new value; `undefined` removes it. */
 export type Change = { readonly pointer: string; readonly value?: unknown };
 
 /** A part of an OpenAPI v2 document. */
@@ -25,7 +25,7 @@ export type Definitions = Readonly<Record<string, Schema>>;
 type Json = Readonly<Record<string, unknown>>;
 
 export type WalkOptions = {
-  /** How deep into what the sample does not have. */
+  /** Maximum depth below fields that the sample lacks. */
   readonly depth: number;
   /** Fields that are left alone wherever they are. */
   readonly skip: ReadonlySet<string>;
@@ -63,7 +63,7 @@ class Walk {
     this.#options = options;
   }
 
-  /** Changes of what is there. */
+  /** Changes of existing fields. */
   *around(schema: Schema, value: unknown, pointer: string): Generator<Change> {
     const { properties, items, additionalProperties } = this.#resolved(schema);
     if (Array.isArray(value) && items !== undefined) {

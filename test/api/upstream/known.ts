@@ -1,4 +1,4 @@
-/** Where Skein means to answer otherwise, and why. */
+/** Intended differences from upstream's responses, with their reasons. */
 
 export type Known = {
   /** The sample's name. */

@@ -1,4 +1,7 @@
-/** What an answer says, in one line that two servers give alike: what was refused and why, or what became of what was sent. */
+/**
+ * A response as one line that is comparable between servers: the refusal, or the changes to the
+ * object that was sent.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 
@@ -18,7 +21,7 @@ const REASONS: readonly (readonly [string, string])[] = [
   ['Too many', 'FieldValueTooMany'],
 ];
 
-/** What the server gives by itself, and names differently each time. */
+/** Values that the server generates, different each time. */
 const OWN_METADATA = ['uid', 'creationTimestamp', 'resourceVersion', 'managedFields'];
 const UID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 const OWN_NAMES: readonly (readonly [RegExp, string])[] = [
@@ -31,15 +34,18 @@ const OWN_VALUES: readonly (readonly [RegExp, string])[] = [
   [/"(nodePort|healthCheckNodePort)":3\d{4}/g, '"$1":"(a port)"'],
   [/"(last\w*TransitionTime)":"[^"]*"/g, '"$1":"…"'],
 ];
-/** What upstream's controllers say of a definition once they have met it. Skein decides it when the definition is made. */
+/**
+ * The status that upstream's controllers write to a CustomResourceDefinition later. Skein sets it
+ * at creation.
+ */
 const DECIDED_LATER = ['acceptedNames', 'conditions'];
 /** Schemas and versions in the refusal of a definition: upstream quotes them by the names of its own fields. */
 const QUOTED_PARTS = /(?<=Invalid value: )(\{"|\[\{").*?[}\]](?=: )/g;
 
-/** What is listed of a forbidden change after the sentence that forbids it, for people to read: upstream in lines of its own structures. */
+/** The diff after the message about a forbidden change; upstream prints its Go structures there. */
 const LISTED_CHANGES = /\n(@@| {2}).*?\n(?=[,\]]|$)/gs;
 
-/** A refusal in one line, or what the server made of what was sent: `pointer=value` of each place that is now another. */
+/** A refusal in one line, or `pointer=value` for each field that the server changed. */
 export function outcomeOf(sent: Sent, { code, body }: Answer): string | ReadonlySet<string> {
   if (code < 300) return new Set(differences(tidy(sent), tidy(body), ''));
   const { message, details } = body;
@@ -56,7 +62,7 @@ export function outcomeOf(sent: Sent, { code, body }: Answer): string | Readonly
   return oneLine(`${code} ${body.reason ?? ''}: ${without(OWN_NAMES, text)}${unusual}`);
 }
 
-/** An outcome beside that of the unchanged object: only what is different. */
+/** The differences of an outcome from that of the unchanged object. */
 export function relative(
   outcome: string | ReadonlySet<string>,
   base: string | ReadonlySet<string>,
@@ -76,7 +82,7 @@ const LONGEST = 400;
 const oneLine = (text: string): string =>
   text.replaceAll('\n', '\\n').replaceAll('\t', '\\t').slice(0, LONGEST);
 
-/** An object without what the server gives by itself, and without what says nothing. */
+/** An object without generated and empty values. */
 export function tidy(object: Sent): unknown {
   const metadata = { ...(object['metadata'] as object) } as Record<string, unknown>;
   for (const field of OWN_METADATA) delete metadata[field];
@@ -92,7 +98,7 @@ export function tidy(object: Sent): unknown {
 const without = (own: typeof OWN_VALUES, text: string): string =>
   own.reduce((rest, [value, name]) => rest.replaceAll(value, name), text);
 
-/** With the fields in alphabetical order, and without those that say nothing: Go leaves most of them out. */
+/** Sorts the fields and drops empty ones: Go omits most of them. */
 function plain(value: unknown, named = (name: string) => name): unknown {
   if (Array.isArray(value)) return value.map((item) => plain(item, named));
   if (typeof value !== 'object' || value === null) return value;
@@ -104,7 +110,7 @@ function plain(value: unknown, named = (name: string) => name): unknown {
 }
 
 /**
- * With the names of fields in small letters where a refusal quotes an object: upstream quotes its own structures
+ * Lower-cases field names where a refusal quotes an object: upstream quotes its own structures
  * (`{"Type":"x","RollingUpdate":null}`), Skein what the user wrote (`{"type":"x"}`).
  */
 function withPlainQuotes(message: string): string {
@@ -117,7 +123,7 @@ function withPlainQuotes(message: string): string {
   return [before, ...plainly].join('');
 }
 
-/** Where the object or list ends with which a text begins. */
+/** The end of the JSON object or list at the start of a text. */
 function endOfJson(text: string): number {
   let depth = 0;
   for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"|[{}[\]]/g)) {

@@ -1,4 +1,7 @@
-/** Puts the steps of a scenario to a server, and tells its answers in lines that two servers give alike. */
+/**
+ * Sends the steps of a scenario to a server, and formats the responses as lines that are comparable
+ * between servers.
+ */
 
 import { setTimeout } from 'node:timers/promises';
 import { tidy } from './outcome.ts';
@@ -17,7 +20,7 @@ export type Received = {
 };
 export type Send = (request: Sent) => Promise<Received>;
 
-/** Where the objects of scenarios live; the server has it, with a service account `default`. */
+/** The namespace of scenarios; it must exist, with a service account `default`. */
 export const NAMESPACE = 'scenarios';
 
 /** Content types of PATCH by the words that scenarios use instead of the method. */
@@ -33,24 +36,27 @@ const AWAIT_MS = 100;
 /** Headers that clients act upon. */
 const HEADERS = ['warning', 'retry-after', 'allow'];
 
-/** What is another each time, or tells of Go's source and etcd's keys. */
+/** Text that varies between runs, or names Go's source files and etcd's keys. */
 const OWN_TEXTS: readonly (readonly [RegExp, string])[] = [
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '(uid)'],
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, '(time)'],
   [/"continue":"[^"]*"/g, '"continue":"(token)"'],
   [/"token":"[^"]*"/g, '"token":"(token)"'],
   [/https:\/\/kubernetes\.default\.svc(\.cluster\.local)?/g, '(issuer)'],
-  // Who asks has a uid there.
+  // Upstream's requester has a uid.
   [/,"uid":"1"/g, ''],
   [/ in scheme \\"[^"]*"/g, ''],
   [/StorageError: [^"]*AdditionalErrorMsg: /g, ''],
   [/(ResourceVersion in record \(|ResourceVersion in object meta: |current: )\d+/g, '$1(version)'],
 ];
 
-/** What changed in a pod, listed below the sentence that forbids it: by the names of Go's fields there, of YAML's here. */
+/**
+ * The diff after the message about a forbidden pod update: upstream uses Go's field names, Skein
+ * those of YAML.
+ */
 const LISTED_CHANGES = /\n(@@| {2}[\w.[\]]+: ).*/s;
 
-/** The answers, one line per step; what the scenario left behind is gone when this resolves. */
+/** The responses, one line per step; the scenario's objects are deleted when this resolves. */
 export async function play(send: Send, { steps }: Scenario): Promise<readonly string[]> {
   const lines: string[] = [];
   const answers: unknown[] = [];
@@ -78,7 +84,7 @@ async function awaitServed(send: Send, { path, headers }: Sent): Promise<Receive
   }
 }
 
-/** `{3.metadata.uid}` in a path or body stands for what the third answer says there. */
+/** `{3.metadata.uid}` in a path or body stands for that field of the third response. */
 function requestOf({ method, path, headers, body }: Step, answers: readonly unknown[]): Sent {
   const filled = (text: string): string =>
     text.replace(/\{(\d+)\.([\w.]+)\}/g, (_, step: string, place: string) => {
@@ -144,8 +150,9 @@ function lineOf({ code, headers }: Received, body: unknown): string {
 }
 
 /**
- * A Status is told by what is peculiar to it; of objects only the server's own values are left out, and what updaters own: Skein notes less there
- * (src/api/apply/README.md). Conflicts show it where it matters.
+ * A Status is reduced to its specific fields. Objects lose generated values and the managedFields
+ * of updates, where Skein records less (src/api/apply/README.md); conflicts show ownership where it
+ * matters.
  */
 function shown(body: unknown): unknown {
   if (Array.isArray(body)) return body.map(shown);
@@ -174,14 +181,14 @@ function shown(body: unknown): unknown {
   };
 }
 
-/** Skein's items say what they are; upstream leaves that to the list. */
+/** Skein's items have apiVersion and kind; upstream leaves them to the list. */
 function itemOf(item: unknown): unknown {
   if (!isRecord(item)) return item;
   const { apiVersion: _version, kind: _kind, ...rest } = item;
   return rest;
 }
 
-/** What the server makes of a prefix: the end is another each time. */
+/** A name from generateName has a random suffix. */
 const nameWithout = (prefix: string, name: unknown): string =>
   prefix.startsWith(String(name).slice(0, -GENERATED_CHARS))
     ? `${String(name).slice(0, -GENERATED_CHARS)}(generated)`

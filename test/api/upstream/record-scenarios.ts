@@ -1,6 +1,7 @@
 /**
- * Records how Kubernetes' own API server answers scenarios: `node test/api/upstream/record-scenarios.ts --server URL --token TOKEN [topics]`.
- * The server needs what record.ts needs.
+ * Records how Kubernetes' own API server answers scenarios: `node
+ * test/api/upstream/record-scenarios.ts --server URL --token TOKEN [topics]`. The server is set up
+ * as for record.ts.
  */
 
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Records what clients see around the objects (views.ts), as record.ts does with the objects: `node test/api/upstream/record-views.ts --server URL --token TOKEN`. */
+/**
+ * Records discovery and tables (views.ts), as record.ts does with the objects: `node
+ * test/api/upstream/record-views.ts --server URL --token TOKEN`.
+ */
 
 import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';

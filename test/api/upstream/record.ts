@@ -31,7 +31,7 @@ const ask = askOver(
   new Agent({ keepAlive: true, maxSockets: 16, rejectUnauthorized: false }),
   {
     authorization: `Bearer ${token}`,
-    // As Skein's tests have it: somebody with a name and groups, and no uid.
+    // The user of Skein's tests: a name and groups, and no uid.
     'impersonate-user': 'admin',
     'impersonate-group': 'system:masters',
   },
@@ -39,7 +39,7 @@ const ask = askOver(
 
 const LEFT_ALONE = ['apiVersion', 'kind', 'status', 'metadata', 'template', 'jobTemplate'];
 const WALK: WalkOptions = { depth: 4, skip: new Set(LEFT_ALONE) };
-/** Where the usual walk would miss the point, or never end. */
+/** Exceptions for which the default walk would miss the relevant fields, or never end. */
 const WALKS: Readonly<Record<string, Partial<WalkOptions>>> = {
   'config-map': { skip: new Set(['apiVersion', 'kind']) },
   pod: { depth: 4, skip: new Set([...LEFT_ALONE, 'initContainers', 'ephemeralContainers']) },

@@ -1,6 +1,7 @@
 /**
- * Sequences of requests, and what Kubernetes' own API server answers to each (record-scenarios.ts). By hand, for some topics or scenarios only:
- * TOPICS=patches ONLY='directive' node test/api/upstream/scenarios.test.ts
+ * Sequences of requests, and kube-apiserver's response to each (record-scenarios.ts). By hand, for
+ * some topics or scenarios only: TOPICS=patches ONLY='directive' node
+ * test/api/upstream/scenarios.test.ts
  */
 
 import { text } from 'node:stream/consumers';
@@ -35,7 +36,7 @@ t.test('upstream: sequences of requests', async (t) => {
   }
 });
 
-/** What answers differ in, step by step. */
+/** The differences between responses, step by step. */
 function differences(
   { steps }: Scenario,
   recorded: readonly string[],
@@ -52,7 +53,10 @@ function differences(
   });
 }
 
-/** Upstream answers 500 where it trips over what a client sent. Skein says whose fault it is, in the same words. */
+/**
+ * Upstream returns 500 for some invalid requests. Skein returns a client error with the same
+ * message.
+ */
 const asFaultOfClient = (line: string): string =>
   line.startsWith('500 ') && !line.includes('"reason":')
     ? `400${line.slice(3, -2)},"reason":"BadRequest"}}`

@@ -1,8 +1,8 @@
 /**
- * Scenarios: sequences of requests, in YAML, with upstream's answers to them in a text file beside. A scenario is a list of steps, and a step is
- * `METHOD path header=value: body`. Instead of PATCH the kind of patch is named: apply, json, merge or strategic; AWAIT is a GET of
- * what is not served at once. A body that is a text goes
- * out as it stands.
+ * Scenarios: sequences of requests, in YAML, with upstream's answers to them in a text file beside.
+ * A scenario is a list of steps, and a step is `METHOD path header=value: body`. Instead of PATCH
+ * the kind of patch is named: apply, json, merge or strategic; AWAIT is a GET that waits until the
+ * resource is served. A body that is a text goes out as it stands.
  */
 
 import { readdirSync, readFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Skein lists and shows what Kubernetes' own API server does. The lines in `views/` were recorded from it (record-views.ts). Skein may
- * serve more than upstream, which drops what is old.
+ * Skein's discovery and tables equal kube-apiserver's. The lines in `views/` were recorded from it
+ * (record-views.ts). Skein may serve more, since upstream removes old versions.
  */
 
 import { readFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { startServer } from '../http/harness.ts';
 import type { Ask } from './exchange.ts';
 import { fileOf, VIEWS, type View } from './views.ts';
 
-/** What differs, and why. */
+/** Intended differences, with their reasons. */
 const KNOWN: readonly { readonly line: RegExp; readonly why: string }[] = [
   { line: /\/resource\.k8s\.io\//, why: 'devices are not allocated to pods' },
   { line: /"mutatingadmissionpolic/, why: 'later releases serve them in v1' },

@@ -1,6 +1,6 @@
 /**
- * What clients see around the objects, as lines of text that can be compared: what discovery lists, and what `kubectl get -o wide` shows
- * of the samples. Left out are words that explain, which every server has of its own, and what depends on the hour.
+ * Discovery, and the output of `kubectl get -o wide` for the samples, as comparable lines of text,
+ * without descriptions and times.
  */
 
 import { readFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ export const VIEWS: Readonly<Record<View, (ask: Ask) => Promise<readonly string[
   rows: rowLines,
 };
 
-/** Where the lines of a view are kept. */
+/** The file of a view's recorded lines. */
 export const fileOf = (view: View): URL => new URL(`views/${view}.tsv`, import.meta.url);
 
 const AGGREGATED = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
@@ -24,7 +24,10 @@ const TABLE = 'application/json;as=Table;v=v1;g=meta.k8s.io';
 /** Custom kinds come and go. */
 const isBuiltIn = (group: string): boolean => !group.includes('example.com');
 
-/** Each resource as the older documents tell it, in the order of groups and versions, and as the aggregated ones do. */
+/**
+ * Each resource in legacy discovery, in the order of groups and versions, and in aggregated
+ * discovery.
+ */
 async function discoveryLines(ask: Ask): Promise<readonly string[]> {
   const { body: list } = await ask('GET', '/apis');
   const named = list.groups.filter(({ name }: { name: string }) => isBuiltIn(name));
@@ -59,7 +62,10 @@ type Table = {
   readonly rows: readonly [{ readonly cells: readonly unknown[] }];
 };
 
-/** The columns of each sample; its cells when it is new, and in each of its states (states.yaml), with what became of the status. */
+/**
+ * The columns of each sample; its cells when it is new, and in each of its states (states.yaml),
+ * with the stored status.
+ */
 async function rowLines(ask: Ask): Promise<readonly string[]> {
   const text = readFileSync(new URL('states.yaml', import.meta.url), 'utf8');
   const states: Readonly<Record<string, readonly object[]>> = parse(text, { merge: true });
@@ -104,9 +110,9 @@ function tableOf({ code, body }: Answer): Table {
   return body as unknown as Table;
 }
 
-/** Columns that tell when something was, or how long ago. */
+/** Columns with a timestamp or an age. */
 const OF_TIME = /^(Age|Created At|Last Schedule|Last Seen|First Seen)$/;
-/** What a server makes up. */
+/** Values that the server generates. */
 const OWN_VALUES: readonly (readonly [RegExp, string])[] = [
   [/\(.* ago\)/, '(a time ago)'],
   [/^\d+y\w*$/, 'years'],

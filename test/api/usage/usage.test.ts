@@ -1,4 +1,4 @@
-/** metrics.k8s.io over figures that are given, and what stock kubectl makes of them. */
+/** metrics.k8s.io over fixed measurements, read with stock kubectl. */
 
 import t from 'tap';
 import type { NodeUsage } from '../../../src/lib/usage.ts';

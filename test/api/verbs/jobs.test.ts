@@ -1,4 +1,4 @@
-/** What creating and deleting Jobs does beyond what every kind has. */
+/** Behaviour of create and delete that is specific to Jobs. */
 import t from 'tap';
 import { failing, type Loose, parse, setUp } from './harness.ts';
 

@@ -1,4 +1,4 @@
-/** Ten thousand watches on one node: what they are told, what they cost, and what they cost when nobody reads. */
+/** Ten thousand watches on one node: their events, and their cost with and without readers. */
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -30,7 +30,7 @@ async function openAll(harness: Harness, watches = WATCHES): Promise<WatchHandle
   return Promise.all(Array.from({ length: watches }, () => verbs.watch(context(), where, options)));
 }
 
-/** How watchers of ConfigMaps in JSON see them; `onEncode` hears of each object that is encoded. */
+/** The view of JSON watches of ConfigMaps; `onEncode` is called for each encoded object. */
 function viewOf({ target, verbs, clock }: Harness, onEncode = () => {}): WatchView {
   return {
     target: target('configmaps', 'default'),
@@ -138,7 +138,7 @@ t.test('many watches: the first readers wake at once, the others in later turns'
 });
 
 t.test('many watches: frequent changes are delivered in batches', async (t) => {
-  // What telling takes is time as well.
+  // Delivery takes time as well.
   for (const costMs of [0.01, 0.04]) {
     const clock = new VirtualClock();
     let workMs = 0;

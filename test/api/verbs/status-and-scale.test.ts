@@ -8,7 +8,7 @@ const CONDITION = { type: 'Tested', status: 'True', reason: 'Test', message: 'se
 const CONDITIONS = { conditions: [CONDITION] };
 const BALANCED = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
 
-/** What somebody may write into the status of each kind. */
+/** A valid status for each kind. */
 const STATUSES: Readonly<Record<string, readonly [kind: string, status: object]>> = {
   'apps/daemonsets': ['DaemonSet', CONDITIONS],
   'apps/deployments': ['Deployment', CONDITIONS],

@@ -50,7 +50,7 @@ t.test('update: without effect it creates no revision, whatever the order of key
   t.equal(store.revision(), before);
 });
 
-t.test('update: what the server owns in metadata is kept', async (t) => {
+t.test('update: server-owned metadata is kept', async (t) => {
   const { create, update } = await setUp();
   const made = await create('configmaps', 'default', configMap('a'));
   const metadata = { name: 'a', namespace: 'default', creationTimestamp: '2001-01-01T00:00:00Z' };

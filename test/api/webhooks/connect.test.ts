@@ -1,4 +1,4 @@
-/** What is trusted of a certificate that bears the name of its issuer. */
+/** Verification of a webhook's certificate whose subject equals its issuer's. */
 
 import 'reflect-metadata';
 import { X509Certificate } from 'node:crypto';

@@ -16,7 +16,7 @@ const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const HOUR_MS = 3_600_000;
 
 export type Changes = {
-  /** Of the server's certificate. Default: an hour ago and in an hour. */
+  /** Validity of the server's certificate. Default: an hour ago and in an hour. */
   readonly notBefore?: Date;
   readonly notAfter?: Date;
   /** Extended key usage of the server's certificate. Default: to serve. */

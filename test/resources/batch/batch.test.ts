@@ -41,7 +41,7 @@ function stored<T extends KubeObject>(input: object): T {
   return object as T;
 }
 
-/** The object as another version shows it, and what storing that again makes of it. */
+/** The object in another version, and converted back to the storage version. */
 function roundTrip(object: KubeObject, apiVersion: string) {
   const found = kindOf({ apiVersion, kind: object.kind ?? '' });
   const shown = found?.served?.fromStorage(object) as KubeObject;

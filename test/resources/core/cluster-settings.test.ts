@@ -1,4 +1,4 @@
-/** Kinds that tell the cluster how to behave: priorities, runtimes, flow control, admission, other APIs. */
+/** Kinds that configure the cluster: priorities, runtimes, flow control, admission, other APIs. */
 import t from 'tap';
 import {
   MANDATORY_LEVELS,

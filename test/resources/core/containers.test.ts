@@ -1,7 +1,10 @@
 import t from 'tap';
 import { admit, MINIMAL_POD, withAt } from '../support.ts';
 
-/** What is said against a pod whose only container has `fields` besides name and image; `spec` goes into the pod's own. */
+/**
+ * Validation errors of a pod whose only container has `fields` besides name and image; `spec` goes
+ * into the pod's own.
+ */
 function errorsOf(fields: object, spec: object = {}): readonly string[] {
   const containers = [{ name: 'web', image: 'nginx:1.27', ...fields }];
   return admit(withAt(MINIMAL_POD, 'spec', { containers, ...spec })).errors.map((error) =>

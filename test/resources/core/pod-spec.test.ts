@@ -1,7 +1,7 @@
 import t from 'tap';
 import { admit, MINIMAL_POD, withAt } from '../support.ts';
 
-/** What is said against a pod whose spec has `fields` besides its container. */
+/** Validation errors of a pod whose spec has `fields` besides its container. */
 function errorsOf(fields: object): readonly string[] {
   const { spec } = MINIMAL_POD;
   return admit(withAt(MINIMAL_POD, 'spec', { ...spec, ...fields })).errors;

@@ -4,7 +4,7 @@ import { podKind } from '../../../src/resources/core/pod/pod.ts';
 import type { Pod, PodStatus } from '../../../src/resources/generated/kinds.ts';
 import { admit, MINIMAL_POD } from '../support.ts';
 
-/** What becomes of a status that is written to a new pod, and what is said against it. */
+/** The result and the validation errors of a status update of a new pod. */
 function write(given: PodStatus) {
   const old = admit(MINIMAL_POD).object as Pod;
   const pod = structuredClone(old);

@@ -1,14 +1,14 @@
 import t from 'tap';
 import { admit, MINIMAL_POD, withAt } from '../support.ts';
 
-/** What is said against a volume. */
+/** Validation errors of a volume. */
 function errorsOf(source: object): readonly string[] {
   return admit(withAt(MINIMAL_POD, 'spec.volumes', [{ name: 'a', ...source }])).errors.map(
     (error) => error.replaceAll('spec.volumes[0].', ''),
   );
 }
 
-/** What a volume becomes. */
+/** A volume after defaulting. */
 function stored(source: object): object {
   const { object } = admit(withAt(MINIMAL_POD, 'spec.volumes', [{ name: 'a', ...source }]));
   return (object as unknown as { spec: { volumes: object[] } }).spec.volumes[0] ?? {};

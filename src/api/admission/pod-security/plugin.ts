@@ -34,12 +34,12 @@ export const podSecurity: AdmissionPlugin = {
     (isCore(kind, 'Pod') || isCore(kind, 'Namespace') || templatePath(kind) !== undefined),
   validate(request) {
     const { kind } = request.target;
-    if (isCore(kind, 'Namespace')) reviewNamespace(request);
-    else if (isCore(kind, 'Pod')) reviewPod(request);
-    else reviewWorkload(request);
+    if (isCore(kind, 'Namespace')) validateNamespace(request);
+    else if (isCore(kind, 'Pod')) validatePod(request);
+    else validateWorkload(request);
   },
   validateSubresource(request) {
-    if (request.target.subresource === 'ephemeralcontainers') reviewPod(request);
+    if (request.target.subresource === 'ephemeralcontainers') validatePod(request);
   },
 };
 
@@ -47,7 +47,7 @@ function isCore({ group, kind }: ResourceKind, name: string): boolean {
   return kind === name && group === '';
 }
 
-function reviewPod(request: AdmissionRequest): void {
+function validatePod(request: AdmissionRequest): void {
   const { target, object } = request;
   const pod = object as Pod;
   const policy = effectivePolicy(request);
@@ -63,7 +63,7 @@ function reviewPod(request: AdmissionRequest): void {
   addViolations(request, policy, pod);
 }
 
-function reviewWorkload(request: AdmissionRequest): void {
+function validateWorkload(request: AdmissionRequest): void {
   const policy = effectivePolicy(request);
   if (policy === undefined) return;
   const template = templateIn(request.target.kind, request.object) as PodLike | undefined;
@@ -111,7 +111,7 @@ function addWarning({ warnings }: AdmissionRequest['context'], text: string): vo
   if (!warnings.includes(text)) warnings.push(text);
 }
 
-function reviewNamespace({ verbs, context, target, object, old }: AdmissionRequest): void {
+function validateNamespace({ verbs, context, target, object, old }: AdmissionRequest): void {
   const { name, labels } = (object as Namespace).metadata;
   const { policy, errors } = policyOf(labels);
   const before = policyOf(old?.metadata.labels);

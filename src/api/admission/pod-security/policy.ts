@@ -53,8 +53,8 @@ export function policyOf(labels: Labels): {
   // pods.
   const silent = labels[`${PREFIX}warn`] === undefined && isLevel(labels[`${PREFIX}enforce`]);
   const version = labels[`${PREFIX}warn-version`] === undefined ? enforce.version : warn.version;
-  const told = silent ? { level: enforce.level, version } : warn;
-  return { policy: { enforce, audit, warn: told }, errors };
+  const effectiveWarn = silent ? { level: enforce.level, version } : warn;
+  return { policy: { enforce, audit, warn: effectiveWarn }, errors };
 }
 
 function hasPolicy(labels: Readonly<Record<string, string>>): boolean {

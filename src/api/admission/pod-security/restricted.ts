@@ -123,7 +123,7 @@ function runAsNonRoot(pod: PodLike): Finding | undefined {
   if (setters !== undefined) {
     return { reason, detail: `${setters} must not set securityContext.runAsNonRoot=false` };
   }
-  const names = silentContainers(pod, (context) => context?.runAsNonRoot === undefined);
+  const names = containersWithoutSetting(pod, (context) => context?.runAsNonRoot === undefined);
   if (names.length === 0) return undefined;
   const who = `pod or ${containersText(names)}`;
   return { reason, detail: `${who} must set securityContext.runAsNonRoot=true` };
@@ -138,7 +138,7 @@ function runAsUser(pod: PodLike): Finding | undefined {
 function seccompRequired(pod: PodLike): Finding | undefined {
   const bad = seccomp(pod);
   if (bad !== undefined) return bad;
-  const names = silentContainers(pod, (context) => context?.seccompProfile === undefined);
+  const names = containersWithoutSetting(pod, (context) => context?.seccompProfile === undefined);
   if (names.length === 0) return undefined;
   const types = '"RuntimeDefault" or "Localhost"';
   const detail = `pod or ${containersText(names)} must set securityContext.seccompProfile.type to ${types}`;
@@ -148,7 +148,7 @@ function seccompRequired(pod: PodLike): Finding | undefined {
 type Context = Pick<NonNullable<Container['securityContext']>, 'runAsNonRoot' | 'seccompProfile'>;
 
 /** Containers without a required setting that the pod does not set either. */
-function silentContainers(
+function containersWithoutSetting(
   pod: PodLike,
   isSilent: (context: Context | undefined) => boolean,
 ): string[] {

@@ -3,7 +3,7 @@
  * variables of the policy's expressions. Shared by both kinds of policy.
  */
 
-import type { Objection } from '../../../resources/admissionregistration/policy-evaluation.ts';
+import type { Violation } from '../../../resources/admissionregistration/policy-evaluation.ts';
 import type { RequestFacts } from '../../../resources/admissionregistration/request-expressions.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import type {
@@ -54,7 +54,7 @@ export type Bound = {
   /** The variables of expressions for the current object, one set per parameter object. */
   facts(): readonly RequestFacts[];
   /** Set if the policy needs parameters and none exist. */
-  readonly missing: Objection | undefined;
+  readonly missing: Violation | undefined;
 };
 
 /** The policy in `plural` that `binding` refers to, if it matches the request. */
@@ -92,7 +92,7 @@ export function boundPolicy(
   };
 }
 
-const NO_PARAMS: Objection = {
+const NO_PARAMS: Violation = {
   message: 'no params found for policy binding with `Deny` parameterNotFoundAction',
   reason: 'Invalid',
 };
@@ -101,7 +101,7 @@ const NO_PARAMS: Objection = {
 export function deniedError(
   { target, object }: AdmissionRequest,
   who: string,
-  objection: Objection,
+  objection: Violation,
 ): Error {
   const { message, reason } = objection;
   const why = `${who} denied request: ${message}`;

@@ -82,7 +82,7 @@ async function applyBinding(
     const isNeeded = states.get(name) !== JSON.stringify(object);
     if (spec.reinvocationPolicy !== 'IfNeeded' || !isNeeded) return;
   }
-  const fault = bound.missing?.message ?? (await changeByAll(bound, subject, request));
+  const fault = bound.missing?.message ?? (await applyMutations(bound, subject, request));
   if (fault !== undefined && spec.failurePolicy !== 'Ignore') {
     const who = `policy '${binding.spec?.policyName}' with binding '${name}'`;
     throw deniedError(request, who, { message: fault, reason: 'Invalid' });
@@ -94,7 +94,7 @@ async function applyBinding(
  * Applies the policy's mutations for each of its parameter objects. Returns the error if one fails;
  * earlier mutations are kept.
  */
-async function changeByAll(
+async function applyMutations(
   bound: Bound,
   subject: Subject,
   { verbs, context, object }: AdmissionRequest,

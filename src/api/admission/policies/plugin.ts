@@ -2,7 +2,7 @@
 
 import {
   applyFailurePolicy,
-  type Objection,
+  type Violation,
 } from '../../../resources/admissionregistration/policy-evaluation.ts';
 import type {
   ValidatingAdmissionPolicy,
@@ -61,14 +61,14 @@ async function applyBindings(
 }
 
 /** The violations for each parameter object; adds the policy's audit annotations. */
-async function evaluatePolicy({ context }: AdmissionRequest, bound: Bound): Promise<Objection[]> {
+async function evaluatePolicy({ context }: AdmissionRequest, bound: Bound): Promise<Violation[]> {
   const { user, annotate } = context;
   const source = bound.policy.object as ValidatingAdmissionPolicy;
-  const objections = bound.missing === undefined ? [] : [bound.missing];
+  const violations = bound.missing === undefined ? [] : [bound.missing];
   for (const facts of bound.facts()) {
     try {
       const found = await evaluateExpressions(user, { compiler: 'validations', source }, facts);
-      objections.push(...found);
+      violations.push(...found);
       if (annotate === undefined) continue;
       const notes = await evaluateExpressions(
         user,
@@ -77,10 +77,10 @@ async function evaluatePolicy({ context }: AdmissionRequest, bound: Bound): Prom
       );
       for (const [name, text] of notes) annotate(name, text);
     } catch (error) {
-      objections.push(...applyFailurePolicy(source.spec.failurePolicy, asFailed(error).why));
+      violations.push(...applyFailurePolicy(source.spec.failurePolicy, asFailed(error).why));
     }
   }
-  return objections;
+  return violations;
 }
 
 async function applyBinding(
@@ -92,19 +92,19 @@ async function applyBinding(
   const { verbs, context } = request;
   const bound = boundPolicy(verbs, subject, binding, POLICIES);
   if (bound === undefined) return;
-  const objections = await evaluatePolicy(request, bound);
+  const violations = await evaluatePolicy(request, bound);
   const { policyName = '', validationActions } = binding.spec;
   if (validationActions.includes('Audit')) {
     const from = { policy: policyName, binding: binding.metadata.name, validationActions };
-    const noted = ({ message, index = 0 }: Objection) => ({
+    const auditRecordOf = ({ message, index = 0 }: Violation) => ({
       message,
       ...from,
       expressionIndex: index,
     });
-    failures.push(...objections.map(noted));
+    failures.push(...violations.map(auditRecordOf));
   }
   const who = `ValidatingAdmissionPolicy '${policyName}' with binding '${binding.metadata.name}'`;
-  for (const objection of objections) {
+  for (const objection of violations) {
     if (validationActions.includes('Deny')) throw deniedError(request, who, objection);
     const text = `Validation failed for ${who}: ${objection.message}`;
     const warns = validationActions.includes('Warn') && !context.warnings.includes(text);

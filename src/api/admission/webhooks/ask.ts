@@ -57,7 +57,7 @@ export function isExempt({ target }: Pick<Subject, 'target'>): boolean {
   return target.kind.group === GROUP;
 }
 
-export type Heard = { readonly form: Form; readonly patch: unknown };
+export type WebhookResult = { readonly form: Form; readonly patch: unknown };
 
 /**
  * The webhook's patch; undefined if it was not called, its failure was ignored, or it changes
@@ -67,7 +67,7 @@ export async function ask(
   verbs: ApiContext,
   hook: Webhook,
   subject: Subject,
-): Promise<Heard | undefined> {
+): Promise<WebhookResult | undefined> {
   const form = wantedForm(hook, subject, () => namespaceLabels(verbs, subject));
   if (form === undefined) return undefined;
   const request = requestOf(subject, form, randomUUID());

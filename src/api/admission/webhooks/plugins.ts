@@ -21,7 +21,7 @@ export const mutatingWebhooks: AdmissionPlugin = {
   mutate(request) {
     const hooks = webhooksOf(request.verbs, 'mutatingwebhookconfigurations');
     const subject = hooks.length === 0 ? undefined : subjectOf(request);
-    return subject === undefined ? undefined : mutateByAll(request, subject, hooks);
+    return subject === undefined ? undefined : callMutatingWebhooks(request, subject, hooks);
   },
   mutateSubresource: (request) => mutatingWebhooks.mutate?.(request),
 };
@@ -32,7 +32,7 @@ export const validatingWebhooks: AdmissionPlugin = {
   validate(request) {
     const hooks = webhooksOf(request.verbs, 'validatingwebhookconfigurations');
     const subject = hooks.length === 0 ? undefined : subjectOf(request);
-    return subject === undefined ? undefined : judgeByAll(request, subject, hooks);
+    return subject === undefined ? undefined : callValidatingWebhooks(request, subject, hooks);
   },
   validateSubresource: (request) => validatingWebhooks.validate?.(request),
 };
@@ -55,7 +55,7 @@ function requiredPlace(target: Target): { readonly name: string; readonly namesp
   return { name: requiredName(target), ...(namespace === undefined ? {} : { namespace }) };
 }
 
-async function judgeByAll(
+async function callValidatingWebhooks(
   { verbs }: AdmissionRequest,
   subject: Subject,
   hooks: readonly Webhook[],
@@ -65,7 +65,7 @@ async function judgeByAll(
   if (refusal !== undefined) throw refusal.reason;
 }
 
-async function mutateByAll(
+async function callMutatingWebhooks(
   request: AdmissionRequest,
   subject: Subject,
   hooks: readonly Webhook[],
@@ -85,7 +85,7 @@ async function mutateByAll(
   for (const hook of hooks) await mutate(hook);
   if (JSON.stringify(object) === before) return;
   // The earlier plugins do not handle subresources.
-  if (request.target.subresource === undefined) await repeatEarlier(request);
+  if (request.target.subresource === undefined) await reinvokeEarlierPlugins(request);
   for (const hook of hooks) {
     if (hook.reinvocationPolicy !== 'IfNeeded') continue;
     if (left.get(hook) !== JSON.stringify(object)) await mutate(hook);
@@ -93,7 +93,7 @@ async function mutateByAll(
 }
 
 /** Fields that a webhook added get the defaults of the plugins before it. */
-async function repeatEarlier(request: AdmissionRequest): Promise<void> {
+async function reinvokeEarlierPlugins(request: AdmissionRequest): Promise<void> {
   const again = { ...request, reinvocation: true };
   for (const plugin of request.verbs.plugins) {
     if (plugin === mutatingWebhooks) return;

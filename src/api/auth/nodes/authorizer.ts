@@ -78,7 +78,11 @@ export function createNodeAuthorizer(
 ): Authorizer {
   const pods = new NodePods(store);
 
-  function refersTo(node: string, attributes: Asked, resource = attributes.resource): boolean {
+  function refersTo(
+    node: string,
+    attributes: ResourceAttributes,
+    resource = attributes.resource,
+  ): boolean {
     const { namespace, name } = attributes;
     for (const pod of pods.of(node)) {
       if (pod.metadata.namespace === namespace && referencesOf(pod).has(`${resource}/${name}`)) {
@@ -89,7 +93,7 @@ export function createNodeAuthorizer(
   }
 
   /** A node may read a PersistentVolume if one of its pods uses the claim. */
-  function usesVolume(node: string, attributes: Asked): boolean {
+  function usesVolume(node: string, attributes: ResourceAttributes): boolean {
     const key = objectKey({ group: '', plural: 'persistentvolumes', name: attributes.name });
     const claim = (store.get(key)?.object as PersistentVolume | undefined)?.spec?.claimRef;
     const { namespace = '', name = '' } = claim ?? {};
@@ -98,14 +102,18 @@ export function createNodeAuthorizer(
     );
   }
 
-  function isOwnPod(node: string, { namespace, name }: Asked): boolean {
+  function isOwnPod(node: string, { namespace, name }: ResourceAttributes): boolean {
     const key = objectKey({ group: '', plural: 'pods', namespace, name });
     // A node must learn that its pod was deleted: a missing pod yields 404 rather than 403.
     return pods.has(node, key) || store.get(key) === undefined;
   }
 
   /** A node may list and watch its own pods, or a single one by name. */
-  function selectsOwn(node: string, { selector = [], ...asked }: Asked, field: string): boolean {
+  function selectsOwn(
+    node: string,
+    { selector = [], ...asked }: ResourceAttributes,
+    field: string,
+  ): boolean {
     const isOwn = selector.some(
       (one) => one.field === field && one.operator === '=' && one.value === node,
     );
@@ -115,12 +123,12 @@ export function createNodeAuthorizer(
     return name !== '' && pods.has(node, objectKey({ group: '', plural: 'pods', namespace, name }));
   }
 
-  function isAttachedTo(node: string, { name }: Asked): boolean {
+  function isAttachedTo(node: string, { name }: ResourceAttributes): boolean {
     const key = objectKey({ group: 'storage.k8s.io', plural: 'volumeattachments', name });
     return (store.get(key)?.object as VolumeAttachment | undefined)?.spec.nodeName === node;
   }
 
-  function decide(node: string, attributes: Asked): Decision {
+  function decide(node: string, attributes: ResourceAttributes): Decision {
     const { group, resource, subresource, verb, name, namespace } = attributes;
     const what = `${group}/${resource}${subresource === '' ? '' : `/${subresource}`}`;
     const may = (table: Readonly<Record<string, readonly string[]>>) => table[what]?.includes(verb);
@@ -149,7 +157,11 @@ export function createNodeAuthorizer(
   }
 
   /** Undefined for resources that nodes do not use. */
-  function isRelated(node: string, attributes: Asked, what: string): boolean | undefined {
+  function isRelated(
+    node: string,
+    attributes: ResourceAttributes,
+    what: string,
+  ): boolean | undefined {
     const { verb, name } = attributes;
     if (FOR_REFERENCES[what]?.includes(verb)) return name !== '' && refersTo(node, attributes);
     if (verb !== 'get') return undefined;
@@ -171,7 +183,7 @@ export function createNodeAuthorizer(
   };
 }
 
-type Asked = Extract<Attributes, { readonly path?: never }>;
+type ResourceAttributes = Extract<Attributes, { readonly path?: never }>;
 
 function refused(reason: string): Decision {
   return { allowed: false, reason };

@@ -14,10 +14,10 @@ const COUNTED = ['cpu', 'memory'] as const;
  */
 export function qosClassOf({ spec }: Pick<Pod, 'spec'>): QosClass {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
-  const judged = spec.resources === undefined ? containers : [spec];
+  const withResources = spec.resources === undefined ? containers : [spec];
   let anything = false;
   let guaranteed = true;
-  for (const { resources: { limits, requests } = {} } of judged) {
+  for (const { resources: { limits, requests } = {} } of withResources) {
     for (const name of COUNTED) {
       const limit = quantityOf(limits?.[name]);
       // The API defaults requests to limits; manifests of static pods bypass it.

@@ -87,7 +87,7 @@ function subsetErrors(subset: EndpointSubset, field: string): FieldError[] {
       ...validateOptionalName(port.name, dnsLabelProblems, `${at}.name`),
       ...validatePortNumber(port.port, `${at}.port`),
       ...validateChoice(port.protocol, PROTOCOLS, `${at}.protocol`),
-      ...givenErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`),
+      ...optionalNameErrors(port.appProtocol, labelKeyProblems, `${at}.appProtocol`),
     );
   });
   return errors;
@@ -97,7 +97,7 @@ function addressErrors({ ip = '', hostname, nodeName }: EndpointAddress, at: str
   return [
     ...validateIp(ip, `${at}.ip`),
     ...validateOptionalName(hostname, dnsLabelProblems, `${at}.hostname`),
-    ...givenErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
+    ...optionalNameErrors(nodeName, dnsSubdomainProblems, `${at}.nodeName`),
     ...(isIP(ip) === 0
       ? [invalid(`${at}.ip`, ip, 'must be a valid IP address')]
       : specialAddressErrors(ip, `${at}.ip`)),
@@ -105,7 +105,7 @@ function addressErrors({ ip = '', hostname, nodeName }: EndpointAddress, at: str
 }
 
 /** Validates a name that may be absent, but not empty. */
-export function givenErrors(
+export function optionalNameErrors(
   name: string | undefined,
   problemsOf: (name: string) => string[],
   field: string,

@@ -1,4 +1,4 @@
-/** Roles over HTTP: what they allow, who may give them, and how refusals are worded. */
+/** RBAC over HTTP: permissions, the escalation check, and the messages of refusals. */
 
 import t from 'tap';
 import { type Harness, startServer } from '../../http/harness.ts';

@@ -1,4 +1,4 @@
-/** What rules mean, and who holds what. */
+/** Matching of RBAC rules, and the rules that a user holds. */
 
 import t from 'tap';
 import type { Attributes } from '../../../../src/api/auth/authorizer.ts';

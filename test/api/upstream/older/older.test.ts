@@ -17,7 +17,7 @@ t.test('upstream: objects of older versions convert to all versions as they did'
     t.ok(expected.length > 0, `${name}: is recorded`);
     for (const { version, effects } of expected) {
       const found = readings.find((reading) => reading.version === version);
-      // Upstream serves these only where somebody asks for them, and Skein not all of them.
+      // Upstream serves these only if they are enabled, and Skein not all of them.
       if (found === undefined && version.includes('alpha')) continue;
       t.strictSame(found?.effects, effects, `${name} in ${version}`);
     }

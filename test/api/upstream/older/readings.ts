@@ -5,7 +5,7 @@ import { parseAllDocuments } from 'yaml';
 import type { Ask, Sample } from '../exchange.ts';
 import { outcomeOf } from '../outcome.ts';
 
-/** What was read under a version, as far as it is not what was written. */
+/** The differences between the written object and the one read in a version. */
 export type Reading = {
   readonly name: string;
   readonly version: string;
@@ -16,7 +16,7 @@ export type Reading = {
 export const TABLE = new URL('readings.tsv', import.meta.url);
 const OBJECTS = new URL('objects.yaml', import.meta.url);
 
-/** What only some releases add by themselves, in whatever version one asks. */
+/** Fields that only some releases add, in every version. */
 const OF_RELEASES =
   /^\/(status|metadata\/(selfLink|generation)|spec\/(jobTemplate\/spec\/)?(completionMode|podReplacementPolicy|suspend|backoffLimit|persistentVolumeClaimRetentionPolicy|seLinuxMount|volumeClaimTemplates\/0\/(kind|apiVersion)))=/;
 
@@ -66,7 +66,7 @@ function parseAnnotations({ metadata }: Sample): void {
   }
 }
 
-/** Where a server keeps the objects of a kind, by version. */
+/** The collection path of a kind, by version. */
 async function collectionsOf(ask: Ask, kind: string): Promise<ReadonlyMap<string, string>> {
   const { body } = await ask('GET', '/apis');
   const groups = body.groups as { versions: { groupVersion: string }[] }[];

@@ -1,7 +1,9 @@
 /**
- * Records what older releases of Kubernetes' own API server read: `node test/api/upstream/older/record.ts --server URL --token TOKEN`.
- * No release has all versions: run it against one after the other, the newest first; each adds the objects that the table lacks. Of the
- * recorded ones 1.23 knew autoscaling/v2beta2 and v2, 1.21 most others, 1.17 (with `--runtime-config`) extensions/v1beta1 and apps/v1beta1.
+ * Records objects as older releases of kube-apiserver return them: `node
+ * test/api/upstream/older/record.ts --server URL --token TOKEN`. No release has all versions: run
+ * it against one after the other, the newest first; each adds the objects that the table lacks. Of
+ * the recorded ones 1.23 knew autoscaling/v2beta2 and v2, 1.21 most others, 1.17 (with
+ * `--runtime-config`) extensions/v1beta1 and apps/v1beta1.
  */
 
 import { appendFileSync } from 'node:fs';

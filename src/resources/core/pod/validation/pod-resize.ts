@@ -28,7 +28,7 @@ export function takeResources(pod: Pod, given: Pod): void {
 
 /** Validates a resize, with upstream's messages. */
 export function validateResize(pod: Pod, old: Pod): FieldError[] {
-  const never = whyNever(old);
+  const never = whyNotResizable(old);
   if (never !== undefined) return [forbidden('[]', `${never} cannot be resized`)];
   const errors = validatePod(pod);
   const others = LISTS.flatMap((list) => otherContainers(pod, old, list));
@@ -46,7 +46,7 @@ export function validateResize(pod: Pod, old: Pod): FieldError[] {
   ];
 }
 
-function whyNever({ metadata, spec }: Pod): string | undefined {
+function whyNotResizable({ metadata, spec }: Pod): string | undefined {
   if (metadata.annotations?.[MIRROR_ANNOTATION] !== undefined) return 'static pods';
   if (spec.os?.name === 'windows') return 'windows pods';
   return spec.resources === undefined ? undefined : 'pods with pod-level resources';
