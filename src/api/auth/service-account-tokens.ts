@@ -37,6 +37,8 @@ const EXTENDED_SECONDS = 365 * 24 * 3_600;
 const NOT_BEFORE_SLACK_SECONDS = 60;
 /** Cache size of verified tokens, so that a busy client costs one signature check only. */
 const VERIFIED_TOKENS_MAX = 4096;
+/** A pod's tokens are accepted for this long after its grace period, as upstream. */
+const DELETED_POD_LEEWAY_MS = 60_000;
 
 /** The cluster state that token verification reads. */
 export interface LiveObjects {
@@ -260,15 +262,16 @@ export function serviceAccountGroups(namespace: string): readonly string[] {
  * Reads uids from `store`; objects that are being deleted do not count as live, except pods in
  * their grace period.
  */
-export function createLiveObjects(store: Pick<StoreReader, 'get'>): LiveObjects {
+export function createLiveObjects(store: Pick<StoreReader, 'get'>, clock: Clock): LiveObjects {
   return {
     uidOf(kind, namespace, name) {
       const found = store.get(`${PREFIXES[kind]}${namespace}/${name}`);
       if (found === undefined) return undefined;
       const { metadata } = found.object as KubeObject;
-      // A terminating pod still reports and cleans up with its token until it is gone.
-      if (metadata.deletionTimestamp !== undefined && kind !== 'Pod') return undefined;
-      return metadata.uid;
+      if (metadata.deletionTimestamp === undefined) return metadata.uid;
+      // A terminating pod cleans up with its token. A finalizer or a lost node must not prolong that.
+      const endMs = Date.parse(metadata.deletionTimestamp) + DELETED_POD_LEEWAY_MS;
+      return kind === 'Pod' && clock.nowMs() <= endMs ? metadata.uid : undefined;
     },
   };
 }

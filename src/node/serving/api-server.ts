@@ -65,7 +65,7 @@ export async function startApi(
 ): Promise<NodeApi> {
   const { cluster, store, clock, random, log, metrics } = components;
   const tokens = createServiceAccountTokens(
-    { clock, live: createLiveObjects(store) },
+    { clock, live: createLiveObjects(store, clock) },
     { keys: replicatedTokenKeys(store, cluster.tokenKeyPem) },
   );
   const permissions = await permissionsOf(components, config);

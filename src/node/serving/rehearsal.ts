@@ -126,7 +126,7 @@ async function startServer(
   const logger = silentLogger;
   const store = createLocalStore();
   const tokens = createServiceAccountTokens(
-    { clock, live: createLiveObjects(store) },
+    { clock, live: createLiveObjects(store, clock) },
     { keys: fixedTokenKeys(await createTokenKey()) },
   );
   const permissions = createPermissions(store, ['Node', 'RBAC']);

@@ -7,6 +7,7 @@ import t from 'tap';
 import { createAuthenticator } from '../../../src/api/auth/authenticator.ts';
 import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
 import {
+  createLiveObjects,
   createServiceAccountTokens,
   createTokenKey,
   DEFAULT_ISSUER,
@@ -14,6 +15,7 @@ import {
 import { readTokenFile } from '../../../src/api/auth/static-tokens.ts';
 import { fixedTokenKeys } from '../../../src/api/auth/token-keys.ts';
 import { systemClock, VirtualClock } from '../../../src/lib/clock.ts';
+import type { StoredObject } from '../../../src/store/types.ts';
 import { startServer } from '../http/harness.ts';
 
 const DAY_MS = 86_400_000;
@@ -341,4 +343,15 @@ t.test('reviews: of own and other permissions', async (t) => {
   const token = await ask('/apis/authentication.k8s.io/v1/tokenreviews', { token: 'nonsense' });
   t.match(token, { code: 201, body: { status: { error: String } } });
   t.equal((await server.ask(`${authorization}/subjectaccessreviews`)).code, 405);
+});
+
+t.test('tokens: of a pod that stays Terminating end a minute after its grace', async (t) => {
+  const clock = new VirtualClock();
+  const deletionTimestamp = new Date(clock.nowMs() + 30_000).toISOString();
+  const stored = { object: { metadata: { uid: 'u', deletionTimestamp } } } as StoredObject;
+  const live = createLiveObjects({ get: () => stored }, clock);
+  clock.advance(90_000);
+  t.equal(live.uidOf('Pod', 'default', 'a'), 'u');
+  clock.advance(1);
+  t.equal(live.uidOf('Pod', 'default', 'a'), undefined);
 });

@@ -126,7 +126,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
   const admin = await issueClient(authority, { name: 'admin', groups: ['system:masters'] });
   const serving = await issueServing(authority, { nodeName: 'test', addresses: [] });
   const tokens = createServiceAccountTokens(
-    { clock: systemClock, live: createLiveObjects(store) },
+    { clock: systemClock, live: createLiveObjects(store, systemClock) },
     { keys: replicatedTokenKeys(store, await createTokenKey()) },
   );
   const permissions = createPermissions(store, ['Node', 'RBAC']);
