@@ -4,9 +4,14 @@
  */
 
 import { flushCompileCache } from 'node:module';
+import { silentLogger } from '../../src/lib/logger.ts';
+import { startConsensusThread } from '../../src/node/consensus-thread.ts';
 
-await import('../../src/cli/node-commands.ts');
-await import('../../src/cli/lab.ts');
+await import('../../src/cli/program.ts');
+await import('../../src/cli/run-node.ts');
 await import('../../src/node/node.ts');
+await import('../../src/node/settings/address-watch.ts');
+// The thread answers once it has saved its own code.
+await startConsensusThread({ log: silentLogger, logLevel: 'error' }).metrics();
 flushCompileCache();
 process.exit(0);
