@@ -36,7 +36,8 @@ export type Row = {
   readonly goal: string;
 };
 
-const IDLE_MS = 10_000;
+/** A node has released the memory of its start by then. */
+const IDLE_MS = 60_000;
 const PARTS = ['api', 'pods', 'failover', 'consensus', 'memory', 'kubernetes'];
 
 const args = process.argv.slice(2);

@@ -3,8 +3,9 @@
  * directory that only root can open. It works without certificates and without a quorum.
  */
 
-import { type IncomingMessage, type RequestOptions, request } from 'node:http';
+import type { IncomingMessage, RequestOptions } from 'node:http';
 import { ERROR_CODES, type ErrorCode, SkeinError } from '../lib/errors.ts';
+import { http } from '../lib/node-http.ts';
 
 /** Default data directory of a node. */
 export const DEFAULT_DATA_DIR = '/var/lib/skein';
@@ -60,7 +61,7 @@ export async function streamControl(
   const { method, path, body, deadlineMs = 10_000 } = options;
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const headers = { 'content-type': 'application/json' };
-  const call = request({ socketPath, method, path, headers }, resolve);
+  const call = http.request({ socketPath, method, path, headers }, resolve);
   const timer = setTimeout(() => call.destroy(late(deadlineMs, undefined)), deadlineMs);
   call.on('error', (cause) =>
     reject(cause instanceof SkeinError ? cause : unanswered(socketPath, cause)),
@@ -84,7 +85,7 @@ export async function uploadControl<T>(
   source: NodeJS.ReadableStream,
 ): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
-  const call = request({ socketPath, method: 'POST', path }, resolve);
+  const call = http.request({ socketPath, method: 'POST', path }, resolve);
   source.once('error', (error) => {
     reject(error);
     call.destroy();
@@ -103,7 +104,7 @@ type Answer = { readonly status: number; readonly text: string };
 
 function exchange(options: RequestOptions, body: string | undefined): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const call = request(options, (response) => {
+    const call = http.request(options, (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
       response.on('error', reject);

@@ -5,10 +5,11 @@
  */
 
 import { chmod, rm } from 'node:fs/promises';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { http } from '../lib/node-http.ts';
 
 /** A response of bytes instead of JSON. */
 export class ControlStream {
@@ -62,7 +63,7 @@ export async function serveControl(
 ): Promise<ControlServer> {
   checkSocketPath(socketPath);
   await rm(socketPath, { force: true });
-  const server = createServer((request, response) => {
+  const server = http.createServer((request, response) => {
     answer(request, routes).then(
       (value) => {
         if (value instanceof ControlStream) return stream(response, value, log);

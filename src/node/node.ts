@@ -24,6 +24,7 @@ import { checkPorts } from './machine/free-ports.ts';
 import { keepIdleMemoryLow } from './machine/idle-memory.ts';
 import { raiseOwnPriority } from './machine/own-priority.ts';
 import { checkPrerequisites } from './machine/prerequisites.ts';
+import { residentMib } from './machine/release-memory.ts';
 import { type Shared, startServices } from './services.ts';
 import { rehearse } from './serving/rehearsal.ts';
 import type { NodeConfig, SettingKey } from './settings/settings.ts';
@@ -56,6 +57,10 @@ const HANDOVER_DEADLINE_MS = 3000;
 const REHEARSAL_DELAY_MS = 300;
 /** Time after which the work of a start is done. */
 const SETTLED_MS = 5000;
+/** V8 drops the bytecode of functions that have not run for 30 s, as those of the start. */
+const BYTECODE_AGE_MS = 32_000;
+/** In a larger process the garbage of the start is not worth a collection. */
+const RELEASE_MIB_MAX = 300;
 
 /**
  * Starts a node. Rejects with config-invalid, prerequisite-missing, not-admitted, data-damaged,
@@ -110,13 +115,18 @@ function settle(shared: Shared, thread: ConsensusThread): () => Promise<void> {
   const { clock, log } = shared;
   const ended = new AbortController();
   const upMs = clock.monotonicMs();
-  const release = () => void thread.releaseHeaps();
+  const release = () => {
+    if (residentMib() < RELEASE_MIB_MAX) void thread.releaseHeaps();
+  };
   let timer = clock.after(REHEARSAL_DELAY_MS, async () => {
     await rehearse(shared, { signal: ended.signal }).catch((error: unknown) => {
       log.debug({ error: messageOf(error) }, "the API's code could not be warmed up");
     });
     if (ended.signal.aborted) return;
-    timer = clock.after(Math.max(0, upMs + SETTLED_MS - clock.monotonicMs()), release);
+    timer = clock.after(Math.max(0, upMs + SETTLED_MS - clock.monotonicMs()), () => {
+      release();
+      timer = clock.after(BYTECODE_AGE_MS, release);
+    });
   });
   return async () => {
     ended.abort();

@@ -3,13 +3,13 @@
  * delays no request.
  */
 
-import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { sleep, withDeadline } from '../../lib/async.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { http } from '../../lib/node-http.ts';
 import type { Random } from '../../lib/random.ts';
 import type { AuditSink } from './audit-log.ts';
 import { EventQueue } from './event-queue.ts';
@@ -136,7 +136,7 @@ function post(
   body: Buffer,
   signal: AbortSignal,
 ): Promise<void> {
-  const send = url.protocol === 'http:' ? httpRequest : httpsRequest;
+  const send = url.protocol === 'http:' ? http.request : httpsRequest;
   return new Promise((resolve, reject) => {
     const request = send(url, {
       ...tls,

@@ -3,10 +3,11 @@
  * API. It uses the same pipe as a port-forward, so a client needs no route to the pod network.
  */
 
-import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
 import { connect as tlsConnect } from 'node:tls';
 import { messageOf } from '../../lib/errors.ts';
+import { http } from '../../lib/node-http.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
@@ -126,7 +127,7 @@ function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Pr
     headers['upgrade'] = request.headers.upgrade;
   }
   return new Promise((resolve, reject) => {
-    const outgoing = httpRequest({
+    const outgoing = http.request({
       createConnection: () => connection,
       method: request.method,
       path: `/${rest}${query.length === 0 ? '' : `?${query.join('?')}`}`,

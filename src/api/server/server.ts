@@ -3,7 +3,7 @@
  * but not required, since tokens are accepted as well.
  */
 
-import { type IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -12,6 +12,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import type { NodeInside } from '../../lib/node-details.ts';
+import { http } from '../../lib/node-http.ts';
 import { entropyRandom, type Random } from '../../lib/random.ts';
 import { setTcpUserTimeout } from '../../lib/tcp-user-timeout.ts';
 import type { ClusterUsage } from '../../lib/usage.ts';
@@ -315,7 +316,7 @@ async function upgrade(
   head: Buffer,
 ): Promise<void> {
   socket.on('error', () => socket.destroy());
-  const response = new ServerResponse(request);
+  const response = new http.ServerResponse(request);
   response.shouldKeepAlive = false;
   response.assignSocket(socket as Socket);
   response.on('finish', () => {

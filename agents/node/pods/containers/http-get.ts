@@ -1,7 +1,8 @@
 /** One HTTP request to a pod, for probes and hooks. Certificates are not verified, as upstream. */
 
-import { request as httpRequest, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import { http } from '../../../../src/lib/node-http.ts';
 import type { HttpGetAction } from '../kinds.ts';
 
 export type HttpTarget = {
@@ -72,7 +73,7 @@ export function httpGet(
       const sent =
         scheme === 'HTTPS'
           ? httpsRequest({ ...options, rejectUnauthorized: false }, onResponse)
-          : httpRequest(options, onResponse);
+          : http.request(options, onResponse);
       sent.on('error', fail);
       sent.end();
     } catch (error) {

@@ -1,6 +1,5 @@
 /** The container runtime port on Docker's API. */
 
-import { Agent } from 'node:http';
 import { inspect } from 'node:util';
 import type Docker from 'dockerode';
 import { abortError, sleep } from '../../../../src/lib/async.ts';
@@ -12,6 +11,7 @@ import type {
   LogOptions,
 } from '../../../../src/lib/container-streams.ts';
 import { dockerAt } from '../../../../src/lib/docker-client.ts';
+import { http } from '../../../../src/lib/node-http.ts';
 import { entropyRandom, type Random } from '../../../../src/lib/random.ts';
 import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import type { ContainerLimits } from '../common/resources.ts';
@@ -70,7 +70,7 @@ export function createDockerRuntime(options: DockerRuntimeOptions = {}): Contain
  * The library prints whatever it sends, its agent included, even when nobody reads that; and an agent holds every connection
  * that is open. With a hundred calls under way this would take seconds of the processor.
  */
-class TerseAgent extends Agent {
+class TerseAgent extends http.Agent {
   [inspect.custom](): string {
     return 'Agent';
   }
