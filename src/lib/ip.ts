@@ -88,6 +88,17 @@ export function isIpv4Mapped(address: string): boolean {
   return /^::ffff:[^:]+:[^:]+$/.test(canonicalIp(address));
 }
 
+/** As `canonicalIp`, with an IPv4-mapped address as the IPv4 address that it stands for. */
+export function unmappedIp(address: string): string {
+  const canonical = canonicalIp(address);
+  if (!isIpv4Mapped(canonical)) return canonical;
+  const [high = 0, low = 0] = canonical
+    .split(':')
+    .slice(-2)
+    .map((group) => Number.parseInt(group, 16));
+  return formatIpv4(high * 2 ** 16 + low);
+}
+
 /** True if the block's address has a bit set beyond the prefix. */
 export function hasHostBits({ address, bits }: Cidr): boolean {
   const ipv4 = parseIpv4(address);

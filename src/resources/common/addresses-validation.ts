@@ -1,7 +1,7 @@
 /** Validation of IP addresses and CIDR blocks. */
 
 import { isIP, isIPv6 } from 'node:net';
-import { canonicalIp, hasHostBits, isIpv4Mapped, parseCidr } from '../../lib/ip.ts';
+import { canonicalIp, hasHostBits, isIpv4Mapped, parseCidr, unmappedIp } from '../../lib/ip.ts';
 import type { FieldError } from '../types.ts';
 import { invalid } from './field-errors.ts';
 
@@ -54,15 +54,15 @@ export function validateCidr(block: string, field: string): FieldError[] {
 
 /** Refuses endpoint addresses that are loopback, link-local or unspecified. */
 export function specialAddressErrors(address: string, field: string): FieldError[] {
-  const lower = address.toLowerCase();
+  const ip = unmappedIp(address);
   const text =
-    lower === '0.0.0.0' || lower === '::'
+    ip === '0.0.0.0' || ip === '::'
       ? `may not be unspecified (${address})`
-      : lower.startsWith('127.') || lower === '::1'
+      : ip.startsWith('127.') || ip === '::1'
         ? 'may not be in the loopback range (127.0.0.0/8, ::1/128)'
-        : lower.startsWith('169.254.') || /^fe[89ab]/.test(lower)
+        : ip.startsWith('169.254.') || /^fe[89ab]\w:/.test(ip)
           ? 'may not be in the link-local range (169.254.0.0/16, fe80::/10)'
-          : lower.startsWith('224.0.0.') || lower.startsWith('ff02:')
+          : ip.startsWith('224.0.0.') || /^ff\w2:/.test(ip)
             ? 'may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)'
             : undefined;
   return text === undefined ? [] : [invalid(field, address, text)];
