@@ -10,7 +10,7 @@ import { benchApi } from './lib/bench-api.ts';
 import { measureConsensus } from './lib/bench-consensus.ts';
 import { consensusSection } from './lib/bench-consensus-table.ts';
 import { benchFailover } from './lib/bench-failover.ts';
-import { benchFlood } from './lib/bench-flood.ts';
+import { benchFairness } from './lib/bench-fairness.ts';
 import { describeCores } from './lib/bench-hardware.ts';
 import { findKubePrograms } from './lib/bench-kube-apiserver.ts';
 import { compareWithKubernetes } from './lib/bench-kubernetes.ts';
@@ -18,16 +18,17 @@ import { kubernetesSection } from './lib/bench-kubernetes-table.ts';
 import { startBenchLab } from './lib/bench-lab.ts';
 import { benchMemory } from './lib/bench-memory.ts';
 import { benchPods } from './lib/bench-pods.ts';
+import { benchPressure } from './lib/bench-pressure.ts';
 import { benchReaders } from './lib/bench-readers.ts';
 import { saveSection, tableOf } from './lib/bench-report.ts';
 import { benchWatches } from './lib/bench-watches.ts';
 
-const HELP = `scripts/bench [--save] [--quick] [api] [pods] [failover] [consensus] [memory] [kubernetes]
+const HELP = `scripts/bench [--save] [--quick] [api] [pods] [failover] [consensus] [memory] [fairness] [pressure] [kubernetes]
   all parts without a name
   --kube-apiserver=PATH, --etcd=PATH
            kubernetes: programs to compare with, or KUBE_APISERVER and ETCD; else those of the search path
   --save   writes the tables to docs/benchmarks.md
-  --quick  consensus, pods: a short run that shows that it works; never saved`;
+  --quick  consensus, pods, fairness, pressure: a short run that shows that it works; never saved`;
 
 export type Row = {
   readonly what: string;
@@ -38,7 +39,16 @@ export type Row = {
 
 /** A node has released the memory of its start by then. */
 const IDLE_MS = 60_000;
-const PARTS = ['api', 'pods', 'failover', 'consensus', 'memory', 'kubernetes'];
+const PARTS = [
+  'api',
+  'pods',
+  'failover',
+  'consensus',
+  'memory',
+  'fairness',
+  'pressure',
+  'kubernetes',
+];
 
 const args = process.argv.slice(2);
 if (args.includes('--help')) {
@@ -69,6 +79,8 @@ if (wants('consensus')) {
 }
 
 if (wants('memory')) await benchMany();
+if (wants('fairness')) await publish('Fairness', await benchFairness(quick));
+if (wants('pressure')) await publish('The machine under pressure', await benchPressure(quick));
 if (wants('kubernetes')) await benchKubernetes();
 
 /** The API beside kube-apiserver, whose programs may be missing: the other parts are done by then. */
@@ -105,24 +117,24 @@ async function benchMany(): Promise<void> {
       rows.push(...(await part(lab)));
     });
   }
+  await publish('Many objects, many watches', rows);
+}
+
+/** Prints a table, and saves it under `heading` if that is wanted. */
+async function publish(heading: string, rows: readonly Row[]): Promise<void> {
   const table = tableOf(
     ['what', 'measured', 'goal'],
     rows.map(({ what, measured, goal }) => [what, measured, goal]),
   );
   console.log(`\n${table}`);
-  if (save) await saveSection('Many objects, many watches', table);
+  if (save) await saveSection(heading, table);
 }
 
 /** Pods of one node. */
 async function benchNode(): Promise<void> {
   await onLab('bench1', 1, async (lab) => {
     const rows = await benchPods(lab, quick ? { singles: 10, replicas: [30], idle: 0 } : {});
-    const table = tableOf(
-      ['what', 'measured', 'goal'],
-      rows.map(({ what, measured, goal }) => [what, measured, goal]),
-    );
-    console.log(`\n${table}`);
-    if (save) await saveSection('Pods', table);
+    await publish('Pods', rows);
   });
 }
 
@@ -144,7 +156,6 @@ async function benchProduct(): Promise<void> {
   if (wants('api')) {
     await onLab('bench1', 1, async (lab) => {
       add(...(await benchReaders(lab)));
-      add(...(await benchFlood(lab)));
     });
   }
   if (wants('api') || wants('failover')) {
