@@ -98,19 +98,19 @@ async function loadArchive(
  * Returns the log lines of all nodes of a lab about stalls beyond the limit, since it was started;
  * none for a missing lab.
  */
-export async function longStalls(name: string): Promise<string[]> {
+export async function longStalls(name: string, cpuMsMax = LOOP_CPU_MS_MAX): Promise<string[]> {
   const state = await readState(name);
   const hosts = state === undefined ? [] : planOf(name, state).hosts;
   const logs = await Promise.all(
     hosts.map(({ dir }) => readFile(`${dir}/skein.log`, 'utf8').catch(() => '')),
   );
-  return logs.flatMap((log) => log.split('\n').filter(isLongStall));
+  return logs.flatMap((log) => log.split('\n').filter((line) => isLongStall(line, cpuMsMax)));
 }
 
 /** True for a log line about a stall beyond the limit that the node's own code caused. */
-export function isLongStall(line: string): boolean {
+export function isLongStall(line: string, cpuMsMax = LOOP_CPU_MS_MAX): boolean {
   // A killed process may have left an incomplete line.
   if (!line.includes('"stallMs"') || !line.endsWith('}')) return false;
   const { cause, cpuMs = 0 } = JSON.parse(line) as Partial<StallFacts>;
-  return cause === 'code' && cpuMs > LOOP_CPU_MS_MAX;
+  return cause === 'code' && cpuMs > cpuMsMax;
 }

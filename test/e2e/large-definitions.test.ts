@@ -1,18 +1,23 @@
 /**
- * Large CustomResourceDefinitions are applied and deleted, and the leader is killed meanwhile:
- * other clients can write all the time.
+ * Large CustomResourceDefinitions are applied, updated and deleted, and the leader is killed
+ * meanwhile: other clients can write all the time. By default there are four large ones;
+ * `SKEIN_TEST_DEFINITIONS=300` takes that many, of the sizes that real projects have.
  */
 
 import t, { type Test } from 'tap';
 import { sampleDefinitions, sampleObject } from '../../scripts/lib/sample-definitions.ts';
 import { ApiClient } from '../../src/chaos/api-client.ts';
+import { longStalls } from '../../src/lab/access.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SteadyWrites } from './support/steady-writes.ts';
 
 /** An idle machine needs a fifth of a second; one with a load of twenty on two cores up to one. */
 const GAP_MS_MAX = 3000;
 
-const definitions = sampleDefinitions({ count: 4, bytesMin: 250_000, bytesMax: 500_000 });
+const count = Number(process.env['SKEIN_TEST_DEFINITIONS'] ?? 0);
+const definitions = sampleDefinitions(
+  count > 0 ? { count } : { count: 4, bytesMin: 250_000, bytesMax: 500_000 },
+);
 const names = definitions.map(({ metadata }) => metadata.name);
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 /** Encoded in advance: computation of the test would count as a time without writes. */
@@ -38,7 +43,7 @@ async function withLeaderKilled(
   for (const at of definitions.keys()) {
     const done = work(worker, at);
     // The leader dies while it handles a definition.
-    if (at === definitions.length / 2) await cluster.kill(leader);
+    if (at === Math.floor(definitions.length / 2)) await cluster.kill(leader);
     await done;
   }
   const gapMs = await writes.stop();
@@ -56,12 +61,23 @@ t.test('large definitions: writes go on while they are applied and the leader di
     t.equal(code, 201, `${names[at]} is made${code === 201 ? '' : `: ${text.slice(0, 300)}`}`);
   });
   await cluster.startHost(killed);
-  const wanted = names.map((name) => `crd/${name}`);
+  const wanted = names.slice(-4).map((name) => `crd/${name}`);
   await cluster.kubectl(['wait', '--for=condition=established', ...wanted]);
   const [first] = definitions;
   if (first === undefined) return;
   const object = JSON.stringify(sampleObject(first, 'one'));
   t.match(await cluster.kubectl(['create', '-f', '-'], { input: object }), 'one created');
+});
+
+t.test('large definitions: writes go on while they are updated and the leader dies', async (t) => {
+  const headers = { 'content-type': 'application/json-patch+json' };
+  const path = '/spec/versions/0/schema/openAPIV3Schema/description';
+  const options = { method: 'PATCH', headers, body: [{ op: 'add', path, value: 'Updated.' }] };
+  const killed = await withLeaderKilled(t, 'while-updated', async (host, at) => {
+    const { code } = await client.call(host, `${DEFINITIONS}/${names[at]}`, options);
+    t.equal(code, 200, `${names[at]} is updated`);
+  });
+  await cluster.startHost(killed);
 });
 
 t.test('large definitions: writes go on while they are deleted and the leader dies', async (t) => {
@@ -72,4 +88,5 @@ t.test('large definitions: writes go on while they are deleted and the leader di
   const host = cluster.hosts.find((other) => other !== killed) ?? '';
   const left = () => cluster.kubectl(['get', 'crd', '-o', 'name'], { host });
   await waitFor('the definitions to go', async () => (await left()) === '');
+  for (const line of await longStalls(cluster.name, 0)) t.comment(line);
 });

@@ -1,6 +1,9 @@
 /** Cacheable documents: with ETag, and 304 if the client's copy is current. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { systemClock } from '../../lib/clock.ts';
 import type { Document } from '../discovery/documents.ts';
+import { drained } from './drain.ts';
 import type { Exchange } from './exchange.ts';
 import { acceptsGzip, compressOnce, GZIP_BYTES_MIN } from './gzip.ts';
 import { flowHeaders, GZIP_HEADERS } from './respond.ts';
@@ -14,6 +17,8 @@ export type DocumentOptions = {
 
 /** kubectl's cache ignores `immutable` and goes by max-age. A year, as upstream. */
 const FOR_EVER = 'public, immutable, max-age=31536000';
+/** TLS encrypts a write in one go, and OpenAPI documents may have tens of megabytes. */
+const PIECE_BYTES = 4 * 1024 * 1024;
 
 /** True if the client has the document with that ETag. */
 export function holdsDocument({ headers }: Exchange['request'], etag: string): boolean {
@@ -21,7 +26,7 @@ export function holdsDocument({ headers }: Exchange['request'], etag: string): b
   return held.some((tag) => tag.trim().replace(/^W\//, '') === `"${etag}"`);
 }
 
-/** Sends a document, or 304 if the client's copy is current. */
+/** Sends a document, or 304 if the client's copy is current. Rejects as `drained` does. */
 export async function sendDocument(
   exchange: Pick<Exchange, 'request' | 'response'>,
   document: Document,
@@ -46,5 +51,11 @@ export async function sendDocument(
   const body = compressed ?? document.bytes;
   headers.push('Content-Length', String(body.length));
   response.writeHead(200, headers);
-  response.end(body);
+  let at = 0;
+  for (; body.length - at > PIECE_BYTES; at += PIECE_BYTES) {
+    if (!response.write(body.subarray(at, at + PIECE_BYTES))) await drained(response, systemClock);
+    await nextTurn();
+    if (response.destroyed) return;
+  }
+  response.end(body.subarray(at));
 }

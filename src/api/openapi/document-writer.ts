@@ -32,20 +32,30 @@ export async function writeDocument(
     for (const [path, item] of Object.entries(writer.paths(serving))) paths.set(path, json(item));
     for (const [name, schema] of collector.takeCustom()) schemas.set(name, json(schema));
   }
-  for (const [name, schema] of collector.schemas()) schemas.set(name, json(schema));
+  for (const [name, schema] of collector.schemas()) {
+    await pause();
+    schemas.set(name, json(schema));
+  }
   const sorted = [...schemas].sort(([a], [b]) => (a < b ? -1 : 1));
   const isV2 = dialect === 'v2';
   const head = isV2 ? { swagger: '2.0', info } : { openapi: '3.0.0', info };
   const tail = isV2
     ? { securityDefinitions: SECURITY, security: [{ BearerToken: [] }] }
     : { securitySchemes: SECURITY };
-  return Buffer.concat([
+  const pieces = [
     Buffer.from(`${JSON.stringify(head).slice(0, -1)},"paths":`),
     ...members(paths),
     Buffer.from(isV2 ? ',"definitions":' : ',"components":{"schemas":'),
     ...members(sorted),
     Buffer.from(`,${JSON.stringify(tail).slice(1)}${isV2 ? '' : '}'}`),
-  ]);
+  ];
+  const text = Buffer.allocUnsafeSlow(pieces.reduce((sum, { length }) => sum + length, 0));
+  let end = 0;
+  for (const piece of pieces) {
+    end += piece.copy(text, end);
+    await pause();
+  }
+  return text;
 }
 
 function json(value: unknown): Buffer {

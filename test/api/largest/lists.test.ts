@@ -7,7 +7,7 @@ import { many } from './objects.ts';
 import { askWithoutStall } from './stalls.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';
-const OBJECTS = 20_000;
+const OBJECTS = Number(process.env['SKEIN_TEST_OBJECTS'] ?? 20_000);
 const AT_ONCE = 500;
 
 t.setTimeout(300_000);

@@ -9,7 +9,7 @@ const GOAL_MS = 100;
 /** Processor time of `control` on a machine with nothing else to do. */
 const CONTROL_MS = 40;
 /** Collections of garbage, and code that is not compiled yet. */
-const TOLERANCE = 2.5;
+const TOLERANCE = 2;
 
 const CONTROL = JSON.stringify(
   Object.fromEntries(Array.from({ length: 50_000 }, (_, n) => [`key-${n}`, `value ${n}`])),

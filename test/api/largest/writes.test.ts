@@ -114,6 +114,15 @@ t.test('largest inputs: refusals', async (t) => {
       body: Buffer.from(`metadata: {name: b}\ndata:\n${laughs.join('\n')}\n`),
       wanted: [400, /Excessive alias count/],
     },
+    '500 kB of YAML': {
+      path: `${CONFIG_MAPS}?dryRun=All`,
+      method: 'POST',
+      headers: as('yaml'),
+      body: Buffer.from(
+        `metadata: {name: b}\ndata:\n${many(5_000, (n) => `  k${n}: ${'v'.repeat(90)}\n`).join('')}`,
+      ),
+      wanted: [201, /ConfigMap/],
+    },
     'JSON patch of 10,000 operations': { ...additions(10_000), wanted: [200, /ConfigMap/] },
     'JSON patch of 10,001 operations': {
       ...additions(10_001),

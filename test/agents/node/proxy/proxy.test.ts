@@ -465,3 +465,41 @@ t.test('proxy: a pod that is written down later is told then', async (t) => {
   await pass(30_000);
   t.strictSame(told, ['Pod web HostPortIgnored']);
 });
+
+t.test('proxy: the cost of one more Service does not depend on their number', async (t) => {
+  const costWith = async (count: number) => {
+    const { informers, nftables, proxy, pass } = world(t);
+    let reads = 0;
+    const counted = <T extends object>(object: T): T =>
+      new Proxy(object, {
+        get: (target, field) => {
+          // The fake informer scans metadata for its indexes.
+          if (field !== 'metadata') reads += 1;
+          return Reflect.get(target, field);
+        },
+      });
+    const add = (name: string, ip: string) => {
+      informers.put('Service', counted(service(name, ip)));
+      informers.put('EndpointSlice', counted(slice(name, ['10.244.1.2'])));
+    };
+    for (let n = 1; n <= count; n++) add(`s${n}`, `10.96.1.${n}`);
+    await proxy.start();
+    await pass(5);
+    const scripts = t.capture(nftables, 'run', nftables.run);
+    reads = 0;
+    nftables.readBack = 0;
+    add('web', '10.96.0.10');
+    await pass(5);
+    return {
+      reads,
+      readBack: nftables.readBack,
+      lines: scripts.args().map(([script]) => String(script).split('\n').length),
+    };
+  };
+  const few = await costWith(20);
+  t.ok(
+    few.reads > 0 && few.lines.length === 1,
+    'the Service is read, and written in one transaction',
+  );
+  t.strictSame(await costWith(200), few);
+});
