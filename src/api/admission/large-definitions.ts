@@ -4,10 +4,9 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { noteErrors } from '../../resources/apiextensions/known-errors.ts';
-import { eachPart } from '../../resources/apiextensions/parts.ts';
-import { validateAroundSpec } from '../../resources/apiextensions/validate.ts';
+import { noteErrors, validateAroundSpec } from '../../resources/apiextensions/validate.ts';
 import { sameJson } from '../../resources/common/equality.ts';
+import { forEachSubschema } from '../../resources/custom/schema.ts';
 import type { CustomResourceDefinition, JSONSchemaProps } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { evaluationThread } from '../evaluation/thread.ts';
@@ -51,7 +50,7 @@ function isLarge({ spec }: CustomResourceDefinition): boolean {
   let left = INLINE_PLACES_MAX;
   const look = (schema: JSONSchemaProps): void => {
     left -= 1 + PLACES_PER_RULE * (schema['x-kubernetes-validations']?.length ?? 0);
-    if (left > 0) eachPart(schema, '', look);
+    if (left > 0) forEachSubschema(schema, '', look);
   };
   for (const { schema } of spec.versions) look(schema?.openAPIV3Schema ?? {});
   return left <= 0;

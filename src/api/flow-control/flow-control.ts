@@ -107,7 +107,7 @@ export class FlowControl {
     this.#borrowLater();
     if (offer.kind === 'wait') return this.#wait({ flow, level }, offer.ticket, signal);
     counts.reject(offer.reason, 0);
-    return this.#refusals.tell(rejection(level, nowMs), signal);
+    return this.#refusals.reject(rejection(level, nowMs), signal);
   }
 
   /** Stops following the configuration. Waiting requests are still dispatched. */

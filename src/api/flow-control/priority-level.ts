@@ -6,11 +6,14 @@
  * and each dispatched request advances that by its seats times its duration, first estimated, then
  * corrected. The queue with the lowest virtual time is next. An idle queue restarts at the level's
  * current virtual time, so that nobody saves up.
+ *
+ * Shuffle sharding: each flow is dealt a small hand of the queues. Two flows rarely have the same
+ * hand, so that one which fills its queues leaves almost every other flow a free queue.
  */
 
-import { RetryAfter } from './retry-after.ts';
+import { createHash } from 'node:crypto';
+import { RetryAfter } from './refusals.ts';
 import { SeatDemand } from './seat-demand.ts';
-import { dealHand } from './shuffle-shard.ts';
 
 export type Queuing = {
   readonly queues: number;
@@ -51,6 +54,8 @@ export type Offer =
 
 /** Estimated duration of a request, until it is known. */
 const ESTIMATED_MS = 3;
+/** Ten million are valid, but would take seconds to allocate; fewer requests than this may wait. */
+const QUEUES_MAX = 4096;
 
 /** The state of one level. */
 export class PriorityLevel {
@@ -92,7 +97,7 @@ export class PriorityLevel {
     this.nominalSeats = nominalSeats;
     this.#handSize = queuing?.handSize ?? 0;
     this.#queueLengthLimit = queuing?.queueLengthLimit ?? 0;
-    const count = queuing?.queues ?? 0;
+    const count = Math.min(queuing?.queues ?? 0, QUEUES_MAX);
     if (count === this.#queues.length) return;
     this.#queues = Array.from(
       { length: count },
@@ -241,4 +246,25 @@ function leastLoaded(hand: readonly Queue[]): Queue | undefined {
   let least = hand[0];
   for (const queue of hand) if (least === undefined || queue.seats < least.seats) least = queue;
   return least;
+}
+
+/** The hash that determines a flow's hand, equal on every node: 64 bits. */
+export function hashFlow(schema: string, distinguisher: string): bigint {
+  const digest = createHash('sha256').update(schema).update('\0').update(distinguisher).digest();
+  return digest.readBigUInt64LE();
+}
+
+/** `handSize` different numbers below `queues`, drawn from `hash`. Needs `handSize` <= `queues`. */
+export function dealHand(hash: bigint, queues: number, handSize: number): number[] {
+  const hand: number[] = [];
+  let entropy = hash;
+  for (let dealt = 0; dealt < handSize; dealt++) {
+    const left = BigInt(queues - dealt);
+    let card = Number(entropy % left);
+    entropy /= left;
+    // The index counts the remaining cards only: step over each that is gone.
+    for (const gone of hand.toSorted((a, b) => a - b)) if (card >= gone) card++;
+    hand.push(card);
+  }
+  return hand;
 }

@@ -3,7 +3,7 @@
  * Expressions must compile.
  */
 
-import { KEYWORDS } from '../cel/names.ts';
+import { KEYWORDS } from '../cel/language.ts';
 import { repeats } from '../common/equality.ts';
 import { duplicate, forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import {

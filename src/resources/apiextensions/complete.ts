@@ -5,10 +5,9 @@
  */
 import { checkStructure } from '../common/decode.ts';
 import { invalid } from '../common/field-errors.ts';
-import { isSchema } from '../custom/schema.ts';
+import { forEachSubschema, isSchema } from '../custom/schema.ts';
 import type { CustomResourceDefinition, JSONSchemaProps } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
-import { eachPart } from './parts.ts';
 
 /** Fields that hold a schema or another value. */
 const EITHER = ['items', 'additionalProperties'] as const;
@@ -42,7 +41,7 @@ function completeBelow(schema: JSONSchemaProps, path: string, errors: FieldError
     if (wrong.length === 0) completeBelow(inner, at, errors);
     else errors.push(...wrong);
   }
-  eachPart(schema, path, (inner, at) => {
+  forEachSubschema(schema, path, (inner, at) => {
     // The loop above has completed these.
     if (inner !== schema.items && inner !== schema.additionalProperties) {
       completeBelow(inner, at, errors);

@@ -8,14 +8,13 @@ import type { CustomResourceDefinition } from '../generated/kinds.ts';
 import { completeDefinition } from './complete.ts';
 import { withCondition } from './names.ts';
 import { unknownFormats } from './schema-rules.ts';
-import { keepServerFields, noteStorageVersion } from './status.ts';
 import { definitionV1beta1 } from './v1beta1.ts';
 import { approvalErrors, validateDefinition, validateDefinitionUpdate } from './validate.ts';
 
 /** Keeps a deleted definition until its custom objects are gone. */
 export const CLEANUP_FINALIZER = 'customresourcecleanup.apiextensions.k8s.io';
 
-/** What holds for definitions of every version. */
+/** Validation that v1 and v1beta1 share. */
 const RULES = {
   namespaced: false,
   nameRule: 'dns-subdomain',
@@ -33,7 +32,7 @@ export const customResourceDefinitionKind = declareKind<CustomResourceDefinition
   shortNames: ['crd', 'crds'],
   categories: ['api-extensions'],
   schema: 'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinition',
-  // Nobody had to ask for approval then.
+  // v1beta1 does not require the annotation api-approved.kubernetes.io.
   served: [{ ...definitionV1beta1, validators: validatorsOf(RULES) }],
   hasStatus: true,
   subresources: [],
@@ -83,3 +82,38 @@ export const customResourceDefinitionKind = declareKind<CustomResourceDefinition
   ],
   ...PLAIN_TABLE,
 });
+
+/** Conditions that only the server sets. Clients may add and remove others. */
+const DECIDED: ReadonlySet<string> = new Set(['NamesAccepted', 'Established', 'Terminating']);
+
+/** Adds the storage version to `status.storedVersions`. Mutates. */
+function noteStorageVersion(definition: CustomResourceDefinition): void {
+  const stored = definition.status?.storedVersions ?? [];
+  const storage = definition.spec.versions.find((version) => version.storage)?.name;
+  if (storage === undefined || stored.includes(storage)) return;
+  definition.status = { ...definition.status, storedVersions: [...stored, storage] };
+}
+
+/**
+ * Keeps `storedVersions`, `acceptedNames` and conditions that a status update omits: they could not
+ * be recomputed. Go clients send omitted fields as empty lists and names. Mutates.
+ */
+function keepServerFields(
+  definition: CustomResourceDefinition,
+  { status: old = {} }: CustomResourceDefinition,
+): void {
+  const status = { ...definition.status };
+  if ((status.storedVersions ?? []).length === 0 && old.storedVersions !== undefined) {
+    status.storedVersions = old.storedVersions;
+  }
+  if ((status.acceptedNames?.kind ?? '') === '' && old.acceptedNames !== undefined) {
+    status.acceptedNames = old.acceptedNames;
+  }
+  const given = status.conditions ?? [];
+  const kept = (old.conditions ?? []).filter(
+    ({ type }) => DECIDED.has(type) && !given.some((one) => one.type === type),
+  );
+  if (kept.length > 0) status.conditions = [...kept, ...given];
+  definition.status = status;
+  noteStorageVersion(definition);
+}

@@ -3,11 +3,10 @@
  * being structural: supported features, list and map types, the form of validation rules.
  */
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
-import { isSchema } from '../custom/schema.ts';
+import { forEachSubschema, isSchema } from '../custom/schema.ts';
 import type { CustomResourceDefinition, JSONSchemaProps } from '../generated/kinds.ts';
 import { isKnownFormat } from '../patterns/formats.ts';
 import type { FieldError } from '../types.ts';
-import { eachPart } from './parts.ts';
 
 const UNSUPPORTED = [
   'id',
@@ -37,7 +36,7 @@ function addErrors(schema: JSONSchemaProps, path: string, errors: FieldError[]):
     const found = find(schema, path);
     if (found.length > 0) errors.push(...found);
   }
-  eachPart(schema, path, (inner, at) => addErrors(inner, at, errors));
+  forEachSubschema(schema, path, (inner, at) => addErrors(inner, at, errors));
 }
 
 /** Warnings of unknown formats, which are not checked. */
@@ -46,7 +45,7 @@ export function unknownFormats({ spec }: CustomResourceDefinition): string[] {
   const look = (schema: JSONSchemaProps): void => {
     const { format = '' } = schema;
     if (format !== '' && !isKnownFormat(format)) unknown.add(format);
-    eachPart(schema, '', look);
+    forEachSubschema(schema, '', look);
   };
   for (const { schema } of spec.versions) look(schema?.openAPIV3Schema ?? {});
   return [...unknown].map((format) => `unrecognized format ${JSON.stringify(format)}`);

@@ -4,6 +4,7 @@
  * `preserveUnknownFields: false`.
  */
 
+import { sameJson } from '../common/equality.ts';
 import { olderVersion } from '../common/older-version.ts';
 import type {
   CustomResourceColumnDefinition,
@@ -13,7 +14,6 @@ import type {
   CustomResourceDefinitionVersion,
   WebhookConversion,
 } from '../generated/kinds.ts';
-import { splitShared } from './shared-parts.ts';
 
 type Version = Omit<CustomResourceDefinitionVersion, 'additionalPrinterColumns'> & {
   additionalPrinterColumns?: OlderColumn[] | undefined;
@@ -129,4 +129,31 @@ function then(spec: CustomResourceDefinitionSpec): OlderSpec {
 function defined<T extends object>(members: T): T {
   const entries = Object.entries(members).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as T;
+}
+
+const PARTS = ['schema', 'subresources', 'additionalPrinterColumns', 'selectableFields'] as const;
+/**
+ * A field that all versions may share. Its errors then name the path of v1beta1, in v1 as well:
+ * `spec.validation.openAPIV3Schema.type`.
+ */
+export type SharedPart = (typeof PARTS)[number];
+
+/**
+ * Splits `versions` into the fields that are equal in all of them and the rest of each. Does not
+ * modify them.
+ */
+export function splitShared<V extends { readonly [part in SharedPart]?: unknown }>(
+  versions: readonly V[],
+): { readonly shared: Pick<V, SharedPart>; readonly own: readonly V[] } {
+  const [first] = versions;
+  const alike = PARTS.filter(
+    (part) =>
+      first?.[part] !== undefined && versions.every((one) => sameJson(one[part], first[part])),
+  );
+  const without = (version: V): V => {
+    const entries = Object.entries(version).filter(([name]) => !alike.includes(name as SharedPart));
+    return Object.fromEntries(entries) as V;
+  };
+  const shared = Object.fromEntries(alike.map((part) => [part, first?.[part]]));
+  return { shared: shared as Pick<V, SharedPart>, own: versions.map(without) };
 }

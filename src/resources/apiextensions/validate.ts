@@ -14,9 +14,8 @@ import type {
 import type { FieldError } from '../types.ts';
 import { completeDefinition } from './complete.ts';
 import { conversionErrors } from './conversion.ts';
-import { takeErrors } from './known-errors.ts';
 import { isEstablished } from './names.ts';
-import { splitShared } from './shared-parts.ts';
+import { splitShared } from './v1beta1.ts';
 import { partsErrors } from './versions.ts';
 
 const WARNING_LENGTH_MAX = 256;
@@ -246,4 +245,27 @@ function approvalOf({ metadata }: CustomResourceDefinition) {
   if (value === '') return 'missing';
   if (value.startsWith('unapproved')) return 'bypassed';
   return URL.canParse(value) ? 'approved' : 'invalid';
+}
+
+/** Errors of large definitions that the worker thread has computed in advance. */
+const known = new WeakMap<CustomResourceDefinition, readonly FieldError[]>();
+
+/**
+ * Stores the errors that validation will return for a definition, which must not change until then.
+ */
+export function noteErrors(
+  definition: CustomResourceDefinition,
+  errors: readonly FieldError[],
+): void {
+  known.set(definition, errors);
+}
+
+/**
+ * Returns the stored errors and forgets them: the definition may change before it is validated
+ * again.
+ */
+function takeErrors(definition: CustomResourceDefinition): FieldError[] | undefined {
+  const errors = known.get(definition);
+  known.delete(definition);
+  return errors === undefined ? undefined : [...errors];
 }

@@ -9,8 +9,8 @@ import type { CustomResourceDefinitionVersion, JSONSchemaProps } from '../genera
 import type { FieldError } from '../types.ts';
 import { defaultErrors, defaultRuleErrors } from './default-rules.ts';
 import { schemaErrors } from './schema-rules.ts';
-import type { SharedPart } from './shared-parts.ts';
 import { structuralErrors } from './structure.ts';
+import type { SharedPart } from './v1beta1.ts';
 
 const COLUMN_TYPES = ['boolean', 'date', 'integer', 'number', 'string'];
 const COLUMN_FORMATS = [

@@ -6,7 +6,7 @@
  */
 
 import { toInt64 } from '../../lib/exact-json.ts';
-import { unescapedName } from './names.ts';
+import { unescapedName } from './language.ts';
 
 /** A token to skip (string, comment), the head of a message, a bracket or comma, or a name. */
 const TOKEN =

@@ -206,3 +206,29 @@ export function memberNode(node: SchemaNode, key: string): SchemaNode | undefine
 export function isSchema(value: unknown): value is JSONSchemaProps {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
+
+const COMBINATIONS = ['allOf', 'anyOf', 'oneOf'] as const;
+
+/**
+ * Calls `visit` with every direct subschema of the schema at `path`, and with the subschema's own
+ * path. Allocates no lists: large definitions have tens of thousands of schemas.
+ */
+export function forEachSubschema(
+  schema: JSONSchemaProps,
+  path: string,
+  visit: (inner: JSONSchemaProps, path: string) => void,
+): void {
+  const { items, additionalProperties, not, properties } = schema;
+  if (isSchema(additionalProperties)) visit(additionalProperties, `${path}.additionalProperties`);
+  for (const name in properties) {
+    visit(properties[name] as JSONSchemaProps, `${path}.properties[${name}]`);
+  }
+  if (not !== undefined) visit(not, `${path}.not`);
+  for (const name of COMBINATIONS) {
+    const list = schema[name];
+    for (let at = 0; list !== undefined && at < list.length; at += 1) {
+      visit(list[at] as JSONSchemaProps, `${path}.${name}[${at}]`);
+    }
+  }
+  if (isSchema(items)) visit(items, `${path}.items`);
+}

@@ -98,10 +98,10 @@ function checkString(value: string, node: SchemaNode, path: string, errors: Fiel
   const length = minLength === undefined && maxLength === undefined ? 0 : [...value].length;
   if (maxLength !== undefined && length > maxLength) errors.push(tooLong(path, Number(maxLength)));
   if (minLength !== undefined && length < minLength) {
-    errors.push(said(path, value, `should be at least ${minLength} chars long`));
+    errors.push(invalidInBody(path, value, `should be at least ${minLength} chars long`));
   }
   if (node.pattern !== undefined && !node.pattern.test(value)) {
-    errors.push(said(path, value, `should match '${pattern}'`));
+    errors.push(invalidInBody(path, value, `should match '${pattern}'`));
   }
   if (format !== undefined && format !== '' && !hasFormat(value, format)) {
     errors.push(typeInvalid(path, value, format));
@@ -117,14 +117,14 @@ function checkNumber(
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = node.source;
   if (maximum !== undefined && (exclusiveMaximum ? value >= maximum : value > maximum)) {
     const than = exclusiveMaximum ? 'less than' : 'less than or equal to';
-    errors.push(said(path, value, `should be ${than} ${maximum}`));
+    errors.push(invalidInBody(path, value, `should be ${than} ${maximum}`));
   }
   if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum)) {
     const than = exclusiveMinimum ? 'greater than' : 'greater than or equal to';
-    errors.push(said(path, value, `should be ${than} ${minimum}`));
+    errors.push(invalidInBody(path, value, `should be ${than} ${minimum}`));
   }
   if (multipleOf !== undefined && multipleOf > 0 && !isMultiple(value, multipleOf)) {
-    errors.push(said(path, value, `should be a multiple of ${multipleOf}`));
+    errors.push(invalidInBody(path, value, `should be a multiple of ${multipleOf}`));
   }
 }
 
@@ -150,7 +150,7 @@ function checkArray(
     return;
   }
   if (minItems !== undefined && value.length < minItems) {
-    errors.push(said(path, value.length, `should have at least ${minItems} items`));
+    errors.push(invalidInBody(path, value.length, `should have at least ${minItems} items`));
   }
   const { items } = node;
   if (items === undefined) return;
@@ -182,7 +182,9 @@ function checkObject(
     errors.push(tooMany(path, names.length, Number(maxProperties)));
   }
   if (minProperties !== undefined && names.length < minProperties) {
-    errors.push(said(path, names.length, `should have at least ${minProperties} properties`));
+    errors.push(
+      invalidInBody(path, names.length, `should have at least ${minProperties} properties`),
+    );
   }
   spend(names.length + node.required.length * STEPS_PER_SCALAR);
   for (const name of node.required) {
@@ -290,7 +292,7 @@ function canonical(value: unknown): string {
   return text;
 }
 
-function said(path: string, badValue: unknown, sentence: string): FieldError {
+function invalidInBody(path: string, badValue: unknown, sentence: string): FieldError {
   return invalid(path || ROOT_FIELD, badValue, `${path} in body ${sentence}`);
 }
 

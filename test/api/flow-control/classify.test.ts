@@ -2,8 +2,11 @@
 
 import t from 'tap';
 import type { Attributes } from '../../../src/api/auth/authorizer.ts';
-import { distinguisherOf, matchesSchema } from '../../../src/api/flow-control/classify.ts';
-import { flowConfiguration } from '../../../src/api/flow-control/configuration.ts';
+import {
+  distinguisherOf,
+  flowConfiguration,
+  matchesSchema,
+} from '../../../src/api/flow-control/classify.ts';
 import {
   MANDATORY_LEVELS,
   MANDATORY_SCHEMAS,

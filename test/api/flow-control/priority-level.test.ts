@@ -1,8 +1,12 @@
 /** One priority level on virtual time: who is served when, who waits and who is rejected. */
 
 import t from 'tap';
-import { PriorityLevel, type Ticket } from '../../../src/api/flow-control/priority-level.ts';
-import { dealHand, hashFlow } from '../../../src/api/flow-control/shuffle-shard.ts';
+import {
+  dealHand,
+  hashFlow,
+  PriorityLevel,
+  type Ticket,
+} from '../../../src/api/flow-control/priority-level.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 
 const QUEUING = { queues: 64, handSize: 6, queueLengthLimit: 50 };
@@ -153,4 +157,11 @@ t.test('shuffle sharding: hands are different queues, dealt evenly', async (t) =
     dealt.every((count) => Math.abs(count / mean - 1) < 0.4),
     `${dealt}`,
   );
+});
+
+t.test('level: ten million queues are not allocated', async (t) => {
+  const queuing = { queues: 10_000_000, handSize: 1, queueLengthLimit: 1 };
+  const level = new PriorityLevel('test', { nominalSeats: 1, queuing }, 0);
+  const hands = Array.from({ length: 10_000 }, (_, hash) => level.hand(BigInt(hash)));
+  t.equal(new Set(hands.flat()).size, 4096);
 });

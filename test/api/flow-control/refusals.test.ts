@@ -12,7 +12,7 @@ t.test('refusals: the first are sent at once, further ones at a limited rate', a
   let told = 0;
   let isOver = false;
   const client = async () => {
-    while (!isOver) await refusals.tell(new Error('no'), signal).catch(() => told++);
+    while (!isOver) await refusals.reject(new Error('no'), signal).catch(() => told++);
   };
   const clients = Array.from({ length: 300 }, client);
   await setImmediate();
@@ -30,7 +30,9 @@ t.test('refusals: the first are sent at once, further ones at a limited rate', a
 t.test('refusals: a cancelled request is not delayed', async (t) => {
   const refusals = new Refusals(new VirtualClock());
   const controller = new AbortController();
-  const heard = Array.from({ length: 30 }, () => refusals.tell(new Error('no'), controller.signal));
+  const heard = Array.from({ length: 30 }, () =>
+    refusals.reject(new Error('no'), controller.signal),
+  );
   const all = Promise.allSettled(heard);
   controller.abort();
   t.equal((await all).length, 30);

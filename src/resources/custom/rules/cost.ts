@@ -7,8 +7,7 @@
  * value counts as small, so that nothing is refused that upstream accepts.
  */
 
-import { type CelNode, isNode } from '../../cel/language.ts';
-import { unescapedName } from '../../cel/names.ts';
+import { type CelNode, isNode, unescapedName } from '../../cel/language.ts';
 import type { SchemaNode } from '../schema.ts';
 import { sizeMax } from './sizes.ts';
 

@@ -12,7 +12,7 @@ import type { FieldError } from '../../types.ts';
 import { fieldNames, parseJsonPath } from '../json-path.ts';
 import { memberNode, type SchemaNode } from '../schema.ts';
 import { costOf } from './cost.ts';
-import { scopeOf, speaksOfOld } from './rule-scope.ts';
+import { scopeOf, usesOldSelf } from './rule-scope.ts';
 import { declaredMax, timesMax } from './sizes.ts';
 
 /** Upstream's cost limits for one expression and for a whole schema. */
@@ -21,8 +21,8 @@ const SCHEMA_COST_MAX = 100_000_000;
 /**
  * Number of the most expensive rules that the error lists if the whole schema exceeds its limit.
  */
-const DEAREST_MAX = 4;
-const DEAR = SCHEMA_COST_MAX / 100;
+const COSTLIEST_MAX = 4;
+const LISTED_COST_MIN = SCHEMA_COST_MAX / 100;
 
 type Place = {
   readonly path: string;
@@ -34,12 +34,12 @@ type Place = {
 
 /** Validates all rules in the schema `root`, which stands at `path`. */
 export function ruleErrors(root: SchemaNode, path: string): FieldError[] {
-  const search = new Search(root);
-  search.look(root, { path, times: 1, uncorrelated: undefined });
-  return [...search.errors, ...search.totalErrors(path)];
+  const validator = new RuleValidator(root);
+  validator.visit(root, { path, times: 1, uncorrelated: undefined });
+  return [...validator.errors, ...validator.totalErrors(path)];
 }
 
-class Search {
+class RuleValidator {
   readonly errors: FieldError[] = [];
   readonly #root: SchemaNode;
   readonly #costs: { readonly path: string; readonly cost: number }[] = [];
@@ -48,7 +48,7 @@ class Search {
     this.#root = root;
   }
 
-  look(node: SchemaNode, place: Place): void {
+  visit(node: SchemaNode, place: Place): void {
     if (!node.hasRules) return;
     const { path, times, uncorrelated } = place;
     node.rules.forEach((rule, index) => {
@@ -56,18 +56,18 @@ class Search {
     });
     const atomic = uncorrelated ?? (node.atomicMap ? path : undefined);
     for (const [name, inner] of node.properties) {
-      this.look(inner, { path: `${path}.properties[${name}]`, times, uncorrelated: atomic });
+      this.visit(inner, { path: `${path}.properties[${name}]`, times, uncorrelated: atomic });
     }
     const most = declaredMax(node);
     const inside = times === undefined || most === undefined ? undefined : times * most;
     const { items, additional } = node;
     if (items !== undefined) {
       const lost = uncorrelated ?? (node.listType === 'map' ? undefined : path);
-      this.look(items, { path: `${path}.items`, times: inside, uncorrelated: lost });
+      this.visit(items, { path: `${path}.items`, times: inside, uncorrelated: lost });
     }
     if (additional !== undefined && additional !== 'any') {
       const at = `${path}.additionalProperties`;
-      this.look(additional, { path: at, times: inside, uncorrelated: atomic });
+      this.visit(additional, { path: at, times: inside, uncorrelated: atomic });
     }
   }
 
@@ -77,10 +77,12 @@ class Search {
     if (total <= SCHEMA_COST_MAX) return [];
     const part =
       'contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema';
-    const dearest = this.#costs.filter(({ cost }) => cost >= DEAR).sort((a, b) => b.cost - a.cost);
+    const costliest = this.#costs
+      .filter(({ cost }) => cost >= LISTED_COST_MIN)
+      .sort((a, b) => b.cost - a.cost);
     const whole = 'x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema';
     return [
-      ...dearest.slice(0, DEAREST_MAX).map(({ path: at }) => forbidden(at, part)),
+      ...costliest.slice(0, COSTLIEST_MAX).map(({ path: at }) => forbidden(at, part)),
       forbidden(path, tooCostly(whole, total / SCHEMA_COST_MAX)),
     ];
   }
@@ -97,15 +99,15 @@ class Search {
       const cost = costOf(found.program.ast, node) * (times ?? timesMax(node));
       this.#addCost(`${path}.rule`, 'estimated rule cost', cost);
     }
-    if (uncorrelated !== undefined && speaksOfOld(rule.rule)) {
+    if (uncorrelated !== undefined && usesOldSelf(rule.rule)) {
       const detail = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelated}`;
       errors.push(invalid(`${path}.rule`, rule.rule, detail));
-    } else if (rule.optionalOldSelf === true && !speaksOfOld(rule.rule)) {
+    } else if (rule.optionalOldSelf === true && !usesOldSelf(rule.rule)) {
       const detail = 'may not be set if oldSelf is not used in rule';
       errors.push(invalid(`${path}.optionalOldSelf`, true, detail));
     }
     if ((rule.messageExpression ?? '') !== '') this.#message(environment, node, rule, path);
-    if ((rule.fieldPath ?? '') !== '' && !leadsSomewhere(node, rule.fieldPath ?? '')) {
+    if ((rule.fieldPath ?? '') !== '' && !hasFieldPath(node, rule.fieldPath ?? '')) {
       errors.push(invalid(`${path}.fieldPath`, rule.fieldPath, 'must be a valid path'));
     }
   }
@@ -153,7 +155,7 @@ function compile(environment: CelEnvironment, expression: string): Compiled {
   return { fault: faultText(found.error, expression, environment) };
 }
 
-function leadsSomewhere(node: SchemaNode, fieldPath: string): boolean {
+function hasFieldPath(node: SchemaNode, fieldPath: string): boolean {
   const names = /^[.[].*[^.]$/s.test(fieldPath) ? fieldNames(parseJsonPath(fieldPath)) : undefined;
   let place: SchemaNode | undefined = names === undefined ? undefined : node;
   for (const name of names ?? []) place = place === undefined ? undefined : memberNode(place, name);

@@ -20,7 +20,7 @@ export function scopeOf(root: SchemaNode, node: SchemaNode, rule: ValidationRule
   const { environment, self } = new CelTypes(root, node, expressions);
   environment
     .registerVariable('self', self.name)
-    .registerVariable('oldSelf', typeBefore(rule, self));
+    .registerVariable('oldSelf', oldSelfType(rule, self));
   return { environment, self };
 }
 
@@ -45,13 +45,13 @@ let shared: { readonly environment: CelEnvironment; rules: number } | undefined;
 export function compileRule(root: SchemaNode, node: SchemaNode, rule: ValidationRule): RuleProgram {
   const expression = rule.messageExpression ?? '';
   const text = `${rule.rule}\n${expression}`;
-  const { environment, id } = homeOf(text);
+  const { environment, id } = chooseEnvironment(text);
   const { self } = new CelTypes(root, node, text, { environment, prefix: `Rule${id}.` });
   // In a shared environment, every rule has variables of its own.
   const names = { self: `self${id}`, oldSelf: `oldSelf${id}` };
   environment
     .registerVariable(names.self, self.name)
-    .registerVariable(names.oldSelf, typeBefore(rule, self));
+    .registerVariable(names.oldSelf, oldSelfType(rule, self));
   const compile = (text: string): CelProgram => {
     const program = parseExpression(environment, text);
     rename(program.ast, names);
@@ -66,7 +66,10 @@ export function compileRule(root: SchemaNode, node: SchemaNode, rule: Validation
   };
 }
 
-function homeOf(text: string): { readonly environment: CelEnvironment; readonly id: string } {
+function chooseEnvironment(text: string): {
+  readonly environment: CelEnvironment;
+  readonly id: string;
+} {
   // A comprehension may declare `self` or `oldSelf` as its own variable; such a rule needs the
   // original names.
   if (/[(,]\s*(?:self|oldSelf)\s*,/.test(text)) {
@@ -80,13 +83,13 @@ function homeOf(text: string): { readonly environment: CelEnvironment; readonly 
 }
 
 /** Restores the original names in an error message from a shared environment. */
-export function withoutHome(sentence: string): string {
+export function restoreNames(sentence: string): string {
   return sentence
     .replaceAll(/\bRule\d*\.(?=Object)/g, '')
     .replaceAll(/\b(self|oldSelf)\d+\b/g, '$1');
 }
 
-function typeBefore({ optionalOldSelf }: ValidationRule, { name }: CelType): string {
+function oldSelfType({ optionalOldSelf }: ValidationRule, { name }: CelType): string {
   return optionalOldSelf === true ? `optional<${name}>` : name;
 }
 
@@ -101,6 +104,6 @@ function rename(ast: unknown, names: Readonly<Record<string, string>>): void {
 }
 
 /** True if an expression uses `oldSelf` outside of string literals. */
-export function speaksOfOld(expression: string): boolean {
+export function usesOldSelf(expression: string): boolean {
   return /\boldSelf\b/.test(expression.replaceAll(/"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/g, ''));
 }

@@ -14,7 +14,7 @@ import type { ValidationRule } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
 import { memberNode, type SchemaNode } from '../schema.ts';
 import { correlated, ROOT_FIELD } from '../validate.ts';
-import { compileRule, type RuleProgram, speaksOfOld, withoutHome } from './rule-scope.ts';
+import { compileRule, type RuleProgram, restoreNames, usesOldSelf } from './rule-scope.ts';
 
 type Compiled = RuleProgram & {
   readonly rule: ValidationRule;
@@ -54,7 +54,7 @@ export class Rules {
     // One by one: an attempt that runs out of time leaves less to do for the next.
     for (const rule of node.rules.slice(compiled.length)) {
       const made = compileRule(this.#root, node, rule);
-      compiled.push({ ...made, rule, isTransition: speaksOfOld(rule.rule) });
+      compiled.push({ ...made, rule, isTransition: usesOldSelf(rule.rule) });
     }
     return compiled;
   }
@@ -162,5 +162,5 @@ function typeName({ type, intOrString }: SchemaNode): string {
 
 /** Further lines of the library's message draw the position. */
 function firstLine(error: unknown): string {
-  return withoutHome(messageOf(error).split('\n')[0] ?? '');
+  return restoreNames(messageOf(error).split('\n')[0] ?? '');
 }

@@ -9,9 +9,14 @@
 
 import { toBigInt } from '../../../lib/exact-json.ts';
 import { spend } from '../../../lib/work-budget.ts';
-import { type CelEnvironment, duration, dynamic } from '../../cel/language.ts';
+import {
+  type CelEnvironment,
+  duration,
+  dynamic,
+  escapedName,
+  unescapedName,
+} from '../../cel/language.ts';
 import { kubernetesEnvironment } from '../../cel/library.ts';
-import { escapedName, unescapedName } from '../../cel/names.ts';
 import { sameJson } from '../../common/equality.ts';
 import { durationMs } from '../../patterns/formats.ts';
 import type { SchemaNode } from '../schema.ts';
@@ -24,7 +29,7 @@ export type CelType = {
   readonly convert: (value: unknown) => unknown;
 };
 
-export type TypesHome = { readonly environment: CelEnvironment; readonly prefix: string };
+export type SharedEnvironment = { readonly environment: CelEnvironment; readonly prefix: string };
 
 /**
  * The identifiers of an expression, with the number of times that each may still resolve to a
@@ -51,13 +56,13 @@ export class CelTypes {
 
   /**
    * `root` is the whole schema: its objects have metadata. `expressions` is the text of all
-   * expressions that will be compiled. Types are added to `home`, if given, with names that begin
+   * expressions that will be compiled. Types are added to `shared`, if given, with names that begin
    * with its prefix; default: an environment of their own.
    */
-  constructor(root: SchemaNode, node: SchemaNode, expressions: string, home?: TypesHome) {
+  constructor(root: SchemaNode, node: SchemaNode, expressions: string, shared?: SharedEnvironment) {
     this.#root = root;
-    this.environment = home?.environment ?? kubernetesEnvironment().clone();
-    this.#prefix = home?.prefix ?? '';
+    this.environment = shared?.environment ?? kubernetesEnvironment().clone();
+    this.#prefix = shared?.prefix ?? '';
     this.self = this.#typeOf(node, wordsOf(expressions));
   }
 
