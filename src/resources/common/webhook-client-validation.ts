@@ -55,15 +55,21 @@ function serviceErrors(service: ServiceReference, at: string): FieldError[] {
   return [...errors, ...pathProblems(path).map((why) => invalid(`${at}.path`, path, why))];
 }
 
+/** Each error quotes the whole path. */
+const PATH_PROBLEMS_MAX = 10;
+
 function pathProblems(path: string): string[] {
   if (path === '' || path === '/') return [];
   const segments = path.slice(1).replace(/\/$/, '').split('/');
   return [
     ...(path.startsWith('/') ? [] : ["must start with a '/'"]),
-    ...segments.flatMap((segment, index) =>
-      segment === ''
-        ? [`segment[${index}] may not be empty`]
-        : dnsSubdomainProblems(segment).map((problem) => `segment[${index}]: ${problem}`),
-    ),
+    ...segments
+      .values()
+      .flatMap((segment, index) =>
+        segment === ''
+          ? [`segment[${index}] may not be empty`]
+          : dnsSubdomainProblems(segment).map((problem) => `segment[${index}]: ${problem}`),
+      )
+      .take(PATH_PROBLEMS_MAX),
   ];
 }

@@ -28,6 +28,8 @@ const UUID = (version: string, variant: string) =>
     `^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`,
     'i',
   );
+/** For the budget on the event loop; checksums are the slowest. */
+const STEPS_PER_CHARACTER = 4;
 const ANY = '[0-9a-f]';
 
 const CHECKS: Readonly<Record<string, (value: string) => boolean>> = {
@@ -61,7 +63,7 @@ const OF_NUMBERS: ReadonlySet<string> = new Set(['int32', 'int64', 'float', 'dou
 
 /** True if `value` matches the format, or the format is unknown. */
 export function hasFormat(value: string, format: string): boolean {
-  spend(value.length);
+  spend(value.length * STEPS_PER_CHARACTER);
   return CHECKS[format]?.(value) ?? true;
 }
 

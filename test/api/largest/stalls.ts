@@ -23,6 +23,11 @@ function slowness(): number {
   return Math.max(1, (user + system) / 1000 / CONTROL_MS);
 }
 
+/** The processor time of one turn from which on a test fails. */
+export function stallLimitMs(): number {
+  return GOAL_MS * TOLERANCE * slowness();
+}
+
 export type Outcome = { readonly code: number; readonly text: string };
 
 /** Sends a request, whose body should be bytes already, and fails if it holds the event loop for too long. */
@@ -37,7 +42,7 @@ export async function askWithoutStall(
     for await (const chunk of response) if (head.length === 0) head.push(chunk as Buffer);
     return { code: response.statusCode ?? 0, text: String(head[0] ?? '').slice(0, 1_000) };
   });
-  const limitMs = GOAL_MS * TOLERANCE * slowness();
+  const limitMs = stallLimitMs();
   if (process.env['SKEIN_TEST_STALLS'] !== undefined) {
     t.comment(`${longestMs.toFixed(0).padStart(5)} ms ${result.code} ${what}`);
   }
