@@ -13,7 +13,7 @@ import type { Attributes } from '../auth/authorizer.ts';
 import { failure } from '../status.ts';
 import { type Flow, LiveFlows } from './live-flows.ts';
 import { type Reason, registerFlowMetrics, type SchemaCounts } from './metrics.ts';
-import type { PriorityLevel, Ticket } from './priority-level.ts';
+import { isFlooded, type PriorityLevel, type Ticket } from './priority-level.ts';
 import { Refusals } from './refusals.ts';
 
 export type FlowControlComponents = {
@@ -45,6 +45,8 @@ type Waiter = {
 
 /** Seats that are given to waiting requests in one turn: about half a millisecond of work. */
 const TURN_SEATS = 4;
+/** The pause after a request of a flooded queue: several times the work of a seat. */
+const FLOOD_MS_PER_SEAT = 2;
 const WAITING_MAX = 4000;
 const WAIT_MS = 15_000;
 const EXPIRE_EVERY_MS = 1_000;
@@ -63,6 +65,7 @@ export class FlowControl {
   /** Requests that finished in this turn. */
   #done: SeatPass[] = [];
   #turnIsComing = false;
+  #areFloodsPaused = false;
   #expiry: Timer | undefined;
   #borrowing: Timer | undefined;
 
@@ -202,7 +205,7 @@ export class FlowControl {
     while (seats > 0 && stuck < this.#busy.size) {
       const [level] = this.#busy;
       if (level === undefined) return;
-      const ticket = level.next(nowMs);
+      const ticket = level.next(nowMs, this.#areFloodsPaused);
       // Moves the level to the end, for the next turn.
       this.#busy.delete(level);
       if (level.waiting > 0) this.#busy.add(level);
@@ -212,6 +215,7 @@ export class FlowControl {
       }
       stuck = 0;
       seats -= ticket.seats;
+      if (isFlooded(ticket.queue, nowMs)) this.#pauseFloods(ticket.seats);
       const waiter = this.#waiters.get(ticket);
       waiter?.flow.counts.waits.true.add((nowMs - ticket.enqueuedMs) / 1000);
       waiter?.settle();
@@ -219,6 +223,15 @@ export class FlowControl {
     // Without free seats, the next turn is that in which some are released.
     if (seats <= 0 && this.#busy.size > 0) this.#nextTurn();
   };
+
+  /** Served at full speed, a flood would leave the thread no idle time in which others are fast. */
+  #pauseFloods(seats: number): void {
+    this.#areFloodsPaused = true;
+    this.#clock.after(seats * FLOOD_MS_PER_SEAT, () => {
+      this.#areFloodsPaused = false;
+      this.#nextTurn();
+    });
+  }
 
   #takeSeatsBack(nowMs: number): void {
     const done = this.#done;

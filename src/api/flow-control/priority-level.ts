@@ -35,6 +35,8 @@ export type Queue = {
   seats: number;
   /** Virtual time at which its next request starts. */
   startTag: number;
+  /** Until then it counts as flooded: it was more than half full. */
+  floodedUntilMs: number;
 };
 
 /** A request in a level. */
@@ -54,6 +56,8 @@ export type Offer =
 
 /** Estimated duration of a request, until it is known. */
 const ESTIMATED_MS = 3;
+/** A flood comes in waves; between them its queues may be empty. */
+const FLOODED_MS = 1_000;
 /** Ten million are valid, but would take seconds to allocate; fewer requests than this may wait. */
 const QUEUES_MAX = 4096;
 
@@ -101,7 +105,14 @@ export class PriorityLevel {
     if (count === this.#queues.length) return;
     this.#queues = Array.from(
       { length: count },
-      (_, index) => this.#queues[index] ?? { waiting: [], executing: 0, seats: 0, startTag: 0 },
+      (_, index) =>
+        this.#queues[index] ?? {
+          waiting: [],
+          executing: 0,
+          seats: 0,
+          startTag: 0,
+          floodedUntilMs: 0,
+        },
     );
   }
 
@@ -134,6 +145,8 @@ export class PriorityLevel {
       return { kind: 'execute', ticket };
     }
     queue.waiting.push(ticket);
+    if (queue.waiting.length * 2 > this.#queueLengthLimit)
+      queue.floodedUntilMs = nowMs + FLOODED_MS;
     this.#waitingQueues.add(queue);
     this.#waiting++;
     this.#seatsWaiting += seats;
@@ -143,11 +156,12 @@ export class PriorityLevel {
 
   /**
    * Dispatches the next waiting request; undefined if none waits, or it needs more seats than are
-   * free.
+   * free. With `skipsFlooded`, requests in flooded queues go on waiting.
    */
-  next(nowMs: number): Ticket | undefined {
+  next(nowMs: number, skipsFlooded = false): Ticket | undefined {
     let first: Queue | undefined;
     for (const queue of this.#waitingQueues) {
+      if (skipsFlooded && isFlooded(queue, nowMs)) continue;
       if (first === undefined || finishTag(queue) < finishTag(first)) first = queue;
     }
     const ticket = first?.waiting[0];
@@ -235,6 +249,11 @@ export class PriorityLevel {
   #noteDemand(nowMs: number): void {
     this.#demand.set(this.#seatsUsed + this.#seatsWaiting, nowMs);
   }
+}
+
+/** True if the queue was more than half full within the last second. */
+export function isFlooded(queue: Queue | undefined, nowMs: number): boolean {
+  return queue !== undefined && nowMs < queue.floodedUntilMs;
 }
 
 /** The virtual time at which the first request of a queue would finish. */

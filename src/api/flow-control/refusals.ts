@@ -10,7 +10,7 @@ import type { Clock } from '../../lib/clock.ts';
 const BURST = 20;
 /** Some percent of the thread's time. */
 const PER_SECOND = 500;
-const STEP_MS = 10;
+const STEP_MS = 2;
 /** Beyond this, no rejection is delayed: each takes memory. */
 const HELD_MAX = 4000;
 

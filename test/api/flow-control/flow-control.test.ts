@@ -20,7 +20,7 @@ const SCHEMA = {
     ],
   },
 };
-const QUEUING = { queues: 64, handSize: 1, queueLengthLimit: 100 };
+const QUEUING = { queues: 64, handSize: 1, queueLengthLimit: 200 };
 const LEVEL = {
   metadata: { name: 'all' },
   spec: {
@@ -115,3 +115,27 @@ t.test(
     await Promise.all(flood);
   },
 );
+
+t.test('flow control: a flooded queue is paced, and others do not wait for it', async (t) => {
+  const { clock, enter } = start({ seats: 1 });
+  const served: string[] = [];
+  const ask = async (name: string) => {
+    (await enter(name)).leave();
+    served.push(name);
+  };
+  const turns = async () => {
+    for (let turn = 0; turn < 20; turn++) await setImmediate();
+  };
+  const first = await enter('flood');
+  const flood = Array.from({ length: 150 }, () => ask('flood'));
+  first.leave();
+  await turns();
+  await ask('ann');
+  t.same(served, ['flood', 'ann']);
+  clock.advance(2);
+  await turns();
+  t.same(served, ['flood', 'ann', 'flood']);
+  clock.advance(1_000);
+  await Promise.all(flood);
+  t.equal(served.length, 151, 'a second after the flood, the rest is served without pauses');
+});
