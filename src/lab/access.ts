@@ -13,10 +13,9 @@ import { planOf, readState } from './state.ts';
 /**
  * The most CPU time for which a node may block one of its event loops in a test. CPU time, because
  * labs share two busy cores, and waiting for a core is no fault of the code. The goal is 100 ms.
- * Currently ordinary tests need up to 180, for OpenAPI documents and garbage collection after a
- * start, and the largest legal pods 900: lower this as they leave the loop.
+ * On a busy machine, garbage collection after a start has taken up to 260.
  */
-export const LOOP_CPU_MS_MAX = 2000;
+export const LOOP_CPU_MS_MAX = 750;
 
 /** Runs a command on a host with this terminal; returns its exit code, as a shell would. */
 export async function labExec(
