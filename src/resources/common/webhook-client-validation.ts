@@ -61,15 +61,11 @@ const PATH_PROBLEMS_MAX = 10;
 function pathProblems(path: string): string[] {
   if (path === '' || path === '/') return [];
   const segments = path.slice(1).replace(/\/$/, '').split('/');
-  return [
-    ...(path.startsWith('/') ? [] : ["must start with a '/'"]),
-    ...segments
-      .values()
-      .flatMap((segment, index) =>
-        segment === ''
-          ? [`segment[${index}] may not be empty`]
-          : dnsSubdomainProblems(segment).map((problem) => `segment[${index}]: ${problem}`),
-      )
-      .take(PATH_PROBLEMS_MAX),
-  ];
+  const problems = path.startsWith('/') ? [] : ["must start with a '/'"];
+  for (const [index, segment] of segments.entries()) {
+    if (problems.length >= PATH_PROBLEMS_MAX) break;
+    if (segment === '') problems.push(`segment[${index}] may not be empty`);
+    else problems.push(...dnsSubdomainProblems(segment).map((why) => `segment[${index}]: ${why}`));
+  }
+  return problems;
 }

@@ -48,6 +48,8 @@ function pruneValue(
   if (Array.isArray(value)) {
     if (node?.preservesUnknown === true && node.items === undefined) return;
     for (let index = 0; index < value.length; index += 1) {
+      // A path for each scalar of a long list would take longer than all the rest.
+      if (typeof value[index] !== 'object') continue;
       pruneValue(value[index], node?.items, `${path}[${index}]`, gone);
     }
     return;
@@ -100,7 +102,7 @@ function coerceBelow(
   path: string,
   problems: StructureProblem[],
 ): void {
-  if (node === undefined || typeof value !== 'object' || value === null) return;
+  if (node?.hasEmbedded !== true || typeof value !== 'object' || value === null) return;
   if (node.embedded && path !== '' && !Array.isArray(value)) {
     coerceEmbedded(value as Json, path, problems);
   }
