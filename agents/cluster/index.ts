@@ -45,12 +45,12 @@ import {
 import {
   createNodeLifecycleController,
   type NodeLifecycleOptions,
-} from './node-lifecycle/node-lifecycle.ts';
+} from './node-lifecycle/node-lifecycle-controller.ts';
 import {
   createPersistentVolumesController,
   type PersistentVolumesOptions,
 } from './persistent-volumes/persistent-volumes-controller.ts';
-import { createPodGcController, type PodGcOptions } from './pod-gc/pod-gc.ts';
+import { createPodGcController, type PodGcOptions } from './pod-gc/pod-gc-controller.ts';
 import { createQuotaController } from './quota/quota-controller.ts';
 import {
   createReplicaSetController,

@@ -105,13 +105,13 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   removal.signal.addEventListener('abort', () => {
     void endAsRemoved().finally(() => failed.resolve(removal.signal.reason));
   });
-  stops.add('settling', settle(shared, options.thread));
+  stops.add('settling', scheduleWarmUp(shared, options.thread));
   log.info({ api: `https://${config.advertiseAddress}:${config.apiPort}` }, 'the node is up');
   return { failed: failed.promise, stop: () => stops.run() };
 }
 
-/** After the start: warms up the API's code, then releases memory. Returns what stops it. */
-function settle(shared: Shared, thread: ConsensusThread): () => Promise<void> {
+/** After the start: warms up the API's code, then releases memory. Returns its stop function. */
+function scheduleWarmUp(shared: Shared, thread: ConsensusThread): () => Promise<void> {
   const { clock, log } = shared;
   const ended = new AbortController();
   const upMs = clock.monotonicMs();
