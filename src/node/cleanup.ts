@@ -10,6 +10,7 @@ import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
 import { removeControlGroups } from '../../agents/node/pods/cgroups/groups.ts';
 import { nodeFilter, ownedBy } from '../../agents/node/pods/common/labels.ts';
 import { removeLogLinks } from '../../agents/node/pods/containers/log-links.ts';
+import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
 import type { ContainerRuntime } from '../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../agents/node/pods/runtime/docker-runtime.ts';
 import { forwardAdmission } from '../../agents/node/proxy/foreign-rules.ts';
@@ -38,7 +39,12 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<void
     }
   };
   const runtime = createDockerRuntime({ socketPath: dockerSocket });
-  await attempt('the containers', () => removeContainers(runtime, nodeName));
+  await attempt('the containers', async () => {
+    await removeContainers(runtime, nodeName);
+    // Only after success: a container that is left must still be killed when its lease expires.
+    const watchdogs = new ProcessWatchdogs({ root: dataPaths(dataDir).pods, cgroupRoot });
+    for (const pod of await watchdogs.recorded()) watchdogs.stop(pod);
+  });
   await attempt('the names of container logs', () => removeLogLinks(LOG_DIRECTORY));
   await attempt('the control groups of pods', async () => {
     const { groupDriver } = await runtime.info(deadline());

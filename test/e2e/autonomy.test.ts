@@ -3,7 +3,7 @@
  * without a needless restart when the others are back.
  */
 
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
@@ -252,3 +252,54 @@ spec:
     return stdout === '';
   });
 });
+
+t.test(
+  'autonomy: a fencing lease kills a pod without Skein and Docker, then it is replaced',
+  async (t) => {
+    await cluster.apply(`
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}, annotations: {skein.io/fencing-lease-seconds: '8'}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers: [{name: db, image: 'k8s-demo:latest', imagePullPolicy: IfNotPresent}]
+`);
+    const { metadata, spec } = await until('db-0 to be ready', 'db-0', ready);
+    await cluster.kubectl(['wait', 'pod/db-0', '--for=condition=skein.io/FencingLease']);
+    const host = spec.nodeName ?? '';
+    const other = cluster.hosts.find((one) => one !== host);
+    const shell = (script: string) => cluster.onHost(host, ['sh', '-c', script]);
+    // Zombies have no root directory.
+    const processes = () =>
+      shell(
+        `for p in /proc/[0-9]*; do [ -e $p/root ] && grep -ls ${metadata.uid} $p/cgroup; done; true`,
+      );
+    t.not(await processes(), '', 'the pod has processes');
+
+    await cluster.isolate(host);
+    await cluster.kill(host);
+    await shell('kill -STOP $(cat /run/docker.pid)');
+    await waitFor('its processes to be killed', async () => (await processes()) === '');
+    t.equal((await podOn('db-0', other)).metadata.uid, metadata.uid, 'killed before it is deleted');
+    await shell('kill -CONT $(cat /run/docker.pid)');
+    await cluster.startHost(host);
+    const isSuccessor = (pod: Pod) => ready(pod) && pod.metadata.uid !== metadata.uid;
+    t.not((await until('another db-0', 'db-0', isSuccessor, other)).spec.nodeName, host);
+    await waitFor('the restarted node to refuse the pod of its checkpoint', async () => {
+      const log = await readFile(`${cluster.directory(host)}/skein.log`, 'utf8');
+      return log.includes("the pod's fencing lease has expired");
+    });
+    t.equal(await processes(), '', 'it stays dead');
+
+    await healed(host);
+    await waitFor('watchdog and record to be removed', async () => {
+      return (
+        (await shell('find /run/skein-fencing /var/lib/skein/pods/fencing -mindepth 1')) === ''
+      );
+    });
+  },
+);

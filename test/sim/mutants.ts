@@ -5,6 +5,7 @@
  */
 
 import { clusterMutants } from './agents/mutants.ts';
+import type { ClusterOptions } from './agents/swarm.ts';
 import type { CheckerName } from './checkers/failing.ts';
 import type { Edit } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
@@ -17,6 +18,8 @@ export type Mutant = {
   readonly world?: 'cluster';
   /** Changes the options drawn from the seed so that the fault matters. Default: unchanged. */
   readonly adjust?: (drawn: SwarmOptions) => SwarmOptions;
+  /** Likewise for a cluster. */
+  readonly adjustCluster?: (drawn: ClusterOptions) => ClusterOptions;
   /** Checkers that detect the cause; omitted where the consequences have to be detected as well. */
   readonly skip?: readonly CheckerName[];
 };

@@ -30,14 +30,20 @@ export async function tryMutant(
   mutant: Mutant,
   range: { readonly from: number; readonly seeds: number },
 ): Promise<Verdict> {
-  const { name, edits, skip = [], adjust } = mutant;
+  const { name, edits, skip = [], adjust, adjustCluster } = mutant;
   const product = await loadProduct(edits);
   const run: Run = mutant.world === 'cluster' ? runCluster : runSeed;
   const startMs = performance.now();
   for (let at = 0; at < range.seeds; at++) {
     const seed = range.from + at;
     const seconds = mutant.world === 'cluster' ? CLUSTER_SECONDS : SECONDS;
-    const how = { product, skip, seconds, ...(adjust === undefined ? {} : { adjust }) };
+    const how = {
+      product,
+      skip,
+      seconds,
+      ...(adjust && { adjust }),
+      ...(adjustCluster && { adjustCluster }),
+    };
     const { failure } = await run(seed, how);
     if (failure === undefined) continue;
     const { checker, law } = failure;

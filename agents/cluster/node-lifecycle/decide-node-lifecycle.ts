@@ -214,7 +214,7 @@ export function decideEviction(
 }
 
 /** The seconds for which the pod tolerates `taint`; undefined: for ever. */
-function toleratedSeconds(pod: Pod, taint: Taint, byDefault: number): number | undefined {
+export function toleratedSeconds(pod: Pod, taint: Taint, byDefault: number): number | undefined {
   const covering = (pod.spec.tolerations ?? []).filter((toleration) =>
     tolerates(toleration, taint),
   );

@@ -10,6 +10,7 @@ import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import {
   actorController,
   type ControllerContext,
@@ -30,6 +31,7 @@ import {
   podsToMarkNotReady,
 } from './decide-node-lifecycle.ts';
 import type { NodeHeartbeat, NodeLifecycleMessage } from './protocol.ts';
+import { type FencingStep, Revocations } from './revocations.ts';
 import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.ts';
 
 export type NodeLifecycleOptions = TrackerOptions & {
@@ -97,6 +99,7 @@ class NodeLifecycle {
   readonly #defaultTolerationSeconds: number;
   readonly #reconciler: Reconciler;
   readonly #verdicts = new Map<string, Verdict>();
+  readonly #revocations = new Revocations();
 
   constructor(context: ControllerContext, options: NodeLifecycleOptions, dispose: () => void) {
     this.#context = context;
@@ -154,6 +157,7 @@ class NodeLifecycle {
     if (!node) {
       this.#tracker.forget(name);
       this.#verdicts.delete(name);
+      this.#revocations.forget(name);
       return { kind: 'done' };
     }
     const conditions = await this.#writeConditions(node);
@@ -163,7 +167,8 @@ class NodeLifecycle {
       podsToMarkNotReady(conditions, pods).map((pod) => this.#markNotReady(pod, name)),
     );
     const taints = await this.#writeTaints(node, conditions);
-    return taints === 'outdated' ? { kind: 'again', afterMs: 0 } : this.#evict(pods, taints);
+    if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
+    return this.#evict({ ...node, spec: { ...node.spec, taints: [...taints] } });
   }
 
   #view(node: string): NodeView {
@@ -234,9 +239,12 @@ class NodeLifecycle {
     events.event(subject, 'Warning', 'NodeNotReady', 'Node is not ready');
   }
 
-  async #evict(pods: readonly Pod[], taints: readonly Taint[]): Promise<ReconcileResult> {
+  async #evict(node: Node): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
+    const { taints = [] } = node.spec;
     if (taints.length === 0) return { kind: 'done' };
+    const pods = client.informer('Pod').byIndex(NODE_INDEX, node.metadata.name);
+    const fencing = this.#revocations.decide(node, pods, clock.monotonicMs());
     // The node may still be connecting to the new leader: no forced deletion during the grace
     // period.
     const graceMs = this.#tracker.graceLeftMs(clock.monotonicMs());
@@ -246,6 +254,12 @@ class NodeLifecycle {
     let nextMs: number | undefined;
     const leaving: Promise<void>[] = [];
     for (const pod of pods) {
+      const step = fencing.get(pod);
+      if (step !== undefined) {
+        if (step.kind === 'wait') nextMs = Math.min(nextMs ?? step.inMs, step.inMs);
+        else leaving.push(this.#fence(pod, step));
+        continue;
+      }
       const mustEnd = mustEndFirst(pod, (namespace, name) => claims.get({ namespace, name }));
       const eviction = decideEviction(pod, taints, { defaultTolerationSeconds, nowMs, mustEnd });
       if (eviction.kind === 'stays') continue;
@@ -255,6 +269,22 @@ class NodeLifecycle {
     }
     await Promise.all(leaving);
     return nextMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: nextMs };
+  }
+
+  /** Both writes conflict if the pod has changed: its node may have armed the lease again. */
+  async #fence(pod: Pod, step: Exclude<FencingStep, { kind: 'wait' }>): Promise<void> {
+    const { client, clock, events } = this.#context;
+    const { namespace = '', name, resourceVersion = '' } = pod.metadata;
+    if (step.kind === 'revoke') {
+      const patch = leasePatch(pod, { ...step.lease, state: 'Revoked' }, clock.nowMs());
+      await client.patch('Pod', { namespace, name }, patch, { subresource: 'status' });
+      return;
+    }
+    const options = { gracePeriodSeconds: 0, preconditions: { resourceVersion } };
+    if (!(await deleteIfPresent(client, 'Pod', pod, options))) return;
+    const text = `Deleted Pod ${namespace}/${name}: its fencing lease on node ${pod.spec.nodeName} has expired`;
+    const subject = { apiVersion: 'v1', kind: 'Pod', metadata: pod.metadata };
+    events.event(subject, 'Warning', 'FencingLeaseExpired', text);
   }
 
   async #remove(pod: Pod, force: boolean): Promise<void> {

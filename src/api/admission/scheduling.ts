@@ -3,6 +3,7 @@
  * tolerations.
  */
 
+import { inheritLease } from '../../resources/core/pod/fencing-lease.ts';
 import type { Node, Pod, Toleration } from '../../resources/generated/kinds.ts';
 import { SYSTEM_PRIORITIES } from '../../resources/scheduling/priority-class.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -48,6 +49,7 @@ export const podPriority: AdmissionPlugin = {
     if (name === '' && found !== undefined) spec.priorityClassName = found.metadata.name;
     spec.priority = value;
     spec.preemptionPolicy = policy;
+    if (found !== undefined) inheritLease(object as Pod, found);
   },
 };
 

@@ -7,6 +7,8 @@ import type { PodNetworkAgent } from '../../../agents/node/network/pod-network.t
 import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/common/labels.ts';
 import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
+import { startFencing } from '../../../agents/node/pods/fencing/fenced-runtime.ts';
+import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts';
 import { createPodsAgent, type PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
 import type {
   ContainerRuntime,
@@ -27,6 +29,7 @@ import type { NodeDetails } from '../../lib/node-details.ts';
 import type { Random } from '../../lib/random.ts';
 import { VERSION } from '../../lib/version.ts';
 import type { ClusterKey } from '../../sealing/cluster-key.ts';
+import type { Store } from '../../store/types.ts';
 import type { DataPaths } from '../disk/data-dir.ts';
 import { ZONE_LABEL } from '../members/members.ts';
 import { pairsOf } from '../settings/kubelet-configuration.ts';
@@ -37,6 +40,7 @@ import { LOG_DIRECTORY } from './node-inside.ts';
 
 export type NodePodsComponents = {
   readonly client: Client;
+  readonly store: Pick<Store, 'readBarrier'>;
   readonly actors: ActorSystem;
   readonly network: PodNetwork & Pick<PodNetworkAgent, 'collect'>;
   readonly clock: Clock;
@@ -86,12 +90,7 @@ export async function startNodePods(
   const client = components.client
     .as(`system:node:${config.nodeName}`, ['system:nodes', 'system:authenticated'])
     .named('skein-pods');
-  const runtime = createDockerRuntime({
-    socketPath: config.dockerSocket,
-    logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
-    clock,
-    random,
-  });
+  const runtime = await startRuntime({ ...components, client, log: podsLog }, config);
   const agent = createPodsAgent(
     {
       client,
@@ -144,6 +143,26 @@ export async function startNodePods(
   stops.add('pods', () => agent.stop());
   await agent.start();
   return agent;
+}
+
+/** Returns Docker's runtime, with starts subject to the pods' fencing leases. */
+async function startRuntime(
+  { client, store, clock, random, log, paths, stops }: NodePodsComponents,
+  config: NodeConfig,
+): Promise<ContainerRuntime> {
+  const runtime = createDockerRuntime({
+    socketPath: config.dockerSocket,
+    logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
+    clock,
+    random,
+  });
+  const watchdogs = new ProcessWatchdogs({ root: paths.pods, cgroupRoot: config.cgroupRoot });
+  const fencing = await startFencing(
+    { client, runtime, watchdogs, clock, log, readBarrier: (how) => store.readBarrier(how) },
+    { nodeName: config.nodeName, root: paths.pods },
+  );
+  stops.add('fencing leases', async () => fencing.stop());
+  return fencing.runtime;
 }
 
 /**

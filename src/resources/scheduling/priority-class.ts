@@ -4,6 +4,7 @@ import { declareKind, PLAIN, startGeneration } from '../common/declare-kind.ts';
 import { forbidden, invalid } from '../common/field-errors.ts';
 import { olderVersion } from '../common/older-version.ts';
 import { validateChoice } from '../common/values-validation.ts';
+import { validateLeaseSeconds } from '../core/pod/fencing-lease.ts';
 import type { PriorityClass } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
 
@@ -59,7 +60,7 @@ export const priorityClassKind = declareKind<PriorityClass>({
 
 function validatePriorityClass(given: PriorityClass): FieldError[] {
   const { value = 0, preemptionPolicy: policy } = given;
-  const errors: FieldError[] = [];
+  const errors = validateLeaseSeconds(given, 'metadata.annotations');
   if (given.metadata.name?.startsWith('system-')) {
     const problem = systemProblem(given);
     if (problem !== undefined) {

@@ -23,11 +23,12 @@ import { type AgentDoors, doorsOf } from './doors.ts';
 import { ClusterLaws } from './laws.ts';
 import { Machine } from './machine.ts';
 import { SimNode } from './node.ts';
+import { runOutage } from './outage.ts';
 import { whatIsAmiss } from './quiescence.ts';
 import { resetUuids } from './shims/crypto.ts';
 import { resetFiles } from './shims/files.ts';
-import { type ClusterOptions, drawCluster } from './swarm.ts';
-import { Users } from './users.ts';
+import { type ClusterOptions, drawCluster, type Outage } from './swarm.ts';
+import { LEASED, Users } from './users.ts';
 
 export type ClusterRunOptions = Omit<RunOptions, 'adjust'> & {
   /** Changes the options drawn from the seed. Default: unchanged. */
@@ -120,20 +121,51 @@ class ClusterRun {
   }
 
   async perform(): Promise<void> {
-    const { founders, faultyMs } = this.#options;
+    const { founders, faultyMs, outage } = this.#options;
     for (let at = 1; at <= founders; at++) this.#machine(`n${at}`);
     await found(this.#world, this.#founding, (node) => this.#host(node));
     for (const host of this.#hosts.values()) host.start();
-    this.#users.createDatabase();
+    this.#users.createDatabase('db-1');
+    if (outage !== undefined) this.#users.createDatabase(LEASED);
     this.#users.start();
     this.#endContainers();
     this.nemesis.start();
     await this.turns.until(() => false, faultyMs);
-    this.nemesis.end();
     this.#users.end();
+    if (outage !== undefined) await this.#runOutage(outage);
+    this.nemesis.end();
     const core = await this.#makePeace();
     await this.#requireQuiet(core);
     await this.#requireRules(core);
+  }
+
+  async #runOutage(outage: Outage): Promise<void> {
+    if (!outage.amidFaults) {
+      this.nemesis.end();
+      this.#healHosts();
+      this.#network.calmDown(new Set(this.#hosts.keys()));
+    }
+    const components = {
+      world: this.#world,
+      turns: this.turns,
+      random: this.#random.fork(),
+      view: this.laws.view,
+      network: this.#network,
+      hosts: this.#hosts,
+      nodes: this.#nodes,
+    };
+    await runOutage(components, outage);
+  }
+
+  #healHosts(): void {
+    for (const host of this.#hosts.values()) {
+      host.disk.stalled = false;
+      host.disk.trouble = 'none';
+      host.setWallError(0);
+      host.start();
+      host.slowDown(0);
+      host.resume();
+    }
   }
 
   /** Ends every fault; a random quorum continues, the others have failed for good. */
@@ -142,14 +174,7 @@ class ClusterRun {
     const hosts = this.#hosts;
     world.calm = true;
     world.trace('sim', 'peace', '');
-    for (const host of hosts.values()) {
-      host.disk.stalled = false;
-      host.disk.trouble = 'none';
-      host.setWallError(0);
-      host.start();
-      host.slowDown(0);
-      host.resume();
-    }
+    this.#healHosts();
     const running = () => [...hosts.values()].every((host) => host.process !== undefined);
     await this.turns.until(running, STAND_STILL_MS);
     const latest = parseConfig(this.laws.history.lastConfig.what);
@@ -238,7 +263,10 @@ class ClusterRun {
   }
 
   #machine(node: NodeId): void {
+    const { outage } = this.#options;
+    const hasFencing = outage !== undefined && !this.#random.chance(outage.olds);
     const machine = new Machine(node, {
+      watchdogRate: hasFencing ? this.#random.pick([0.97, 1, 1.03]) : undefined,
       world: this.#world,
       doors: this.#doors,
       onStart: (_, podUid) => {

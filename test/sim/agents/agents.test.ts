@@ -10,6 +10,7 @@ import { describeFailure, Sum } from '../report.ts';
 import type { Outcome } from '../simulation.ts';
 import { runCluster } from './agent-run.ts';
 import { clusterMutants } from './mutants.ts';
+import { withOutage } from './swarm.ts';
 
 /** `scripts/sim agents` runs more seeds. */
 const SEEDS = Number(process.env['SKEIN_SIM_CLUSTERS'] ?? 5);
@@ -31,6 +32,7 @@ const QUICK = [
   'agents write without their fence',
   'a pod subnet is allocated without checking the others',
   'StatefulSet pods on an unreachable node are force-deleted',
+  'fencing lease: renewed without a quorum',
 ];
 
 t.test(`sim: clusters reach their desired state under ${SEEDS} seeds`, async (t) => {
@@ -59,6 +61,15 @@ t.test('sim: runs of a cluster are deterministic, with and without a trace', asy
     return hash.digest('hex');
   };
   t.equal(await story(), await story());
+});
+
+t.test('sim: a pod with a fencing lease is killed, then replaced', async (t) => {
+  const outcome = await runCluster(1, { adjustCluster: withOutage({ kind: 'partition' }) });
+  const sum = new Sum();
+  sum.add(outcome);
+  t.equal(outcome.failure, undefined);
+  t.ok(sum.count('container killed by its watchdog') > 0);
+  t.equal(sum.count('leased pod replaced'), 1);
 });
 
 t.test('sim: mutants of agents are detected', async (t) => {

@@ -1,6 +1,7 @@
 /** The product's modules that the simulation of agents uses, all from one copy. */
 
 import type * as controllers from '../../../agents/cluster/index.ts';
+import type * as fencing from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import type * as podsAgent from '../../../agents/node/pods/pods-agent.ts';
 import type * as proxy from '../../../agents/node/proxy/proxy.ts';
 import type * as singleton from '../../../src/actors/singleton.ts';
@@ -21,6 +22,7 @@ export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER
   Pick<typeof podsAgent, 'createPodsAgent'> &
   Pick<typeof memoryRuntime, 'MemoryRuntime'> &
   Pick<typeof memoryNftables, 'MemoryNftables'> &
+  Pick<typeof fencing, 'startFencing'> &
   Pick<typeof proxy, 'createProxy'> &
   Pick<typeof singleton, 'createSingletonHost'> &
   Pick<typeof actors, 'createActorSystem'> &
@@ -38,6 +40,7 @@ const DOORS = [
   'agents/node/pods/pods-agent.ts',
   'test/agents/node/pods/memory-runtime.ts',
   'test/agents/node/proxy/memory-nftables.ts',
+  'agents/node/pods/fencing/fenced-runtime.ts',
   'agents/node/proxy/proxy.ts',
   'src/actors/singleton.ts',
   'src/actors/system.ts',

@@ -2,6 +2,7 @@
 
 import type { PodNetwork, PodNetworkTarget } from '../../../agents/node/pods/ports.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { MemoryWatchdogs } from '../../agents/node/pods/fencing/memory-watchdogs.ts';
 import type { MemoryRuntime } from '../../agents/node/pods/memory-runtime.ts';
 import type { MemoryNftables } from '../../agents/node/proxy/memory-nftables.ts';
 import type { World } from '../world/world.ts';
@@ -23,6 +24,8 @@ const LABEL_TYPE = 'io.kubernetes.docker.type';
 export type MachineComponents = {
   readonly world: World;
   readonly doors: AgentDoors;
+  /** The rate of its watchdogs' clock; undefined if its release has no fencing. */
+  readonly watchdogRate: number | undefined;
   /** Called when a container of the pod starts on this machine. */
   readonly onStart: (machine: Machine, podUid: string) => void;
 };
@@ -32,16 +35,21 @@ export class Machine {
   readonly runtime: MemoryRuntime;
   readonly addresses = new Addresses();
   readonly containers = new Map<string, SimContainer>();
+  readonly watchdogs: MemoryWatchdogs | undefined;
   nftables: MemoryNftables;
   readonly #components: MachineComponents;
 
   constructor(node: string, components: MachineComponents) {
-    const { doors, world } = components;
+    const { doors, world, watchdogRate } = components;
     this.node = node;
     this.#components = components;
     this.runtime = new doors.MemoryRuntime(machineClock(world));
     this.runtime.addImage(IMAGE);
     this.nftables = new doors.MemoryNftables();
+    if (watchdogRate !== undefined) {
+      const clock = { ...machineClock(world), monotonicMs: () => world.nowMs * watchdogRate };
+      this.watchdogs = new MemoryWatchdogs(clock, (uid) => this.#killPod(uid));
+    }
     void this.runtime.watch(
       `${LABEL_NODE}=${node}`,
       {
@@ -55,7 +63,16 @@ export class Machine {
   /** Reboots the machine: all containers end, and rules are lost, as they are in memory only. */
   powerFails(): void {
     this.runtime.crashAll();
+    this.watchdogs?.reboot();
     this.nftables = new this.#components.doors.MemoryNftables();
+  }
+
+  #killPod(uid: string): void {
+    for (const { id, podUid, running } of this.containers.values()) {
+      if (podUid !== uid || !running) continue;
+      this.#components.world.count('container killed by its watchdog');
+      this.runtime.crash(id);
+    }
   }
 
   #hear(

@@ -1,6 +1,7 @@
 /** Mutants of the code on top of the Raft group: agents, the API client, the node. */
 
 import type { Mutant } from '../mutants.ts';
+import { type Outage, withOutage } from './swarm.ts';
 
 type Change = readonly [file: string, find: string, replace: string];
 
@@ -11,6 +12,14 @@ const mutant = (name: string, ...changes: readonly Change[]): Mutant => ({
 });
 const agent = (name: string, ...changes: readonly Change[]): Mutant =>
   mutant(name, ...changes.map(([file, ...texts]) => [`agents/${file}`, ...texts] as const));
+/** Only two pods that run at once count as its detection. */
+const fencing = (name: string, outage: Partial<Outage>, change: Change): Mutant => ({
+  ...agent(`fencing lease: ${name}`, change),
+  adjustCluster: withOutage(outage),
+  skip: ['patience', 'quiescence'],
+});
+const KEEPER = 'node/pods/fencing/lease-keeper.ts';
+const REVOCATIONS = 'cluster/node-lifecycle/revocations.ts';
 
 /** All mutants; each must be detected by some checker within a few seeds. */
 export const clusterMutants: readonly Mutant[] = [
@@ -48,6 +57,41 @@ export const clusterMutants: readonly Mutant[] = [
     'cluster/node-lifecycle/decide-node-lifecycle.ts',
     '(has(TAINT_UNREACHABLE) && !options.mustEnd)',
     'has(TAINT_UNREACHABLE)',
+  ]),
+  fencing('the leader does not wait for its expiry', { kind: 'kill' }, [
+    REVOCATIONS,
+    'lease.seconds * 1000 * CLOCK_RATE_MAX + KILL_MARGIN_MS',
+    '0',
+  ]),
+  fencing('the leader relies on one that no node has armed', { olds: 1 }, [
+    REVOCATIONS,
+    'const lease = leaseOf(pod);',
+    "const lease = leaseOf(pod) ?? (pod.metadata.annotations?.['skein.io/fencing-lease-seconds'] && { state: 'Armed', seconds: 5, instance: nodeInstance(node) });",
+  ]),
+  fencing('renewed without a quorum', { kind: 'partition' }, [
+    KEEPER,
+    'await readBarrier({ deadlineMs: BARRIER_DEADLINE_MS });',
+    '',
+  ]),
+  fencing('renewed while it is revoked', { kind: 'no heartbeats' }, [
+    KEEPER,
+    "if (stored?.state === 'Revoked') await writeArmed(pod);",
+    '',
+  ]),
+  fencing("expires by a timer of the node's process", { kind: 'pause' }, [
+    KEEPER,
+    'watchdogs.setDeadline(lease.pod, deadlineMs);',
+    'watchdogs.setDeadline(lease.pod, Infinity); lease.timer?.cancel(); lease.timer = clock.after(seconds * 1000, () => watchdogs.setDeadline(lease.pod, 0));',
+  ]),
+  fencing('not enforced after a reboot', { kind: 'reboot' }, [
+    KEEPER,
+    "recorded()) this.#add(pod, 'expired');",
+    "recorded()) this.#add(pod, 'requested');",
+  ]),
+  fencing('containers restart after its expiry', { kind: 'partition' }, [
+    'node/pods/fencing/fenced-runtime.ts',
+    "keeper.mayRun(labels[LABEL.podUid] ?? '')",
+    'true',
   ]),
   agent('EndpointSlices report every pod as ready', [
     'cluster/endpoint-slices/decide-endpoint-slices.ts',

@@ -39,6 +39,7 @@ export class SimNode {
   /** The client of an administrator. */
   readonly users: Client;
   readonly client: LocalClient;
+  stopHeartbeats = (): void => {};
   readonly #components: NodeComponents;
   readonly #store;
   readonly #consensus;
@@ -99,7 +100,10 @@ export class SimNode {
     const replicated = { store: this.#store, consensus: this.#consensus };
     const votersFreeSpace = { beat: () => Uint8Array.of(1), hear: () => {} };
     const own = { clock, actors, votersFreeSpace, readiness: () => undefined };
-    doors.startHeartbeats({ ...replicated, ...own, mesh: withGossip(mesh) }, machine.node);
+    this.stopHeartbeats = doors.startHeartbeats(
+      { ...replicated, ...own, mesh: withGossip(mesh) },
+      machine.node,
+    );
   }
 
   /**
@@ -138,10 +142,11 @@ export class SimNode {
     const client = this.client.as(`system:node:${node}`, ['system:nodes', 'system:authenticated']);
     const subnet = () => client.informer('Node').get({ name: node })?.spec.podCIDR;
     const refuse = (text: string) => new doors.SkeinError('network-failed', text);
+    const root = `/sim/${node}/agent`;
     const agent = doors.createPodsAgent(
       {
         ...{ client, actors, clock, log },
-        runtime: this.#port(machine.runtime, ['logs', 'exec', 'attach']),
+        runtime: await this.#startRuntime(client, root),
         network: this.#port(machine.addresses.port(subnet, refuse)),
         vault: { seal: (_, value) => value, open: (_, sealed) => sealed },
         tokens: { create: () => Promise.reject(refuse('no pod has a token here')) },
@@ -157,12 +162,30 @@ export class SimNode {
       {
         nodeName: node,
         hostIPs: [`192.168.0.${Number(node.slice(1))}`],
-        root: `/sim/${node}/agent`,
+        root,
         version: 'v1.32.0-skein.sim',
         restartBackoff: { initialMs: 500, maxMs: 2_000 },
       },
     );
     await agent.start();
+  }
+
+  async #startRuntime(client: Client, root: string) {
+    const { doors, machine } = this.#components;
+    const runtime = this.#port(machine.runtime, ['logs', 'exec', 'attach']);
+    if (machine.watchdogs === undefined) return runtime;
+    const watchdogs = this.#port(machine.watchdogs, ['nowMs', 'setDeadline', 'stop']);
+    const fencing = await doors.startFencing(
+      {
+        ...this.#shared,
+        client,
+        runtime,
+        watchdogs,
+        readBarrier: (how) => this.#store.readBarrier(how),
+      },
+      { nodeName: machine.node, root },
+    );
+    return fencing.runtime;
   }
 
   /** Writes its member record, until that succeeds. */

@@ -1,6 +1,7 @@
 /** Conditions on the cluster after the end of all faults. */
 
 import type { Pod } from '../../../agents/cluster/common/kinds.ts';
+import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { firstTwice } from './laws.ts';
 import type { Machine } from './machine.ts';
 import { DUD } from './users.ts';
@@ -48,8 +49,9 @@ function amissWithPods({ view, machines }: Settled): string | undefined {
   for (const pod of pods) {
     const { name, deletionTimestamp } = pod.metadata;
     const { nodeName = 'no node' } = pod.spec;
-    // Nobody knows that it has ended: its name stays taken.
-    if (isMember(pod) && !living.has(nodeName) && deletionTimestamp !== undefined) continue;
+    // Without a fencing lease nobody knows that it has ended: its name stays taken.
+    const waitsForNode = isMember(pod) && leaseOf(pod) === undefined;
+    if (waitsForNode && !living.has(nodeName) && deletionTimestamp !== undefined) continue;
     if (deletionTimestamp !== undefined) return `pod ${name} on ${nodeName} does not go`;
     if (!living.has(nodeName)) return `pod ${name} is bound to ${nodeName}`;
     const { phase } = pod.status ?? {};
@@ -136,9 +138,12 @@ function amissWithOwners({ view }: Settled): string | undefined {
 }
 
 function amissWithContainers({ view, machines }: Settled): string | undefined {
-  for (const { node, containers } of machines) {
+  for (const { node, containers, watchdogs } of machines) {
     const pods = view.list('pods').filter(({ spec }) => spec.nodeName === node);
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
+    for (const uid of watchdogs?.records.keys() ?? []) {
+      if (!uids.has(uid)) return `a fencing lease on ${node} has no pod: ${uid}`;
+    }
     for (const { id, podUid } of containers.values()) {
       if (!uids.has(podUid)) return `container ${id.slice(-4)} on ${node} has no pod: ${podUid}`;
     }

@@ -6,6 +6,27 @@
 import type { Random } from '../../../src/lib/random.ts';
 import { drawSwarm, type SwarmOptions } from '../world/swarm.ts';
 
+const OUTAGES = [
+  'partition',
+  'kill',
+  'pause',
+  'restart',
+  'reboot',
+  'short return',
+  'no heartbeats',
+] as const;
+
+/** See outage.ts. */
+export type Outage = {
+  readonly kind: (typeof OUTAGES)[number];
+  /** The leader is restarted meanwhile. */
+  readonly election: boolean;
+  /** The nemesis goes on meanwhile. */
+  readonly amidFaults: boolean;
+  /** Share of machines whose release has no fencing. */
+  readonly olds: number;
+};
+
 export type ClusterOptions = SwarmOptions & {
   readonly users: {
     /** Mean time between two actions of users. */
@@ -16,6 +37,8 @@ export type ClusterOptions = SwarmOptions & {
   };
   /** Mean time between containers that exit by themselves; Infinity: never. */
   readonly containerEndsMs: number;
+  /** Undefined: no pod has a fencing lease. */
+  readonly outage: Outage | undefined;
 };
 
 /** Evictions depend on wall time: the largest error of synchronized clocks. */
@@ -63,5 +86,27 @@ export function drawCluster(random: Random, seconds: number): ClusterOptions {
       replicasMax: random.pick([2, 4, 8]),
     },
     containerEndsMs: random.pick([1_000, 5_000, never]),
+    outage: random.chance(0.5) ? drawOutage(random) : undefined,
   };
+}
+
+function drawOutage(random: Random): Outage {
+  return {
+    kind: random.pick(OUTAGES),
+    election: random.chance(0.3),
+    amidFaults: random.chance(0.5),
+    olds: random.pick([0, 0, 0, 0.4]),
+  };
+}
+
+/** Changes drawn options to a short faulty phase and this outage. Default: a partition alone. */
+export function withOutage(changes: Partial<Outage>): (drawn: ClusterOptions) => ClusterOptions {
+  const outage: Outage = {
+    kind: 'partition',
+    election: false,
+    amidFaults: false,
+    olds: 0,
+    ...changes,
+  };
+  return (drawn) => ({ ...drawn, faultyMs: 3_000, outage });
 }

@@ -6,6 +6,7 @@
 import type { NodeId } from '../../../raft/types.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import { LEASE_ANNOTATION } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { exponential } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';
 import { IMAGE } from './machine.ts';
@@ -30,6 +31,8 @@ const background = { propagationPolicy: 'Background' } as const;
 /** An app whose pods run and never become ready, and the share of actions on it. */
 export const DUD = 'dud';
 const DUDS = 0.15;
+/** An app whose pods request a fencing lease. */
+export const LEASED = 'leased';
 /** Mean time for which a drained machine stays cordoned. */
 const DRAINED_MS = 4_000;
 const AGAIN_MS = 500;
@@ -58,11 +61,11 @@ export class Users {
   }
 
   /** Creates a StatefulSet with a pod for each machine, whatever it takes: few faults would meet one that is made by chance. */
-  createDatabase(): void {
+  createDatabase(name: string): void {
     const { machines } = this.#components;
     this.#insist('create StatefulSet', (client) =>
       client
-        .create('StatefulSet', members('db-1', machines.length))
+        .create('StatefulSet', members(name, machines.length))
         .catch((error: Error & { readonly reason?: string }) => {
           if (error.reason !== 'AlreadyExists') throw error;
         }),
@@ -187,7 +190,7 @@ function workload(name: string, replicas: number) {
   const command = ['sh', '-c', 'trap "exit 0" TERM; sleep 100000'];
   const probe = name === DUD ? { readinessProbe: { exec: { command: ['false'] } } } : {};
   const template = {
-    metadata: { labels },
+    metadata: name === LEASED ? { labels, annotations: { [LEASE_ANNOTATION]: '5' } } : { labels },
     spec: {
       terminationGracePeriodSeconds: 1,
       containers: [{ name: 'main', image: IMAGE, command, ...probe }],

@@ -14,6 +14,7 @@ import {
 } from '../../../common/values-validation.ts';
 import type { Pod, PodSpec, PodTemplateSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
+import { validatePodLease } from '../fencing-lease.ts';
 import { validateAffinity } from './affinity.ts';
 import {
   type ContainerScope,
@@ -80,6 +81,7 @@ export function validatePodCreate(pod: Pod): FieldError[] {
     const why = 'cannot be set until all schedulingGates have been cleared';
     errors.push(forbidden('spec.nodeName', why));
   }
+  errors.push(...validatePodLease(pod, 'metadata.annotations'));
   errors.push(...validateResolverOptions(pod.spec, 'spec.dnsConfig.options'));
   return errors;
 }
@@ -89,6 +91,7 @@ export function validatePodTemplate(template: PodTemplateSpec, field: string): F
   const errors = [
     ...validateLabels(template.metadata?.labels, `${field}.labels`),
     ...validateAnnotations(template.metadata?.annotations, `${field}.annotations`),
+    ...validatePodLease(template, `${field}.annotations`),
     ...validatePodSpec(template.spec, `${field}.spec`, { isPod: false }),
   ];
   if ((template.spec.ephemeralContainers ?? []).length > 0) {

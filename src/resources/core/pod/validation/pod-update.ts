@@ -9,6 +9,7 @@ import {
 import { INT32_MAX } from '../../../common/values-validation.ts';
 import type { Container, Pod, PodSpec, Toleration } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
+import { validatePodLeaseUpdate } from '../fencing-lease.ts';
 import { MIRROR_ANNOTATION, validatePod } from './pod-spec.ts';
 import {
   validateSchedulingDirectives,
@@ -32,6 +33,7 @@ export function validatePodUpdate(pod: Pod, old: Pod): FieldError[] {
     ...validateObjectMetaUpdate(pod.metadata, old.metadata),
     ...validateAddedFinalizers(pod.metadata, old.metadata),
     ...mirrorErrors(pod, old),
+    ...validatePodLeaseUpdate(pod, old),
     ...validatePod(pod),
   ];
   for (const name of ['containers', 'initContainers'] as const) {

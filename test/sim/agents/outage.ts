@@ -1,0 +1,96 @@
+/**
+ * An outage of a machine that runs a pod with a fencing lease. The nemesis' faults are mostly
+ * shorter than a lease; this one lasts until the pod can have been replaced.
+ */
+
+import type { NodeId } from '../../../raft/types.ts';
+import { unreachable } from '../../../src/lib/invariant.ts';
+import type { Random } from '../../../src/lib/random.ts';
+import type { Host } from '../machine/host.ts';
+import type { SimNetwork } from '../machine/network.ts';
+import type { Turns } from '../world/turns.ts';
+import type { World } from '../world/world.ts';
+import type { SimNode } from './node.ts';
+import type { Outage } from './swarm.ts';
+import { LEASED } from './users.ts';
+import { type ClusterView, isLive, isReady } from './view.ts';
+
+export type OutageComponents = {
+  readonly world: World;
+  readonly turns: Turns;
+  readonly random: Random;
+  readonly view: ClusterView;
+  readonly network: SimNetwork;
+  readonly hosts: ReadonlyMap<NodeId, Host>;
+  readonly nodes: ReadonlyMap<NodeId, SimNode>;
+};
+
+/** About the time from the start of an outage until the leader deletes the pod. */
+const DELETION_MS = 10_500;
+const WAIT_MS_MAX = 20_000;
+
+/** Runs the outage; the end of all faults ends it. */
+export async function runOutage(components: OutageComponents, outage: Outage): Promise<void> {
+  const { world, turns, random, view, hosts } = components;
+  const ready = () =>
+    view
+      .list('pods')
+      .filter((pod) => pod.metadata.labels?.['app'] === LEASED && isLive(pod) && isReady(pod));
+  if (!(await turns.until(() => ready().length > 0, WAIT_MS_MAX))) return;
+  const { metadata, spec } = random.pick(ready());
+  const victim = hosts.get(spec.nodeName ?? '');
+  if (victim === undefined) return;
+  world.count(`outage ${outage.kind}`);
+  world.trace(victim.id, 'outage', `${outage.kind} pod=${metadata.uid}`);
+  if (outage.election) world.after(random.int(0, DELETION_MS), () => restartLeader(components));
+  await strike(components, victim, outage.kind);
+  const isReplaced = () =>
+    ready().some(({ metadata: { name, uid } }) => name === metadata.name && uid !== metadata.uid);
+  if (await turns.until(isReplaced, WAIT_MS_MAX)) world.count('leased pod replaced');
+}
+
+async function strike(
+  { turns, random, network, nodes }: OutageComponents,
+  victim: Host,
+  kind: Outage['kind'],
+): Promise<void> {
+  const pass = (fromMs: number, toMs: number) => turns.until(() => false, random.int(fromMs, toMs));
+  switch (kind) {
+    case 'partition':
+      network.isolated.add(victim.id);
+      return;
+    case 'kill':
+      return victim.crash();
+    case 'pause':
+      return victim.pause();
+    case 'restart':
+    case 'reboot':
+      network.isolated.add(victim.id);
+      await pass(0, DELETION_MS - 3_000);
+      victim.crash({ power: kind === 'reboot' });
+      return victim.start();
+    case 'short return':
+      network.isolated.add(victim.id);
+      await pass(DELETION_MS - 4_000, DELETION_MS);
+      network.rejoin(victim.id);
+      await pass(200, 3_000);
+      network.isolated.add(victim.id);
+      return;
+    case 'no heartbeats':
+      // The node still reads and writes, while the leader takes it for unreachable.
+      nodes.get(victim.id)?.stopHeartbeats();
+      await pass(DELETION_MS - 2_500, DELETION_MS - 1_000);
+      return victim.crash();
+    default:
+      unreachable(kind);
+  }
+}
+
+function restartLeader({ world, hosts }: OutageComponents): void {
+  if (world.calm) return;
+  for (const host of hosts.values()) {
+    if (!host.up || host.services?.consensus.status().leader !== host.id) continue;
+    host.crash();
+    host.start();
+  }
+}
