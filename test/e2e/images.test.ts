@@ -120,7 +120,7 @@ t.test('images: a transfer goes on after its link was cut', async (t) => {
   t.ok((await arrivedBytes('node2')) >= before, 'what was there is kept');
   await running('large', 1);
   const log = await readFile(`${cluster.directory('node2')}/skein.log`, 'utf8');
-  t.match(log, /an image came from another node/);
+  t.match(log, /fetched an image from peers/);
 });
 
 t.test('images: content that a host has changed is refused', async (t) => {
@@ -138,7 +138,7 @@ t.test('images: content that a host has changed is refused', async (t) => {
   await cluster.apply(everywhere('honest-too', 'honest:1', ['node1', 'node2']), ASKED);
   await waitFor('node3 to notice', async () => {
     const log = await readFile(`${cluster.directory('node3')}/skein.log`, 'utf8');
-    return log.includes('not what its digest says');
+    return log.includes('does not match its digest');
   });
   t.not((await podsOf('honest-too'))[0]?.status?.containerStatuses?.[0]?.ready, true);
   await cluster.heal();

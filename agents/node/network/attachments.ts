@@ -1,4 +1,6 @@
-/** What was attached for each container, one file each: written before ADD, so that whatever happens DEL finds what to release. */
+/**
+ * One file per CNI attachment. It is written before ADD, so that DEL is possible after any crash.
+ */
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -13,7 +15,7 @@ export type Attachment = {
   readonly ips: readonly string[];
   readonly hostPorts: readonly PublishedPort[];
   readonly args: Readonly<Record<string, string>>;
-  /** What ADD answered; absent in files of the first releases. */
+  /** The result of ADD; absent in files of the first releases. */
   readonly result?: CniResult;
 };
 
@@ -41,9 +43,9 @@ export class AttachmentFiles {
     try {
       return JSON.parse(text) as Attachment;
     } catch (error) {
-      // One file must not keep the node down; the address is released with those that nobody owns.
+      // A corrupt file must not stop the node; its IP is released as an orphaned reservation.
       const facts = { containerId, error: messageOf(error) };
-      this.#log.warn(facts, 'what was attached for a container cannot be read');
+      this.#log.warn(facts, 'the file of a CNI attachment is corrupt');
       return undefined;
     }
   }
@@ -59,7 +61,7 @@ export class AttachmentFiles {
     return rm(this.#path(containerId), { force: true });
   }
 
-  /** Ids of all containers that something was attached for. */
+  /** Ids of all containers with an attachment. */
   async list(): Promise<string[]> {
     const names = await readdir(this.#directory).catch(() => []);
     return names
@@ -67,7 +69,10 @@ export class AttachmentFiles {
       .map((name) => name.slice(0, -SUFFIX.length));
   }
 
-  /** All, by container. One that cannot be read has no addresses, but a container that may live. */
+  /**
+   * All attachments by container id. An unreadable one is listed without IPs: its container may
+   * still run.
+   */
   async all(): Promise<ReadonlyMap<string, Attachment>> {
     const found = new Map<string, Attachment>();
     for (const containerId of await this.list()) {

@@ -12,7 +12,7 @@ import type { CniConfig, CniPlugin } from './cni.ts';
 
 export type CniResult = {
   readonly ips?: readonly { readonly address: string; readonly gateway?: string }[];
-  /** Those of the pod name its `sandbox`. */
+  /** Interfaces inside the pod have `sandbox` set. */
   readonly interfaces?: readonly { readonly name: string; readonly sandbox?: string }[];
   readonly [key: string]: unknown;
 };
@@ -23,16 +23,18 @@ export type CniContainer = {
   readonly netnsPath: string;
   /** CNI_ARGS: K8S_POD_NAME and the like. */
   readonly args: Readonly<Record<string, string>>;
-  /** What ADD answered: plugins are given it again on DEL, and some cannot release without. */
+  /** The result of ADD, passed to DEL as prevResult; some plugins need it. */
   readonly result?: CniResult;
 };
 
 export type CniRunner = {
-  /** Rejects with prerequisite-missing, network-failed or aborted; what was added by then is for `del` to release. */
+  /**
+   * Rejects with prerequisite-missing, network-failed or aborted; the caller must then call `del`.
+   */
   add(config: CniConfig, container: CniContainer, signal?: AbortSignal): Promise<CniResult>;
-  /** True if the program of this plugin is there. */
+  /** True if the plugin is installed. */
   has(type: string): Promise<boolean>;
-  /** Every plugin gets its chance to release; rejects afterwards with the first failure. */
+  /** Runs DEL for every plugin, then rejects with the first failure. */
   del(config: CniConfig, container: CniContainer, signal?: AbortSignal): Promise<void>;
 };
 
@@ -101,7 +103,7 @@ export function createCniRunner(
     },
     async del(config, container, signal) {
       let failure: unknown;
-      const previous = knowsResults(config.cniVersion) ? container.result : undefined;
+      const previous = delTakesPrevResult(config.cniVersion) ? container.result : undefined;
       for (const plugin of [...config.plugins].reverse()) {
         await call('DEL', { config, plugin, container, previous, signal }).catch(
           (error: unknown) => {
@@ -114,8 +116,8 @@ export function createCniRunner(
   };
 }
 
-/** Since version 0.4.0 of the specification DEL is told the result of ADD. */
-function knowsResults(cniVersion: string): boolean {
+/** DEL gets prevResult since version 0.4.0 of the specification. */
+function delTakesPrevResult(cniVersion: string): boolean {
   const [major = 0, minor = 0] = cniVersion.split('.').map(Number);
   return major > 0 || minor >= 4;
 }
@@ -137,8 +139,8 @@ function parseResult(type: string, text: string): CniResult {
   } catch {
     // Reported below.
   }
-  const said = JSON.stringify(text.slice(0, QUOTED_MAX));
-  throw new SkeinError('network-failed', `CNI plugin ${type} answered no result: ${said}`);
+  const output = JSON.stringify(text.slice(0, QUOTED_MAX));
+  throw new SkeinError('network-failed', `CNI plugin ${type} answered no result: ${output}`);
 }
 
 /** The message of a CNI error object, or '' if the text is none. */
@@ -168,7 +170,7 @@ class PluginRun {
     this.#options = options;
   }
 
-  /** Resolves with what the plugin printed; rejects with the error it reports. */
+  /** Resolves with the plugin's output; rejects with the error it reports. */
   async run(input: string): Promise<string> {
     const { program, env, deadlineMs, signal } = this.#options;
     if (signal?.aborted) throw abortError(signal);
@@ -195,19 +197,19 @@ class PluginRun {
       );
       child.stdout.on('data', (chunk: Buffer) => {
         this.#output += chunk.toString('utf8');
-        if (this.#output.length > OUTPUT_BYTES_MAX) end(this.#failure('it prints without end'));
+        if (this.#output.length > OUTPUT_BYTES_MAX) end(this.#failure('its output is too long'));
       });
       child.stderr.on('data', (chunk: Buffer) => {
         this.#errors = (this.#errors + chunk.toString('utf8')).slice(-QUOTED_MAX);
       });
-      child.stdin.on('error', () => {}); // A plugin that ends early says why on its output.
+      child.stdin.on('error', () => {}); // A plugin that exits early prints the reason.
       const read = [child.stdout, child.stderr].map((stream) => once(stream, 'close'));
       void Promise.all([child.ended, ...read]).then(([ended]) => {
-        const said = reportedBy(this.#output) || this.#errors.trim();
+        const output = reportedBy(this.#output) || this.#errors.trim();
         if ('code' in ended && ended.code === 0) settle(() => resolve(this.#output));
         else {
           const how = 'code' in ended ? ended.code : ended.signal;
-          settle(() => reject(this.#failure(said || `it ended with ${how}`)));
+          settle(() => reject(this.#failure(output || `it ended with ${how}`)));
         }
       });
       child.stdin.end(input);

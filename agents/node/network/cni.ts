@@ -13,7 +13,7 @@ export type CniConfig = {
   readonly name: string;
   readonly plugins: readonly CniPlugin[];
 };
-/** The configuration when nobody gave another: routes to everywhere through the node. */
+/** The built-in configuration, with a default route through the node. */
 export function defaultConfig(podCidr: string, mtu: number, stateDir: string): CniConfig {
   return {
     cniVersion: '1.0.0',
@@ -35,8 +35,8 @@ export function defaultConfig(podCidr: string, mtu: number, stateDir: string): C
 }
 
 /**
- * The first configuration of `directory` in the order of names, or undefined when it has none. Throws config-invalid with the
- * file's name when it is none.
+ * The first configuration in `directory` by name, if any. Throws config-invalid, with the path, if
+ * it is invalid.
  */
 export async function readConfig(directory: string): Promise<CniConfig | undefined> {
   const names = (await readdir(directory).catch(() => [])).sort();
@@ -52,7 +52,10 @@ export async function readConfig(directory: string): Promise<CniConfig | undefin
   }
 }
 
-/** A list of plugins, or a single plugin as the list of one that it stands for. Throws an Error that says what is missing. */
+/**
+ * Parses a plugin list, or a single plugin as a list of one. Throws an Error that names the missing
+ * field.
+ */
 export function parseConfig(value: unknown): CniConfig {
   const { name, cniVersion, plugins, type } = (value ?? {}) as Record<string, unknown>;
   if (typeof name !== 'string' || name === '') throw new Error('it has no "name"');
@@ -63,7 +66,7 @@ export function parseConfig(value: unknown): CniConfig {
     throw new Error('it has neither "plugins" nor "type"');
   for (const plugin of list as Record<string, unknown>[]) {
     if (typeof plugin?.['type'] !== 'string') throw new Error('a plugin has no "type"');
-    // The type names a program below the plugin directories, and nothing else.
+    // The type must be a file name in the plugin directories, not a path.
     if (!/^[\w.-]+$/.test(plugin['type'])) throw new Error(`"${plugin['type']}" names no plugin`);
   }
   return { name, cniVersion, plugins: list as CniPlugin[] };

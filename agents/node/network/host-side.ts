@@ -1,11 +1,12 @@
 /**
- * The host's side of what CNI set up for a pod: its link, the addresses on it, the routes to the pod. Whoever manages the machine's network takes
- * away what he does not know (systemd-networkd does at each restart), and no plugin looks again after ADD. Pure.
+ * The host side of a CNI attachment: link, addresses, routes to the pod. Network managers remove
+ * what they do not know (systemd-networkd at each restart), and plugins do not check after ADD.
+ * Pure.
  */
 
 import type { Attachment } from './attachments.ts';
 
-/** As `ip -j addr show` tells links. */
+/** An entry of `ip -j addr show`. */
 export type LinkState = {
   readonly ifname: string;
   readonly flags?: readonly string[];
@@ -13,7 +14,7 @@ export type LinkState = {
   readonly addr_info?: readonly { readonly local?: string; readonly prefixlen?: number }[];
 };
 
-/** As `ip -j -4 route show` tells routes. */
+/** An entry of `ip -j -4 route show`. */
 export type RouteState = { readonly dst: string; readonly dev?: string };
 
 export type HostState = {
@@ -24,19 +25,20 @@ export type HostState = {
 type Wanted = {
   readonly link: string;
   readonly master?: string;
-  /** With its length: `10.244.1.1/32`. */
+  /** With its prefix length: `10.244.1.1/32`. */
   readonly address?: string;
-  /** What is routed to it, beside what the kernel does by itself. */
+  /** Destinations routed to the link, without the kernel's own routes. */
   readonly routes: readonly string[];
 };
 
 /**
- * What the host should have for a pod, as far as the plugin is known: `ptp`, which is the built-in one, and `bridge`. Others come with
- * programs of their own that look after their networks. The first releases did not keep the result of ADD: `link` is then where the route led when it was last seen.
+ * The desired host side for the plugins `ptp` and `bridge`; others have their own daemons. The
+ * first releases did not store the result of ADD: `link` is then the last known device of the pod's
+ * route.
  */
 export function wantedOnHost(attachment: Attachment, link?: string): readonly Wanted[] {
   const { config, result, ips } = attachment;
-  if (ips.length === 0) return []; // Not attached yet, or not for long.
+  if (ips.length === 0) return []; // Not attached yet, or being released.
   const [type] = config.plugins.map((plugin) => plugin.type);
   const [address] = result?.ips ?? [];
   const links = (result?.interfaces ?? []).filter(({ sandbox = '' }) => sandbox === '');
@@ -57,7 +59,9 @@ export function wantedOnHost(attachment: Attachment, link?: string): readonly Wa
   ];
 }
 
-/** The lines for `ip -batch` that put back what is missing. Links that are gone went with their pods. */
+/**
+ * The lines for `ip -batch` that restore missing state. A missing link was deleted with its pod.
+ */
 export function repairLines(
   wanted: readonly Wanted[],
   { links, routes }: HostState,

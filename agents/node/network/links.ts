@@ -1,14 +1,14 @@
 /**
- * Makes the kernel's links, routes, neighbours and forwarding entries equal to a NetworkPlan, through
- * `ip -batch` and `bridge -batch`. What is in place is read first; only the difference is written. Routes of
- * ours carry a protocol number of their own, so that nobody else's are ever touched.
+ * Applies a NetworkPlan to the kernel's links, routes, neighbours and FDB with `ip -batch` and
+ * `bridge -batch`. Only the difference is written. Our routes have their own protocol number;
+ * others are never touched.
  */
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { runCommand } from '../../../src/lib/command.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import type { HostLinks } from './attachment-repair.ts';
 import type { NetworkPlan, RemotePlan } from './plan.ts';
-import type { HostLinks } from './upkeep.ts';
 
 export const VXLAN_DEVICE = 'skein.vxlan';
 /** UDP port of the tunnel (RFC 7348). */
@@ -24,9 +24,7 @@ export type LinkOptions = {
   readonly vni?: number;
   /** UDP port of the tunnel. Default 4789. */
   readonly port?: number;
-  /**
-   * Leave routes that the plan does not know: it was made from a view of the cluster that may lack nodes. Default false.
-   */
+  /** Keep routes that are not in the plan, which may lack nodes. Default false. */
   readonly keepUnknown?: boolean;
 };
 
@@ -42,7 +40,7 @@ export async function readInterfaces(): Promise<readonly Interface[]> {
   return JSON.parse(await runCommand('ip', ['-j', '-4', 'addr', 'show'])) as Interface[];
 }
 
-/** The links and routes of this process's network namespace, as the upkeep of pods needs them. */
+/** The links and routes of this process's network namespace. */
 export const hostLinks: HostLinks = {
   async read() {
     const [links, routes] = await Promise.all([
@@ -56,7 +54,7 @@ export const hostLinks: HostLinks = {
   },
 };
 
-/** MTU for pods: the smallest of the node's uplink less the tunnel's overhead. */
+/** The MTU for pods: that of the node's uplink minus the VXLAN overhead. */
 export function podMtu(interfaces: readonly Interface[], nodeAddress: string): number {
   const uplink = interfaces.find((link) =>
     link.addr_info?.some(({ local }) => local === nodeAddress),
@@ -76,11 +74,11 @@ const SYSCTLS = {
   'net/ipv4/conf/default/rp_filter': '0',
 };
 
-/** Lets the kernel forward between pods and nodes. Rejects with network-failed where it may not be told so. */
+/** Sets ip_forward and rp_filter. Rejects with network-failed if a sysctl cannot be written. */
 export async function enableForwarding(): Promise<void> {
   for (const [name, value] of Object.entries(SYSCTLS)) {
     const path = `/proc/sys/${name}`;
-    // Where /proc/sys is read-only (containers), somebody else may have set it.
+    // In a container /proc/sys is read-only, but may have the value already.
     if ((await readFile(path, 'utf8')).trim() === value) continue;
     try {
       await writeFile(path, value);
@@ -101,7 +99,7 @@ export async function removeNetwork(): Promise<void> {
   ]);
 }
 
-/** Makes the VXLAN device if it is not there, with the plan's address. */
+/** Creates the VXLAN device if needed, with the plan's address. */
 async function ensureDevice(plan: NetworkPlan, options: LinkOptions): Promise<void> {
   const { nodeAddress, vni = 119, port = VXLAN_PORT } = options;
   const shown = await runCommand('ip', ['-j', '-d', 'link', 'show', 'dev', VXLAN_DEVICE]).then(
@@ -137,7 +135,7 @@ const isInPlace = (remote: RemotePlan, route: Route | undefined): boolean =>
   route.gateway === remote.gateway &&
   (route.dev === VXLAN_DEVICE) === (remote.via === 'vxlan');
 
-/** Makes the plan true. Safe to call again at any time. Rejects with command-failed. */
+/** Applies the plan. Idempotent. Rejects with command-failed. */
 export async function applyNetwork(plan: NetworkPlan, options: LinkOptions): Promise<void> {
   await ensureDevice(plan, options);
   const routes = JSON.parse(
@@ -153,8 +151,8 @@ export async function applyNetwork(plan: NetworkPlan, options: LinkOptions): Pro
   );
   const tunnelled = plan.remotes.filter(({ via }) => via === 'vxlan');
   const forwarding = await readForwarding();
-  // Neighbour and forwarding entries before routes: the first packet must find its way.
-  // A known node at another address is stale in any case; an unknown one may only be unknown yet.
+  // Neighbour and FDB entries before routes, so that the first packet is delivered. The entry of a
+  // known node with another address is always stale; an unknown node may not have synced yet.
   const { keepUnknown = false } = options;
   const stale = forwarding.filter(({ mac, dst }) =>
     keepUnknown

@@ -1,6 +1,6 @@
 /**
- * The network agent: follows the cluster's nodes and keeps routes and tunnel equal to them; knows the
- * CNI configuration for this node's pods once the node has a subnet.
+ * The network agent: reconciles routes and the VXLAN device with the Nodes, and provides the CNI
+ * configuration once this node has a podCIDR.
  */
 
 import { isIPv4 } from 'node:net';
@@ -44,13 +44,16 @@ export type NetworkOptions = {
 export interface NetworkAgent {
   start(): Promise<void>;
   stop(): void;
-  /** Looks after routes and tunnel at once if they are among `lines` of `ip monitor`, or if there are none and anything may be gone. */
+  /**
+   * Reconciles at once if `lines` of `ip monitor` concern our routes or device, or are empty
+   * (anything may be lost).
+   */
   linksLost(lines: readonly string[]): void;
-  /** The configuration in force. Rejects with network-failed, retryable, while there is none. */
+  /** The current configuration. Rejects with network-failed, retryable, while there is none. */
   cniConfig(): Promise<CniConfig>;
 }
 
-/** What a Node object says of the network, or undefined while it says too little. */
+/** A Node's InternalIP and podCIDR; undefined if either is missing or invalid. */
 export function nodeNetwork(node: Node): NodeNetwork | undefined {
   const address = node.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
   const podCidr = node.spec?.podCIDR;
@@ -69,7 +72,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
   const nodes = client.informer('Node');
   let wake = () => {};
   let changed = true;
-  /** For new pods; as of the last look at the links. */
+  /** The MTU for new pods, as of the last reconcile. */
   let mtu: number | undefined;
 
   const reconcile = async (): Promise<void> => {
@@ -84,7 +87,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
       .flatMap(({ addr_info = [] }) => addr_info)
       .filter(({ prefixlen }) => prefixlen < 32)
       .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
-    // Until the view is complete, what an earlier process knew of the others stays.
+    // Keep the previous process's routes until the informer has synced.
     const keepUnknown = !nodes.synced;
     await applyNetwork(planNetwork(self, all, { mode, linkCidrs }), { nodeAddress, keepUnknown });
   };
@@ -100,13 +103,13 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
         waitMs = retryMs;
       }
       if (changed) continue;
-      const nap = new AbortController();
-      wake = () => nap.abort();
-      await sleep(waitMs, clock, AbortSignal.any([nap.signal, stop.signal])).catch(() => {});
+      const waiting = new AbortController();
+      wake = () => waiting.abort();
+      await sleep(waitMs, clock, AbortSignal.any([waiting.signal, stop.signal])).catch(() => {});
     }
   };
 
-  const look = (): void => {
+  const requeue = (): void => {
     changed = true;
     wake();
   };
@@ -118,15 +121,15 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
         // Nodes report status often; only address and subnet matter here.
         const same =
           event.type === 'modified' && networkShape(event.object) === networkShape(event.previous);
-        if (!same) look();
+        if (!same) requeue();
       });
       stop.signal.addEventListener('abort', unsubscribe, { once: true });
-      nodes.whenSynced(stop.signal).then(look, () => {}); // Rejects when the agent stops.
+      nodes.whenSynced(stop.signal).then(requeue, () => {}); // Rejects when the agent stops.
       void loop();
     },
     stop: () => stop.abort(),
     linksLost(lines) {
-      if (lines.length === 0 || lines.some((line) => OURS_LOST.test(line))) look();
+      if (lines.length === 0 || lines.some((line) => OURS_LOST.test(line))) requeue();
     },
     async cniConfig() {
       const given = await readConfig(confDir);

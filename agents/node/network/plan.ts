@@ -1,7 +1,7 @@
 /**
- * How this node reaches the pods of every other node, as data. One VXLAN device; each remote subnet is
- * routed over it to an on-link gateway whose hardware address follows from the subnet, so that nothing but
- * the node's own address and subnet must be known (the scheme of flannel's vxlan backend). Pure.
+ * Plans the routes to other nodes' pods, like flannel's vxlan backend: each remote podCIDR is
+ * routed over one VXLAN device to an on-link gateway whose MAC address is derived from the CIDR.
+ * Only each node's address and podCIDR are needed. Pure.
  */
 
 import { cidrAddress, containsIpv4 } from '../../../src/lib/ip.ts';
@@ -26,7 +26,7 @@ export type LinkPlan = {
 export type RemotePlan = {
   readonly podCidr: string;
   readonly nodeAddress: string;
-  /** Where the route leads: over the tunnel, or straight to the node on a shared link. */
+  /** Through the tunnel, or directly on a shared link. */
   readonly via: 'vxlan' | 'direct';
   readonly gateway: string;
   readonly mac: string;
@@ -34,16 +34,16 @@ export type RemotePlan = {
 
 export type NetworkPlan = { readonly link: LinkPlan; readonly remotes: readonly RemotePlan[] };
 
-/** A locally administered hardware address made from an IPv4 address. */
+/** A locally administered MAC address derived from an IPv4 address. */
 export function macOf(address: string): string {
   const bytes = address.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'));
   return `0a:58:${bytes.join(':')}`;
 }
 
 /**
- * What node `self` needs. `linkCidrs` are the subnets of its own interfaces: in mode `auto` nodes on
- * them are reached without a tunnel. The default mode `vxlan` tunnels always, which works on networks that
- * drop packets with unknown sources (most clouds).
+ * The plan for node `self`. In mode `auto`, nodes within `linkCidrs` (the subnets of its
+ * interfaces) are reached without the tunnel. The default mode `vxlan` always tunnels, which works
+ * on networks that drop unknown sources (most clouds).
  */
 export function planNetwork(
   self: NodeNetwork,

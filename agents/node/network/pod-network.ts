@@ -1,14 +1,14 @@
 /**
- * Connects pods to the network: one CNI ADD per sandbox, remembered on disk so that a restarted process
- * answers the same addresses and can still release them.
+ * Attaches pods to the network: one CNI ADD per sandbox, stored on disk so that a restarted process
+ * returns the same IPs and can release them.
  */
 
 import { hasCode, messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { AddressBook } from './address-book.ts';
 import { type Attachment, AttachmentFiles } from './attachments.ts';
 import type { CniConfig } from './cni.ts';
 import type { CniContainer, CniResult, CniRunner } from './cni-runner.ts';
+import { LastAddresses } from './last-addresses.ts';
 
 /** A port that a pod publishes on its node. */
 export type PublishedPort = {
@@ -18,7 +18,7 @@ export type PublishedPort = {
   readonly hostIP?: string;
 };
 
-/** The sandbox that host ports lead to, and whose it is. */
+/** A sandbox with host ports, and its pod. */
 export type PublishingPod = {
   readonly containerId: string;
   readonly namespace: string;
@@ -37,26 +37,26 @@ export type NetworkTarget = {
 
 export type NetworkAttachment = {
   readonly ips: readonly string[];
-  /** True if limits were asked for and the plugin that keeps them is not there. */
+  /** True if bandwidth limits were requested and the plugin is not installed. */
   readonly unshaped?: boolean;
 };
 
-/** What a plugin answered, and the arguments that DEL must be given. */
+/** The outcome of ADD, and the arguments for DEL. */
 type Added = Required<Pick<Attachment, 'ips' | 'args' | 'result'>>;
 
-/** The plugin that limits bandwidth, and the most bits it may let through at once, as the kubelet asks for. */
+/** The bandwidth plugin, and the kubelet's maximum burst. */
 const SHAPER = 'bandwidth';
 const BURST_BITS = 2 ** 31 - 1;
-/** The argument by which host-local is asked for an address; other plugins ignore what they do not know. */
+/** The CNI_ARGS key that requests an IP from host-local; other plugins ignore it. */
 const ADDRESS_ARGUMENT = 'IP';
-/** For taking back an ADD that failed. */
+/** For the DEL after a failed ADD. */
 const RELEASE_DEADLINE_MS = 20_000;
 
 export type PodNetworkDeps = {
   readonly cni: CniRunner;
-  /** The configuration in force; rejects while the node has no pod subnet yet. */
+  /** The current configuration; rejects while the node has no podCIDR. */
   readonly config: () => Promise<CniConfig>;
-  /** Where host ports are published (the service proxy). */
+  /** Publishes host ports in the service proxy. */
   readonly publish: (
     owner: PublishingPod,
     podIp: string,
@@ -72,9 +72,12 @@ export interface PodNetworkAgent {
   detach(target: NetworkTarget, signal: AbortSignal): Promise<void>;
   /** Publishes the host ports of pods that were attached before a restart. */
   restore(): Promise<void>;
-  /** What is attached, by container. Without addresses: what is not attached yet, or about to be released. */
+  /** Attachments by container id; without IPs during ADD and DEL. */
   attached(): Promise<ReadonlyMap<string, Attachment>>;
-  /** Releases what belongs to containers that are not among `alive`. Rejects with the first failure, after trying all. */
+  /**
+   * Releases the attachments of containers not in `alive`. Tries all, then rejects with the first
+   * failure.
+   */
   collect(alive: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
@@ -86,8 +89,8 @@ export function createPodNetwork(deps: PodNetworkDeps): PodNetworkAgent {
 class CniPodNetwork implements PodNetworkAgent {
   readonly #deps: PodNetworkDeps;
   readonly #files: AttachmentFiles;
-  readonly #addresses: AddressBook;
-  /** Attachments under way, by container. Whoever asked for one may have given it up: what is to end waits for it. */
+  readonly #addresses: LastAddresses;
+  /** ADDs in progress, by container id. DEL waits for them, as their caller may have timed out. */
   readonly #attaching = new Map<string, Promise<unknown>>();
 
   readonly #releasing = new Set<string>();
@@ -95,7 +98,7 @@ class CniPodNetwork implements PodNetworkAgent {
   constructor(deps: PodNetworkDeps) {
     this.#deps = deps;
     this.#files = new AttachmentFiles(`${deps.stateDir}/attachments`, deps.log);
-    this.#addresses = new AddressBook(`${deps.stateDir}/addresses.json`);
+    this.#addresses = new LastAddresses(`${deps.stateDir}/addresses.json`);
   }
 
   async attach(target: NetworkTarget, signal: AbortSignal): Promise<NetworkAttachment> {
@@ -120,7 +123,7 @@ class CniPodNetwork implements PodNetworkAgent {
     const { containerId, hostPorts } = target;
     const known = await this.#files.read(containerId);
     if (known && known.ips.length > 0) return { ips: known.ips };
-    // An ADD that was interrupted: plugins refuse a second one until the first is taken back.
+    // An interrupted ADD: plugins refuse a second one without a DEL.
     if (known) await this.#release(target, known, signal);
     const shaped = target.bandwidth !== undefined && (await cni.has(SHAPER));
     const own = await this.#deps.config();
@@ -128,7 +131,7 @@ class CniPodNetwork implements PodNetworkAgent {
     const { ips, ...added } = await this.#addWithFormerAddress(target, config, signal);
     await this.#files.write(containerId, { config, ips, hostPorts, ...added });
     await this.#addresses.remember(target.podUid, ips[0] ?? '').catch((error: unknown) => {
-      this.#deps.log.warn({ error: messageOf(error) }, 'the address of a pod was not noted');
+      this.#deps.log.warn({ error: messageOf(error) }, 'saving a pod IP failed');
     });
     if (hostPorts.length > 0) await publish(target, ips[0] ?? '', hostPorts);
     return { ips, ...(target.bandwidth && !shaped ? { unshaped: true } : {}) };
@@ -140,7 +143,7 @@ class CniPodNetwork implements PodNetworkAgent {
       const ip = known?.ips[0];
       if (!known || ip === undefined || known.hostPorts.length === 0) continue;
       await this.#deps.publish(ownerOf(containerId, known), ip, known.hostPorts);
-      this.#deps.log.debug({ containerId }, 'host ports of an earlier pod are published again');
+      this.#deps.log.debug({ containerId }, 'restored the host ports of a pod');
     }
   }
 
@@ -159,7 +162,7 @@ class CniPodNetwork implements PodNetworkAgent {
       await this.#attaching.get(containerId)?.catch(() => {});
       const known = await this.#files.read(containerId);
       if (!known) {
-        // Its address is released with those that nobody owns.
+        // Its IP is released as an orphaned reservation.
         await this.#files.remove(containerId);
         continue;
       }
@@ -184,7 +187,7 @@ class CniPodNetwork implements PodNetworkAgent {
     } catch (error) {
       if (!hasCode(error, 'network-failed')) throw error;
       const facts = { pod: `${target.namespace}/${target.name}`, former, error: messageOf(error) };
-      this.#deps.log.info(facts, 'a pod cannot have its former address');
+      this.#deps.log.info(facts, 'the previous pod IP is not available');
       return this.#add(target, { config, args: argsOf(target) }, signal);
     }
   }
@@ -195,13 +198,13 @@ class CniPodNetwork implements PodNetworkAgent {
     signal: AbortSignal,
   ): Promise<Added> {
     const begun: Attachment = { config, args, ips: [], hostPorts: [] };
-    // Before ADD: whatever happens next, DEL will find what to release.
+    // Written before ADD, so that DEL is possible after a crash.
     await this.#files.write(target.containerId, begun);
     try {
       const result = await this.#deps.cni.add(config, containerOf(target, { args }), signal);
       return { ips: addressesOf(config, result), args, result };
     } catch (error) {
-      // Not with the caller's signal: its end may be the very reason.
+      // Not the caller's signal: its abort may be the cause.
       const late = AbortSignal.timeout(RELEASE_DEADLINE_MS);
       await this.#release(target, begun, late).catch(() => {});
       throw error;
@@ -250,7 +253,7 @@ const argsOf = (target: NetworkTarget): Record<string, string> => ({
   K8S_POD_INFRA_CONTAINER_ID: target.containerId,
 });
 
-/** What a second lets through may come at once, so that a short answer is not slowed down. */
+/** A burst of one second's traffic, so that short responses are not delayed. */
 function burstOf(bitsPerSecond: number): number {
   return Math.min(BURST_BITS, bitsPerSecond);
 }

@@ -1,7 +1,7 @@
 /**
- * The reservations of the IPAM plugin `host-local`: a file per address, with the id of the container that has it. The plugin releases an address by
- * that id and never looks at a file without one; a power cut leaves such files, as their text was not on disk yet. Unless somebody
- * compares them with what is attached, a node has fewer addresses after each cut, until no pod starts.
+ * Repairs the reservations of the IPAM plugin `host-local`: one file per IP, containing the
+ * container id. A power failure can leave empty files, which the plugin never releases; they would
+ * leak until no pod can start.
  */
 
 import { access, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ import { INTERFACE } from './cni-runner.ts';
 
 export type Reservation = {
   readonly address: string;
-  /** The container that has it; empty if the file does not say. */
+  /** The container id; empty if the file has none. */
   readonly owner: string;
 };
 
@@ -27,7 +27,7 @@ export type ReservationChanges = {
   readonly write: readonly Reservation[];
 };
 
-/** Where the plugin keeps its files unless the configuration says otherwise; other container runtimes may keep theirs there, too. */
+/** The plugin's default dataDir, which other container runtimes may share. */
 const SHARED_DIR = '/var/lib/cni/networks';
 const LOCK = 'lock';
 const LOCK_ATTEMPTS = 100;
@@ -40,13 +40,13 @@ export function reservationsOf({ name, plugins }: CniConfig): string | undefined
   return ipam && join(String(ipam['dataDir'] ?? SHARED_DIR), name);
 }
 
-/** Those of the built-in configuration. */
+/** The directory of the built-in configuration's reservations. */
 export const builtInReservations = (stateDir: string): string =>
   reservationsOf(defaultConfig('', 0, stateDir)) ?? stateDir;
 
 /**
- * What is to change so that the addresses of `attached` are reserved, and no others; with `shared`, those that name an owner stay,
- * as that may be a container of somebody else. Pure.
+ * The changes that reserve exactly the IPs of `attached`. With `shared`, reservations with an owner
+ * stay: they may be another runtime's. Pure.
  */
 export function compareReservations(
   present: readonly Reservation[],
@@ -68,8 +68,8 @@ export function compareReservations(
 }
 
 /**
- * Makes `directory` so, under the plugin's own lock: within it a file is made and written. Resolves with what was changed. Rejects when the lock
- * cannot be had.
+ * Repairs `directory` under the plugin's lock, which covers creating and writing a file. Returns
+ * the changes. Rejects if the lock cannot be acquired.
  */
 export async function repairReservations(
   directory: string,
@@ -102,7 +102,7 @@ async function lockOf(directory: string): Promise<FileLock> {
     if (outcome.kind === 'locked') return outcome.lock;
     await setTimeout(LOCK_RETRY_MS);
   }
-  throw new SkeinError('network-failed', `${directory}/${LOCK} is held by somebody else`);
+  throw new SkeinError('network-failed', `${directory}/${LOCK} is held by another process`);
 }
 
 async function readReservations(directory: string): Promise<readonly Reservation[]> {

@@ -24,15 +24,15 @@ import {
 } from './containers/restart-policy.ts';
 import type { PodServices, PodSettings } from './deps.ts';
 import { removeDeadContainers } from './eviction/dead-containers.ts';
-import { PressureKeeper } from './eviction/keeper.ts';
-import type { CollectionPolicy } from './images/choose.ts';
+import { EvictionManager } from './eviction/eviction-manager.ts';
 import { ImageCollector } from './images/collector.ts';
-import { imageDisk } from './images/disk.ts';
+import type { CollectionPolicy } from './images/gc-policy.ts';
 import { type ImagePullFallback, Images } from './images/images.ts';
 import { Keyring } from './images/keyring.ts';
 import { imagesOf } from './images/names.ts';
-import type { NodesImages } from './images/nodes-images.ts';
+import type { PeerImages } from './images/peer-images.ts';
 import type { ImageStore } from './images/store.ts';
+import { imageDisk } from './images/store.ts';
 import { type NodeFacts, readNodeFacts } from './node-object/facts.ts';
 import { type NodeMessage, nodeBehaviour } from './node-object/node-actor.ts';
 import {
@@ -69,7 +69,7 @@ export type PodsAgentDeps = {
   /** For image garbage collection. Default none: no image is removed. */
   readonly imageStore?: ImageStore;
   /** Images of other nodes. Default none: registries only. */
-  readonly nodesImages?: NodesImages;
+  readonly peerImages?: PeerImages;
   /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
   readonly clock: Clock;
@@ -187,13 +187,13 @@ class Agent implements PodsAgent {
     const collector = this.#imageCollector(events, settings);
     void collector?.run(signal);
     // A change of pressure updates the Node's conditions immediately.
-    const pressure = new PressureKeeper(() => node.tell({ kind: 'sync' }));
+    const pressure = new EvictionManager(() => node.tell({ kind: 'sync' }));
     const services: PodServices = {
       ...this.#services(objects, events, settings),
       groups: resources.groups,
       refusal: (pod) => pressure.refusal(pod),
       collectImages: async (inner) => {
-        const keptBytes = (await this.#deps.nodesImages?.free()) ?? 0;
+        const keptBytes = (await this.#deps.peerImages?.free()) ?? 0;
         const { bytes, images } = (await collector?.collectNow(inner)) ?? { bytes: 0, images: 0 };
         return { bytes: bytes + keptBytes, images };
       },
@@ -338,7 +338,7 @@ class Agent implements PodsAgent {
           const pods = this.#supervisor?.pods();
           return pods && [settings.sandboxImage, ...pods.flatMap(imagesOf)];
         },
-        tell: (event) => recorderOn(events).record(nodeSubject(nodeName), event),
+        recordEvent: (event) => recorderOn(events).record(nodeSubject(nodeName), event),
         removeOldContainers: async (signal) => {
           const pods = this.#supervisor?.pods();
           if (pods === undefined || !Number.isFinite(deadContainerMsMax)) return;
@@ -358,7 +358,7 @@ class Agent implements PodsAgent {
     const { client, runtime, network, tokens, vault, clock, log } = this.#deps;
     const { dialer = tcpDialer, mounter = systemMounter } = this.#deps;
     const { root, startsMax, imagePullFallback, imagePullsMax } = this.#options;
-    const { nodesImages: nodes } = this.#deps;
+    const { peerImages: nodes } = this.#deps;
     const { registryConfigPath: configPath = '/root/.docker/config.json' } = this.#options;
     const keeper = new TokenManager(tokens, clock);
     return {

@@ -1,15 +1,14 @@
 /**
- * Who has a port of this node, or an address from outside, when several want it: node ports, host ports and external addresses are given
- * out in different ways, and two of them may meet. First come, first served: the older object keeps it. Within one namespace both
- * are the same people's, and nothing is taken from anybody. Pure.
+ * Resolves conflicts between node ports, host ports and external IPs, which are allocated
+ * independently: the older object wins. Objects of one namespace do not exclude each other. Pure.
  */
 
 export type Claimant = {
-  /** Service or pod, unique among both. */
+  /** Unique among Services and pods. */
   readonly id: string;
   readonly kind: 'Service' | 'Pod';
   readonly namespace: string;
-  /** When the object was made (RFC 3339); undefined while that is not known, which counts as last. */
+  /** The creationTimestamp; an unknown one counts as the newest. */
   readonly since: string | undefined;
 };
 
@@ -22,7 +21,7 @@ export class Claims {
   readonly #held = new Map<string, Held>();
   readonly #byKey = new Map<string, Claimant[]>();
 
-  /** Makes `keys` all that the claimant wants. Answers with the others who may win or lose by that. */
+  /** Replaces the claimant's keys. Returns the other claimants that may be affected. */
   set(claimant: Claimant, keys: ReadonlySet<string>): readonly Claimant[] {
     const before = this.#held.get(claimant.id);
     if (before === undefined && keys.size === 0) return [];
@@ -46,8 +45,8 @@ export class Claims {
     return [...concerned.values()];
   }
 
-  /** Who has `key` instead of the claimant; undefined if it is the claimant's. */
-  rival(id: string, key: string): Claimant | undefined {
+  /** The claimant that holds `key` instead of `id`; undefined if `id` holds it. */
+  holder(id: string, key: string): Claimant | undefined {
     const served: Claimant[] = [];
     for (const claimant of this.#byKey.get(key) ?? []) {
       const winner = served.find((other) => excludes(other, claimant));
@@ -58,7 +57,7 @@ export class Claims {
   }
 }
 
-/** Pods of one node are kept apart by the scheduler, which knows of the addresses that they ask for. */
+/** Conflicts between pods are left to the scheduler, which also considers hostIP. */
 const excludes = (one: Claimant, other: Claimant): boolean =>
   one.namespace !== other.namespace && (one.kind === 'Service' || other.kind === 'Service');
 

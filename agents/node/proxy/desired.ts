@@ -1,6 +1,6 @@
 /**
- * What the table should hold, as far as it changed: follows Services, their endpoints and the pods' host ports, and turns those that
- * changed into fragments. The work is proportional to what changed, and many changes are gone through in slices.
+ * The desired state of the table: watches Services, EndpointSlices and host ports, and turns those
+ * that changed into fragments. The work is proportional to the changes, and runs in time slices.
  */
 
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
@@ -14,7 +14,7 @@ import {
   claimsOfService,
   type Finding,
   limitHostPorts,
-  withoutForeignAddresses,
+  withoutReservedAddresses,
   withoutTakenAddresses,
 } from './exposure.ts';
 import {
@@ -34,7 +34,7 @@ export type HostPortOwner = {
   readonly name: string;
 };
 
-/** Told once of what an object asks for and does not get, and again when that changed meanwhile. */
+/** Called once per finding, and again when the object's findings change. */
 export type ReportFinding = (
   kind: 'Service' | 'Pod',
   object: Service | Pod,
@@ -59,7 +59,7 @@ type HostPorts = {
 
 const SERVICE_LABEL = 'kubernetes.io/service-name';
 const INDEX = 'proxy-service';
-/** What the nodes keep for themselves is an owner of its own. */
+/** The owner of the rules for the nodes' own ports. */
 const NODES = 'nodes';
 
 const keyText = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
@@ -73,25 +73,25 @@ export class DesiredRules {
   readonly #deps: DesiredDeps;
   readonly #nodeName: string;
   readonly #claims = new Claims();
-  /** Services whose rules may be out of date, and sandboxes whose host ports may. */
+  /** Keys of Services, and ids of sandboxes, whose rules may be out of date. */
   readonly #dirty = new Set<string>();
   readonly #dirtyPods = new Set<string>();
   /** The routed ports of each service. */
   readonly #models = new Map<string, readonly ServicePortModel[]>();
-  /** Where the endpoints of each service are; see `placeOf`. */
+  /** The nodes of each Service's endpoints; see `placeOf`. */
   readonly #places = new Map<string, ReadonlySet<string>>();
-  /** Services with addresses from outside, which other nodes may turn out to have. */
+  /** Services with external IPs, which may turn out to be addresses of nodes. */
   readonly #external = new Set<string>();
   readonly #hostPorts = new Map<string, HostPorts>();
-  /** Sandboxes whose pods are not known yet, and have something to be told: those of static pods are written down later. */
+  /** Sandboxes with findings whose Pod is not known yet: mirror pods are created later. */
   readonly #unknownPods = new Set<string>();
-  /** What was told last of each claimant. */
-  readonly #told = new Map<string, string>();
+  /** The findings last reported for each claimant. */
+  readonly #reported = new Map<string, string>();
   /** Owners whose fragments wait for the next transaction. */
   #pending = new Map<string, Fragment | undefined>();
-  /** What pods publish, as far as they may. */
+  /** The host ports that were allowed, by sandbox. */
   readonly #published = new Map<string, HostPorts>();
-  /** Where UDP packets went before the changes since `takeUdpRoutes`; undefined if these concern none. */
+  /** UDP targets before the changes since `takeUdpRoutes`; undefined if no change concerned UDP. */
   #formerUdp: Set<string> | undefined;
   #cluster: ClusterAddresses;
   #outOfReach: ReadonlySet<string>;
@@ -104,13 +104,13 @@ export class DesiredRules {
     this.#pending.set(NODES, this.nodes);
   }
 
-  /** The rules that keep the nodes' own ports theirs. */
+  /** The rules that exempt the nodes' own ports from NAT. */
   get nodes(): Fragment {
     return nodesFragment(this.#cluster, this.#nodeName);
   }
 
-  /** Calls `changed` whenever there is something to collect. Returns how to end that. */
-  follow(changed: () => void): () => void {
+  /** Calls `changed` whenever a Service becomes dirty. Returns an unsubscribe function. */
+  subscribe(changed: () => void): () => void {
     const { client } = this.#deps;
     const services = client.informer('Service');
     const slices = client.informer('EndpointSlice');
@@ -131,7 +131,7 @@ export class DesiredRules {
     };
   }
 
-  /** A pod's host ports; none withdraws them. */
+  /** Sets a pod's host ports; an empty list removes them. */
   setHostPorts(owner: HostPortOwner, podIp: string, ports: readonly HostPortRule[]): void {
     const { containerId } = owner;
     if (ports.length === 0 && !this.#hostPorts.has(containerId)) return;
@@ -139,13 +139,13 @@ export class DesiredRules {
     this.#dirtyPods.add(containerId);
   }
 
-  /** Looks at the nodes' addresses again, and at who is out of reach: true if anything changed, and with it what is to be done. */
-  lookAtNodes(): boolean {
-    const isReachNew = this.#lookAtReach();
-    return this.#lookAtAddresses() || isReachNew;
+  /** Reads the nodes' addresses and reachability again. Returns true if they changed. */
+  refreshNodes(): boolean {
+    const isReachNew = this.#refreshReachability();
+    return this.#refreshAddresses() || isReachNew;
   }
 
-  #lookAtReach(): boolean {
+  #refreshReachability(): boolean {
     const before = this.#outOfReach;
     const now = this.#deps.outOfReach();
     if (now === before) return false;
@@ -156,7 +156,7 @@ export class DesiredRules {
     return true;
   }
 
-  #lookAtAddresses(): boolean {
+  #refreshAddresses(): boolean {
     const cluster = this.#deps.cluster();
     if (cluster === this.#cluster) return false;
     this.#cluster = cluster;
@@ -166,13 +166,13 @@ export class DesiredRules {
     return true;
   }
 
-  /** Looks for those again. */
-  lookForPods(): void {
+  /** Requeues the sandboxes whose Pod was not known. */
+  requeueUnknownPods(): void {
     for (const containerId of this.#unknownPods) this.#dirtyPods.add(containerId);
     this.#unknownPods.clear();
   }
 
-  /** Goes through what changed, and hands over the fragments of all owners concerned (undefined: nothing any more). */
+  /** Returns the fragments of all owners that changed; undefined for one that was removed. */
   async take(): Promise<ReadonlyMap<string, Fragment | undefined>> {
     await inSlices(this.#collect(), this.#deps.clock);
     const changes = this.#pending;
@@ -180,10 +180,13 @@ export class DesiredRules {
     return changes;
   }
 
-  /** Where UDP packets are to go now, if that may have changed since the last call or `anyway`; for when the rules are in place. */
-  takeUdpRoutes(options: Omit<UdpRoutesOptions, 'former'>, anyway: boolean): UdpRoutes | undefined {
+  /**
+   * The current UDP routes, if they may have changed since the last call or `force` is set. Call it
+   * after the rules are applied.
+   */
+  takeUdpRoutes(options: Omit<UdpRoutesOptions, 'former'>, force: boolean): UdpRoutes | undefined {
     const former = this.#formerUdp;
-    if (former === undefined && !anyway) return undefined;
+    if (former === undefined && !force) return undefined;
     this.#formerUdp = undefined;
     const routes = new UdpRoutes({ ...options, former: former ?? new Set() });
     for (const models of this.#models.values()) for (const one of models) routes.addService(one);
@@ -199,7 +202,7 @@ export class DesiredRules {
     for (const target of former) this.#formerUdp.add(target);
   }
 
-  /** What changes meanwhile, or because of what is found, is gone through as well. */
+  /** Also processes keys that become dirty meanwhile. */
   *#collect(): Generator<void, void> {
     while (this.#dirty.size > 0 || this.#dirtyPods.size > 0) {
       const [service] = this.#dirty;
@@ -239,7 +242,7 @@ export class DesiredRules {
     return { nodeName, addresses, outOfReach: this.#outOfReach };
   }
 
-  /** The ports without addresses that belong to the cluster, or to others. */
+  /** Removes external IPs that are reserved, or claimed by another namespace. */
   #limit(
     key: string,
     service: Service | undefined,
@@ -248,13 +251,13 @@ export class DesiredRules {
     const context = this.#context(`service ${key}`);
     if (models.some(({ externalIps }) => externalIps.length > 0)) this.#external.add(key);
     else this.#external.delete(key);
-    const own = withoutForeignAddresses(models, this.#cluster);
+    const own = withoutReservedAddresses(models, this.#cluster);
     const since = service?.metadata.creationTimestamp ?? undefined;
     const [namespace = ''] = key.split('/');
     const claims = claimsOfService(own.allowed, context);
     this.#claim({ id: context.id, kind: 'Service', namespace, since }, claims);
     const { allowed, findings } = withoutTakenAddresses(own.allowed, context);
-    this.#tell(context.id, [...own.findings, ...findings], (finding) => {
+    this.#reportFindings(context.id, [...own.findings, ...findings], (finding) => {
       if (service) this.#deps.report('Service', service, finding);
     });
     return allowed;
@@ -281,7 +284,7 @@ export class DesiredRules {
     if (ports.length === 0) this.#hostPorts.delete(containerId);
     if (pod === undefined && findings.length > 0) this.#unknownPods.add(containerId);
     else
-      this.#tell(context.id, findings, (finding) => {
+      this.#reportFindings(context.id, findings, (finding) => {
         if (pod) this.#deps.report('Pod', pod, finding);
       });
   }
@@ -290,7 +293,7 @@ export class DesiredRules {
     return { cluster: this.#cluster, nodeName: this.#nodeName, claims: this.#claims, id };
   }
 
-  /** Others who want the same may get it now, or lose it. */
+  /** Marks the other claimants of these keys dirty. */
   #claim(claimant: Claimant, keys: ReadonlySet<string>): void {
     for (const { id, kind } of this.#claims.set(claimant, keys)) {
       const owner = id.slice(id.indexOf(' ') + 1);
@@ -298,11 +301,15 @@ export class DesiredRules {
     }
   }
 
-  #tell(id: string, findings: readonly Finding[], report: (finding: Finding) => void): void {
+  #reportFindings(
+    id: string,
+    findings: readonly Finding[],
+    report: (finding: Finding) => void,
+  ): void {
     const text = findings.map((finding) => finding.text).join('\n');
-    if (text === (this.#told.get(id) ?? '')) return;
-    if (text === '') this.#told.delete(id);
-    else this.#told.set(id, text);
+    if (text === (this.#reported.get(id) ?? '')) return;
+    if (text === '') this.#reported.delete(id);
+    else this.#reported.set(id, text);
     for (const finding of findings) report(finding);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * What Services and pods may have of the world outside the cluster's own ranges: not what belongs to the nodes or the cluster, and not
- * what another namespace had first. The API refuses such objects; what is stored all the same is left out here, and told. Pure.
+ * Filters external IPs, node ports and host ports: those reserved for nodes or the cluster, and
+ * those that another namespace claimed first. Admission refuses such objects; for those stored
+ * anyway the address is omitted and reported. Pure.
  */
 
 import {
@@ -13,17 +14,17 @@ import type { Claims } from './claims.ts';
 import type { HostPortRule } from './ruleset.ts';
 import type { ServicePortModel } from './service-model.ts';
 
-/** Something that an object asks for and does not get. */
+/** An address or port that an object requests and does not get. */
 export type Finding = {
   readonly reason: 'AddressIgnored' | 'NodePortTaken' | 'HostPortIgnored';
   readonly text: string;
-  /** Whether it is the same on every node, so that one of them may tell it for all. */
+  /** True if every node has this finding, so that only one records the event. */
   readonly everywhere: boolean;
 };
 
 export type Limited<T> = { readonly allowed: readonly T[]; readonly findings: readonly Finding[] };
 
-/** Who asks, and by what it is judged. */
+/** The claimant, and the state it is checked against. */
 export type ExposureContext = {
   readonly cluster: ClusterAddresses;
   readonly nodeName: string;
@@ -34,8 +35,8 @@ export type ExposureContext = {
 
 const HAD_IT_FIRST = 'an object of another namespace had it first';
 
-/** The ports without external addresses that are no Service's to have. */
-export function withoutForeignAddresses(
+/** Removes external IPs that no Service may use. */
+export function withoutReservedAddresses(
   models: readonly ServicePortModel[],
   cluster: ClusterAddresses,
 ): Limited<ServicePortModel> {
@@ -47,7 +48,7 @@ export function withoutForeignAddresses(
     const { port, clusterIps } = model;
     const protocol = model.protocol.toUpperCase();
     const externalIps = model.externalIps.filter((ip) => {
-      // Some controllers repeat the Service's own address as the one from outside.
+      // Some controllers repeat the cluster IP as an external IP.
       if (clusterIps.includes(ip)) return false;
       const why = whyNoServiceAddress(cluster, ip);
       if (why !== undefined) texts.add(`address ${ip} is ignored: it ${why}`);
@@ -64,7 +65,7 @@ export function withoutForeignAddresses(
   return { allowed, findings };
 }
 
-/** What the ports of a Service lay claim to on this node. */
+/** The keys that a Service's ports claim on this node. */
 export function claimsOfService(
   models: readonly ServicePortModel[],
   context: Pick<ExposureContext, 'cluster' | 'nodeName'>,
@@ -78,7 +79,10 @@ export function claimsOfService(
   return keys;
 }
 
-/** The ports without the addresses that others had first. Their node ports stay: whoever had one first is asked before them. */
+/**
+ * Removes external IPs that others claimed first. Node ports stay: the rules match host ports
+ * before them.
+ */
 export function withoutTakenAddresses(
   models: readonly ServicePortModel[],
   context: ExposureContext,
@@ -87,15 +91,15 @@ export function withoutTakenAddresses(
   const findings: Finding[] = [];
   const allowed = models.map((model): ServicePortModel => {
     const { protocol, port, nodePort } = model;
-    if (nodePort !== undefined && claims.rival(id, portKey(protocol, nodePort))) {
+    if (nodePort !== undefined && claims.holder(id, portKey(protocol, nodePort))) {
       const text = `node port ${nodePort} does not lead here on ${nodeName}: ${HAD_IT_FIRST}; choose another one`;
       findings.push({ reason: 'NodePortTaken', text, everywhere: false });
     }
     if (model.externalIps.length === 0) return model;
     const externalIps = model.externalIps.filter((ip) => {
       const [everywhere = '', here] = externalKeys(model, ip, context);
-      const isTaken = claims.rival(id, everywhere) !== undefined;
-      if (!isTaken && (here === undefined || claims.rival(id, here) === undefined)) return true;
+      const isTaken = claims.holder(id, everywhere) !== undefined;
+      if (!isTaken && (here === undefined || claims.holder(id, here) === undefined)) return true;
       const text = `port ${port} of ${ip} does not lead here${isTaken ? '' : ` on ${nodeName}`}: ${HAD_IT_FIRST}; choose another port or address`;
       findings.push({ reason: 'AddressIgnored', text, everywhere: isTaken });
       return false;
@@ -105,7 +109,10 @@ export function withoutTakenAddresses(
   return { allowed, findings };
 }
 
-/** What the host ports of a pod lay claim to. At loopback addresses they meet no Service. */
+/**
+ * The keys that a pod's host ports claim. On loopback addresses they cannot conflict with a
+ * Service.
+ */
 export function claimsOfHostPorts(ports: readonly HostPortRule[]): ReadonlySet<string> {
   const meeting = ports.filter(({ hostIP = '' }) => !hostIP.startsWith('127.'));
   return new Set(meeting.map(hostPortKey));
@@ -120,7 +127,7 @@ export function limitHostPorts(
   const allowed = ports.filter((port) => {
     const { protocol, hostPort } = port;
     const own = whyNoHostPort(cluster, { protocol, port: hostPort });
-    const isTaken = claims.rival(id, hostPortKey(port)) !== undefined;
+    const isTaken = claims.holder(id, hostPortKey(port)) !== undefined;
     if (own === undefined && !isTaken) return true;
     const why = own ?? `on ${nodeName} ${HAD_IT_FIRST}; choose another host port`;
     const text = `host port ${hostPort} is ignored: ${why}`;
@@ -130,7 +137,9 @@ export function limitHostPorts(
   return { allowed, findings };
 }
 
-/** An external address by itself; where it is this node's own, also as one of the node's ports. */
+/**
+ * The key of an external IP and port; for an address of this node, also the key of the port alone.
+ */
 function externalKeys(
   { protocol, port }: ServicePortModel,
   ip: string,

@@ -1,8 +1,8 @@
 /**
- * Living with other users of the firewall. Docker sets the machine's forward policy to drop; a packet
- * must pass every table, so pods would be cut off. Docker leaves one chain to the administrator,
- * DOCKER-USER: there, and nowhere else outside our own table, the cluster's pods are admitted. Any other
- * forward chain that lets through only what it knows is reported, be it by its policy or, as firewalld's, by its last rule.
+ * Coexistence with other firewalls. Docker sets the FORWARD policy to drop, and a packet must pass
+ * every table. So pod traffic is accepted in DOCKER-USER, the only chain outside our table that is
+ * changed. Other forward chains that deny by default, by policy or (firewalld) by their last rule,
+ * are reported.
  */
 
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -15,35 +15,35 @@ export const COMMENT = 'skein pods';
 
 /** Families whose chains see packets of IPv4. */
 const PASSES_IPV4: ReadonlySet<string> = new Set(['ip', 'inet']);
-/** What a rule may do beside refusing without sparing any packet. */
+/** Statements that do not restrict which packets a rule matches. */
 const UNCONDITIONAL: ReadonlySet<string> = new Set(['drop', 'reject', 'counter', 'log']);
 
 export type ForeignForward = {
   /** Forward chains of others that drop by policy: `ip filter FORWARD`. */
   readonly dropping: readonly string[];
-  /** Those that accept by policy; what their rules do is to be read. */
+  /** Chains with policy accept; their rules have to be read. */
   readonly accepting: readonly string[];
-  /** Whether Docker's chain for administrators exists. */
+  /** Whether DOCKER-USER exists. */
   readonly dockerUser: boolean;
 };
 
 export type AdmissionDeps = {
   readonly nftables: Nftables;
-  /** Rules of the older kernel interface, which nftables does not show. Default: there are none. */
+  /** iptables-legacy, which nftables does not show. Default: none. */
   readonly legacy?: LegacyFirewall;
   readonly log: Logger;
-  /** Told of what stands in the way and cannot be helped, once per finding. Default: nobody. */
+  /** Called once per finding about a firewall that blocks pod traffic. Default: only logged. */
   readonly report?: (message: string) => void;
 };
 
 export interface ForwardAdmission {
-  /** Admits the pods' traffic where that is safe, and reports what else stands in the way. Never rejects. */
+  /** Accepts pod traffic in DOCKER-USER, and reports other chains that block it. Never rejects. */
   check(): Promise<void>;
   /** Removes what `check` added. */
   withdraw(): Promise<void>;
 }
 
-/** What other users of nftables do with forwarded packets. Pure. */
+/** Finds the forward chains of other tables. Pure. */
 export function findForeignForward(objects: readonly NftObject[]): ForeignForward {
   const dropping: string[] = [];
   const accepting: string[] = [];
@@ -58,8 +58,11 @@ export function findForeignForward(objects: readonly NftObject[]): ForeignForwar
   return { dropping, accepting, dockerUser };
 }
 
-/** True if what no rule of `chain` (`inet firewalld filter_FORWARD`) accepts is refused by its last one. Pure. */
-function endsInRefusal(objects: readonly NftObject[], chain: string): boolean {
+/**
+ * True if the last rule of `chain` (`inet firewalld filter_FORWARD`) drops or rejects every packet.
+ * Pure.
+ */
+function endsInReject(objects: readonly NftObject[], chain: string): boolean {
   const [, , name] = chain.split(' ');
   const last = objects.flatMap(({ rule }) => (rule?.['chain'] === name ? [rule] : [])).at(-1);
   const parts = Array.isArray(last?.['expr']) ? (last['expr'] as readonly object[]) : [];
@@ -68,14 +71,14 @@ function endsInRefusal(objects: readonly NftObject[], chain: string): boolean {
   return refuses && words.every((word) => UNCONDITIONAL.has(word));
 }
 
-/** True if a rule names the range: then its administrator has decided about it. Pure. */
-function names(objects: readonly NftObject[], cidr: string): boolean {
+/** True if a rule mentions the CIDR: the administrator has handled it. Pure. */
+function mentionsCidr(objects: readonly NftObject[], cidr: string): boolean {
   const [addr = '', length = ''] = cidr.split('/');
   const prefix = JSON.stringify({ prefix: { addr, len: Number(length) } });
   return objects.some(({ rule }) => JSON.stringify(rule?.['expr'] ?? []).includes(prefix));
 }
 
-/** Cares for the packets from and to `clusterCidr`. */
+/** Manages the forwarding of packets from and to `clusterCidr` in other firewalls. */
 export function forwardAdmission(deps: AdmissionDeps, clusterCidr: string): ForwardAdmission {
   const { nftables, legacy, log, report } = deps;
   let reported = '';
@@ -89,8 +92,8 @@ export function forwardAdmission(deps: AdmissionDeps, clusterCidr: string): Forw
       if (dockerUser && chain === 'ip filter FORWARD') continue;
       const [family, table] = chain.split(' ');
       const { nftables: objects } = await nftables.list(`table ${family} ${table}`);
-      const refuses = dropping.includes(chain) || endsInRefusal(objects, chain);
-      if (refuses && !names(objects, clusterCidr)) refusing.push(chain);
+      const refuses = dropping.includes(chain) || endsInReject(objects, chain);
+      if (refuses && !mentionsCidr(objects, clusterCidr)) refusing.push(chain);
     }
     return refusing;
   };
@@ -127,7 +130,7 @@ export function forwardAdmission(deps: AdmissionDeps, clusterCidr: string): Forw
   };
 }
 
-/** The command, where we know it. */
+/** The command that fixes it, if one is known. */
 const remedyFor = (chains: readonly string[], clusterCidr: string): string =>
   chains.some((chain) => chain.startsWith('inet firewalld '))
     ? `: firewall-cmd --permanent --zone=trusted --add-source=${clusterCidr} && firewall-cmd --reload`

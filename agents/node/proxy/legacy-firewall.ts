@@ -1,6 +1,6 @@
 /**
- * The kernel's older packet filter, which nftables neither shows nor changes. A Docker daemon uses it where `iptables` is the
- * legacy program. It is asked only where its tables are loaded, which most machines never do.
+ * iptables-legacy, which nftables neither shows nor changes. Docker uses it where `iptables` is the
+ * legacy program. It is run only if its tables are loaded.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import type { LegacyFirewall } from './ports.ts';
 
 const PROGRAM = 'iptables-legacy';
 const LOADED_TABLES = '/proc/net/ip_tables_names';
-/** Seconds to wait for another user of the tables. */
+/** Seconds to wait for the xtables lock. */
 const WAIT = ['-w', '5'];
 const CHAIN = 'DOCKER-USER';
 
@@ -49,10 +49,10 @@ export function legacyFirewall(): LegacyFirewall {
   };
 }
 
-/** What `iptables -S` says of forwarded packets. Pure. */
+/** Parses the FORWARD chain in the output of `iptables -S`. Pure. */
 export function readForward(listed: string): { drops: boolean; dockerUser: boolean } {
   const lines = new Set(listed.split('\n').map((line) => line.trim()));
-  // By policy, or by a rule for all that those before it did not accept.
+  // By policy, or by a catch-all rule.
   const drops = [...lines].some((line) =>
     /^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))\b/.test(line),
   );

@@ -4,16 +4,31 @@
  * debugging the node reads and types; listings come back as JSON.
  */
 
+import { writeFile } from 'node:fs/promises';
 import koffi from 'koffi';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import {
+  NETLINK_NETFILTER,
+  type NetlinkMessage,
+  NetlinkSocket,
+  readAttributes,
+} from '../../../src/lib/netlink.ts';
 import { inSlices } from '../../../src/lib/slices.ts';
-import { rulesetGeneration } from './generation.ts';
 import type { Nftables, NftObject } from './ports.ts';
 
 const LIBRARY = 'libnftables.so.1';
 const NFT_CTX_DEFAULT = 0;
 const NFT_CTX_OUTPUT_JSON = 1 << 4;
+
+/** Messages of the subsystem nftables (10): NFT_MSG_GETGEN, and the answer NFT_MSG_NEWGEN. */
+const GET_GENERATION = (10 << 8) | 16;
+const NEW_GENERATION = (10 << 8) | 15;
+/** The attribute NFTA_GEN_ID, behind the header of nfnetlink. */
+const GENERATION_ID = 1;
+const FAMILY_BYTES = 4;
+
+const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
 
 /**
  * Opens libnftables for this process's network namespace. Throws prerequisite-missing with the
@@ -30,9 +45,8 @@ export function openNftables(): Nftables {
   const setFlags = library.func('void nft_ctx_output_set_flags(void *ctx, unsigned int flags)');
   const runCommand = library.func('int nft_run_cmd_from_buffer(void *ctx, const char *buf)');
 
-  // A context caches what it has seen of the ruleset; a fresh one per call costs microseconds and
-  // cannot be fooled by what others changed meanwhile.
-  // The kernel may make a commit wait for a grace period of several milliseconds: off the loop.
+  // A context caches the ruleset; a new one per call costs microseconds and is never stale. A
+  // commit may wait milliseconds for an RCU grace period, so it runs off the event loop.
   const run = async (script: string, flags: number): Promise<string> => {
     const context: unknown = create(NFT_CTX_DEFAULT);
     if (!context) throw new SkeinError('network-failed', 'libnftables gave no context');
@@ -46,14 +60,14 @@ export function openNftables(): Nftables {
         );
       });
       if (code !== 0) {
-        const said = String(getError(context)).trim();
-        throw new SkeinError('network-failed', `nftables refused a transaction: ${said}`, {
+        const message = String(getError(context)).trim();
+        throw new SkeinError('network-failed', `nftables refused a transaction: ${message}`, {
           retryable: true,
         });
       }
       return String(getOutput(context));
     } finally {
-      // With it goes what the library read of the ruleset: milliseconds of work where there are thousands of services.
+      // Freeing the cached ruleset takes milliseconds with thousands of Services.
       free.async(context, () => {});
     }
   };
@@ -69,9 +83,9 @@ export function openNftables(): Nftables {
   };
 }
 
-/** What comes between two objects of a listing, and nowhere inside of one. */
+/** The separator between the objects of a listing; it does not occur inside one. */
 const BETWEEN_OBJECTS = /, (?=\{"(?:table|chain|rule|set|map)": \{"family": )/g;
-/** Characters that are parsed without interruption, and more where one object has more. */
+/** Characters parsed between two yields, unless one object is longer. */
 const PIECE_CHARACTERS = 50_000;
 
 /** The objects of a listing, read piece by piece: that of a large ruleset has megabytes. */
@@ -99,4 +113,43 @@ function load(): ReturnType<typeof koffi.load> {
       { cause },
     );
   }
+}
+
+/**
+ * Returns a reader of the ruleset's generation, which libnftables does not expose; it yields
+ * undefined on failure. It takes microseconds, where listing thousands of Services takes seconds.
+ */
+function rulesetGeneration(): () => Promise<number | undefined> {
+  return async () => {
+    let socket: NetlinkSocket | undefined;
+    try {
+      socket = new NetlinkSocket(NETLINK_NETFILTER);
+      for (const messages of socket.ask(GET_GENERATION, 0, Buffer.alloc(FAMILY_BYTES))) {
+        const [answer] = messages;
+        if (answer) return readGeneration(answer);
+      }
+    } catch {
+      // Without it, the rules are read back more often.
+    } finally {
+      socket?.close();
+    }
+    return undefined;
+  };
+}
+
+/** Parses NFT_MSG_NEWGEN. Pure. */
+function readGeneration({ type, payload }: NetlinkMessage): number | undefined {
+  if (type !== NEW_GENERATION) return undefined;
+  for (const { type: name, value } of readAttributes(payload.subarray(FAMILY_BYTES))) {
+    if (name === GENERATION_ID && value.length === 4) return value.readUInt32BE(0);
+  }
+  return undefined;
+}
+
+/**
+ * Sets route_localnet, which host ports at 127.0.0.1 need. Enable it only while the chain
+ * `localhost_guard` is in place. Rejects if /proc/sys is read-only.
+ */
+export async function routeLocalhost(allowed: boolean): Promise<void> {
+  await writeFile(ROUTE_LOCALNET, allowed ? '1' : '0');
 }

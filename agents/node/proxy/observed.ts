@@ -1,4 +1,7 @@
-/** What is in our table, read back from a listing, in the words in which we wrote it. Pure; generators yield where others may have their turn. */
+/**
+ * Parses a listing of our table, and compares it with the desired state. Pure; the generators yield
+ * for time slicing.
+ */
 
 import type { NftListing, NftObject } from './ports.ts';
 
@@ -7,7 +10,9 @@ export type ObservedTable = {
   readonly chains: ReadonlyMap<string, number>;
   /** Sets and maps by name. */
   readonly sets: ReadonlySet<string>;
-  /** `<map> <key>` to its value; undefined for elements of sets. Clients remembered for affinity are not ours to know. */
+  /**
+   * `<map> <key>` to its value; undefined for elements of sets. Session affinity sets are omitted.
+   */
   readonly elements: ReadonlyMap<string, string | undefined>;
 };
 
@@ -51,7 +56,7 @@ function textOf(value: unknown): string {
   return JSON.stringify(value);
 }
 
-/** How `found` differs from `wanted`, in words for a log; undefined when it does not. */
+/** Describes the first difference for the log; undefined if there is none. */
 export function* tableDifference(
   wanted: ObservedTable,
   found: ObservedTable,

@@ -1,4 +1,4 @@
-/** What the proxy needs of the machine. */
+/** The proxy's interfaces to the kernel. */
 
 /** An object of nft's JSON listing: `{chain: {...}}`, `{rule: {...}}`, ... */
 export type NftObject = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
@@ -9,31 +9,40 @@ export interface Nftables {
   run(script: string): Promise<void>;
   /** `table ip skein`, `chains`, ... Rejects with network-failed when it does not exist. */
   list(what: string): Promise<NftListing>;
-  /** Grows by one with each transaction of anybody that changed something; undefined, or absent, where nobody tells. */
+  /**
+   * The ruleset's generation, incremented by any process's transaction; undefined or absent if
+   * unknown.
+   */
   generation?(): Promise<number | undefined>;
 }
 
 /** The kernel's older packet filter (iptables-legacy). */
 export interface LegacyFirewall {
-  /** What it does with forwarded packets; undefined where it is not in use. */
+  /** The state of its FORWARD chain; undefined if it is not in use. */
   forward(): Promise<{ readonly drops: boolean; readonly dockerUser: boolean } | undefined>;
-  /** Lets packets from and to the range pass in DOCKER-USER, unless they do. */
+  /** Accepts packets from and to the CIDR in DOCKER-USER. Idempotent. */
   admit(clusterCidr: string, comment: string): Promise<void>;
-  /** Takes that back. */
+  /** Removes the rules of `admit`. */
   withdraw(clusterCidr: string, comment: string): Promise<void>;
 }
 
 export type FlowEnd = { readonly ip: string; readonly port: number };
 
-/** A flow as it is tracked: where its first packet went, and who answers, which is another where it was translated. */
+/**
+ * A conntrack entry: original source and destination, and the reply's source, which differs after
+ * DNAT.
+ */
 export type Flow = {
   readonly from: FlowEnd;
   readonly to: FlowEnd;
-  readonly answeredBy: FlowEnd;
+  readonly replyFrom: FlowEnd;
 };
 
-/** Connection tracking: forgets flows so that their next packet is translated anew. */
-export interface FlowTable {
-  /** Goes through the UDP flows and forgets those that are stale. Resolves with how many these were. Never rejects. */
-  forgetUdp(isStale: (flow: Flow) => boolean): Promise<number>;
+/**
+ * The conntrack table. After an entry is deleted, the flow's next packet passes the NAT rules
+ * again.
+ */
+export interface Conntrack {
+  /** Deletes stale UDP entries and returns their number. Never rejects. */
+  deleteStaleUdp(isStale: (flow: Flow) => boolean): Promise<number>;
 }

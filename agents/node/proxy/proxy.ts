@@ -1,8 +1,7 @@
 /**
- * The service proxy of a node: keeps the node's own nftables table equal to the cluster's Services.
- * Changes are gathered for a moment, turned into the difference to what is in place, and sent as one
- * transaction. Until the first complete view of the cluster nothing is touched, as the rules of an earlier process go on; a node
- * that cannot get one goes by what its replica holds.
+ * The service proxy (kube-proxy's part): syncs the node's nftables table with the Services. Changes
+ * are batched, diffed and applied in one transaction. The previous process's rules stay until the
+ * informers have synced; a partitioned node uses its local replica.
  */
 
 import { networkInterfaces } from 'node:os';
@@ -18,14 +17,14 @@ import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.
 import { DesiredRules, type HostPortOwner, type ReportFinding } from './desired.ts';
 import type { Finding } from './exposure.ts';
 import { type ForwardAdmission, forwardAdmission } from './foreign-rules.ts';
-import type { FlowTable, LegacyFirewall, Nftables } from './ports.ts';
+import type { Conntrack, LegacyFirewall, Nftables } from './ports.ts';
 import type { BaseOptions, HostPortRule } from './ruleset.ts';
-import { TableKeeper } from './table-keeper.ts';
+import { TableSyncer } from './table-syncer.ts';
 
 export type ProxyDeps = {
   readonly client: Client;
   readonly nftables: Nftables;
-  readonly flows: FlowTable;
+  readonly flows: Conntrack;
   /** This machine's addresses. Default: those of its interfaces. */
   readonly localAddresses?: () => ReadonlySet<string>;
   readonly clock: Clock;
@@ -34,56 +33,59 @@ export type ProxyDeps = {
   readonly random?: Random;
   /** Default: the machine has none. */
   readonly legacy?: LegacyFirewall;
-  /** Lets packets from 127.0.0.1 reach pods by host ports; called once the rules are in place. Default: nothing does. */
+  /** Enables route_localnet for host ports; called once the rules are in place. Default: none. */
   readonly routeLocalhost?: () => Promise<void>;
-  /** What belongs to the nodes and the cluster; the same object until it changes. Default: the ranges of pods and Services. */
+  /**
+   * Reserved addresses and ports; the same object until they change. Default: the pod and Service
+   * CIDRs.
+   */
   readonly cluster?: () => ClusterAddresses;
   /** Names and addresses of the nodes that this one cannot reach; the same set until they change. Default: it reaches all. */
   readonly outOfReach?: () => ReadonlySet<string>;
   /**
-   * The pods of this node, as far as they are known: how old one is decides who has a port, and one that is not known counts as new. A proxy by
-   * itself may not read pods, so whoever makes it lends it the sight. Default: none is known.
+   * Looks up a pod, whose age decides port conflicts; an unknown pod counts as new. Passed in
+   * because the proxy's role may not read pods. Default: none is known.
    */
   readonly findPod?: (key: ObjectKey) => Pod | undefined;
-  /** Told of what a Service or pod asks for and does not get. Default: nobody but the log. */
-  readonly tell?: (
+  /** Records a finding as an event of its Service or pod. Default: only logged. */
+  readonly recordEvent?: (
     kind: 'Service' | 'Pod',
     object: Service | Pod,
     finding: Pick<Finding, 'reason' | 'text'>,
   ) => void;
-  /** Told of other firewalls that stand in the way. Default: nobody but the log. */
+  /** Reports other firewalls that block pod traffic. Default: only logged. */
   readonly report?: (message: string) => void;
 };
 
 export type ProxyOptions = BaseOptions & {
   readonly nodeName: string;
   /** Changes within this time go into one transaction. Default 5 ms. */
-  readonly gatherMs?: number;
+  readonly batchMs?: number;
   /** The table is read back and repaired this often. Default 30 s. */
   readonly verifyMs?: number;
   /** Longest wait before a refused transaction is tried again, as a rebuild. Default 30 s, beginning with 1 s. */
   readonly retryMaxMs?: number;
-  /** How long the start waits for a complete view before it goes by the replica's. Default 3 s. */
-  readonly patienceMs?: number;
+  /** How long the start waits for the informers before it uses the local replica. Default 3 s. */
+  readonly syncTimeoutMs?: number;
 };
 
 export interface ServiceProxy {
   /** Resolves when the first complete ruleset is in place. */
   start(): Promise<void>;
-  /** Stops following the cluster; the rules stay. */
+  /** Stops watching; the rules stay. */
   stop(): void;
   /** Publishes a pod's host ports, or withdraws them (no ports). */
   setHostPorts(owner: HostPortOwner, podIp: string, ports: readonly HostPortRule[]): Promise<void>;
-  /** Has the nodes looked at again: one may have joined, have other addresses, be out of reach or back. */
+  /** Call when a node has joined, or its addresses or reachability have changed. */
   nodesChanged(): void;
 }
 
-const DEFAULTS = { gatherMs: 5, verifyMs: 30_000, retryMaxMs: 30_000, patienceMs: 3000 } as const;
+const DEFAULTS = { batchMs: 5, verifyMs: 30_000, retryMaxMs: 30_000, syncTimeoutMs: 3000 } as const;
 
 const REACHES_ALL: ReadonlySet<string> = new Set();
 
-/** Longest time that changes wait for others. */
-const GATHER_MS_MAX = 200;
+/** Longest delay of a batch. */
+const BATCH_MS_MAX = 200;
 
 /** The proxy of this node. `start` it once. */
 export function createProxy(deps: ProxyDeps, options: ProxyOptions): ServiceProxy {
@@ -95,14 +97,14 @@ class NodeProxy implements ServiceProxy {
   readonly #options: Required<ProxyOptions>;
   readonly #random: Random;
   readonly #admission: ForwardAdmission;
-  readonly #table: TableKeeper;
+  readonly #table: TableSyncer;
   readonly #stop = new AbortController();
   readonly #desired: DesiredRules;
   #work: Promise<void> = Promise.resolve();
-  #gathering: Timer | undefined;
+  #flushTimer: Timer | undefined;
   #ready = false;
-  #refusals = 0;
-  /** How long the newest transaction took: as long again is left for other work. */
+  #failures = 0;
+  /** Duration of the last transaction; the next batch waits as long. */
   #tookMs = 0;
 
   constructor(deps: ProxyDeps, options: ProxyOptions) {
@@ -110,7 +112,7 @@ class NodeProxy implements ServiceProxy {
     this.#options = { ...DEFAULTS, ...options };
     this.#random = deps.random ?? entropyRandom();
     this.#admission = forwardAdmission(deps, options.clusterCidr);
-    this.#table = new TableKeeper(deps, options);
+    this.#table = new TableSyncer(deps, options);
     const { client, clock, cluster = rangesOnly(options), findPod = () => undefined } = deps;
     const { outOfReach = () => REACHES_ALL } = deps;
     const report: ReportFinding = (...finding) => this.#report(...finding);
@@ -122,9 +124,9 @@ class NodeProxy implements ServiceProxy {
 
   async start(): Promise<void> {
     const protecting = this.#table.protect(this.#desired.nodes);
-    const unfollow = this.#desired.follow(() => this.#gather());
-    this.#stop.signal.addEventListener('abort', unfollow);
-    await Promise.all([protecting, this.#whenKnown()]);
+    const unsubscribe = this.#desired.subscribe(() => this.#scheduleFlush());
+    this.#stop.signal.addEventListener('abort', unsubscribe);
+    await Promise.all([protecting, this.#waitForSync()]);
     this.#ready = true;
     await this.#flush();
     await this.#openLocalhost();
@@ -133,7 +135,7 @@ class NodeProxy implements ServiceProxy {
   }
 
   stop(): void {
-    this.#gathering?.cancel();
+    this.#flushTimer?.cancel();
     this.#stop.abort();
   }
 
@@ -147,53 +149,56 @@ class NodeProxy implements ServiceProxy {
   }
 
   nodesChanged(): void {
-    if (this.#desired.lookAtNodes()) this.#gather();
+    if (this.#desired.refreshNodes()) this.#scheduleFlush();
   }
 
   /**
-   * Resolves when the informers are complete; or, when they do not become so in time, as soon as the replica at least knows
-   * this node: then it holds what this node knew when it was cut off.
+   * Resolves when the informers have synced, or after the timeout if the replica has this Node: it
+   * then holds the state from before the partition.
    */
-  async #whenKnown(): Promise<void> {
+  async #waitForSync(): Promise<void> {
     const { client, clock, log } = this.#deps;
-    const { patienceMs, nodeName } = this.#options;
+    const { syncTimeoutMs, nodeName } = this.#options;
     const { signal } = this.#stop;
     const complete = Promise.all([
       client.informer('Service').whenSynced(signal),
       client.informer('EndpointSlice').whenSynced(signal),
     ]).then(() => true);
     const waiting = new AbortController();
-    const patience = sleep(patienceMs, clock, AbortSignal.any([signal, waiting.signal]));
-    const inTime = await Promise.race([complete, patience.then(() => false)]);
+    const timeout = sleep(syncTimeoutMs, clock, AbortSignal.any([signal, waiting.signal]));
+    const inTime = await Promise.race([complete, timeout.then(() => false)]);
     waiting.abort();
-    patience.catch(() => {});
+    timeout.catch(() => {});
     if (inTime) return;
     if (client.informer('Node').get({ name: nodeName }) === undefined) {
       await complete;
       return;
     }
     complete.catch(() => {}); // Rejects when the proxy stops.
-    log.warn({}, 'the cluster is out of reach: service rules follow what this node knew last');
+    log.warn({}, 'informers not synced: service rules follow the local replica');
   }
 
-  /** Not before the table's guard stands: see `baseScript`. */
+  /** Only after `localhost_guard` is in place: see `baseScript`. */
   async #openLocalhost(): Promise<void> {
     const { routeLocalhost, log } = this.#deps;
     if (routeLocalhost === undefined || !this.#table.inPlace) return;
     try {
       await routeLocalhost();
     } catch (error) {
-      log.warn({ error: messageOf(error) }, 'host ports do not answer at 127.0.0.1');
+      log.warn(
+        { error: messageOf(error) },
+        'route_localnet not set: host ports do not work at 127.0.0.1',
+      );
     }
   }
 
-  /** Changes of the next moment go into one transaction; the more there is in place, the longer one takes, and the more it gathers. */
-  #gather(): void {
-    if (!this.#ready || this.#gathering) return;
-    const { gatherMs } = this.#options;
-    const delayMs = Math.max(gatherMs, Math.min(this.#tookMs, GATHER_MS_MAX));
-    this.#gathering = this.#deps.clock.after(delayMs, () => {
-      this.#gathering = undefined;
+  /** Batches changes into one transaction; the slower transactions are, the longer it waits. */
+  #scheduleFlush(): void {
+    if (!this.#ready || this.#flushTimer) return;
+    const { batchMs } = this.#options;
+    const delayMs = Math.max(batchMs, Math.min(this.#tookMs, BATCH_MS_MAX));
+    this.#flushTimer = this.#deps.clock.after(delayMs, () => {
+      this.#flushTimer = undefined;
       void this.#flush();
     });
   }
@@ -203,7 +208,7 @@ class NodeProxy implements ServiceProxy {
     this.#work = this.#work
       .then(() => this.#apply())
       .catch((error: unknown) => {
-        this.#deps.log.error({ error }, 'service rules could not be made');
+        this.#deps.log.error({ error }, 'syncing service rules failed');
       });
     return this.#work;
   }
@@ -218,35 +223,38 @@ class NodeProxy implements ServiceProxy {
     this.#tookMs = clock.monotonicMs() - beganMs;
     if (!isApplied) {
       const { retryMaxMs: maxMs } = this.#options;
-      const delayMs = backoffMs(this.#refusals++, this.#random, { initialMs: 1000, maxMs });
+      const delayMs = backoffMs(this.#failures++, this.#random, { initialMs: 1000, maxMs });
       clock.after(delayMs, () => void this.#flush());
       return;
     }
-    this.#refusals = 0;
-    // Not before the rules are in place: a flow that is tracked anew must find the new ones.
-    // While there were no rules, or those of others, packets went other ways.
-    await this.#forgetStaleFlows(isRebuilt);
+    this.#failures = 0;
+    // After the rules are applied, so that new conntrack entries follow them. After a rebuild any
+    // entry may be stale.
+    await this.#deleteStaleFlows(isRebuilt);
   }
 
-  async #forgetStaleFlows(anyway: boolean): Promise<void> {
+  async #deleteStaleFlows(force: boolean): Promise<void> {
     const { flows, log, localAddresses = ownAddresses } = this.#deps;
     const { clusterCidr, serviceCidr } = this.#options;
     const options = { clusterCidr, serviceCidr, localAddresses: localAddresses() };
-    const routes = this.#desired.takeUdpRoutes(options, anyway);
+    const routes = this.#desired.takeUdpRoutes(options, force);
     if (routes === undefined) return;
-    const forgotten = await flows.forgetUdp((flow) => routes.isStale(flow));
-    if (forgotten > 0) log.info({ flows: forgotten }, 'UDP flows go by new rules from now on');
+    const deleted = await flows.deleteStaleUdp((flow) => routes.isStale(flow));
+    if (deleted > 0) log.info({ flows: deleted }, 'deleted stale UDP conntrack entries');
   }
 
-  /** What is the same on every node is told by one of them: the first by name of those that are ready or start just now. */
+  /**
+   * A finding common to all nodes is recorded by one: the first by name among this node and the
+   * ready ones.
+   */
   #report(kind: 'Service' | 'Pod', object: Service | Pod, finding: Finding): void {
-    const { client, log, tell } = this.#deps;
+    const { client, log, recordEvent } = this.#deps;
     const { namespace, name } = object.metadata;
     const { reason, text, everywhere } = finding;
     log.warn({ kind, namespace, name }, text);
     const others = everywhere ? client.informer('Node').list().filter(isReady) : [];
     if (others.some(({ metadata }) => metadata.name < this.#options.nodeName)) return;
-    tell?.(kind, object, { reason, text });
+    recordEvent?.(kind, object, { reason, text });
   }
 
   #scheduleVerify(): void {
@@ -263,7 +271,7 @@ class NodeProxy implements ServiceProxy {
   /** Others may have flushed the rules, or a reload of the firewall may have. */
   async #verify(): Promise<void> {
     if (this.#stop.signal.aborted) return;
-    this.#desired.lookForPods();
+    this.#desired.requeueUnknownPods();
     this.#work = this.#work.then(() => this.#table.verify());
     await this.#flush();
     await this.#admission.check();

@@ -7,18 +7,18 @@
 import { createHash } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
-import type { Backend, ServicePortModel, SourceGuard } from './service-model.ts';
+import type { Backend, ServicePortModel, SourceRanges } from './service-model.ts';
 
 export const TABLE = 'skein';
-/** Marks packets whose source must be hidden behind this node. */
+/** Marks packets to be masqueraded. */
 const MASQUERADE_MARK = '0x00004000';
 const NAME_CHARACTERS_MAX = 100;
 /**
- * Up to so many backends are chosen among by rules, more by a map. Every map is a set of the table, and libnftables asks the kernel for all
- * sets before it adds a single element: with one for each Service, each change would cost more the more Services there are.
+ * Up to this many backends are selected by rules, more by a map. libnftables lists all sets and
+ * maps before it adds an element, so a map per Service would make each change cost O(Services).
  */
 const RULES_MAX = 16;
-/** The chain that lets pass what is addressed to the nodes themselves. */
+/** The chain that exempts the nodes' own ports from NAT. */
 export const NODES_CHAIN = 'nodes';
 
 /** The shared maps that fragments put elements into. */
@@ -28,7 +28,7 @@ export type NftSet = { readonly name: string; readonly definition: string };
 export type NftChain = { readonly name: string; readonly rules: readonly string[] };
 export type NftElement = { readonly map: MapName; readonly key: string; readonly value?: string };
 
-/** What one owner (a service port, a pod's host ports) contributes to the table. */
+/** The sets, chains and elements of one owner: a Service port, or a pod's host ports. */
 export type Fragment = {
   readonly sets: readonly NftSet[];
   readonly chains: readonly NftChain[];
@@ -36,22 +36,19 @@ export type Fragment = {
 };
 
 export type BaseOptions = {
-  /** Addresses of all pods: `10.244.0.0/16`. */
+  /** The pod CIDR: `10.244.0.0/16`. */
   readonly clusterCidr: string;
-  /** Addresses of all services: `10.96.0.0/16`. */
+  /** The Service CIDR: `10.96.0.0/16`. */
   readonly serviceCidr: string;
 };
 
 /**
- * The table without services, as one script for an empty table. Chain priorities are explicit: NAT where
- * everybody does it; the verdict on undelivered service traffic in a filter chain, after NAT had its
- * chance, so that whatever is still addressed to a service address has no backend and is refused at once.
+ * The script that fills an empty table with everything but Services. NAT runs at the standard
+ * priorities, after the chain `nodes` (`nodesFragment`). A later filter chain rejects packets that
+ * still have a cluster IP: they have no backend.
  *
- * Host ports answer at 127.0.0.1 too. For that the kernel has to let such packets leave the loopback device (`localhost.ts`), and
- * would then let neighbours and pods send theirs to programs that listen on 127.0.0.1 alone: the guard drops those before anything
- * is translated.
- *
- * Before anything else the chain `nodes` (`nodesFragment`) lets pass what the nodes themselves are to get.
+ * Host ports also work at 127.0.0.1, which needs route_localnet. That would let neighbours and pods
+ * reach programs that listen only on 127.0.0.1: `localhost_guard` drops such packets before NAT.
  */
 export function baseScript({ clusterCidr, serviceCidr }: BaseOptions): string {
   return `
@@ -98,8 +95,8 @@ add rule ip ${TABLE} refuse_output ct state new jump refuse
 }
 
 /**
- * Ends the translation of whatever is addressed to a node's own port: on this node at each of its addresses, on others at those by which
- * they are known. Mesh, API and tunnel work whatever Services and host ports say.
+ * Exempts the nodes' own ports from NAT: on all local addresses, and on the known addresses of
+ * other nodes. No Service or host port can capture the traffic of mesh, API or VXLAN.
  */
 export function nodesFragment({ nodes }: ClusterAddresses, nodeName: string): Fragment {
   const here = new Set<string>();
@@ -120,9 +117,12 @@ export function nodesFragment({ nodes }: ClusterAddresses, nodeName: string): Fr
   return { sets: [], chains: [{ name: NODES_CHAIN, rules }], elements: [] };
 }
 
-/** Puts that chain into a table that an earlier process left behind; `anew` if the table has it already. */
-export function nodesScript({ chains }: Fragment, { anew }: { readonly anew: boolean }): string {
-  const hooks = anew ? [] : ['prerouting', 'output'];
+/** Adds that chain to the table of a previous process; `exists` if the table has it already. */
+export function nodesScript(
+  { chains }: Fragment,
+  { exists }: { readonly exists: boolean },
+): string {
+  const hooks = exists ? [] : ['prerouting', 'output'];
   return [
     `add chain ip ${TABLE} ${NODES_CHAIN}`,
     `flush chain ip ${TABLE} ${NODES_CHAIN}`,
@@ -133,7 +133,7 @@ export function nodesScript({ chains }: Fragment, { anew }: { readonly anew: boo
   ].join('\n');
 }
 
-/** What a service port contributes. Without backends: nothing; the base refuses its traffic. */
+/** The fragment of a Service port. Empty without backends: the base rules reject its traffic. */
 export function serviceFragment(model: ServicePortModel): Fragment {
   const sets: NftSet[] = [];
   const chains: NftChain[] = [];
@@ -160,15 +160,18 @@ export function serviceFragment(model: ServicePortModel): Fragment {
       elements.push({ map: 'node_ports', key: port, value: `goto ext-${name}` });
     }
   }
-  // A pod that reaches itself through a service must see the node as its client, or its own
-  // answer would never leave it.
+  // Hairpin: a pod that reaches itself through a Service must be masqueraded, or its reply would
+  // bypass NAT.
   const ips = new Set([...model.backends, ...model.externalBackends].map(({ ip }) => ip));
   for (const ip of ips) elements.push({ map: 'hairpin', key: `${ip} . ${ip}` });
   return { sets, chains, elements };
 }
 
-/** Lets in who may use the load balancer's addresses. One rule each: ranges may overlap, which sets do not allow. */
-function guardChain(name: string, { sources }: SourceGuard): NftChain {
+/**
+ * Enforces loadBalancerSourceRanges. One rule per range: ranges may overlap, which sets do not
+ * allow.
+ */
+function guardChain(name: string, { sources }: SourceRanges): NftChain {
   const rules = sources.map((cidr) => `ip saddr ${cidr} goto ext-${name}`);
   return { name: `guard-${name}`, rules: [...rules, 'drop'] };
 }
@@ -180,8 +183,8 @@ function addExternal(name: string, model: ServicePortModel, parts: Parts): void 
     addBalancer(`ext-${name}`, model, model.externalBackends, parts);
     return;
   }
-  // Answers must come back through this node, which alone knows the translation.
-  // Traffic from inside may be bound to the pods of this node while there are others, or have none at all.
+  // Masquerade, so that replies return through this node. With internalTrafficPolicy Local the
+  // internal chain has fewer backends, or none.
   const inside = model.backends.length;
   const isOther = inside > 0 && inside < model.externalBackends.length;
   const balancer = isOther ? `all-${name}` : `svc-${name}`;
@@ -190,7 +193,7 @@ function addExternal(name: string, model: ServicePortModel, parts: Parts): void 
   parts.chains.push({ name: `ext-${name}`, rules });
 }
 
-/** A chain that picks a backend at random, or the one the client had before. */
+/** Adds a chain that picks a backend at random, or by session affinity. */
 function addBalancer(
   chain: string,
   model: ServicePortModel,
@@ -213,7 +216,7 @@ function addBalancer(
   const targets: string[] = [];
   for (const { ip, port } of backends) {
     const target = `${chain}/${ip}/${port}`;
-    // The timeout is part of the name: another one is another set.
+    // The timeout is part of the name, so that changing it creates a new set.
     const clients = `${target}/${model.affinitySeconds}s`;
     parts.sets.push({
       name: clients,
@@ -249,7 +252,7 @@ export type HostPortRule = {
   readonly hostIP?: string | undefined;
 };
 
-/** What a pod's host ports contribute. */
+/** The fragment of a pod's host ports. */
 export function hostPortFragment(podIp: string, ports: readonly HostPortRule[]): Fragment {
   const elements: NftElement[] = [];
   for (const { protocol, hostPort, containerPort, hostIP } of ports) {

@@ -1,7 +1,7 @@
 /**
- * From Services and EndpointSlices to what the proxy must route: one entry per service port. Pure.
- * Which endpoints take traffic follows KEP-1669: the ready ones; if there are none, those that are
- * terminating but still serving. Endpoints of nodes out of reach are passed over as long as there are others.
+ * Turns Services and EndpointSlices into one model per Service port. As in KEP-1669, ready
+ * endpoints get the traffic, or else those that are terminating and serving. Endpoints on
+ * unreachable nodes are skipped while there are others. Pure.
  */
 
 import { isIPv4 } from 'node:net';
@@ -16,32 +16,32 @@ export type ServicePortModel = {
   /** `<namespace>/<name>/<protocol>/<port name or number>`. */
   readonly id: string;
   readonly protocol: Protocol;
-  /** Addresses answered from inside: the cluster IP. */
+  /** The IPv4 addresses of spec.clusterIPs. */
   readonly clusterIps: readonly string[];
-  /** Addresses answered from outside: external and load balancer addresses. */
+  /** spec.externalIPs and the load balancer's ingress IPs. */
   readonly externalIps: readonly string[];
   readonly port: number;
   readonly nodePort: number | undefined;
   /** Seconds a client sticks to its backend; undefined without affinity. */
   readonly affinitySeconds: number | undefined;
-  /** Backends for traffic from inside; sorted. */
+  /** Backends for internal traffic; sorted. */
   readonly backends: readonly Backend[];
-  /** Backends for traffic from outside; sorted. */
+  /** Backends for external traffic; sorted. */
   readonly externalBackends: readonly Backend[];
-  /** True if traffic from outside keeps its source address and stays on this node. */
+  /** externalTrafficPolicy is Local. */
   readonly externalLocal: boolean;
-  /** Who may use the load balancer's addresses; absent if all may. */
-  readonly guard?: SourceGuard;
+  /** Absent without loadBalancerSourceRanges. */
+  readonly guard?: SourceRanges;
 };
 
-/** `loadBalancerSourceRanges`: it guards these addresses alone, neither node ports nor `externalIPs`. */
-export type SourceGuard = {
+/** `loadBalancerSourceRanges`: applies to these IPs only, not to node ports or `externalIPs`. */
+export type SourceRanges = {
   readonly ips: readonly string[];
-  /** IPv4 ranges, with the addresses of the load balancer where its requests from this node are allowed. */
+  /** IPv4 CIDRs; includes the load balancer's IPs if this node is allowed. */
   readonly sources: readonly string[];
 };
 
-/** The node whose proxy asks, and what it cannot reach. */
+/** The proxy's node, and the nodes it cannot reach. */
 export type Viewpoint = {
   readonly nodeName: string;
   /** The node's own addresses. Default: none is known. */
@@ -55,11 +55,11 @@ type SlicePort = NonNullable<EndpointSlice['ports']>[number];
 
 const DEFAULT_AFFINITY_SECONDS = 10_800;
 const NONE: ReadonlySet<string> = new Set();
-/** Which endpoints take the traffic: those of the first kind that there is one of. */
+/** The endpoints of the first non-empty rank get the traffic. */
 const RANKS = ['ready', 'serving', 'ready, out of reach', 'serving, out of reach'] as const;
 type Rank = (typeof RANKS)[number];
 
-/** The routed ports of one service; none for headless and external-name services. */
+/** The routed ports of one Service; none for headless and ExternalName Services. */
 export function modelService(
   service: Service,
   slices: readonly EndpointSlice[],
@@ -69,7 +69,7 @@ export function modelService(
   if (!spec || spec.type === 'ExternalName') return [];
   const clusterIps = (spec.clusterIPs ?? [spec.clusterIP ?? '']).filter((ip) => isIPv4(ip));
   if (clusterIps.length === 0) return [];
-  // Traffic to a balancer that is a proxy has to pass through it, from inside as well.
+  // With ipMode Proxy, internal traffic has to pass through the load balancer too.
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== 'Proxy');
   const balancerIps = ingress.map(({ ip = '' }) => ip).filter((ip) => isIPv4(ip));
   const externalIps = [...(spec.externalIPs ?? []).filter((ip) => isIPv4(ip)), ...balancerIps];
@@ -101,19 +101,21 @@ export function modelService(
   return models;
 }
 
-/** As kube-proxy: only ranges of the addresses' own family count, and without any, everybody may. */
+/**
+ * As in kube-proxy, only ranges of the same IP family count; without any, all sources are allowed.
+ */
 function guardOf(
   ranges: readonly string[],
   ips: readonly string[],
   { addresses = [] }: Viewpoint,
-): SourceGuard | undefined {
+): SourceRanges | undefined {
   const sources = new Set<string>();
   for (const text of ranges) {
     const range = parseIpv4Range(text.trim());
     if (range !== undefined) sources.add(`${formatIpv4(range.first)}/${range.bits}`);
   }
   if (sources.size === 0 || ips.length === 0) return undefined;
-  // Where a balancer's address is the node's as well, requests of the node to it come from that address.
+  // If the load balancer's IP is local, the node's requests to it have that source address.
   const isNodeAllowed = [...sources].some((cidr) => addresses.some((ip) => containsIpv4(cidr, ip)));
   return { ips, sources: [...sources, ...(isNodeAllowed ? ips.map((ip) => `${ip}/32`) : [])] };
 }
@@ -150,11 +152,11 @@ function backendsOf(
 function rankOf(endpoint: Endpoint, outOfReach: ReadonlySet<string>): Rank | undefined {
   const usable = isReady(endpoint) ? 'ready' : isServing(endpoint) ? 'serving' : undefined;
   if (usable === undefined || !outOfReach.has(placeOf(endpoint))) return usable;
-  // Still better than nothing: the process of a node may be down while its pods go on.
+  // Last resort: a node's process may be down while its pods run.
   return `${usable}, out of reach`;
 }
 
-/** Where an endpoint is: its node, or, for one that names none, its address, which may be a node's own. */
+/** An endpoint's nodeName, or else its address, which may be a node's. */
 export function placeOf({ nodeName, addresses }: Endpoint): string {
   return nodeName ?? addresses?.[0] ?? '';
 }

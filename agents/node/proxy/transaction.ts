@@ -1,7 +1,6 @@
 /**
- * The difference between the rules in place and the rules wanted, as one ordered list of commands that
- * nftables takes in one transaction: packets see the old table or the new one, nothing between. Pure. What may become long is a generator
- * that yields where others may have their turn.
+ * Diffs current and desired rules into the commands of one atomic nftables transaction. Pure; the
+ * generators yield for time slicing.
  */
 
 import type { ObservedTable } from './observed.ts';
@@ -24,16 +23,19 @@ const EMPTY: Fragment = { sets: [], chains: [], elements: [] };
 type HeldElement = {
   readonly map: MapName;
   readonly key: string;
-  /** By owner. Where two want the same key for different ends (an external address, say), the first in order of names has it. */
+  /**
+   * By owner. If owners want different values for one key (an external IP, say), the first by name
+   * wins.
+   */
   readonly values: Map<string, string | undefined>;
 };
 
-/** What is in place, by owner. Elements may be wanted by several owners (a pod behind two services). */
+/** The current rules, by owner. Several owners may share an element (a pod behind two Services). */
 export class Ruleset {
   readonly #fragments = new Map<string, Fragment>();
   readonly #elements = new Map<string, HeldElement>();
 
-  /** What a listing of the table should show, besides the base's chains and sets. */
+  /** The expected listing of the table, without the base's chains and sets. */
   *observed(): Generator<void, ObservedTable> {
     const chains = new Map<string, number>();
     const sets = new Set<string>();
@@ -50,7 +52,7 @@ export class Ruleset {
     return { chains, sets, elements };
   }
 
-  /** Every command that builds what is in place on a fresh base table. */
+  /** The commands that add all current rules to a new base table. */
   *rebuild(): Generator<void, NftCommand[]> {
     const sets: NftCommand[] = [];
     const chains: NftCommand[] = [];
@@ -148,7 +150,10 @@ export class Ruleset {
   }
 }
 
-/** The same whatever happened before: a rebuild, and another process, come to the same table. */
+/**
+ * Independent of the order of changes, so that a rebuild or another process produces the same
+ * table.
+ */
 function effectiveValue({ values }: HeldElement): string | undefined {
   let [winner = ''] = values.keys();
   for (const owner of values.keys()) if (owner < winner) winner = owner;

@@ -1,6 +1,7 @@
 /**
- * Where UDP packets are to go by the rules in place, to tell which tracked flows are stale. Rules see the first packet of a flow only:
- * whoever goes on sending from one port keeps the way of that packet, to a pod that is gone or to nobody at all. Pure.
+ * The current UDP routes, for finding stale conntrack entries. NAT rules see only a flow's first
+ * packet: a client that keeps its source port would go on sending to a deleted pod, or to none.
+ * Pure.
  */
 
 import { containsIpv4 } from '../../../src/lib/ip.ts';
@@ -11,23 +12,23 @@ import type { ServicePortModel } from './service-model.ts';
 type Route = {
   readonly owner: string;
   readonly targets: ReadonlySet<string>;
-  /** Who may send; undefined if all may. */
+  /** Allowed source CIDRs; undefined allows all. */
   readonly sources?: readonly string[] | undefined;
 };
 
 export type UdpRoutesOptions = BaseOptions & {
   /** This machine's addresses. */
   readonly localAddresses: ReadonlySet<string>;
-  /** Targets that lately were wanted by somebody: flows to them were ours to begin with. */
+  /** Targets of recently changed rules: flows to them were translated by this proxy. */
   readonly former: ReadonlySet<string>;
 };
 
 export const endText = ({ ip, port }: FlowEnd): string => `${ip} . ${port}`;
 
-/** The ways of the UDP packets of a node. Fill it, then ask. */
+/** The UDP routes of one node. Add all routes before calling `isStale`. */
 export class UdpRoutes {
   readonly #options: UdpRoutesOptions;
-  /** By address and port; by port where any address of the node will do. The order of look-up is that of the rules. */
+  /** By address and port, or by port for any local address. Looked up in the order of the rules. */
   readonly #services = new Map<string, Route>();
   readonly #hostPorts = new Map<string, Route>();
   readonly #hostPortsAny = new Map<string, Route>();
@@ -51,7 +52,7 @@ export class UdpRoutes {
     if (nodePort !== undefined) put(this.#nodePorts, String(nodePort), outside);
   }
 
-  /** Adds what a pod publishes. */
+  /** Adds a pod's host ports. */
   addHostPorts(owner: string, podIp: string, ports: readonly HostPortRule[]): void {
     for (const { protocol, hostPort: port, containerPort, hostIP = '' } of ports) {
       if (protocol !== 'UDP') continue;
@@ -62,19 +63,19 @@ export class UdpRoutes {
     }
   }
 
-  /** True if the next packet of `flow` would go elsewhere, were it the first. */
-  isStale({ from, to, answeredBy }: Flow): boolean {
+  /** True if the current rules would route `flow` differently. */
+  isStale({ from, to, replyFrom }: Flow): boolean {
     const route = this.#routeOf(to);
     if (route !== undefined) {
       const isAllowed = route.sources?.some((cidr) => containsIpv4(cidr, from.ip)) ?? true;
-      return !isAllowed || !route.targets.has(endText(answeredBy));
+      return !isAllowed || !route.targets.has(endText(replyFrom));
     }
-    if (to.ip === answeredBy.ip && to.port === answeredBy.port) return false;
-    // Translated, and nobody wants that: others translate as well, so it must have been us.
+    if (to.ip === replyFrom.ip && to.port === replyFrom.port) return false;
+    // Translated, but no rule matches. Other programs use NAT too: it is stale only if it was ours.
     const { clusterCidr, serviceCidr, former } = this.#options;
     return (
-      former.has(endText(answeredBy)) ||
-      contains(clusterCidr, answeredBy.ip) ||
+      former.has(endText(replyFrom)) ||
+      contains(clusterCidr, replyFrom.ip) ||
       contains(serviceCidr, to.ip)
     );
   }
@@ -91,11 +92,14 @@ export class UdpRoutes {
   }
 }
 
-/** Without targets there are no rules. Where two want the same, the first in the order of names has it, as in the table. */
+/**
+ * A route without targets has no rules. In a conflict the first owner by name wins, as in the
+ * table.
+ */
 function put(routes: Map<string, Route>, key: string, route: Route): void {
   if (route.targets.size === 0) return;
-  const rival = routes.get(key);
-  if (rival === undefined || route.owner < rival.owner) routes.set(key, route);
+  const holder = routes.get(key);
+  if (holder === undefined || route.owner < holder.owner) routes.set(key, route);
 }
 
 const contains = (cidr: string, ip: string): boolean => !ip.includes(':') && containsIpv4(cidr, ip);

@@ -3,11 +3,10 @@
  * There is no replicated list: each node is asked when it is needed, so the answer is current.
  */
 
-import { imageDisk } from '../../../agents/node/pods/images/disk.ts';
-import type { ImageNodes } from '../../../agents/node/pods/images/nodes-images.ts';
-import { NodesImages } from '../../../agents/node/pods/images/nodes-images.ts';
-import type { Offer } from '../../../agents/node/pods/images/offers.ts';
+import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
+import { PeerImages } from '../../../agents/node/pods/images/peer-images.ts';
 import type { ImageStore, StoredImage } from '../../../agents/node/pods/images/store.ts';
+import { imageDisk } from '../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -60,7 +59,7 @@ export function startClusterImages(
 export class ClusterImages {
   readonly imageStore: ImageStore;
   /** For the pod agent: images of other nodes. */
-  readonly nodes: NodesImages;
+  readonly nodes: PeerImages;
   readonly #components: ClusterImagesComponents;
   readonly #nodeName: string;
   readonly #stopping = new AbortController();
@@ -75,7 +74,7 @@ export class ClusterImages {
     const { clock, random, log, paths } = components;
     const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
     this.imageStore = createDockerImages(dockerSocket);
-    this.nodes = new NodesImages(
+    this.nodes = new PeerImages(
       {
         store: this.imageStore,
         nodes: this.#others(),
@@ -161,9 +160,9 @@ export class ClusterImages {
   async #take(name: string, signal: AbortSignal): Promise<{ readonly from: string }> {
     const local = await this.nodes.offer(name, signal);
     const options = { which: 'any', localId: local?.id } as const;
-    const outcome = await this.nodes.bring(name, options, signal);
-    if (outcome.kind === 'brought') return { from: outcome.from };
-    if (outcome.kind === 'nobody' && local !== undefined) return { from: this.#nodeName };
+    const outcome = await this.nodes.fetch(name, options, signal);
+    if (outcome.kind === 'fetched') return { from: outcome.from };
+    if (outcome.kind === 'none' && local !== undefined) return { from: this.#nodeName };
     const why = outcome.kind === 'failed' ? outcome.message : 'no node within reach has it';
     throw new SkeinError('runtime-failed', `image ${name}: ${why}`);
   }
@@ -175,7 +174,7 @@ export class ClusterImages {
     });
   }
 
-  #others(): ImageNodes {
+  #others(): ImagePeers {
     const { mesh, store, clock } = this.#components;
     return {
       ask: async (name, signal) => {

@@ -1,7 +1,8 @@
 /** The node's network: routes and tunnel to other nodes, CNI for pods, the service proxy. */
 
+import { startAttachmentRepair } from '../../../agents/node/network/attachment-repair.ts';
 import { createCniRunner } from '../../../agents/node/network/cni-runner.ts';
-import { followLinkLosses } from '../../../agents/node/network/link-losses.ts';
+import { monitorLinks } from '../../../agents/node/network/link-monitor.ts';
 import { hostLinks } from '../../../agents/node/network/links.ts';
 import { createNetworkAgent, type NetworkAgent } from '../../../agents/node/network/network.ts';
 import {
@@ -9,11 +10,9 @@ import {
   type PodNetworkAgent,
 } from '../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../agents/node/network/reservations.ts';
-import { startUpkeep } from '../../../agents/node/network/upkeep.ts';
-import { kernelFlowTable } from '../../../agents/node/proxy/flow-table.ts';
+import { kernelConntrack } from '../../../agents/node/proxy/conntrack.ts';
 import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
-import { openNftables } from '../../../agents/node/proxy/libnftables.ts';
-import { routeLocalhost } from '../../../agents/node/proxy/localhost.ts';
+import { openNftables, routeLocalhost } from '../../../agents/node/proxy/libnftables.ts';
 import { createProxy, type ServiceProxy } from '../../../agents/node/proxy/proxy.ts';
 import { createEventRecorder } from '../../client/events.ts';
 import type { Client } from '../../client/types.ts';
@@ -91,7 +90,7 @@ export function createNodeNetwork(
       nftables: openNftables(),
       legacy: legacyFirewall(),
       routeLocalhost: () => routeLocalhost(true),
-      flows: kernelFlowTable(proxyLog, clock),
+      flows: kernelConntrack(proxyLog, clock),
       clock,
       log: proxyLog,
       report: (message) => {
@@ -102,7 +101,7 @@ export function createNodeNetwork(
       findPod: (key) => asNode.informer('Pod').get(key),
       cluster: clusterAddresses,
       outOfReach: () => outOfReach,
-      tell: (kind, object, { reason, text }) =>
+      recordEvent: (kind, object, { reason, text }) =>
         events.event({ ...object, ...kindOf(kind) }, 'Warning', reason, text),
     },
     {
@@ -134,7 +133,7 @@ export function createNodeNetwork(
         if (hasCode(error, 'aborted')) return; // Stopped before the first ruleset.
         proxyLog.error({ error: messageOf(error) }, 'the service proxy could not start');
       });
-      const upkeep = startUpkeep(
+      const repair = startAttachmentRepair(
         {
           attached: () => pods.attached(),
           config: () => network.cniConfig(),
@@ -146,9 +145,9 @@ export function createNodeNetwork(
       );
       const lost = (lines: readonly string[]) => {
         network.linksLost(lines);
-        upkeep.repairLinks();
+        repair.repairLinks();
       };
-      ends.push(upkeep.stop, followLinkLosses({ clock, log: networkLog }, lost));
+      ends.push(repair.stop, monitorLinks({ clock, log: networkLog }, lost));
       ends.push(followMembers(store, () => proxy.nodesChanged()));
       ends.push(followReach({ mesh, clock }, lookAtReach));
     },

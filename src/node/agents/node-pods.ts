@@ -16,7 +16,7 @@ import type {
   ServiceAccountTokens,
 } from '../../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
-import { localVolumes } from '../../../agents/node/volumes/agent.ts';
+import { localVolumes } from '../../../agents/node/volumes/local-provisioner.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { gitVersion } from '../../api/discovery/version.ts';
 import type { TokenIssuer } from '../../api/types.ts';
@@ -97,7 +97,7 @@ export async function startNodePods(
       actors,
       runtime,
       imageStore: images.imageStore,
-      ...(config.peerImages === 'on' ? { nodesImages: images.nodes } : {}),
+      ...(config.peerImages === 'on' ? { peerImages: images.nodes } : {}),
       network,
       random,
       vault: clusterKey.localSealer('pods on disk'),

@@ -124,7 +124,7 @@ export class SimNode {
   #proxy(nftables: Pick<MemoryNftables, 'run' | 'list'>): ServiceProxy {
     const { doors, machine } = this.#components;
     return doors.createProxy(
-      { ...this.#shared, client: this.client, nftables, flows: { forgetUdp: async () => 0 } },
+      { ...this.#shared, client: this.client, nftables, flows: { deleteStaleUdp: async () => 0 } },
       {
         nodeName: machine.node,
         clusterCidr: CLUSTER_CIDR,

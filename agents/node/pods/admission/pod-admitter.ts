@@ -8,7 +8,7 @@ import { withTimeout } from '../common/deadlines.ts';
 import { graceSecondsOf, uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
 import type { EvictionOrder } from '../eviction/eviction.ts';
-import { isSpared } from '../eviction/rank.ts';
+import { isCriticalPod } from '../eviction/rank.ts';
 import type { Node, Pod } from '../kinds.ts';
 import type { PodRecord } from '../record.ts';
 import { checkPodSupported } from '../security/security-context.ts';
@@ -101,7 +101,7 @@ export class PodAdmitter {
     const shortages = failures.flatMap((one) => (one.kind === 'resource' ? one : []));
     const others = failures.filter(({ kind }) => kind !== 'resource');
     // A critical pod gets resources by preemption, so only the other predicates reject it.
-    const [first] = isSpared(pod) ? others : failures;
+    const [first] = isCriticalPod(pod) ? others : failures;
     if (first !== undefined) return rejectionFor(first);
     const victims = selectVictims(pod, this.#otherPods(pod), shortages);
     if (victims === undefined) return preemptionFailure(shortages);

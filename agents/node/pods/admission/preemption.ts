@@ -4,7 +4,7 @@
  */
 
 import { type QosClass, qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
-import { isSpared } from '../eviction/rank.ts';
+import { isCriticalPod } from '../eviction/rank.ts';
 import type { Pod } from '../kinds.ts';
 import type { PodInfo, PredicateFailure } from './fit.ts';
 
@@ -43,7 +43,7 @@ export function selectVictims(
 }
 
 function isPreemptable(other: Pod, pod: Pod): boolean {
-  if (!isSpared(other)) return true;
+  if (!isCriticalPod(other)) return true;
   const [least, most] = [other.spec.priority, pod.spec.priority];
   return least !== undefined && most !== undefined && most > least;
 }

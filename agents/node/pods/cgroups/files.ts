@@ -1,4 +1,4 @@
-/** How limits are written down for the kernel: files of control groups, versions 1 and 2. Pure. */
+/** Translates limits into the interface files of cgroup v1 and v2. Pure. */
 
 import { CPU_PERIOD_US } from '../common/resources.ts';
 import type { GroupLimits } from './limits.ts';
@@ -14,13 +14,13 @@ const SHARES_MIN = 2;
 const SHARES_MAX = 262_144;
 const WEIGHT_MAX = 10_000;
 
-/** The writes that give a group its limits, in the order in which the kernel takes them. */
+/** The writes that set a cgroup's limits, in the order the kernel requires. */
 export function filesOf(limits: GroupLimits, version: 1 | 2): GroupFile[] {
-  const files = version === 1 ? versionOne(limits) : versionTwo(limits);
+  const files = version === 1 ? filesV1(limits) : filesV2(limits);
   return files.concat(hugePages(limits, version));
 }
 
-function versionOne({ cpuShares, cpuQuotaUs, memoryBytes, pidsMax }: GroupLimits): GroupFile[] {
+function filesV1({ cpuShares, cpuQuotaUs, memoryBytes, pidsMax }: GroupLimits): GroupFile[] {
   const files: GroupFile[] = [];
   const write = (controller: GroupFile['controller'], file: string, value: number | string) =>
     files.push({ controller, file, value: String(value) });
@@ -34,7 +34,7 @@ function versionOne({ cpuShares, cpuQuotaUs, memoryBytes, pidsMax }: GroupLimits
   return files;
 }
 
-function versionTwo({ cpuShares, cpuQuotaUs, memoryBytes, pidsMax }: GroupLimits): GroupFile[] {
+function filesV2({ cpuShares, cpuQuotaUs, memoryBytes, pidsMax }: GroupLimits): GroupFile[] {
   const files: GroupFile[] = [];
   const write = (controller: GroupFile['controller'], file: string, value: number | string) =>
     files.push({ controller, file, value: String(value) });
@@ -54,7 +54,7 @@ function hugePages({ hugePages: sizes = {} }: GroupLimits, version: 1 | 2): Grou
   }));
 }
 
-/** The weight that version 2 has for shares: 2 to 262144 become 1 to 10000 (KEP 2254). */
+/** Converts cpu.shares (2 to 262144) to cpu.weight (1 to 10000), as in KEP 2254. */
 export function weightOf(cpuShares: number): number {
   const shares = Math.min(SHARES_MAX, Math.max(SHARES_MIN, cpuShares));
   return 1 + Math.floor(((shares - SHARES_MIN) * (WEIGHT_MAX - 1)) / (SHARES_MAX - SHARES_MIN));

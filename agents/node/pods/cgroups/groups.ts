@@ -1,4 +1,4 @@
-/** The control groups of one node's pods: made when a pod begins, fitted when it changes, removed when it is over. */
+/** Creates, updates and removes the cgroups of one node's pods. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
@@ -29,7 +29,7 @@ import {
 } from './tree.ts';
 
 export type ControlGroupsComponents = {
-  /** How the container runtime makes groups; asked until it answers. */
+  /** The runtime's cgroup driver; retried until it is known. */
   readonly driver: () => Promise<GroupDriver>;
   readonly log: Logger;
   /** Default: those of this machine. */
@@ -37,18 +37,31 @@ export type ControlGroupsComponents = {
 };
 
 export type ControlGroupsOptions = PodGroupOptions & {
-  /** The group below which everything is: /, or a path of this node's own where several share a machine. */
+  /** --cgroup-root: /, or one path per node where several share a machine. */
   readonly root: string;
-  /** What all pods may use together: capacity without what is reserved. */
+  /** The limits of kubepods: capacity minus reservations. */
   readonly node: GroupLimits;
 };
 
-type Held = { readonly qos: QosClass; readonly cpuMilli: number; readonly limits: GroupLimits };
+type PodGroupState = {
+  readonly qos: QosClass;
+  readonly cpuMilli: number;
+  readonly limits: GroupLimits;
+};
 
-/** The kernel's count for a pod: when it was last asked for the end of another container than `asked`, and now. */
+/** A pod's oom_kill count before the exit of container `asked`, and now. */
 type OomKills = { readonly before: number; readonly now: number; readonly asked: string };
 
-/** Makes the port on the kernel's control groups. Nothing happens before the first pod. */
+/** For runtimes whose containers are not kernel processes. */
+export const NO_CONTROL_GROUPS: ControlGroups = {
+  ensure: async () => undefined,
+  memory: async () => undefined,
+  oomKills: async () => undefined,
+  killTogether: async () => {},
+  remove: async () => {},
+};
+
+/** ControlGroups on the kernel's cgroups. Does nothing before the first pod. */
 export function createControlGroups(
   components: ControlGroupsComponents,
   options: ControlGroupsOptions,
@@ -61,13 +74,13 @@ class PodGroups implements ControlGroups {
   readonly #options: ControlGroupsOptions;
   readonly #hierarchies: Hierarchies;
   readonly #root: Group;
-  readonly #held = new Map<string, Held>();
+  readonly #pods = new Map<string, PodGroupState>();
   readonly #oomKills = new Map<string, OomKills>();
   #ready: Promise<GroupDriver> | undefined;
   #nodeLimited = false;
   #burstableMilli: number | undefined;
-  /** One weighing after another: a slow one must not have the last word. */
-  #weighing: Promise<void> = Promise.resolve();
+  /** Serializes updates of shared cgroups, so that a slow one does not overwrite a newer one. */
+  #sharedUpdate: Promise<void> = Promise.resolve();
 
   constructor(components: ControlGroupsComponents, options: ControlGroupsOptions) {
     this.#components = components;
@@ -79,7 +92,7 @@ class PodGroups implements ControlGroups {
   async ensure(pod: Pod, how: { readonly widen?: boolean } = {}): Promise<string> {
     const uid = pod.metadata.uid ?? '';
     const driver = await this.#prepared();
-    const held = this.#held.get(uid);
+    const held = this.#pods.get(uid);
     const qos = held?.qos ?? qosClassOf(pod);
     const group = podGroup(this.#root, qos, uid);
     const wanted = podGroupLimits(pod, this.#options);
@@ -94,35 +107,35 @@ class PodGroups implements ControlGroups {
         const kills = await this.#hierarchies.oomKills(groupPath(group, driver));
         if (kills !== undefined) this.#oomKills.set(uid, { before: kills, now: kills, asked: '' });
       }
-      this.#held.set(uid, { qos, cpuMilli: podCpuMilli(pod), limits });
-      await this.#fitShared(driver);
+      this.#pods.set(uid, { qos, cpuMilli: podCpuMilli(pod), limits });
+      await this.#updateShared(driver);
     }
     return parentName(group, driver);
   }
 
   async memory(): Promise<{ readonly available: number; readonly capacity: number } | undefined> {
     const capacity = this.#options.node.memoryBytes ?? 0;
-    // No pod has come yet: there is nothing to look at.
+    // kubepods is set up with the first pod.
     if (capacity === 0 || !this.#nodeLimited) return undefined;
     const path = groupPath(podsGroup(this.#root), await this.#prepared());
     return { available: capacity - (await this.#hierarchies.workingSet(path)), capacity };
   }
 
   async oomKills(uid: string, containerId: string): Promise<number | undefined> {
-    const held = this.#held.get(uid);
+    const held = this.#pods.get(uid);
     if (held === undefined) return undefined;
     const group = podGroup(this.#root, held.qos, uid);
     const now = await this.#hierarchies.oomKills(groupPath(group, await this.#prepared()));
     const known = this.#oomKills.get(uid);
     if (now === undefined || known === undefined) return undefined;
-    // An end may be looked at twice.
+    // One exit may be queried twice.
     const before = known.asked === containerId ? known.before : known.now;
     this.#oomKills.set(uid, { before, now, asked: containerId });
     return now - before;
   }
 
   async killTogether(uid: string, containerId: string): Promise<void> {
-    const held = this.#held.get(uid);
+    const held = this.#pods.get(uid);
     if (held === undefined) return;
     const driver = await this.#prepared();
     const path = groupPath(podGroup(this.#root, held.qos, uid), driver);
@@ -132,20 +145,20 @@ class PodGroups implements ControlGroups {
 
   async remove(uid: string): Promise<void> {
     const driver = await this.#prepared();
-    const held = this.#held.get(uid);
-    // After a restart nothing says which class a pod had that is no more.
+    const held = this.#pods.get(uid);
+    // After a restart the QoS class of a deleted pod is unknown.
     const classes: readonly QosClass[] = held
       ? [held.qos]
       : ['Guaranteed', 'Burstable', 'BestEffort'];
     for (const qos of classes) {
-      await unmake(this.#hierarchies, podGroup(this.#root, qos, uid), driver);
+      await removeGroup(this.#hierarchies, podGroup(this.#root, qos, uid), driver);
     }
-    this.#held.delete(uid);
+    this.#pods.delete(uid);
     this.#oomKills.delete(uid);
-    await this.#fitShared(driver);
+    await this.#updateShared(driver);
   }
 
-  /** The groups above those of pods. */
+  /** Creates kubepods and the QoS cgroups, once. */
   #prepared(): Promise<GroupDriver> {
     this.#ready ??= this.#prepare().catch((error: unknown) => {
       this.#ready = undefined;
@@ -158,18 +171,18 @@ class PodGroups implements ControlGroups {
     const driver = await this.#components.driver();
     await this.#make(podsGroup(this.#root), driver, {});
     await this.#make(classGroup(this.#root, 'BestEffort'), driver, BEST_EFFORT_LIMITS);
-    // What an earlier process gave it stands until the pods are known again.
+    // Keep the previous process's CPU weight until the pods are known.
     await this.#make(classGroup(this.#root, 'Burstable'), driver, {});
     return driver;
   }
 
-  /** Fits the groups that several pods share, in turn. What fails is tried again with the next pod. */
-  #fitShared(driver: GroupDriver): Promise<void> {
-    this.#weighing = this.#weighing.then(async () => {
+  /** Updates kubepods and the Burstable cgroup. A failure is retried with the next pod. */
+  #updateShared(driver: GroupDriver): Promise<void> {
+    this.#sharedUpdate = this.#sharedUpdate.then(async () => {
       await this.#limitNode(driver);
-      await this.#weighBurstable(driver);
+      await this.#updateBurstable(driver);
     });
-    return this.#weighing;
+    return this.#sharedUpdate;
   }
 
   async #limitNode(driver: GroupDriver): Promise<void> {
@@ -178,23 +191,26 @@ class PodGroups implements ControlGroups {
       await this.#make(podsGroup(this.#root), driver, this.#options.node);
       this.#nodeLimited = true;
     } catch (error) {
-      // Pods from before the limit use more than it allows: eviction brings them below it.
+      // Existing pods use more than the new limit; eviction brings them below it.
       const { log } = this.#components;
-      log.warn({ error: messageOf(error) }, 'the limits for all pods together are not in force');
+      log.warn({ error: messageOf(error) }, 'setting the limits of the kubepods cgroup failed');
     }
   }
 
-  /** The class of Burstable pods weighs what its pods ask for together. */
-  async #weighBurstable(driver: GroupDriver): Promise<void> {
+  /** The CPU weight of the Burstable cgroup is the sum of its pods' requests. */
+  async #updateBurstable(driver: GroupDriver): Promise<void> {
     let milli = 0;
-    for (const { qos, cpuMilli } of this.#held.values()) if (qos === 'Burstable') milli += cpuMilli;
+    for (const { qos, cpuMilli } of this.#pods.values()) if (qos === 'Burstable') milli += cpuMilli;
     if (milli === this.#burstableMilli) return;
     try {
       await this.#make(classGroup(this.#root, 'Burstable'), driver, burstableLimits(milli));
       this.#burstableMilli = milli;
     } catch (error) {
       const { log } = this.#components;
-      log.warn({ error: messageOf(error) }, 'the weight of Burstable pods is not up to date');
+      log.warn(
+        { error: messageOf(error) },
+        'setting the CPU weight of the Burstable cgroup failed',
+      );
     }
   }
 
@@ -210,7 +226,10 @@ class PodGroups implements ControlGroups {
     } catch (error) {
       // systemd makes a missing slice for the first container in it: the pod runs, only without limits of its own.
       const { log } = this.#components;
-      log.warn({ group: path, error: messageOf(error) }, 'a control group has no limits');
+      log.warn(
+        { group: path, error: messageOf(error) },
+        'setting the limits of a systemd slice failed',
+      );
     }
   }
 
@@ -218,26 +237,30 @@ class PodGroups implements ControlGroups {
     const properties = sliceProperties(limits, await this.#hierarchies.version());
     if (!(await this.#hierarchies.has(path))) await startSlice(slice, properties);
     else if (properties.length > 0) await changeSlice(slice, properties);
-    const { hugePages } = limits; // systemd knows nothing of them.
+    const { hugePages } = limits; // systemd has no property for hugetlb.
     if (hugePages) await this.#hierarchies.limit(path, { hugePages });
   }
 }
 
-/** Removes the groups of all pods below `root`, once nothing runs in them. Absent is fine. */
+/** Removes kubepods below `root`, which must have no processes. Idempotent. */
 export async function removeControlGroups(
   root: string,
   driver: GroupDriver,
   hierarchies = new Hierarchies(),
 ): Promise<void> {
-  await unmake(hierarchies, podsGroup(rootGroup(root)), driver);
+  await removeGroup(hierarchies, podsGroup(rootGroup(root)), driver);
 }
 
-async function unmake(hierarchies: Hierarchies, group: Group, driver: GroupDriver): Promise<void> {
+async function removeGroup(
+  hierarchies: Hierarchies,
+  group: Group,
+  driver: GroupDriver,
+): Promise<void> {
   const path = groupPath(group, driver);
   if (driver === 'systemd' && (await hierarchies.has(path))) {
-    // Whatever it answers, the directories are removed below.
+    // The directories are removed below even if this fails.
     await stopSlice(parentName(group, driver)).catch(() => {});
   }
-  // Also the trees in which only the runtime made a group.
+  // Includes hierarchies in which only the runtime created it.
   await hierarchies.remove(path);
 }

@@ -1,4 +1,4 @@
-/** The kernel's trees of control groups: one per controller in version 1, one for all in version 2. */
+/** The cgroup hierarchies: one per controller in v1, a unified one in v2. */
 
 import { access, mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ export class Hierarchies {
     return this.#version;
   }
 
-  /** True if the group exists for what pods are limited by. */
+  /** True if the cgroup exists in the cpu hierarchy. */
   async has(path: string): Promise<boolean> {
     const directory = await this.#directory('cpu', path);
     return access(directory).then(
@@ -40,7 +40,7 @@ export class Hierarchies {
     );
   }
 
-  /** Makes the group, and those above it, where they are missing. */
+  /** Creates the cgroup and its parents. Idempotent. */
   async make(path: string): Promise<void> {
     if ((await this.version()) === 2) {
       await this.#delegate(path);
@@ -54,7 +54,7 @@ export class Hierarchies {
     if (huge) await mkdir(await this.#directory('hugetlb', path), { recursive: true });
   }
 
-  /** Writes the limits of a group that exists. Rejects with what the kernel refuses, after trying all. */
+  /** Writes the limits of an existing cgroup. Tries all, then rejects with the first failure. */
   async limit(path: string, limits: GroupLimits): Promise<void> {
     let failure: unknown;
     for (const { controller, file, value } of filesOf(limits, await this.version())) {
@@ -62,7 +62,7 @@ export class Hierarchies {
         const target = join(await this.#directory(controller, path), file);
         await writeFile(target, value, { flag: 'r+' });
       } catch (error) {
-        // A kernel without this controller has no such pages to give either.
+        // A kernel without hugetlb has no huge pages to limit.
         const missing = (error as NodeJS.ErrnoException).code === 'ENOENT';
         if (!missing || controller !== 'hugetlb') failure ??= error;
       }
@@ -70,7 +70,7 @@ export class Hierarchies {
     if (failure !== undefined) throw failure;
   }
 
-  /** Bytes of memory in use in the group, without file pages that were not touched for long. */
+  /** The working set in bytes: usage minus inactive_file. */
   async workingSet(path: string): Promise<number> {
     const directory = await this.#directory('memory', path);
     const read = (file: string) => readFile(join(directory, file), 'utf8');
@@ -82,8 +82,8 @@ export class Hierarchies {
   }
 
   /**
-   * Processes that the kernel has killed for want of memory in the group and all that were below it. Undefined in version 1, where each
-   * group counts its own and takes the count with it.
+   * The oom_kill count of the cgroup and its descendants. Undefined in v1, where the count is not
+   * hierarchical and vanishes with its cgroup.
    */
   async oomKills(path: string): Promise<number | undefined> {
     if ((await this.version()) === 1) return undefined;
@@ -92,26 +92,32 @@ export class Hierarchies {
     return text === undefined ? undefined : fieldsOf(text)('oom_kill');
   }
 
-  /** Version 2: when the kernel ends one process of the group for want of memory, it ends all. Rejects if the group is gone. */
+  /**
+   * Sets memory.oom.group (v2 only): an OOM kill then takes all processes. Rejects if the cgroup is
+   * gone.
+   */
   async killTogether(path: string): Promise<void> {
     if ((await this.version()) === 1) return;
     const file = join(await this.#directory('memory', path), 'memory.oom.group');
     await writeFile(file, '1', { flag: 'r+' });
   }
 
-  /** Removes the group and all below it from every tree. Absent is fine; rejects while a process is left in it. */
+  /**
+   * Removes the cgroup and its descendants from every hierarchy. Idempotent; rejects while it has
+   * processes.
+   */
   async remove(path: string): Promise<void> {
     if ((await this.version()) === 2) {
       await removeTree(join(this.#base, path));
       return;
     }
     const entries = await readdir(this.#base, { withFileTypes: true });
-    // Links are second names of the same tree: cpu and cpu,cpuacct.
+    // Skip symbolic links, such as cpu for cpu,cpuacct.
     const trees = entries.filter((entry) => entry.isDirectory());
     await Promise.all(trees.map(({ name }) => removeTree(join(this.#base, name, path))));
   }
 
-  /** Version 2: each group says what its children may be limited by, before they are. */
+  /** v2: enables the controllers in cgroup.subtree_control of each parent. */
   async #delegate(path: string): Promise<void> {
     let directory = this.#base;
     for (const name of path.split('/')) {
@@ -120,7 +126,7 @@ export class Hierarchies {
       const control = join(directory, 'cgroup.subtree_control');
       const write = (names: readonly string[]) =>
         writeFile(control, names.map((name) => `+${name}`).join(' '), { flag: 'r+' });
-      // One that cannot be delegated must not keep the others from it.
+      // One unavailable controller must not disable the others.
       await write(wanted).catch(() => Promise.allSettled(wanted.map((name) => write([name]))));
       directory = join(directory, name);
       await mkdir(directory, { recursive: true });

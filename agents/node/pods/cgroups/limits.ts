@@ -1,4 +1,4 @@
-/** What a control group may use, from what pods and node say. Pure; figures and rules are the kubelet's. */
+/** Computes cgroup limits by the kubelet's rules. Pure. */
 
 import {
   type Amounts,
@@ -10,9 +10,9 @@ import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/q
 import { cpuQuotaOf, cpuSharesOf } from '../common/resources.ts';
 import type { Pod, PodSpec } from '../kinds.ts';
 
-/** Absent: left as it is. 0: no limit, except for `hugePages`, where it is none at all. */
+/** Absent: unchanged. 0: unlimited, except in `hugePages`, where it allows none. */
 export type GroupLimits = {
-  /** Weight among its neighbours, 1024 for one processor. */
+  /** Relative weight; 1024 per CPU. */
   readonly cpuShares?: number;
   /** Microseconds of each period of 100 ms. */
   readonly cpuQuotaUs?: number;
@@ -33,8 +33,8 @@ const HUGE_PAGES = 'hugepages-';
 const CPU_SHARES_MIN = 2;
 
 /**
- * The pod's group holds what its containers need together. It is limited where the pod is, or every container: one without a
- * limit may take what the node has.
+ * The pod cgroup's limits: the sum over its containers. A resource is limited only if the pod or
+ * every container has a limit.
  */
 export function podGroupLimits(pod: Pod, options: PodGroupOptions): GroupLimits {
   const { spec } = pod;
@@ -57,20 +57,20 @@ export function podGroupLimits(pod: Pod, options: PodGroupOptions): GroupLimits 
   };
 }
 
-/** Thousandths of a processor that a pod asks for: the weight of its class is the sum. */
+/** The pod's CPU request in millicores, including overhead. */
 export function podCpuMilli(pod: Pod): number {
   return cpuMilliIn(withOverhead(pod, podAmounts(pod.spec, 'requests')));
 }
 
-/** The group of all Burstable pods weighs as much as they ask for together; it has no other limit. */
+/** The Burstable cgroup has only a CPU weight: the sum of its pods' requests. */
 export function burstableLimits(cpuMilli: number): GroupLimits {
   return { cpuShares: cpuSharesOf(cpuMilli) };
 }
 
-/** Pods that ask for nothing get what others leave. */
+/** BestEffort pods get the minimum CPU weight. */
 export const BEST_EFFORT_LIMITS: GroupLimits = { cpuShares: CPU_SHARES_MIN };
 
-/** The larger of both in everything: for the time in which containers change from one to the other. */
+/** The maximum of both limits, for the duration of a resize. */
 export function widest(one: GroupLimits, other: GroupLimits): GroupLimits {
   const larger = (a = 0, b = 0) => (a === 0 || b === 0 ? 0 : Math.max(a, b));
   return {

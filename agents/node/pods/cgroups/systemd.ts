@@ -1,6 +1,6 @@
 /**
- * Control groups where systemd owns them: transient slices, asked for over its bus with busctl(1), as the kubelet does.
- * Limits that were written past systemd would be gone at its next reload.
+ * The systemd cgroup driver: transient slices, created over D-Bus with busctl(1). Limits written
+ * directly would be lost at the next daemon-reload.
  */
 
 import { runCommand } from '../../../../src/lib/command.ts';
@@ -8,7 +8,7 @@ import { CPU_PERIOD_US } from '../common/resources.ts';
 import { weightOf } from './files.ts';
 import type { GroupLimits } from './limits.ts';
 
-/** A property and its type on the bus: t is a whole number of 64 bits, b a truth value, s a text. */
+/** A property with its D-Bus type: t uint64, b boolean, s string. */
 export type SliceProperty = readonly [name: string, type: 't' | 'b' | 's', value: string];
 
 const MANAGER = [
@@ -19,7 +19,7 @@ const MANAGER = [
 const UNLIMITED = '18446744073709551615';
 const PERIODS_PER_SECOND = 1_000_000 / CPU_PERIOD_US;
 const DEADLINE_MS = 10_000;
-/** What a new slice has besides its limits. */
+/** The properties of every slice, besides its limits. */
 const FIXED: readonly SliceProperty[] = [
   ['Description', 's', 'Kubernetes pods'],
   ['DefaultDependencies', 'b', 'false'],
@@ -64,7 +64,7 @@ export async function startSlice(
   properties: readonly SliceProperty[],
 ): Promise<void> {
   await runCommand('busctl', startArguments(slice, properties), { deadlineMs: DEADLINE_MS });
-  // The call above only asks for the start; this one joins it and waits.
+  // StartTransientUnit only queues a job; this waits for it.
   await runCommand('systemctl', ['start', slice], { deadlineMs: DEADLINE_MS });
 }
 

@@ -1,4 +1,4 @@
-/** Ended containers that a node can do without: when its disk is full, or when they are old. */
+/** Garbage collection of dead containers, under DiskPressure or by age. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -11,9 +11,9 @@ import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 type Latest = Pick<ContainerSummary, 'createdAtMs'> & { readonly restartCount: number };
 
 /**
- * Containers that ended and that nothing needs but their logs: all of pods that are over, and of the others every run before
- * the latest, which alone tells whether a container is to run again. With `endedByMs` given, only those that ended by then;
- * one whose end nobody knows stays. Pure.
+ * Exited containers that are kept only for their logs: all of terminated pods, and otherwise all
+ * but the latest attempt, which decides about restarts. With `endedByMs`, only those known to have
+ * exited by then. Pure.
  */
 export function deadContainers(
   containers: readonly ContainerSummary[],
@@ -39,7 +39,7 @@ export function deadContainers(
     const phase = phases.get(podUid);
     const over = phase === 'Succeeded' || phase === 'Failed';
     const last = latest.get(key);
-    // A run had ended when the latest was made.
+    // An attempt had exited when the latest one was created.
     const next = last !== undefined && restartCount < last.restartCount ? last : undefined;
     const endedAtMs = ends.get(id) ?? next?.createdAtMs ?? Number.POSITIVE_INFINITY;
     return (over || next !== undefined) && endedAtMs <= endedByMs;
@@ -47,7 +47,7 @@ export function deadContainers(
   return dead.map(({ id }) => id);
 }
 
-/** When containers of a pod ended, as its status tells. */
+/** The finishedAt of each container in the pod's status. */
 function endsOf({ status }: Pod): [id: string, atMs: number][] {
   const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses } = status ?? {};
   const all = [containerStatuses, initContainerStatuses, ephemeralContainerStatuses].flat();
@@ -82,7 +82,7 @@ export async function removeDeadContainers(
       await withTimeout('remove', call, (inner) => runtime.remove(id, inner));
     } catch (error) {
       signal.throwIfAborted();
-      log.warn({ container: id, error: messageOf(error) }, 'an ended container stays');
+      log.warn({ container: id, error: messageOf(error) }, 'removing a dead container failed');
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Watches what is free on the node, and ends pods before the kernel has to: one actor, which looks, decides, reclaims what
- * nobody needs, and only then evicts one pod and looks again.
+ * The eviction manager's loop, as an actor: observes the signals, reclaims node-level resources,
+ * and only then evicts one pod and syncs again.
  */
 
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
@@ -8,74 +8,73 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { EventText } from '../common/events.ts';
 import type { Pod } from '../kinds.ts';
+import { evictionMessage, hasStorageLimit, storageExcess } from './messages.ts';
 import {
   assess,
   isNear,
   isRelieved,
-  type Memory,
-  NOTHING_SEEN,
+  NO_HISTORY,
   type Observations,
   type Pressure,
+  type PressureHistory,
   starvedOf,
-} from './decide.ts';
-import { evictionMessage } from './messages.ts';
-import { type DiskPart, isSpared, type PodUse, rankPods } from './rank.ts';
-import { hasStorageLimit, storageExcess } from './storage-limits.ts';
+} from './pressure.ts';
+import { type DiskPart, isCriticalPod, type PodUse, rankPods } from './rank.ts';
 import type { Threshold } from './thresholds.ts';
 
-/** How a pod is to be ended. */
+/** The parameters of one eviction. */
 export type EvictionOrder = {
   /** Default Evicted. */
   readonly reason?: string;
   readonly message: string;
   readonly graceSeconds: number;
   /**
-   * Not false if the node's need ends it, and not an excess of its own: then it has the condition DisruptionTarget, with the same
-   * message or one of its own.
+   * Sets the condition DisruptionTarget, with `message` (true) or this text. False for a pod that
+   * exceeded its own limit.
    */
   readonly disruption: boolean | string;
 };
 
 export type EvictionPorts = {
-  /** Pods of this node that are not over; undefined while they are not known. */
+  /** The node's active pods; undefined while they are not known. */
   readonly pods: () => readonly Pod[] | undefined;
-  /** Ends a pod as failed; resolves when nothing of it runs, or when that takes too long. */
+  /** Fails a pod; resolves when its containers have stopped, or after a timeout. */
   readonly evict: (pod: Pod, order: EvictionOrder, signal: AbortSignal) => Promise<void>;
   readonly observe: (signal: AbortSignal) => Promise<Observations>;
-  /** What pods use, by uid. */
+  /** Resource usage by pod uid. */
   readonly use: (signal: AbortSignal) => Promise<ReadonlyMap<string, PodUse>>;
-  /** True if images and layers of containers share the disk of volumes and logs. */
+  /** True if imagefs and nodefs are one file system. */
   readonly sharedDisk: (signal: AbortSignal) => Promise<boolean>;
-  /** Removes dead containers and images that nothing needs. */
+  /** Removes dead containers and unused images. */
   readonly reclaimDisk: (signal: AbortSignal) => Promise<void>;
-  /** The conditions that the node is to show from now on. */
+  /** Sets the node's pressure conditions. */
   readonly onPressure: (pressures: readonly Pressure[]) => void;
-  /** Notes something about the node. */
-  readonly tell: (event: EventText) => void;
+  /** Records an event of the Node. */
+  readonly recordEvent: (event: EventText) => void;
   readonly clock: Clock;
 };
 
 export type EvictionOptions = {
   readonly thresholds: readonly Threshold[];
-  /** How long a condition is shown after it was last seen. */
+  /** evictionPressureTransitionPeriod. */
   readonly transitionMs: number;
-  /** Most seconds that a pod gets when a soft threshold evicts it. */
+  /** evictionMaxPodGracePeriod, for soft thresholds. */
   readonly graceSecondsMax: number;
 };
 
 export type EvictionMessage =
-  | { readonly kind: 'look' }
-  | { readonly kind: 'looked'; readonly found: Found };
+  | { readonly kind: 'sync' }
+  | { readonly kind: 'synced'; readonly result: SyncResult };
 
-type Found = { readonly memory: Memory; readonly nextMs: number };
-type State = { readonly memory: Memory };
+type SyncResult = { readonly history: PressureHistory; readonly nextMs: number };
+type State = { readonly history: PressureHistory };
 
 /** A kubelet's interval, and a shorter one while a threshold is near. */
-const LOOK_MS = 10_000;
-const LOOK_NEAR_MS = 1_000;
+const SYNC_MS = 10_000;
+const SYNC_NEAR_MS = 1_000;
 const GRACE_SECONDS_HARD = 1;
 
-/** The behaviour of the actor. A look that fails is made again. */
+/** The actor's behaviour. A failed sync is retried. */
 export function evictionBehaviour(
   ports: EvictionPorts,
   options: EvictionOptions,
@@ -83,34 +82,38 @@ export function evictionBehaviour(
   return {
     mailbox: { capacity: 16, onFull: () => 'drop-oldest' },
     init(context) {
-      context.self.tell({ kind: 'look' });
-      return { memory: NOTHING_SEEN };
+      context.self.tell({ kind: 'sync' });
+      return { history: NO_HISTORY };
     },
     receive(state, message, context) {
-      if (message.kind === 'look') {
-        look(new Look(ports, options), state.memory, context);
+      if (message.kind === 'sync') {
+        startSync(new EvictionSync(ports, options), state.history, context);
         return state;
       }
-      const { memory, nextMs } = message.found;
-      context.startTimer('look', nextMs, { kind: 'look' });
-      return { memory };
+      const { history, nextMs } = message.result;
+      context.startTimer('sync', nextMs, { kind: 'sync' });
+      return { history };
     },
   };
 }
 
-function look(one: Look, memory: Memory, context: ActorContext<EvictionMessage>): void {
+function startSync(
+  one: EvictionSync,
+  history: PressureHistory,
+  context: ActorContext<EvictionMessage>,
+): void {
   context.pipe(
-    (signal) => one.run(memory, signal),
-    (found) => ({ kind: 'looked', found }),
+    (signal) => one.run(history, signal),
+    (result) => ({ kind: 'synced', result }),
     (error) => {
-      context.log.warn({ error: messageOf(error) }, 'the node could not be looked after');
-      return { kind: 'looked', found: { memory, nextMs: LOOK_MS } };
+      context.log.warn({ error: messageOf(error) }, 'eviction sync failed');
+      return { kind: 'synced', result: { history, nextMs: SYNC_MS } };
     },
   );
 }
 
-/** One look and what follows from it. */
-class Look {
+/** One sync of the eviction manager. */
+class EvictionSync {
   readonly #ports: EvictionPorts;
   readonly #options: EvictionOptions;
 
@@ -119,28 +122,28 @@ class Look {
     this.#options = options;
   }
 
-  async run(before: Memory, signal: AbortSignal): Promise<Found> {
+  async run(before: PressureHistory, signal: AbortSignal): Promise<SyncResult> {
     const { clock, onPressure } = this.#ports;
     const { thresholds, transitionMs } = this.#options;
     const observations = await this.#ports.observe(signal);
     const nowMs = clock.monotonicMs();
-    const found = assess(thresholds, observations, before, { nowMs, transitionMs });
-    onPressure(found.pressures);
-    const { memory } = found;
+    const result = assess(thresholds, observations, before, { nowMs, transitionMs });
+    onPressure(result.pressures);
+    const { history } = result;
     const pods = this.#ports.pods() ?? [];
-    if (await this.#endExcessive(pods, signal)) return { memory, nextMs: 0 };
-    const [threshold] = found.due;
+    if (await this.#evictOverLimit(pods, signal)) return { history, nextMs: 0 };
+    const [threshold] = result.due;
     if (threshold !== undefined) {
-      const evicted = await this.#relieve(threshold, pods, signal);
-      return { memory, nextMs: evicted ? 0 : LOOK_MS };
+      const evicted = await this.#reclaim(threshold, pods, signal);
+      return { history, nextMs: evicted ? 0 : SYNC_MS };
     }
     const near = isNear(thresholds, observations);
-    return { memory, nextMs: near ? LOOK_NEAR_MS : LOOK_MS };
+    return { history, nextMs: near ? SYNC_NEAR_MS : SYNC_MS };
   }
 
-  /** Evicts whoever uses more of the disk than it may; true if anybody did. */
-  async #endExcessive(pods: readonly Pod[], signal: AbortSignal): Promise<boolean> {
-    const limited = pods.filter((pod) => hasStorageLimit(pod) && !isSpared(pod));
+  /** Evicts pods that exceed their ephemeral storage limits; true if there were any. */
+  async #evictOverLimit(pods: readonly Pod[], signal: AbortSignal): Promise<boolean> {
+    const limited = pods.filter((pod) => hasStorageLimit(pod) && !isCriticalPod(pod));
     if (limited.length === 0) return false;
     const uses = await this.#ports.use(signal);
     const parts: readonly DiskPart[] = (await this.#ports.sharedDisk(signal))
@@ -156,15 +159,18 @@ class Look {
     return orders.length > 0;
   }
 
-  /** Wins something back; true if a pod had to go for it, so that the next look follows at once. */
-  async #relieve(
+  /**
+   * Reclaims the starved resource; true if a pod was evicted, so that the next sync follows at
+   * once.
+   */
+  async #reclaim(
     threshold: Threshold,
     pods: readonly Pod[],
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { tell, observe, use, evict } = this.#ports;
+    const { recordEvent, observe, use, evict } = this.#ports;
     const starved = starvedOf(threshold);
-    tell({
+    recordEvent({
       type: 'Warning',
       reason: 'EvictionThresholdMet',
       message: `Attempting to reclaim ${starved}`,
@@ -175,8 +181,10 @@ class Look {
       if (isRelieved(this.#options.thresholds, await observe(signal))) return false;
     }
     const uses = await use(signal);
-    // A pod of which nothing runs has nothing to give back.
-    const candidates = pods.filter((pod) => !isSpared(pod) && uses.has(pod.metadata.uid ?? ''));
+    // Evicting a pod that does not run frees nothing.
+    const candidates = pods.filter(
+      (pod) => !isCriticalPod(pod) && uses.has(pod.metadata.uid ?? ''),
+    );
     const [first] = rankPods(candidates, uses, { starved, parts });
     if (first === undefined) return false;
     const seen = { observations: await observe(signal), use: uses.get(first.metadata.uid ?? '') };
@@ -195,7 +203,9 @@ class Look {
 
 const ALL: readonly DiskPart[] = ['layer', 'logs', 'volumes'];
 
-/** What of pods counts for a threshold, and whether removing images and dead containers helps. */
+/**
+ * The parts of a pod's disk usage that count for a threshold, and whether garbage collection helps.
+ */
 function diskRules(
   { signal }: Threshold,
   shared: boolean,

@@ -1,20 +1,24 @@
-/** What is said of an eviction, in upstream's words. Pure. */
+/** The kubelet's reasons for an eviction: node pressure, or an exceeded storage limit. Pure. */
 
+import { podAmounts } from '../../../../src/resources/common/amounts.ts';
 import {
   compareQuantities,
   formatQuantity,
   type Quantity,
   quantityFromUnits,
   quantityOf,
+  unitsOf,
 } from '../../../../src/resources/common/quantity.ts';
-import type { Pod } from '../kinds.ts';
-import { type Observations, type Starved, starvedOf } from './decide.ts';
-import type { ContainerUse, PodUse } from './rank.ts';
+import type { Pod, Volume } from '../kinds.ts';
+import { type Observations, type Starved, starvedOf } from './pressure.ts';
+import { type ContainerUse, type DiskPart, diskBytes, type PodUse } from './rank.ts';
 import { levelIn, type Threshold } from './thresholds.ts';
 
 export const EVICTED = 'Evicted';
 
-/** Why a pod goes: what the node was short of, by how much, and which containers use more than they asked for. */
+const STORAGE = 'ephemeral-storage';
+
+/** Names the starved resource, its threshold, and the containers that exceed their requests. */
 export function evictionMessage(
   threshold: Threshold,
   pod: Pod,
@@ -24,8 +28,8 @@ export function evictionMessage(
   const observed = seen.observations.get(threshold.signal);
   const parts = [`The node was low on resource: ${starved}. `];
   if (observed) {
-    const level = written(levelIn(threshold.level, observed.capacity), starved);
-    const available = written(observed.available, starved);
+    const level = formatAmount(levelIn(threshold.level, observed.capacity), starved);
+    const available = formatAmount(observed.available, starved);
     parts.push(`Threshold quantity: ${level}, available: ${available}. `);
   }
   const specs = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])];
@@ -49,7 +53,48 @@ function usedOf(container: ContainerUse, starved: Starved): Quantity | undefined
   return quantityFromUnits(layer.bytes + logs.bytes, 'BinarySI');
 }
 
-function written(units: number, starved: Starved): string {
+function formatAmount(units: number, starved: Starved): string {
   const counted = starved === 'inodes' || starved === 'pids';
   return formatQuantity(quantityFromUnits(units, counted ? 'DecimalSI' : 'BinarySI'));
+}
+
+/** True if the pod has a limit that eviction enforces. The kernel limits volumes in memory. */
+export function hasStorageLimit({ spec }: Pod): boolean {
+  const containers = [...spec.containers, ...(spec.initContainers ?? [])];
+  return (
+    containers.some(({ resources }) => resources?.limits?.[STORAGE] !== undefined) ||
+    (spec.volumes ?? []).some((volume) => sizeLimitOf(volume) > 0)
+  );
+}
+
+/** The eviction message if the pod exceeds a limit. `parts`: the parts on nodefs. */
+export function storageExcess(
+  { spec }: Pod,
+  use: PodUse,
+  parts: readonly DiskPart[],
+): string | undefined {
+  for (const volume of spec.volumes ?? []) {
+    const limit = sizeLimitOf(volume);
+    if (limit === 0 || (use.volumes.get(volume.name)?.bytes ?? 0) <= limit) continue;
+    const size = formatQuantity(quantityOf(volume.emptyDir?.sizeLimit));
+    return `Usage of EmptyDir volume "${volume.name}" exceeds the limit "${size}". `;
+  }
+  const total = podAmounts(spec, 'limits').get(STORAGE);
+  if (total !== undefined && diskBytes(use, ['layer', 'logs', 'volumes']) > unitsOf(total)) {
+    return `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(total)}. `;
+  }
+  for (const { name, layer, logs } of use.containers) {
+    const limits = spec.containers.find((one) => one.name === name)?.resources?.limits;
+    const limit = quantityOf(limits?.[STORAGE]);
+    const used = logs.bytes + (parts.includes('layer') ? layer.bytes : 0);
+    if (limit.nanos === 0n || used <= unitsOf(limit)) continue;
+    return `Container ${name} exceeded its local ephemeral storage limit "${formatQuantity(limit)}". `;
+  }
+  return undefined;
+}
+
+function sizeLimitOf({ emptyDir }: Volume): number {
+  // Any other medium is memory, limited by the size of its mount.
+  if (emptyDir === undefined || emptyDir.medium) return 0;
+  return unitsOf(quantityOf(emptyDir.sizeLimit));
 }

@@ -1,21 +1,21 @@
-/** Reads what is free on the node: a few small files and calls, nothing that walks through directories. */
+/** Reads the eviction signals from a few small files and statfs; walks no directories. */
 
 import { readFile, stat, statfs } from 'node:fs/promises';
 import type { ControlGroups } from '../ports.ts';
-import type { Observation, Observations } from './decide.ts';
+import type { Observation, Observations } from './pressure.ts';
 import type { Signal } from './thresholds.ts';
 
 export type ObservedPlaces = {
-  /** The agent's directory: on the disk of volumes and logs. */
+  /** The agent's directory, on nodefs. */
   readonly root: string;
-  /** Where the runtime keeps images and what containers write; '' while it does not say. */
+  /** The runtime's root directory, on imagefs; '' while unknown. */
   readonly imageRoot: string;
   /** Most processes and threads at once. */
   readonly pidsMax: number;
   readonly groups: ControlGroups;
 };
 
-/** What can be read. A signal that cannot is missing, and meets no threshold. */
+/** Reads all signals. An unreadable one is omitted, and meets no threshold. */
 export async function observe(places: ObservedPlaces): Promise<Observations> {
   const { root, imageRoot, pidsMax, groups } = places;
   const [meminfo, loadavg, together, node, images] = await Promise.all([
@@ -40,19 +40,19 @@ export async function observe(places: ObservedPlaces): Promise<Observations> {
 }
 
 /** True if both directories are on one file system. */
-export async function onOneDisk(one: string, other: string): Promise<boolean> {
+export async function onSameFileSystem(one: string, other: string): Promise<boolean> {
   const devices = await Promise.all([one, other].map(async (path) => (await stat(path)).dev));
   return devices[0] === devices[1];
 }
 
-/** What the kernel could give without swapping, of /proc/meminfo. */
+/** MemAvailable and MemTotal of /proc/meminfo. */
 export function memoryOf(meminfo: string): Observation {
   const bytes = (name: string) =>
     Number(new RegExp(`^${name}: +(\\d+) kB$`, 'm').exec(meminfo)?.[1] ?? 0) * 1024;
   return { available: bytes('MemAvailable'), capacity: bytes('MemTotal') };
 }
 
-/** The fourth field of /proc/loadavg: what runs, and all there is. */
+/** From the fourth field of /proc/loadavg: runnable/total. */
 export function processesOf(loadavg: string, capacity: number): Observation | undefined {
   const all = /^\S+ \S+ \S+ \d+\/(\d+) /.exec(loadavg)?.[1];
   return all === undefined ? undefined : { available: capacity - Number(all), capacity };
@@ -65,7 +65,7 @@ async function diskOf(path: string): Promise<Disk | undefined> {
   return (
     disk && {
       bytes: { available: disk.bavail * disk.bsize, capacity: disk.blocks * disk.bsize },
-      // Some file systems count none.
+      // Some file systems report 0 inodes.
       inodes: { available: disk.ffree, capacity: disk.files },
     }
   );

@@ -1,10 +1,11 @@
-/** Which pod goes first when a node is short of something. Pure; the order is the kubelet's. */
+/** Ranks pods for eviction, in the kubelet's order. Pure. */
 
+import type { FilesDetails, NodeDetails } from '../../../../src/lib/node-details.ts';
 import { addAmounts, podAmounts, readAmounts } from '../../../../src/resources/common/amounts.ts';
 import { unitsOf } from '../../../../src/resources/common/quantity.ts';
 import type { Pod } from '../kinds.ts';
 import { isStatic } from '../static/identity.ts';
-import type { Starved } from './decide.ts';
+import type { Starved } from './pressure.ts';
 
 export type DiskUse = { readonly bytes: number; readonly inodes: number };
 
@@ -12,32 +13,34 @@ export type ContainerUse = {
   readonly name: string;
   readonly memoryBytes: number;
   readonly processes: number;
-  /** The container's own layer of its file system. */
+  /** The container's writable layer. */
   readonly layer: DiskUse;
   readonly logs: DiskUse;
 };
 
-/** What a pod uses; what was not asked for is 0. */
+/** A pod's resource usage; 0 where it was not measured. */
 export type PodUse = {
   readonly containers: readonly ContainerUse[];
   /** Volumes that live on the node's disk, by name. */
   readonly volumes: ReadonlyMap<string, DiskUse>;
 };
 
-/** Parts of a pod that are on the disk in question. */
+/** The parts of a pod's disk usage. */
 export type DiskPart = 'layer' | 'logs' | 'volumes';
 
-/** Priority of pods that the cluster cannot do without. */
+/** The priority of system-cluster-critical. */
 const SYSTEM_CRITICAL_PRIORITY = 2_000_000_000;
 
-/** Pods that are never evicted: static ones would not come back, and the cluster needs the critical ones. */
-export function isSpared(pod: Pod): boolean {
+const NOTHING: DiskUse = { bytes: 0, inodes: 0 };
+
+/** Static and system-critical pods are never evicted. */
+export function isCriticalPod(pod: Pod): boolean {
   return isStatic(pod) || (pod.spec.priority ?? 0) >= SYSTEM_CRITICAL_PRIORITY;
 }
 
 /**
- * The pods in the order in which they go: those that use more than they asked for, then the less important, then those that
- * are furthest above what they asked for. A pod of which nothing is known comes first.
+ * Eviction order: pods above their requests, then lower priority, then the largest excess. A pod
+ * without statistics counts as using infinitely much.
  */
 export function rankPods(
   pods: readonly Pod[],
@@ -48,7 +51,7 @@ export function rankPods(
     const use = uses.get(pod.metadata.uid ?? '');
     const used = use === undefined ? Number.POSITIVE_INFINITY : usedBy(use, how);
     const over = used - requestOf(pod, how.starved);
-    // Nobody asks for processes or inodes.
+    // There are no requests for pids or inodes.
     const exceeds = how.starved === 'pids' || over > 0;
     return { pod, over, exceeds, priority: pod.spec.priority ?? 0 };
   });
@@ -96,4 +99,29 @@ function requestOf({ spec }: Pod, starved: Starved): number {
 /** Two that are both infinite are equal. */
 function descending(a: number, b: number): number {
   return a === b ? 0 : b > a ? 1 : -1;
+}
+
+/** Resource usage by pod uid; 0 where it was not measured. */
+export function podUses({ pods }: Pick<NodeDetails, 'pods'>): ReadonlyMap<string, PodUse> {
+  return new Map(
+    pods.map(({ uid, containers, volumes }) => [
+      uid,
+      {
+        containers: containers.map(({ name, memory, processes, layer, logs }) => ({
+          name,
+          memoryBytes: memory.workingSetBytes,
+          processes,
+          layer: diskUse(layer),
+          logs: diskUse(logs),
+        })),
+        volumes: new Map(
+          volumes.filter(({ onDisk }) => onDisk).map((one) => [one.name, diskUse(one)]),
+        ),
+      },
+    ]),
+  );
+}
+
+function diskUse(found: FilesDetails | undefined): DiskUse {
+  return found === undefined ? NOTHING : { bytes: found.bytes, inodes: found.files };
 }

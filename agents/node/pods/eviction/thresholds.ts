@@ -10,7 +10,7 @@ import {
   unitsOf,
 } from '../../../../src/resources/common/quantity.ts';
 
-/** What is watched. allocatableMemory: what is left of the memory that pods may use together. */
+/** The eviction signals. allocatableMemory is the free memory of the kubepods cgroup. */
 export const SIGNALS = [
   'memory.available',
   'nodefs.available',
@@ -117,7 +117,7 @@ export function readThresholds(texts: ThresholdTexts): Threshold[] {
     }
     return { signal, level, graceMs, ...more(signal) };
   });
-  // What pods may use together is watched like the memory of the machine.
+  // A hard threshold of memory also applies to the kubepods cgroup.
   const together = hard
     .filter(({ signal }) => signal === 'memory.available')
     .map((threshold): Threshold => ({ ...threshold, signal: 'allocatableMemory.available' }));
@@ -129,7 +129,7 @@ export function levelIn(level: Level, capacity: number): number {
   return level.kind === 'units' ? level.units : Math.floor(capacity * level.share);
 }
 
-/** What the hard thresholds keep from pods, as resources: memory and disk. */
+/** The memory and storage that hard thresholds subtract from allocatable. */
 export function hardReservation(
   thresholds: readonly Threshold[],
   capacity: { readonly memoryBytes: number; readonly diskBytes: number },

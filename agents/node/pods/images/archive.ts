@@ -1,7 +1,7 @@
 /**
- * Images as blobs. The id of an image is the digest of its configuration, which names its layers by their
- * digests: whoever knows the id can check every byte, whoever it comes from. Docker itself gives and takes
- * whole archives only, so they are taken apart on one node and put together on the other.
+ * Converts between image archives and blobs. An image's id is the digest of its configuration,
+ * which lists the digests of its layers, so the id verifies every byte. Docker only saves and loads
+ * whole archives: the sender unpacks one, the receiver packs one.
  */
 
 import { pipeline } from 'node:stream/promises';
@@ -9,11 +9,14 @@ import { extract, pack } from 'tar-stream';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { BlobStore } from './blob-store.ts';
 
-/** A configuration holds the history of a build; megabytes of it are none. */
+/** Far more than any real image configuration. */
 const CONFIG_BYTES_MAX = 8 * 1024 * 1024;
 const LAYERS_MAX = 1_000;
 
-/** The digests of an image's layers, the lowest first. Throws data-damaged for what is no configuration. */
+/**
+ * The digests of an image's layers, the lowest first. Throws data-damaged for an invalid
+ * configuration.
+ */
 export function layersOf(config: Uint8Array): readonly string[] {
   let layers: unknown;
   try {
@@ -30,7 +33,7 @@ export function layersOf(config: Uint8Array): readonly string[] {
   throw new SkeinError('data-damaged', 'the configuration of the image cannot be read');
 }
 
-/** The bytes of a small blob. Rejects with frame-too-large when it is none. */
+/** Reads a blob into memory. Rejects with frame-too-large above CONFIG_BYTES_MAX. */
 export async function readSmall(blobs: BlobStore, digest: string): Promise<Uint8Array> {
   const size = (await blobs.sizeOf(digest)) ?? 0;
   if (size > CONFIG_BYTES_MAX) {
@@ -48,7 +51,7 @@ export async function unpackArchive(
 ): Promise<void> {
   const entries = extract();
   const reading = pipeline(archive, entries);
-  // Whatever breaks shows in the loop as well; nobody else waits for this half until the end.
+  // The loop sees errors too; this promise is awaited only after it.
   reading.catch(() => {});
   for await (const entry of entries) {
     const { name, type, size = 0 } = entry.header;

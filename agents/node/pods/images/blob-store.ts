@@ -1,7 +1,6 @@
 /**
- * Blobs on this node's disk on their way between nodes, each in a file named by its digest. What is
- * incomplete stays, so that a transfer goes on where it was cut, also after a restart; what nobody has
- * read or written for a while is deleted.
+ * Blobs in transit between nodes, in files named by digest. Partial blobs are kept, so that a
+ * transfer resumes, also after a restart. Unused blobs expire.
  */
 
 import { createHash, type Hash } from 'node:crypto';
@@ -12,16 +11,16 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
-/** With the byte that the mesh puts in front, a round number. */
+/** 256 KiB with the mesh's prefix byte. */
 const CHUNK_BYTES = 256 * 1024 - 1;
-/** Whole blobs are wanted again while a roll-out goes on, parts until the other node is back. */
+/** Complete blobs are kept for the rest of a rollout, partial ones until the peer returns. */
 const WHOLE_KEPT_MS = 15 * 60_000;
 const PART_KEPT_MS = 24 * 3_600_000;
 
 export class BlobStore {
   readonly #directory: string;
   readonly #clock: Clock;
-  readonly #alone = new Map<string, Promise<unknown>>();
+  readonly #locks = new Map<string, Promise<unknown>>();
   #made = 0;
 
   constructor(directory: string, clock: Clock) {
@@ -29,7 +28,7 @@ export class BlobStore {
     this.#clock = clock;
   }
 
-  /** The size of a whole blob, and from now on it is kept for a while; undefined when it is not here. */
+  /** The size of a complete blob, or undefined. Also postpones its expiry. */
   async sizeOf(digest: string): Promise<number | undefined> {
     const path = this.#path(digest);
     const info = await stat(path).catch(() => undefined);
@@ -44,25 +43,25 @@ export class BlobStore {
     yield* createReadStream(this.#path(digest), { start: offset, highWaterMark: CHUNK_BYTES });
   }
 
-  /** Runs work on one blob after the other work on it. */
-  alone<T>(digest: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#alone.get(digest) ?? Promise.resolve();
+  /** Serializes work on one blob. */
+  withLock<T>(digest: string, work: () => Promise<T>): Promise<T> {
+    const before = this.#locks.get(digest) ?? Promise.resolve();
     const next = before.then(work, work);
-    this.#alone.set(digest, next);
+    this.#locks.set(digest, next);
     const forget = () => {
-      if (this.#alone.get(digest) === next) this.#alone.delete(digest);
+      if (this.#locks.get(digest) === next) this.#locks.delete(digest);
     };
     next.then(forget, forget);
     return next;
   }
 
-  /** Begins or resumes the writing of a blob; see `alone`. */
+  /** Begins or resumes writing a blob; call it within `withLock`. */
   async write(digest: string): Promise<BlobWriter> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     return BlobWriter.open(`${this.#path(digest)}.part`, this.#path(digest), digest);
   }
 
-  /** Keeps a blob whose digest shows at its end, and answers that. */
+  /** Stores a blob of unknown digest; returns the digest. */
   async add(chunks: AsyncIterable<Uint8Array>): Promise<string> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const path = join(this.#directory, `new-${process.pid}-${this.#made++}.part`);
@@ -83,7 +82,7 @@ export class BlobStore {
     }
   }
 
-  /** Deletes what nobody has used for a while, and answers how many bytes that were. */
+  /** Deletes expired blobs; returns the bytes freed. */
   async sweep(wholeKeptMs = WHOLE_KEPT_MS): Promise<number> {
     const names = await readdir(this.#directory).catch(() => []);
     let freedBytes = 0;
@@ -101,11 +100,11 @@ export class BlobStore {
 
   #path(digest: string): string {
     if (DIGEST.test(digest)) return join(this.#directory, digest.replace(':', '-'));
-    throw new SkeinError('data-damaged', `${digest.slice(0, 100)} is no digest of a blob`);
+    throw new SkeinError('data-damaged', `${digest.slice(0, 100)} is not a blob digest`);
   }
 }
 
-/** A blob being written, of which a part may have been there. */
+/** Writes a blob, continuing a partial one. */
 export class BlobWriter {
   readonly #file: FileHandle;
   readonly #partPath: string;
@@ -139,26 +138,26 @@ export class BlobWriter {
     return new BlobWriter(file, { part, whole }, { digest, hash, bytes });
   }
 
-  /** Bytes that are here. */
+  /** Bytes written so far. */
   get offset(): number {
     return this.#bytes;
   }
 
-  /** Resolves when the bytes have left memory for the kernel. */
+  /** Resolves when the kernel has accepted the bytes. */
   async write(chunk: Uint8Array): Promise<void> {
     await this.#file.writeFile(chunk);
     this.#hash.update(chunk);
     this.#bytes += chunk.byteLength;
   }
 
-  /** Gives up what is here, and begins anew. */
+  /** Discards the partial blob. */
   async restart(): Promise<void> {
     await this.#file.truncate(0);
     this.#hash = createHash('sha256');
     this.#bytes = 0;
   }
 
-  /** Compares the whole with its digest: true, and it is a blob of the store; false, and it has to be written anew. */
+  /** Verifies the digest and commits the blob. Returns false on a mismatch. */
   async finish(): Promise<boolean> {
     if (`sha256:${this.#hash.copy().digest('hex')}` !== this.#digest) return false;
     await this.#file.datasync();
@@ -166,7 +165,7 @@ export class BlobWriter {
     return true;
   }
 
-  /** Lets go of the file; what is incomplete stays. */
+  /** Closes the file; a partial blob is kept. */
   close(): Promise<void> {
     return this.#file.close();
   }

@@ -1,6 +1,7 @@
 /**
- * Removes images that nothing needs when their disk fills up, or when they have been unused for too long. An image stays while a container of any
- * kind was made from it, while a pod of this node names it, and for its first minutes on the machine.
+ * Image garbage collection: removes unused images when their disk fills up, or after a maximum age.
+ * An image stays while any container uses it, while a pod of this node names it, and for its first
+ * minutes.
  */
 
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
@@ -13,10 +14,10 @@ import {
   COLLECTION_DEFAULTS,
   type CollectionPolicy,
   type DiskUse,
+  exceedsMaxAge,
   type ImageUse,
-  isForgotten,
   removalOrder,
-} from './choose.ts';
+} from './gc-policy.ts';
 import { canonicalName } from './names.ts';
 import type { ImageStore, StoredImage } from './store.ts';
 
@@ -26,16 +27,16 @@ export type ImageCollectorDeps = {
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   /** Images that pods of this node name; undefined while these are not known. */
   readonly wanted: () => Iterable<string> | undefined;
-  /** Removes containers that ended too long ago: an image is free only when nothing was made from it. */
+  /** Removes old dead containers, which keep their images in use. */
   readonly removeOldContainers: (signal: AbortSignal) => Promise<void>;
-  /** Notes something about the node. */
-  readonly tell: (event: EventText) => void;
+  /** Records an event of the Node. */
+  readonly recordEvent: (event: EventText) => void;
   readonly clock: Clock;
   readonly log: Logger;
 };
 
 export type Freed = {
-  /** Sum of the sizes of what was removed; layers that others share are counted, though they stay. */
+  /** The sum of the removed images' sizes, including shared layers that remain. */
   readonly bytes: number;
   readonly images: number;
 };
@@ -44,7 +45,7 @@ type Seen = { readonly firstSeenMs: number; usedMs: number };
 
 const NOTHING: Freed = { bytes: 0, images: 0 };
 /** Upstream's period. */
-const LOOK_MS = 300_000;
+const PERIOD_MS = 300_000;
 const LIST_DEADLINE_MS = 20_000;
 const REMOVE_DEADLINE_MS = 120_000;
 
@@ -60,33 +61,33 @@ export class ImageCollector {
     this.#policy = { ...COLLECTION_DEFAULTS, ...policy };
   }
 
-  /** Looks every five minutes until the signal fires. Never rejects. */
+  /** Collects every five minutes until the signal fires. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#look(signal);
-      await sleep(LOOK_MS, this.#deps.clock, signal).catch(() => {});
+      await this.#collectPeriodically(signal);
+      await sleep(PERIOD_MS, this.#deps.clock, signal).catch(() => {});
     }
   }
 
   /**
-   * For pressure on the disk: removes every image that may go, whatever the thresholds, and answers
-   * what that was. Waits for a collection under way. Rejects when the runtime does not answer.
+   * For DiskPressure: removes all unused images regardless of the thresholds, after any running
+   * collection. Rejects if the runtime fails.
    */
   collectNow(signal: AbortSignal): Promise<Freed> {
-    return this.#inTurn(() => this.#free(Number.POSITIVE_INFINITY, signal));
+    return this.#serialize(() => this.#free(Number.POSITIVE_INFINITY, signal));
   }
 
-  /** Compares disk use with the thresholds, and frees what is too much. Rejects when that fails. */
+  /** Frees space as the thresholds require. Rejects if it cannot. */
   collect(signal: AbortSignal): Promise<Freed> {
-    return this.#inTurn(async () => {
-      const disk = await this.#bounded('reading the disk of images', signal, this.#deps.disk);
+    return this.#serialize(async () => {
+      const disk = await this.#withDeadline('reading the disk of images', signal, this.#deps.disk);
       if (!(disk.capacityBytes > 0)) {
         const message = `invalid capacity ${disk.capacityBytes} on image filesystem`;
         this.#warn('InvalidDiskCapacity', message);
         throw new Error(message);
       }
       const wanted = bytesToFree(disk, this.#policy);
-      // Also without need: when an image was first seen and last used is known from these looks.
+      // Also for 0 bytes: this records when images were first seen and last used.
       const freed = await this.#free(wanted, signal);
       if (freed.bytes >= wanted) return freed;
       const message = `Failed to garbage collect required amount of images. Attempted to free ${wanted} bytes, but only found ${freed.bytes} bytes eligible to free.`;
@@ -95,7 +96,7 @@ export class ImageCollector {
     });
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #collectPeriodically(signal: AbortSignal): Promise<void> {
     try {
       await this.#deps.removeOldContainers(signal);
       await this.collect(signal);
@@ -103,22 +104,22 @@ export class ImageCollector {
     } catch (error) {
       if (signal.aborted) return;
       const message = messageOf(error);
-      this.#deps.log.warn({ error: message }, 'images could not be collected');
-      // The first failure may be a runtime that is about to answer.
+      this.#deps.log.warn({ error: message }, 'image garbage collection failed');
+      // The first failure may come from a runtime that is still starting.
       if (this.#failures++ > 0) this.#warn('ImageGCFailed', message);
     }
   }
 
-  /** Removes images in their order until that much is free, and those that were unused for too long. */
+  /** Removes images until `bytesWanted` are freed, and all beyond the maximum age. */
   async #free(bytesWanted: number, signal: AbortSignal): Promise<Freed> {
     const { clock, log } = this.#deps;
-    const idle = await this.#idle(signal);
+    const idle = await this.#listUnused(signal);
     if (idle === undefined) return NOTHING;
     const options = { nowMs: clock.monotonicMs(), ...this.#policy };
     let bytes = 0;
     let images = 0;
     for (const image of removalOrder(idle, options)) {
-      if (bytes >= bytesWanted && !isForgotten(image, options)) continue;
+      if (bytes >= bytesWanted && !exceedsMaxAge(image, options)) continue;
       const { id, sizeBytes } = image;
       try {
         if ((await this.#remove(id, signal)) === 'in-use') continue;
@@ -128,16 +129,16 @@ export class ImageCollector {
         log.info({ image: id, sizeBytes }, 'removed an unused image');
       } catch (error) {
         signal.throwIfAborted();
-        log.warn({ image: id, error: messageOf(error) }, 'an unused image stays');
+        log.warn({ image: id, error: messageOf(error) }, 'removing an unused image failed');
       }
     }
     return { bytes, images };
   }
 
-  /** Images that nothing needs; undefined while the pods of this node are not known. */
-  async #idle(signal: AbortSignal): Promise<readonly ImageUse[] | undefined> {
+  /** Unused images; undefined while the node's pods are not known. */
+  async #listUnused(signal: AbortSignal): Promise<readonly ImageUse[] | undefined> {
     const { store, clock, wanted } = this.#deps;
-    const [images, used] = await this.#bounded('listing images', signal, (inner) =>
+    const [images, used] = await this.#withDeadline('listing images', signal, (inner) =>
       Promise.all([store.list(inner), store.inUse(inner)]),
     );
     const nowMs = clock.monotonicMs();
@@ -166,7 +167,7 @@ export class ImageCollector {
     return withDeadline((inner) => store.remove(id, inner), options);
   }
 
-  #bounded<T>(
+  #withDeadline<T>(
     what: string,
     signal: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
@@ -176,11 +177,11 @@ export class ImageCollector {
   }
 
   #warn(reason: string, message: string): void {
-    this.#deps.tell({ type: 'Warning', reason, message });
+    this.#deps.recordEvent({ type: 'Warning', reason, message });
   }
 
   /** One collection at a time: two would count the same images as freed. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
     const next = this.#last.then(work, work);
     this.#last = next.catch(() => {});
     return next;

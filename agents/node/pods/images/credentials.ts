@@ -1,28 +1,27 @@
 /**
- * Credentials for registries: which entries of Docker's configuration are meant for an image. Pure.
- * Both forms are read: `config.json`, which names its entries under `auths`, and the older
- * `.dockercfg`, which is that map alone.
+ * Parses registry credentials and matches them to images. Reads `config.json`, with its entries
+ * under `auths`, and the older `.dockercfg`, which is only that map. Pure.
  */
 
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { RegistryAuth } from '../ports.ts';
 
-/** What a configuration says of one registry, or of a path in it. */
+/** The entry for one registry, or a path in it. */
 export type Credential = {
   /** As the file has it: `r.example`, `https://r.example/v1/`, `*.r.example:5000/team`. */
   readonly server: string;
   readonly auth: RegistryAuth;
 };
 
-/** What a node's configuration leaves to programs. */
+/** The credential helpers of a configuration. */
 export type Helpers = {
-  /** Program by registry. */
+  /** `credHelpers`. */
   readonly byRegistry: Readonly<Record<string, string>>;
-  /** For every other one. */
+  /** `credsStore`, for all other registries. */
   readonly store: string | undefined;
 };
 
-/** Docker's own names for its registry. */
+/** Host names of Docker Hub. */
 const DEFAULT_HOSTS: readonly string[] = [
   DEFAULT_REGISTRY,
   'index.docker.io',
@@ -53,7 +52,7 @@ export function readHelpers(text: string): Helpers {
   };
 }
 
-/** What a helper program printed, as a credential; undefined when it has none. */
+/** Parses a credential helper's output; undefined if it has no credential. */
 export function readHelperAnswer(server: string, text: string): RegistryAuth | undefined {
   const { Username: username, Secret: secret } = objectOf(text);
   if (typeof username !== 'string' || typeof secret !== 'string' || secret === '') return undefined;
@@ -61,7 +60,9 @@ export function readHelperAnswer(server: string, text: string): RegistryAuth | u
   return { username, password: secret, serveraddress: server };
 }
 
-/** Those meant for the image, the most specific path first, otherwise in the order given. */
+/**
+ * The credentials that match the image, the most specific path first, otherwise in the order given.
+ */
 export function credentialsFor(image: string, all: readonly Credential[]): readonly RegistryAuth[] {
   const name = parseImageName(image);
   if (name === undefined) return [];
@@ -75,7 +76,7 @@ export function credentialsFor(image: string, all: readonly Credential[]): reado
     .map(({ auth }) => auth);
 }
 
-/** `text` without anything that is secret in the credentials: a registry may repeat what it was sent. */
+/** Redacts the credentials in `text`: a registry may echo them. */
 export function withoutSecrets(text: string, auths: readonly RegistryAuth[]): string {
   const secrets = auths.flatMap(({ username = '', password, identitytoken }) => {
     const pair = password && Buffer.from(`${username}:${password}`).toString('base64');
@@ -90,7 +91,7 @@ function authOf(server: string, entry: unknown): RegistryAuth | undefined {
   if (typeof identitytoken === 'string' && identitytoken !== '') {
     return { identitytoken, serveraddress: server };
   }
-  // The pair counts where both are given: it is what `docker login` writes.
+  // `auth` takes precedence: `docker login` writes it.
   const pair = typeof auth === 'string' ? Buffer.from(auth, 'base64').toString('utf8') : '';
   const colon = pair.indexOf(':');
   if (colon > 0) {
@@ -125,7 +126,7 @@ function splitPort(host: string): [name: string, port: string] {
   return colon < 0 ? [host, ''] : [host.slice(0, colon), host.slice(colon + 1)];
 }
 
-/** Compares piece by piece: a pattern from a Secret must not be able to make a slow expression. */
+/** No regular expression: a pattern from a Secret must not cause backtracking. */
 function matches(glob: string, text: string): boolean {
   const [head = '', ...rest] = glob.split('*');
   if (rest.length === 0) return glob === text;

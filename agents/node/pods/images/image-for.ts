@@ -1,4 +1,4 @@
-/** Gets a container its image, and tells the pod's events about it in upstream's words. */
+/** Ensures a container's image, and records the kubelet's events about it. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { nameProblem } from '../../../../src/resources/core/pod/image-name.ts';
@@ -9,14 +9,14 @@ import type { ImageOutcome, Images, UsableImage } from './images.ts';
 
 export type ImageForContainer =
   | { readonly kind: 'ready'; readonly image: UsableImage }
-  /** It cannot be had as things stand. */
+  /** A retry will not help. */
   | { readonly kind: 'waits'; readonly reason: string; readonly message: string }
-  /** It may be had later: try again with growing delays. */
+  /** Retry with backoff. */
   | { readonly kind: 'pull-failed'; readonly message: string };
 
-type Tell = (event: EventText) => void;
+type RecordEvent = (event: EventText) => void;
 
-/** Between two words on a pull that takes long. */
+/** Interval of progress events. */
 const PROGRESS_MS = 30_000;
 
 /** Rejects when the runtime does not answer, or the signal fires. */
@@ -27,53 +27,58 @@ export async function imageFor(
     readonly image: string;
     readonly policy: string | undefined;
   },
-  tell: Tell,
+  recordEvent: RecordEvent,
   signal: AbortSignal,
 ): Promise<ImageForContainer> {
   const { pod, image: name } = wanted;
-  let toldMs = clock.monotonicMs();
+  let reportedMs = clock.monotonicMs();
   const outcome = await images.ensure(pod, wanted, {
-    onPull: () => tell({ type: 'Normal', reason: 'Pulling', message: `Pulling image "${name}"` }),
+    onPull: () =>
+      recordEvent({ type: 'Normal', reason: 'Pulling', message: `Pulling image "${name}"` }),
     onProgress: ({ doneBytes, totalBytes }: PullProgress) => {
-      if (clock.monotonicMs() - toldMs < PROGRESS_MS) return;
-      toldMs = clock.monotonicMs();
+      if (clock.monotonicMs() - reportedMs < PROGRESS_MS) return;
+      reportedMs = clock.monotonicMs();
       const message = `Pulling image "${name}": ${doneBytes} of ${totalBytes} bytes`;
-      tell({ type: 'Normal', reason: 'Pulling', message });
+      recordEvent({ type: 'Normal', reason: 'Pulling', message });
     },
     onMissingSecrets: (names) => {
       const message = `Unable to retrieve some image pull secrets (${names.join(', ')}); attempting to pull the image may not succeed.`;
-      tell({ type: 'Warning', reason: 'FailedToRetrieveImagePullSecret', message });
+      recordEvent({ type: 'Warning', reason: 'FailedToRetrieveImagePullSecret', message });
     },
     signal,
   });
-  return told(name, outcome, tell);
+  return reportOutcome(name, outcome, recordEvent);
 }
 
-function told(name: string, outcome: ImageOutcome, tell: Tell): ImageForContainer {
+function reportOutcome(
+  name: string,
+  outcome: ImageOutcome,
+  recordEvent: RecordEvent,
+): ImageForContainer {
   const present = `Container image "${name}" already present on machine`;
   const waits = (reason: string, event: string, message: string): ImageForContainer => {
-    tell({ type: 'Warning', reason: event, message });
-    tell({ type: 'Warning', reason: 'Failed', message: `Error: ${reason}` });
+    recordEvent({ type: 'Warning', reason: event, message });
+    recordEvent({ type: 'Warning', reason: 'Failed', message: `Error: ${reason}` });
     return { kind: 'waits', reason, message };
   };
   switch (outcome.kind) {
     case 'present':
-      tell({ type: 'Normal', reason: 'Pulled', message: present });
+      recordEvent({ type: 'Normal', reason: 'Pulled', message: present });
       return { kind: 'ready', image: outcome.image };
     case 'fallback':
-      tell({
+      recordEvent({
         type: 'Warning',
         reason: 'RegistryUnreachable',
         message: `No registry answered for image "${name}", using the one on this machine: ${outcome.message}`,
       });
-      tell({ type: 'Normal', reason: 'Pulled', message: present });
+      recordEvent({ type: 'Normal', reason: 'Pulled', message: present });
       return { kind: 'ready', image: outcome.image };
     case 'pulled': {
       const { image, tookMs, waitedMs, from } = outcome;
       const took = `${duration(tookMs)} (${duration(waitedMs)} including waiting)`;
       const source = from === undefined ? '' : ` It came from ${from}.`;
       const message = `Successfully pulled image "${name}" in ${took}. Image size: ${image.sizeBytes} bytes.${source}`;
-      tell({ type: 'Normal', reason: 'Pulled', message });
+      recordEvent({ type: 'Normal', reason: 'Pulled', message });
       return { kind: 'ready', image };
     }
     case 'never': {
@@ -87,8 +92,8 @@ function told(name: string, outcome: ImageOutcome, tell: Tell): ImageForContaine
     case 'failed': {
       const { message } = outcome;
       const text = `Failed to pull image "${name}": ${message}`;
-      tell({ type: 'Warning', reason: 'Failed', message: text });
-      tell({ type: 'Warning', reason: 'Failed', message: 'Error: ErrImagePull' });
+      recordEvent({ type: 'Warning', reason: 'Failed', message: text });
+      recordEvent({ type: 'Warning', reason: 'Failed', message: 'Error: ErrImagePull' });
       return { kind: 'pull-failed', message };
     }
   }

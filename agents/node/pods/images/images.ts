@@ -1,7 +1,6 @@
 /**
- * Makes the image of a container available by its policy: the one on the machine, a pull from its
- * registry, or another node's. A registry that does not answer is remembered for a while, so that a
- * node without network starts its pods without stalling.
+ * Ensures images by imagePullPolicy: local, from the registry, or from a peer. An unreachable
+ * registry is cached for a while, so that an offline node starts its pods without delay.
  */
 
 import { createHash } from 'node:crypto';
@@ -24,9 +23,9 @@ import type {
 import { withoutSecrets } from './credentials.ts';
 import type { Keyring } from './keyring.ts';
 import { digestTag, pullName } from './names.ts';
-import type { NodesImages } from './nodes-images.ts';
+import type { PeerImages } from './peer-images.ts';
 
-/** What to do when an image is present, its policy says Always, and no registry answers. */
+/** Applies when the policy is Always, the image is present, and the registry is unreachable. */
 export type ImagePullFallback = 'local' | 'never';
 
 export type ImagesOptions = {
@@ -45,31 +44,31 @@ export type ImageOutcome =
       readonly kind: 'pulled';
       readonly image: UsableImage;
       readonly tookMs: number;
-      /** Waiting for its turn included. */
+      /** Including the time in the queue. */
       readonly waitedMs: number;
-      /** The nodes it came from; undefined: from its registry. */
+      /** The peers it came from; undefined for the registry. */
       readonly from: string | undefined;
     }
-  /** Always was asked for, nobody answered, and the image on the machine is used. */
+  /** The policy is Always, the registry is unreachable, and the local image is used. */
   | { readonly kind: 'fallback'; readonly image: UsableImage; readonly message: string }
   | { readonly kind: 'never' }
   | { readonly kind: 'invalid-name' }
   | { readonly kind: 'failed'; readonly message: string };
 
-export type EnsureHow = {
+export type EnsureOptions = {
   /** A pull begins. */
   readonly onPull: () => void;
-  /** Called now and then while one is under way. */
+  /** Called repeatedly during a pull. */
   readonly onProgress: (progress: PullProgress) => void;
-  /** Secrets with credentials that the pod names and that do not exist. */
+  /** Called with the imagePullSecrets that do not exist. */
   readonly onMissingSecrets: (names: readonly string[]) => void;
   readonly signal: AbortSignal;
 };
 
 /** A registry that did not answer is not asked again for this long. */
-const UNREACHABLE_MEMORY_MS = 60_000;
-/** Once it is asked again, a pod that has its image waits only this long for a sign of it. */
-const SIGN_MS = 5_000;
+const UNREACHABLE_CACHE_MS = 60_000;
+/** When it is retried, a pod with a local image waits this long for progress. */
+const FIRST_PROGRESS_MS = 5_000;
 const INSPECT_DEADLINE_MS = 10_000;
 /** A pull may take long; this only ends one that hangs for ever. */
 const PULL_DEADLINE_MS = 6 * 3_600_000;
@@ -80,21 +79,21 @@ export type ImagesDeps = {
   readonly runtime: Pick<ContainerRuntime, 'image' | 'pull'>;
   readonly keyring: Keyring;
   /** Images of other nodes; undefined: this node asks registries only. */
-  readonly nodes?: NodesImages;
+  readonly nodes?: PeerImages;
   readonly clock: Clock;
 };
 
-type Brought =
+type FetchOutcome =
   | { readonly kind: 'pulled'; readonly tookMs: number; readonly from: string | undefined }
   | Exclude<PullOutcome, { kind: 'pulled' }>;
 
-/** A pull that every pod with the same wish and the same keys waits for. */
-type Shared = {
-  readonly outcome: Promise<Brought>;
+/** A pull shared by all pods with the same image, policy and credentials. */
+type SharedPull = {
+  readonly outcome: Promise<FetchOutcome>;
   readonly watchers: Set<(progress: PullProgress) => void>;
 };
 
-type Wish = {
+type PullRequest = {
   readonly name: string;
   readonly isAlways: boolean;
   readonly local: UsableImage | undefined;
@@ -105,7 +104,7 @@ export class Images {
   readonly #deps: ImagesDeps;
   readonly #fallback: ImagePullFallback;
   readonly #slots: Slots;
-  readonly #pulls = new Map<string, Shared>();
+  readonly #pulls = new Map<string, SharedPull>();
   readonly #unreachable = new Map<string, { readonly untilMs: number; readonly message: string }>();
 
   constructor(deps: ImagesDeps, options: ImagesOptions = {}) {
@@ -119,7 +118,7 @@ export class Images {
   async ensure(
     pod: Pod,
     wanted: { readonly image: string; readonly policy: string | undefined },
-    how: EnsureHow,
+    how: EnsureOptions,
   ): Promise<ImageOutcome> {
     const { image: name } = wanted;
     const policy = wanted.policy || defaultPullPolicy(name);
@@ -132,7 +131,10 @@ export class Images {
     const startedMs = this.#deps.clock.monotonicMs();
     const { auths, missing } = await this.#deps.keyring.keysFor(pod, name, how.signal);
     if (missing.length > 0) how.onMissingSecrets(missing);
-    const outcome = await this.#shared({ name, isAlways: policy === 'Always', local, auths }, how);
+    const outcome = await this.#joinPull(
+      { name, isAlways: policy === 'Always', local, auths },
+      how,
+    );
     if (outcome.kind === 'pulled') {
       const image = await this.#inspect(name, how.signal);
       const waitedMs = this.#deps.clock.monotonicMs() - startedMs;
@@ -145,30 +147,30 @@ export class Images {
     return { kind: 'failed', message: outcome.message };
   }
 
-  /** Joins a pull that is under way, or begins one. No single pod's end may abort it. */
-  async #shared(wish: Wish, how: EnsureHow): Promise<Brought> {
-    const silent = this.#silence(wish.name);
-    // Nobody to ask: a pod that has its image starts at once and without a word of pulling.
-    if (silent !== undefined && this.#deps.nodes === undefined) return silent;
-    const key = keyOf(wish);
+  /** Joins or starts a pull. One pod's deletion does not abort it. */
+  async #joinPull(request: PullRequest, how: EnsureOptions): Promise<FetchOutcome> {
+    const unreachable = this.#cachedUnreachable(request.name);
+    // No source: a pod with a local image starts at once, without a Pulling event.
+    if (unreachable !== undefined && this.#deps.nodes === undefined) return unreachable;
+    const key = keyOf(request);
     let shared = this.#pulls.get(key);
     if (shared === undefined) {
-      const watchers: Shared['watchers'] = new Set();
+      const watchers: SharedPull['watchers'] = new Set();
       const onProgress = (progress: PullProgress) => {
         for (const watch of watchers) watch(progress);
       };
-      const outcome = this.#begin(wish, onProgress).finally(() => this.#pulls.delete(key));
+      const outcome = this.#begin(request, onProgress).finally(() => this.#pulls.delete(key));
       shared = { outcome, watchers };
       this.#pulls.set(key, shared);
     }
-    if (silent === undefined || wish.local === undefined) how.onPull();
+    if (unreachable === undefined || request.local === undefined) how.onPull();
     shared.watchers.add(how.onProgress);
     try {
-      const before = this.#unreachable.get(registryOf(wish.name));
-      const canDoWithout = wish.local !== undefined && this.#fallback === 'local';
+      const before = this.#unreachable.get(registryOf(request.name));
+      const canDoWithout = request.local !== undefined && this.#fallback === 'local';
       const outcome =
         before !== undefined && canDoWithout
-          ? this.#orSilent(shared, before.message)
+          ? this.#orUnreachable(shared, before.message)
           : shared.outcome;
       return await untilAborted(outcome, how.signal);
     } finally {
@@ -176,63 +178,71 @@ export class Images {
     }
   }
 
-  /** The pull's outcome, unless the registry goes on being silent. The pull itself goes on, and finds out when it is back. */
-  #orSilent({ outcome, watchers }: Shared, message: string): Promise<Brought> {
+  /**
+   * The pull's outcome, or `unreachable` if it shows no progress in time. The pull continues either
+   * way.
+   */
+  #orUnreachable({ outcome, watchers }: SharedPull, message: string): Promise<FetchOutcome> {
     return new Promise((resolve, reject) => {
-      const timer = this.#deps.clock.after(SIGN_MS, () =>
+      const timer = this.#deps.clock.after(FIRST_PROGRESS_MS, () =>
         resolve({ kind: 'unreachable', message }),
       );
-      const onSign = () => timer.cancel();
-      watchers.add(onSign);
+      const onProgress = () => timer.cancel();
+      watchers.add(onProgress);
       outcome.then(resolve, reject).finally(() => {
         timer.cancel();
-        watchers.delete(onSign);
+        watchers.delete(onProgress);
       });
     });
   }
 
-  #begin(wish: Wish, onProgress: (progress: PullProgress) => void): Promise<Brought> {
+  #begin(
+    request: PullRequest,
+    onProgress: (progress: PullProgress) => void,
+  ): Promise<FetchOutcome> {
     const { clock } = this.#deps;
-    const what = `pulling image ${wish.name}`;
+    const what = `pulling image ${request.name}`;
     return withDeadline(
       (signal) =>
         this.#slots.run(async () => {
           const startedMs = clock.monotonicMs();
-          const brought = await this.#bring(wish, onProgress, signal);
+          const fetched = await this.#fetch(request, onProgress, signal);
           const tookMs = clock.monotonicMs() - startedMs;
-          return brought.kind === 'pulled' ? { ...brought, tookMs } : brought;
+          return fetched.kind === 'pulled' ? { ...fetched, tookMs } : fetched;
         }, signal),
       { deadlineMs: PULL_DEADLINE_MS, clock, what },
     ).catch((error: unknown) => {
-      return { kind: 'refused', message: withoutSecrets(messageOf(error), wish.auths) };
+      return { kind: 'refused', message: withoutSecrets(messageOf(error), request.auths) };
     });
   }
 
-  /** An image that was made by hand is the cluster's own; any other comes from its registry while that answers. */
-  async #bring(
-    { name, isAlways, local, auths }: Wish,
+  /** Sideloaded images come from peers; all others from their registry while it is reachable. */
+  async #fetch(
+    { name, isAlways, local, auths }: PullRequest,
     onProgress: (progress: PullProgress) => void,
     signal: AbortSignal,
   ): Promise<
-    Omit<Extract<Brought, { kind: 'pulled' }>, 'tookMs'> | Exclude<Brought, { kind: 'pulled' }>
+    | Omit<Extract<FetchOutcome, { kind: 'pulled' }>, 'tookMs'>
+    | Exclude<FetchOutcome, { kind: 'pulled' }>
   > {
     const { nodes } = this.#deps;
     if (!isAlways && nodes !== undefined) {
-      const own = await nodes.bring(name, { which: 'handmade', onProgress }, signal);
-      if (own.kind === 'brought') return { kind: 'pulled', from: own.from };
+      const own = await nodes.fetch(name, { which: 'sideloaded', onProgress }, signal);
+      if (own.kind === 'fetched') return { kind: 'pulled', from: own.from };
     }
-    const outcome = this.#silence(name) ?? (await this.#pull(name, { auths, onProgress, signal }));
+    const outcome =
+      this.#cachedUnreachable(name) ?? (await this.#pull(name, { auths, onProgress, signal }));
     if (outcome.kind === 'pulled') return { kind: 'pulled', from: undefined };
     const mayAskNodes = outcome.kind === 'unreachable' && !(isAlways && this.#fallback === 'never');
     if (!mayAskNodes || nodes === undefined) return outcome;
     const options = { which: 'any', localId: local?.id, onProgress } as const;
-    const other = await nodes.bring(name, options, signal);
-    if (other.kind === 'brought') return { kind: 'pulled', from: other.from };
-    if (other.kind === 'nobody') return outcome;
+    const other = await nodes.fetch(name, options, signal);
+    if (other.kind === 'fetched') return { kind: 'pulled', from: other.from };
+    if (other.kind === 'none') return outcome;
     return { kind: 'unreachable', message: `${outcome.message}; ${other.message}` };
   }
 
-  /** Asks the registry, with one key after the other until it says yes. */
+  /** Pulls from the registry, trying each credential in turn. */
   async #pull(
     name: string,
     how: {
@@ -248,23 +258,24 @@ export class Images {
       last = await runtime.pull(pullName(name), auth, signal, onProgress);
       if (last.kind !== 'refused') break;
     }
-    const isSilent = last.kind === 'unreachable' && !last.answered;
-    if (!isSilent) this.#unreachable.delete(registryOf(name));
+    const isUnreachable = last.kind === 'unreachable' && !last.answered;
+    if (!isUnreachable) this.#unreachable.delete(registryOf(name));
     if (last.kind === 'pulled') return last;
     const message = withoutSecrets(last.message, auths);
-    if (isSilent) {
+    if (isUnreachable) {
       if (this.#unreachable.size >= REGISTRIES_MAX) this.#unreachable.clear();
-      const untilMs = clock.monotonicMs() + UNREACHABLE_MEMORY_MS;
+      const untilMs = clock.monotonicMs() + UNREACHABLE_CACHE_MS;
       this.#unreachable.set(registryOf(name), { untilMs, message });
     }
     return { kind: last.kind, message };
   }
 
-  /** What a registry that lately did not answer counts as having said. */
-  #silence(name: string): Extract<PullOutcome, { kind: 'unreachable' }> | undefined {
-    const silent = this.#unreachable.get(registryOf(name));
-    if (silent === undefined || this.#deps.clock.monotonicMs() >= silent.untilMs) return undefined;
-    return { kind: 'unreachable', message: silent.message };
+  /** The cached outcome for a registry that was unreachable recently. */
+  #cachedUnreachable(name: string): Extract<PullOutcome, { kind: 'unreachable' }> | undefined {
+    const unreachable = this.#unreachable.get(registryOf(name));
+    if (unreachable === undefined || this.#deps.clock.monotonicMs() >= unreachable.untilMs)
+      return undefined;
+    return { kind: 'unreachable', message: unreachable.message };
   }
 
   /** The image under its name, or under the tag that stands for its digest. */
@@ -293,8 +304,8 @@ export function imageIdOf(image: ImageInfo): string {
 
 const registryOf = (name: string): string => parseImageName(name)?.registry ?? '';
 
-/** Who has other keys must show them to the registry himself. */
-function keyOf({ name, isAlways, auths }: Wish): string {
+/** Includes the credentials: a pod must not profit from another pod's. */
+function keyOf({ name, isAlways, auths }: PullRequest): string {
   const keys = createHash('sha256').update(JSON.stringify(auths)).digest('base64');
   return `${name} ${isAlways} ${keys}`;
 }

@@ -1,7 +1,6 @@
 /**
- * Finds the credentials for an image where users put them: in the Secrets that the pod names (those of
- * its ServiceAccount are copied into the pod when it is created), then in the node's own `config.json`
- * and the helper programs that this file names.
+ * Looks up an image's credentials: in the pod's imagePullSecrets (admission adds those of its
+ * ServiceAccount), then in the node's credential helpers and `config.json`.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -25,14 +24,14 @@ export type KeyringOptions = {
 };
 
 export type Keys = {
-  /** In the order in which to try them; none: ask without. */
+  /** In the order to try them; empty for an anonymous pull. */
   readonly auths: readonly RegistryAuth[];
-  /** Secrets that the pod names and that are not there. */
+  /** imagePullSecrets that do not exist. */
   readonly missing: readonly string[];
 };
 
 const HELPER_DEADLINE_MS = 15_000;
-/** What Docker calls its registry when it asks a helper. */
+/** The server name of Docker Hub for credential helpers. */
 const DEFAULT_SERVER = 'https://index.docker.io/v1/';
 
 export class Keyring {
@@ -51,7 +50,7 @@ export class Keyring {
     const own = await readFile(this.#configPath, 'utf8').catch(() => '');
     const auths = [
       ...credentialsFor(image, credentials),
-      ...(await this.#helped(image, readHelpers(own), signal)),
+      ...(await this.#askHelper(image, readHelpers(own), signal)),
       ...credentialsFor(image, readCredentials(own, 'config.json')),
     ];
     return { auths, missing };
@@ -70,14 +69,14 @@ export class Keyring {
     return { credentials, missing };
   }
 
-  /** Asks the program that is responsible for the image's registry, if any. */
-  async #helped(image: string, helpers: Helpers, signal: AbortSignal): Promise<RegistryAuth[]> {
+  /** Runs the credential helper of the image's registry, if any. */
+  async #askHelper(image: string, helpers: Helpers, signal: AbortSignal): Promise<RegistryAuth[]> {
     const registry = parseImageName(image)?.registry ?? DEFAULT_REGISTRY;
     const server = registry === DEFAULT_REGISTRY ? DEFAULT_SERVER : registry;
     const helper = helpers.byRegistry[server] ?? helpers.byRegistry[registry] ?? helpers.store;
     if (helper === undefined) return [];
     if (!/^[\w.-]+$/.test(helper)) {
-      this.#log.warn({ file: this.#configPath }, 'a credential helper has an impossible name');
+      this.#log.warn({ file: this.#configPath }, 'a credential helper has an invalid name');
       return [];
     }
     const program = `docker-credential-${helper}`;
@@ -87,8 +86,9 @@ export class Keyring {
       return auth === undefined ? [] : [auth];
     } catch {
       signal.throwIfAborted();
-      // Not what it printed: that may be a secret. Helpers also fail when they simply know nothing.
-      this.#log.debug({ program, registry }, 'a credential helper gave nothing');
+      // Its output may be secret, and is not logged. Helpers also fail when they have no
+      // credential.
+      this.#log.debug({ program, registry }, 'a credential helper returned no credential');
       return [];
     }
   }

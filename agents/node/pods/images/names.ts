@@ -37,7 +37,7 @@ export function taggedName(text: string): string {
   return text.slice(text.lastIndexOf('/') + 1).includes(':') ? text : `${text}:latest`;
 }
 
-/** The name to ask a registry for: without the tag where there is a digest, which alone counts. */
+/** The reference to pull: without the tag if it has a digest. */
 export function pullName(text: string): string {
   return text.replace(/:[\w][\w.-]*@/, '@');
 }

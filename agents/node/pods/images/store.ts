@@ -1,7 +1,11 @@
 /**
- * The images on this machine, as the runtime keeps them: what the collector and other nodes need,
- * beyond the pulls and look-ups of `ContainerRuntime`.
+ * The runtime's image store: the operations that garbage collection and peers need beyond
+ * `ContainerRuntime`.
  */
+
+import { statfs } from 'node:fs/promises';
+import type { ContainerRuntime } from '../ports.ts';
+import type { DiskUse } from './gc-policy.ts';
 
 export type StoredImage = {
   /** Content id: sha256:... */
@@ -29,12 +33,22 @@ export interface ImageStore {
   /** The image as an archive like that of `docker save`, without names. */
   save(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
   /**
-   * Takes the images of an archive like that of `docker save`, and answers their names, or ids where they
-   * have none. Layers that are here need not be in it.
+   * Loads an archive like that of `docker save`; returns the images' names, or ids if unnamed. It
+   * may omit layers that are present.
    */
   load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]>;
-  /** Ids of the images of all containers, in whatever state and whoever made them. */
+  /** Ids of the images of all containers, in any state, ours or not. */
   inUse(signal: AbortSignal): Promise<ReadonlySet<string>>;
-  /** Takes the image's names away and its content; an image that a container uses keeps its last name. */
+  /** Untags and removes an image; one that a container uses keeps its last name. */
   remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'>;
+}
+
+/** Capacity and free space of the image file system. Rejects if the runtime fails. */
+export async function imageDisk(
+  runtime: Pick<ContainerRuntime, 'info'>,
+  signal: AbortSignal,
+): Promise<DiskUse> {
+  const { rootDir } = await runtime.info(signal);
+  const { blocks, bavail, bsize } = await statfs(rootDir);
+  return { capacityBytes: blocks * bsize, availableBytes: bavail * bsize };
 }

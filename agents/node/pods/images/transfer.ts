@@ -1,10 +1,11 @@
 /**
- * Brings the content of one image from other nodes into the store of blobs: its configuration, which the
- * id proves, and the layers that are missing here, which the configuration proves. Layers come from several nodes at
- * once; one that breaks off goes on with whoever has it.
+ * Fetches one image from peers into the blob store: the configuration, verified by the id, then the
+ * missing layers, verified by the configuration. Layers come from several nodes at once; an
+ * interrupted one resumes from any node.
  */
 
 import { sleep } from '../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../src/lib/backoff.ts';
 import type { BlobSource } from '../../../../src/lib/blobs.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
@@ -13,7 +14,6 @@ import type { Random } from '../../../../src/lib/random.ts';
 import type { PullProgress } from '../ports.ts';
 import { layersOf, readSmall } from './archive.ts';
 import type { BlobStore, BlobWriter } from './blob-store.ts';
-import { Sources } from './sources.ts';
 
 export type TransferDeps = {
   readonly blobs: BlobStore;
@@ -21,10 +21,10 @@ export type TransferDeps = {
   readonly random: Random;
   readonly log: Logger;
   readonly blobsOf: (node: string) => BlobSource;
-  /** The nodes that have the image now: looked up again when nobody is left. */
-  readonly whoHas: (id: string, signal: AbortSignal) => Promise<readonly string[]>;
-  /** Called with a node whose bytes were not what their digest says. */
-  readonly onFalse: (node: string) => void;
+  /** Queries the nodes that have the image; called when all known ones are in backoff. */
+  readonly findNodes: (id: string, signal: AbortSignal) => Promise<readonly string[]>;
+  /** Called with a node that sent a blob with a wrong digest. */
+  readonly onCorrupt: (node: string) => void;
 };
 
 export type TransferRequest = {
@@ -32,15 +32,25 @@ export type TransferRequest = {
   readonly nodes: readonly string[];
   /** For progress only. */
   readonly sizeBytes: number;
-  /** Layers that need not come, given all of them. */
+  /** Returns those of the image's layers that are present locally. */
   readonly present: (layers: readonly string[]) => Promise<ReadonlySet<string>>;
   readonly onProgress: (progress: PullProgress) => void;
 };
 
-/** Layers on their way at once. */
+/** Concurrent layer downloads. */
 const LAYERS_AT_ONCE = 4;
-/** Without a byte from anybody for this long the transfer fails; what is here stays for the next one. */
-const PATIENCE_MS = 60_000;
+/** The transfer fails after this long without data; partial blobs are kept. */
+const STALL_MS = 60_000;
+
+type Source = { readsNow: number; failures: number; backoffUntilMs: number };
+
+const BACKOFF = { initialMs: 250, maxMs: 10_000 };
+
+export type NextSource =
+  | { readonly kind: 'read'; readonly node: string }
+  /** All are in backoff, the first until `untilMs`. */
+  | { readonly kind: 'wait'; readonly untilMs: number }
+  | { readonly kind: 'none' };
 
 export class Transfer {
   readonly #deps: TransferDeps;
@@ -49,7 +59,7 @@ export class Transfer {
   readonly #signal: AbortSignal;
   readonly #from = new Set<string>();
   #doneBytes = 0;
-  #heardMs: number;
+  #progressMs: number;
   #problem = 'no node has it any more';
 
   constructor(deps: TransferDeps, request: TransferRequest, signal: AbortSignal) {
@@ -58,43 +68,43 @@ export class Transfer {
     this.#signal = signal;
     this.#sources = new Sources(deps.random);
     this.#sources.add(request.nodes);
-    this.#heardMs = deps.clock.monotonicMs();
+    this.#progressMs = deps.clock.monotonicMs();
   }
 
   /** Resolves when everything is in the store: all layers of the image, and the nodes they came from. */
   async run(): Promise<{ readonly layers: readonly string[]; readonly from: readonly string[] }> {
     const { blobs } = this.#deps;
     const { id, present } = this.#request;
-    await this.#bring(id);
+    await this.#fetch(id);
     const layers = layersOf(await readSmall(blobs, id));
     const here = await present(layers);
     const missing = [...new Set(layers.filter((layer) => !here.has(layer)))];
     const worker = async () => {
       for (let layer = missing.shift(); layer !== undefined; layer = missing.shift()) {
-        await this.#bring(layer);
+        await this.#fetch(layer);
       }
     };
     await Promise.all(Array.from({ length: LAYERS_AT_ONCE }, worker));
     return { layers, from: [...this.#from] };
   }
 
-  /** Two images that share a layer and travel at once bring it once. */
-  #bring(digest: string): Promise<void> {
+  /** Concurrent transfers fetch a shared layer once. */
+  #fetch(digest: string): Promise<void> {
     const { blobs } = this.#deps;
-    return blobs.alone(digest, async () => {
-      if ((await blobs.sizeOf(digest)) === undefined) await this.#bringNow(digest);
+    return blobs.withLock(digest, async () => {
+      if ((await blobs.sizeOf(digest)) === undefined) await this.#download(digest);
     });
   }
 
-  async #bringNow(digest: string): Promise<void> {
+  async #download(digest: string): Promise<void> {
     const writer = await this.#deps.blobs.write(digest);
-    // Bytes of an earlier attempt: whose they were is not known any more.
+    // The source of an earlier attempt's bytes is unknown.
     const writers = new Set(writer.offset > 0 ? ['an earlier attempt'] : []);
-    let isMixtureFine = true;
+    let mayMixSources = true;
     try {
       for (;;) {
         const node = await this.#nextNode();
-        if (!isMixtureFine && writers.size > 0 && !writers.has(node)) {
+        if (!mayMixSources && writers.size > 0 && !writers.has(node)) {
           await writer.restart();
           writers.clear();
         }
@@ -104,69 +114,113 @@ export class Transfer {
         await writer.restart();
         this.#blame(digest, writers);
         writers.clear();
-        // From now on one node alone answers for the whole, so that the false one is found.
-        isMixtureFine = false;
+        // From now on fetch the whole blob from one node, to identify the corrupt source.
+        mayMixSources = false;
       }
     } finally {
       await writer.close();
     }
   }
 
-  /** True when the blob's last byte is here. */
+  /** Returns true if the blob is complete. */
   async #read(node: string, digest: string, writer: BlobWriter): Promise<boolean> {
     const { blobsOf, clock } = this.#deps;
     const { id, onProgress, sizeBytes: totalBytes } = this.#request;
-    let how: 'well' | 'failed' = 'failed';
+    let how: 'succeeded' | 'failed' = 'failed';
     try {
       const request = { image: id, digest, offset: writer.offset };
       const { sizeBytes, chunks } = await blobsOf(node).open(request, this.#signal);
       for await (const chunk of chunks) {
         await writer.write(chunk);
-        this.#heardMs = clock.monotonicMs();
+        this.#progressMs = clock.monotonicMs();
         this.#doneBytes += chunk.byteLength;
         onProgress({ doneBytes: Math.min(this.#doneBytes, totalBytes), totalBytes });
       }
       this.#from.add(node);
-      how = 'well';
+      how = 'succeeded';
       return writer.offset >= sizeBytes;
     } catch (error) {
       this.#signal.throwIfAborted();
       this.#problem = `${node}: ${messageOf(error)}`;
-      // Busy is not gone: its turn will come.
-      if (hasCode(error, 'overloaded')) this.#heardMs = clock.monotonicMs();
-      this.#deps.log.debug({ node, digest, error: messageOf(error) }, 'a transfer broke off');
+      // An overloaded node is alive: keep waiting.
+      if (hasCode(error, 'overloaded')) this.#progressMs = clock.monotonicMs();
+      this.#deps.log.debug({ node, digest, error: messageOf(error) }, 'a blob transfer failed');
       return false;
     } finally {
       this.#sources.ended(node, clock.monotonicMs(), how);
     }
   }
 
-  /** Waits for a node that can be asked. Rejects with peer-unreachable when nobody sends anything for long. */
+  /** Waits for an available node. Rejects with peer-unreachable after the stall timeout. */
   async #nextNode(): Promise<string> {
-    const { clock, whoHas } = this.#deps;
+    const { clock, findNodes } = this.#deps;
     const { id } = this.#request;
     for (;;) {
       const next = this.#sources.next(clock.monotonicMs());
       if (next.kind === 'read') return next.node;
-      if (clock.monotonicMs() - this.#heardMs > PATIENCE_MS || next.kind === 'nobody') {
-        const text = `image ${id} cannot be had from another node: ${this.#problem}`;
+      if (clock.monotonicMs() - this.#progressMs > STALL_MS || next.kind === 'none') {
+        const text = `image ${id} cannot be fetched from another node: ${this.#problem}`;
         throw new SkeinError('peer-unreachable', text, { retryable: true });
       }
       await sleep(next.untilMs - clock.monotonicMs(), clock, this.#signal);
-      this.#sources.add(await whoHas(id, this.#signal));
+      this.#sources.add(await findNodes(id, this.#signal));
     }
   }
 
   #blame(digest: string, writers: ReadonlySet<string>): void {
-    const { log, onFalse } = this.#deps;
+    const { log, onCorrupt } = this.#deps;
     const [only, ...others] = writers;
-    log.warn(
-      { digest, nodes: [...writers] },
-      'the content of an image is not what its digest says',
-    );
-    this.#problem = `what ${[...writers].join(' and ')} sent is not what its digest says`;
+    log.warn({ digest, nodes: [...writers] }, 'an image blob does not match its digest');
+    this.#problem = `the blob from ${[...writers].join(' and ')} does not match its digest`;
     if (only === undefined || others.length > 0) return;
     this.#sources.refuse(only);
-    onFalse(only);
+    onCorrupt(only);
+  }
+}
+
+/** Picks the peer for the next blob: the least busy one that is not in backoff. No I/O. */
+class Sources {
+  readonly #random: Random;
+  readonly #sources = new Map<string, Source>();
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  /** Adds the nodes that are not known yet. */
+  add(nodes: readonly string[]): void {
+    for (const node of nodes) {
+      if (this.#sources.has(node)) continue;
+      this.#sources.set(node, { readsNow: 0, failures: 0, backoffUntilMs: 0 });
+    }
+  }
+
+  /** Removes a node. */
+  refuse(node: string): void {
+    this.#sources.delete(node);
+  }
+
+  /** Picks a node and counts a read as started. */
+  next(nowMs: number): NextSource {
+    let best: [string, Source] | undefined;
+    let untilMs = Number.POSITIVE_INFINITY;
+    for (const [node, source] of this.#sources) {
+      if (source.backoffUntilMs > nowMs) untilMs = Math.min(untilMs, source.backoffUntilMs);
+      else if (best === undefined || source.readsNow < best[1].readsNow) best = [node, source];
+    }
+    if (best !== undefined) {
+      best[1].readsNow++;
+      return { kind: 'read', node: best[0] };
+    }
+    return untilMs === Number.POSITIVE_INFINITY ? { kind: 'none' } : { kind: 'wait', untilMs };
+  }
+
+  /** Counts a read as finished; after a failure the node is in exponential backoff. */
+  ended(node: string, nowMs: number, how: 'succeeded' | 'failed'): void {
+    const source = this.#sources.get(node);
+    if (source === undefined) return;
+    source.readsNow--;
+    if (how === 'succeeded') source.failures = 0;
+    else source.backoffUntilMs = nowMs + backoffMs(source.failures++, this.#random, BACKOFF);
   }
 }

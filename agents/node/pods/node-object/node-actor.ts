@@ -6,7 +6,7 @@ import type { Client } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';
-import type { Pressure } from '../eviction/decide.ts';
+import type { Pressure } from '../eviction/pressure.ts';
 import type { Node } from '../kinds.ts';
 import type { ContainerRuntime } from '../ports.ts';
 import type { NodeFacts } from './facts.ts';

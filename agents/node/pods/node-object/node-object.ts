@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
 import { isoSeconds } from '../../../cluster/common/times.ts';
-import type { Pressure } from '../eviction/decide.ts';
+import type { Pressure } from '../eviction/pressure.ts';
 import type { Node, NodeCondition, NodeStatus } from '../kinds.ts';
 import type { ImageSummary } from '../ports.ts';
 import { allocatableOf, capacityOf, extendedResources, type Reservations } from './allocatable.ts';

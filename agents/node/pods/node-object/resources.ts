@@ -3,8 +3,7 @@
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { milliOf, unitsOf, ZERO } from '../../../../src/resources/common/quantity.ts';
-import { createControlGroups } from '../cgroups/groups.ts';
-import { NO_CONTROL_GROUPS } from '../cgroups/no-groups.ts';
+import { createControlGroups, NO_CONTROL_GROUPS } from '../cgroups/groups.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import type { FieldContext } from '../common/downward-api.ts';
 import type { OomSettings } from '../common/resources.ts';

@@ -1,6 +1,6 @@
 /**
- * What Docker's refusals mean. Its API says most things in prose only: this file is the one place that
- * reads it.
+ * Classifies Docker's errors. Its API reports most causes only as text; only this file matches on
+ * it.
  */
 
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
@@ -12,18 +12,18 @@ type DockerFailure = {
   readonly code?: string;
 };
 
-/** HTTP status of a refusal by the daemon; undefined when it did not answer. */
+/** The HTTP status of an error; undefined if the daemon did not respond. */
 export function statusCodeOf(error: unknown): number | undefined {
   return (error as DockerFailure | undefined)?.statusCode;
 }
 
-/** The daemon's own words, without the client's decoration. */
+/** The daemon's message, without dockerode's prefix. */
 export function dockerMessage(error: unknown): string {
   const json = (error as DockerFailure | undefined)?.json;
   return json?.message ?? messageOf(error);
 }
 
-/** The operational error for a failed call: retryable when the daemon was away or failed inside. */
+/** The operational error for a failed call; retryable without a response, or with a 5xx. */
 export function runtimeError(what: string, error: unknown): SkeinError {
   if (error instanceof SkeinError) return error;
   const status = statusCodeOf(error);
@@ -33,7 +33,7 @@ export function runtimeError(what: string, error: unknown): SkeinError {
   });
 }
 
-/** How Docker reports that nobody answered at the registry's address. */
+/** Docker's messages for an unreachable registry. */
 const UNREACHABLE = [
   'dial tcp',
   'dial udp',

@@ -10,7 +10,7 @@ const KINDS: Readonly<Record<string, ContainerEvent['kind']>> = {
   destroy: 'removed',
 };
 
-/** A line longer than this is no event of ours. */
+/** Longer lines are discarded. */
 const LINE_CHARS_MAX = 1024 * 1024;
 
 type DockerEvent = {

@@ -1,5 +1,6 @@
-/** Commands in containers and attachments to them, over Docker's hijacked connections. */
+/** Exec and attach, over Docker's hijacked connections. */
 
+import { readFile } from 'node:fs/promises';
 import type { Duplex } from 'node:stream';
 import type Docker from 'dockerode';
 import { systemClock } from '../../../../src/lib/clock.ts';
@@ -11,18 +12,28 @@ import type {
 } from '../../../../src/lib/container-streams.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { ExecResult } from '../ports.ts';
-import { signalCommand } from './docker-exec-signal.ts';
-import { dockerFrames } from './docker-frames.ts';
 
-/** Output of a command run to its end is cut here, as upstream cuts probe output. */
+/** The output of execSync is truncated here, like upstream's probe output. */
 const OUTPUT_BYTES_MAX = 10 * 1024;
 /** Docker may report a command as running for a moment after its streams ended. */
-const EXIT_LOOKS_MAX = 50;
-const EXIT_LOOK_MS = 20;
+const EXIT_POLLS_MAX = 50;
+const EXIT_POLL_MS = 20;
 /** Time for a command whose client left to finish with the input that it has. */
 const HANG_UP_MS = 2_000;
 
-/** Runs a command to its end and answers its exit code and (bounded) output. One that is given up is killed. */
+const HEADER_BYTES = 8;
+const STDERR = 2;
+
+/**
+ * An exec that is aborted during its start has no pid yet. It is polled with exponential backoff,
+ * 25 s in all.
+ */
+const POLLS_MAX = 9;
+const POLL_MS = 100;
+
+type ExecState = Pick<Docker.ExecInspectInfo, 'Running' | 'ExitCode' | 'Pid' | 'ContainerID'>;
+
+/** Runs a command; returns its exit code and truncated output. Kills it on abort. */
 export async function execToEnd(
   docker: Docker,
   run: {
@@ -34,7 +45,7 @@ export async function execToEnd(
 ): Promise<ExecResult> {
   const { id, command, outputBytesMax = OUTPUT_BYTES_MAX } = run;
   const options = { command, stdin: false, stdout: true, stderr: true, tty: false };
-  const { exec, stream } = await startExec(docker, id, options, { signal, givenUp: 'SIGKILL' });
+  const { exec, stream } = await startExec(docker, id, options, { signal, killSignal: 'SIGKILL' });
   const chunks: Uint8Array[] = [];
   let kept = 0;
   for await (const { data } of dockerFrames(stream)) {
@@ -56,7 +67,7 @@ export async function execSession(
   options: ExecOptions,
   signal: AbortSignal,
 ): Promise<ExecSession> {
-  const how = { signal, givenUp: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
+  const how = { signal, killSignal: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
   const { exec, stream } = await startExec(docker, id, options, how);
   return new DockerSession(stream, {
     tty: options.tty,
@@ -68,7 +79,7 @@ export async function execSession(
   });
 }
 
-/** Joins the streams of a container's main process. */
+/** Attaches to a container's main process. */
 export async function attachSession(
   docker: Docker,
   id: string,
@@ -87,7 +98,7 @@ export async function attachSession(
     abortSignal: signal,
   });
   endWith(stream as unknown as Duplex, signal);
-  // 1. The container ends. 2. We attach: Docker takes that for waiting until it starts again, which it never will.
+  // If the container exited before the attach, Docker waits for a restart that never comes.
   if (!(await container.inspect({ abortSignal: signal })).State.Running) {
     (stream as unknown as Duplex).destroy();
     throw new Error('the container is not running');
@@ -151,13 +162,13 @@ async function startExec(
   options: ExecOptions,
   how: {
     readonly signal: AbortSignal;
-    /** What the command gets when the signal fires, or its stream is cut, before it has ended. */
-    readonly givenUp: 'SIGKILL' | 'SIGHUP';
+    /** Sent to a running command on abort, or when its stream breaks. */
+    readonly killSignal: 'SIGKILL' | 'SIGHUP';
     /** Delay of that signal. Default 0. */
     readonly graceMs?: number;
   },
 ): Promise<{ exec: Docker.Exec; stream: Duplex }> {
-  const { signal, givenUp, graceMs = 0 } = how;
+  const { signal, killSignal, graceMs = 0 } = how;
   const exec = await docker.getContainer(id).exec({
     Cmd: [...options.command],
     AttachStdin: options.stdin,
@@ -166,19 +177,19 @@ async function startExec(
     Tty: options.tty,
     abortSignal: signal,
   });
-  const giveUp = () => {
-    systemClock.after(graceMs, () => void signalCommand(exec, givenUp));
+  const kill = () => {
+    systemClock.after(graceMs, () => void signalCommand(exec, killSignal));
   };
   try {
     const start = { hijack: true, stdin: true, Tty: options.tty, abortSignal: signal };
     const stream = await exec.start(start);
     stream.once('close', () => {
-      if (!stream.readableEnded) giveUp();
+      if (!stream.readableEnded) kill();
     });
     endWith(stream, signal);
     return { exec, stream };
   } catch (error) {
-    if (signal.aborted) giveUp();
+    if (signal.aborted) kill();
     throw error;
   }
 }
@@ -193,14 +204,81 @@ function endWith(stream: Duplex, signal: AbortSignal): void {
 }
 
 async function exitCodeOf(exec: Docker.Exec, signal: AbortSignal): Promise<number> {
-  for (let look = 0; look < EXIT_LOOKS_MAX; look++) {
+  for (let poll = 0; poll < EXIT_POLLS_MAX; poll++) {
     const info = await exec.inspect({ abortSignal: signal });
     if (!info.Running && info.ExitCode !== null) return info.ExitCode;
-    await new Promise((resolve) => setTimeout(resolve, EXIT_LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, EXIT_POLL_MS));
   }
   throw new Error('the command is still running although its streams ended');
 }
 
 async function* rawFrames(stream: Duplex): AsyncIterable<ExecOutput> {
   for await (const data of stream) yield { channel: 'stdout', data: data as Uint8Array };
+}
+
+/**
+ * Demultiplexes Docker's stream: an 8-byte header (channel, length), then the bytes. A long frame
+ * may be yielded in pieces.
+ */
+async function* dockerFrames(
+  stream: AsyncIterable<unknown>,
+): AsyncGenerator<ExecOutput, void, undefined> {
+  let header = Buffer.alloc(0);
+  let left = 0;
+  let channel: ExecOutput['channel'] = 'stdout';
+  for await (const chunk of stream) {
+    let data = Buffer.from(chunk as Uint8Array);
+    while (data.length > 0) {
+      if (left === 0) {
+        const wanted = HEADER_BYTES - header.length;
+        header = Buffer.concat([header, data.subarray(0, wanted)]);
+        data = data.subarray(wanted);
+        if (header.length < HEADER_BYTES) break;
+        channel = header[0] === STDERR ? 'stderr' : 'stdout';
+        left = header.readUInt32BE(4);
+        header = Buffer.alloc(0);
+        continue;
+      }
+      const piece = data.subarray(0, left);
+      left -= piece.length;
+      data = data.subarray(piece.length);
+      yield { channel, data: piece };
+    }
+  }
+}
+
+/**
+ * Sends `signal` to an exec's process group by its host pid: Docker has no call for that, and leaves
+ * it running when the client disconnects. Never rejects.
+ */
+async function signalCommand(
+  exec: { inspect(): Promise<ExecState> },
+  signal: 'SIGKILL' | 'SIGHUP',
+): Promise<void> {
+  try {
+    for (let poll = 0; poll < POLLS_MAX; poll++) {
+      const { Running, ExitCode, Pid, ContainerID } = await exec.inspect();
+      if (Pid > 0 && Running) return await signalProcess(Pid, ContainerID, signal);
+      if (Pid > 0 || ExitCode !== null) return;
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS * 2 ** poll));
+    }
+  } catch {
+    // Container, command or daemon are gone.
+  }
+}
+
+/** Checks the cgroup first: the pid may have been reused. */
+async function signalProcess(
+  pid: number,
+  containerId: string,
+  signal: 'SIGKILL' | 'SIGHUP',
+): Promise<void> {
+  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
+  if (!groups.includes(containerId)) return;
+  try {
+    // Docker makes each exec the leader of a process group.
+    process.kill(-pid, signal);
+  } catch {
+    process.kill(pid, signal);
+  }
 }

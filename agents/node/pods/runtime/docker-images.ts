@@ -1,4 +1,4 @@
-/** The store of images on Docker's API. */
+/** The ImageStore on Docker's API. */
 
 import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
@@ -13,10 +13,10 @@ export function createDockerImages(socketPath = '/var/run/docker.sock'): ImageSt
   return new DockerImages(dockerAt(socketPath));
 }
 
-/** One line of the answer to a load. */
+/** One line of the response to a load. */
 type LoadLine = { readonly stream?: string; readonly error?: string };
 
-/** An answer longer than this is none of Docker's. */
+/** Longer responses are truncated. */
 const ANSWER_CHARS_MAX = 4 * 1024 * 1024;
 
 class DockerImages implements ImageStore {
@@ -85,9 +85,9 @@ class DockerImages implements ImageStore {
           options: { quiet: true },
           abortSignal: signal,
         });
-        return loaded(await textOf(await Promise.race([request, failureOf(body)])));
+        return parseLoadedNames(await textOf(await Promise.race([request, failureOf(body)])));
       } catch (error) {
-        // Why the archive broke off says more than that the request did.
+        // The archive's error is the cause of the request's.
         throw failure ?? error;
       } finally {
         body.destroy();
@@ -166,8 +166,8 @@ async function textOf(stream: Readable): Promise<string> {
   return text;
 }
 
-/** The names in Docker's answer to a load. Throws runtime-failed with what it complains of. */
-function loaded(text: string): readonly string[] {
+/** The names in the response to a load. Throws runtime-failed with the error it reports. */
+function parseLoadedNames(text: string): readonly string[] {
   const names: string[] = [];
   for (const line of text.split('\n')) {
     if (line.trim() === '') continue;

@@ -1,4 +1,4 @@
-/** Pulls an image, and tells a registry that refuses from one that does not answer. */
+/** Pulls an image, and distinguishes a registry's refusal from an unreachable registry. */
 
 import type Docker from 'dockerode';
 import type { Clock, Timer } from '../../../../src/lib/clock.ts';
@@ -8,17 +8,17 @@ import { dockerMessage, isRegistryUnreachable } from './docker-errors.ts';
 export type PullOptions = {
   /** Longest wait for the registry's first answer. */
   readonly answerMs: number;
-  /** Longest silence afterwards. */
+  /** Longest time without progress afterwards. */
   readonly stallMs: number;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly onProgress?: (progress: PullProgress) => void;
 };
 
-/** What Docker says of a layer that it fetches; the first also before its first byte. */
+/** Statuses of a layer being downloaded; the first also appears before its first byte. */
 const FETCHING = /^(?:Pulling fs layer|Downloading|Retrying)/;
 
-/** One line of Docker's answer. */
+/** One line of Docker's response. */
 type Line = {
   readonly error?: string;
   readonly status?: string;
@@ -27,8 +27,9 @@ type Line = {
 };
 
 /**
- * Pulls `name`. A registry counts as unreachable that gives no answer within `answerMs`, or has a pull stand still for `stallMs`; the time
- * in which Docker keeps the pull waiting for others does not count. Rejects only when the signal fires.
+ * Pulls `name`. The registry is unreachable if it does not respond within `answerMs`, or the pull
+ * stalls for `stallMs`; time in Docker's download queue does not count. Rejects only when the
+ * signal fires.
  */
 export async function pullImage(
   docker: Docker,
@@ -38,42 +39,46 @@ export async function pullImage(
 ): Promise<PullOutcome> {
   const { answerMs, stallMs, clock, signal } = options;
   const layers = new Layers(options.onProgress);
-  const silence = new Silence(clock, { answerMs, stallMs, isQueued: () => layers.areQueued() });
-  const either = AbortSignal.any([signal, silence.signal]);
+  const stallTimer = new StallTimer(clock, {
+    answerMs,
+    stallMs,
+    isQueued: () => layers.areQueued(),
+  });
+  const either = AbortSignal.any([signal, stallTimer.signal]);
   try {
     const stream = await docker.pull(name, {
       ...(auth ? { authconfig: auth } : {}),
       abortSignal: either,
     });
     const failure = await follow(stream, either, (line) => {
-      if (!line.error) silence.heard();
+      if (!line.error) stallTimer.reset();
       layers.add(line);
     });
-    return failure === undefined ? { kind: 'pulled' } : outcomeOf(failure, silence);
+    return failure === undefined ? { kind: 'pulled' } : outcomeOf(failure, stallTimer);
   } catch (error) {
     signal.throwIfAborted();
-    const { message, answered } = silence;
-    if (silence.signal.aborted) return { kind: 'unreachable', message, answered };
-    return outcomeOf(dockerMessage(error), silence);
+    const { message, answered } = stallTimer;
+    if (stallTimer.signal.aborted) return { kind: 'unreachable', message, answered };
+    return outcomeOf(dockerMessage(error), stallTimer);
   } finally {
-    silence.end();
+    stallTimer.end();
   }
 }
 
-type Patience = Pick<PullOptions, 'answerMs' | 'stallMs'> & { readonly isQueued: () => boolean };
+type Timeouts = Pick<PullOptions, 'answerMs' | 'stallMs'> & { readonly isQueued: () => boolean };
 
-/** Fires when nothing is heard for too long. */
-class Silence {
+/** Aborts a pull that makes no progress. */
+class StallTimer {
   readonly #clock: Clock;
-  readonly #patience: Patience;
+  readonly #timeouts: Timeouts;
   readonly #controller = new AbortController();
   #timer: Timer;
   answered = false;
 
-  constructor(clock: Clock, patience: Patience) {
+  constructor(clock: Clock, timeouts: Timeouts) {
     this.#clock = clock;
-    this.#patience = patience;
-    this.#timer = clock.after(patience.answerMs, () => this.#controller.abort());
+    this.#timeouts = timeouts;
+    this.#timer = clock.after(timeouts.answerMs, () => this.#controller.abort());
   }
 
   get signal(): AbortSignal {
@@ -81,17 +86,17 @@ class Silence {
   }
 
   get message(): string {
-    const { answerMs, stallMs } = this.#patience;
+    const { answerMs, stallMs } = this.#timeouts;
     return this.answered
       ? `the pull made no progress for ${stallMs / 1000} s`
       : `the registry did not answer within ${answerMs / 1000} s`;
   }
 
-  heard(): void {
+  reset(): void {
     this.answered = true;
     this.#timer.cancel();
-    this.#timer = this.#clock.after(this.#patience.stallMs, () => {
-      if (this.#patience.isQueued()) this.heard();
+    this.#timer = this.#clock.after(this.#timeouts.stallMs, () => {
+      if (this.#timeouts.isQueued()) this.reset();
       else this.#controller.abort();
     });
   }
@@ -101,7 +106,7 @@ class Silence {
   }
 }
 
-/** Adds up what Docker says of each layer. */
+/** Sums up the progress of all layers. */
 class Layers {
   readonly #onProgress: ((progress: PullProgress) => void) | undefined;
   readonly #layers = new Map<string, { readonly current: number; readonly total: number }>();
@@ -111,7 +116,7 @@ class Layers {
     this.#onProgress = onProgress;
   }
 
-  /** Docker fetches a few layers at a time, of all images together: true while none of this one has its turn. */
+  /** True while all unfinished layers wait in Docker's download queue, which all pulls share. */
   areQueued(): boolean {
     const statuses = [...this.#statuses.values()];
     return statuses.includes('Waiting') && !statuses.some((status) => FETCHING.test(status));
@@ -166,7 +171,7 @@ async function follow(
   }
 }
 
-function outcomeOf(message: string, { answered }: Silence): PullOutcome {
+function outcomeOf(message: string, { answered }: StallTimer): PullOutcome {
   if (!isRegistryUnreachable(message)) return { kind: 'refused', message };
   return { kind: 'unreachable', message, answered };
 }

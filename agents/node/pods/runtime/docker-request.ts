@@ -6,9 +6,9 @@ import type { ContainerRequest, NamespaceMode, RuntimeMount, RuntimeSecurity } f
 
 /** How a container's log is rotated. */
 export type LogRotation = {
-  /** A file that has grown this large is closed and a new one begun. */
+  /** The size at which a file is rotated. */
   readonly fileMib: number;
-  /** Files kept, the one that is written to included. */
+  /** Files kept, including the current one. */
   readonly files: number;
 };
 
@@ -22,7 +22,7 @@ export function createBody(
     Image: request.image,
     Labels: { ...request.labels },
     ...(command ? { Entrypoint: [...command] } : {}),
-    // A command of the pod replaces both halves of the image's; Docker would keep the image's Cmd.
+    // `command` replaces the image's Entrypoint and Cmd; Docker would keep Cmd.
     ...(args ? { Cmd: [...args] } : command ? { Cmd: [] } : {}),
     ...(env ? { Env: [...env] } : {}),
     ...(workingDir ? { WorkingDir: workingDir } : {}),
@@ -32,8 +32,8 @@ export function createBody(
     ...(request.stdin ? { OpenStdin: true, StdinOnce: request.stdinOnce ?? false } : {}),
     ...(request.tty ? { Tty: true } : {}),
     Healthcheck: { Test: ['NONE'] },
-    // The namespace is the runtime's, its network is CNI's. Docker would start its whole daemon program once more, as a hook,
-    // to take note of a namespace that it does nothing with: half the time that a sandbox took.
+    // CNI configures the namespace. Otherwise Docker runs dockerd as a hook to register it, which
+    // doubles the start time of a sandbox.
     ...(request.network === 'private' ? { NetworkDisabled: true } : {}),
     HostConfig: hostConfig(request, rotation),
   };
@@ -67,7 +67,7 @@ export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfi
   return {
     ...(cpuShares ? { CpuShares: cpuShares } : {}),
     ...(cpuQuotaUs ? { CpuQuota: cpuQuotaUs, CpuPeriod: CPU_PERIOD_US } : {}),
-    // As much with swap as without: none.
+    // MemorySwap equal to Memory disables swap.
     ...(memoryBytes ? { Memory: memoryBytes, MemorySwap: memoryBytes } : {}),
   };
 }

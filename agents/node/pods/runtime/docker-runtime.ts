@@ -34,9 +34,9 @@ import type {
 import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';
-import { dockerLogs } from './docker-logs.ts';
 import { pullImage } from './docker-pull.ts';
 import { createBody, type LogRotation, limitsConfig } from './docker-request.ts';
+import { dockerLogs } from './log-reader.ts';
 import { busyboxTar } from './sandbox-image.ts';
 
 export type DockerRuntimeOptions = {
@@ -51,14 +51,14 @@ export type DockerRuntimeOptions = {
 };
 
 /**
- * Docker gives up by itself after some 15 s when nobody is there. Its first word comes after three requests or more, each of which may take
- * seconds on a thin link.
+ * Docker times out by itself after about 15 s without a connection. Its first progress line needs
+ * three or more requests, each of which may take seconds on a slow link.
  */
 const REGISTRY_ANSWER_MS = 60_000;
 const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
-/** A pull that stands still for this long has lost its registry. */
+/** A pull without progress for this long is aborted. */
 const PULL_STALL_MS = 120_000;
-/** Wait between attempts to get the event stream back. */
+/** Backoff for reconnecting the event stream. */
 const EVENTS_RETRY = { initialMs: 200, maxMs: 5_000 };
 
 /** A runtime that speaks to the Docker daemon at a socket. */
@@ -67,8 +67,8 @@ export function createDockerRuntime(options: DockerRuntimeOptions = {}): Contain
 }
 
 /**
- * The library prints whatever it sends, its agent included, even when nobody reads that; and an agent holds every connection
- * that is open. With a hundred calls under way this would take seconds of the processor.
+ * dockerode formats every request for its debug log, even if that is off, including the agent with
+ * all open sockets. With a hundred concurrent calls this takes seconds of CPU time.
  */
 class TerseAgent extends http.Agent {
   [inspect.custom](): string {
@@ -91,7 +91,8 @@ class DockerRuntime implements ContainerRuntime {
 
   constructor(options: DockerRuntimeOptions) {
     const { socketPath = '/var/run/docker.sock', registryAnswerMs = REGISTRY_ANSWER_MS } = options;
-    // A daemon that ends goes on serving the connections it has, and would start what it is about to kill.
+    // A daemon that shuts down still serves open connections, and would start containers that it is
+    // about to kill.
     const agent = new TerseAgent({ keepAlive: false });
     this.#docker = dockerAt(socketPath, { agent });
     this.#clock = options.clock ?? systemClock;
@@ -166,7 +167,7 @@ class DockerRuntime implements ContainerRuntime {
           signal,
         );
       } catch {
-        // The daemon is away or restarts: keep trying, the list repairs what was missed.
+        // The daemon is down: retry. The relist catches up on missed events.
       }
       if (signal.aborted) return;
       const waitMs = backoffMs(failures++, this.#random, EVENTS_RETRY);
@@ -333,25 +334,27 @@ class DockerRuntime implements ContainerRuntime {
     return this.#call('reading logs', signal, () => dockerLogs(this.#docker, id, options, signal));
   }
 
-  /** Runs a call; the given refusals answer undefined, others become operational errors. */
+  /**
+   * Runs a call. Statuses in `ignored` yield undefined; other failures become operational errors.
+   */
   async #call<T>(what: string, signal: AbortSignal, work: () => Promise<T>): Promise<T>;
   async #call<T>(
     what: string,
     signal: AbortSignal,
     work: () => Promise<T>,
-    fine: readonly number[],
+    ignored: readonly number[],
   ): Promise<T | undefined>;
   async #call<T>(
     what: string,
     signal: AbortSignal,
     work: () => Promise<T>,
-    fine: readonly number[] = [],
+    ignored: readonly number[] = [],
   ): Promise<T | undefined> {
     try {
       return await abortable(work(), signal);
     } catch (error) {
       if (signal.aborted) throw abortError(signal);
-      if (fine.includes(statusCodeOf(error) ?? 0)) return undefined;
+      if (ignored.includes(statusCodeOf(error) ?? 0)) return undefined;
       throw runtimeError(what, error);
     }
   }
@@ -403,13 +406,13 @@ function inspection(info: Docker.ContainerInspectInfo): ContainerInspection {
     },
     createdAtMs: timeMs(info.Created),
     startedAtMs,
-    // Of a process that ends at once Docker may note the end before the start.
+    // For a process that exits at once, FinishedAt may be before StartedAt.
     finishedAtMs: finishedAtMs === 0 ? 0 : Math.max(startedAtMs, finishedAtMs),
     kept: {
       name: info.Name.replace(/^\//, ''),
       image: Config.Image,
       logPath: info.LogPath,
-      // Its type misses what storage drivers say.
+      // dockerode's type lacks the storage driver's fields.
       layerPath: (info.GraphDriver?.Data as { UpperDir?: string } | undefined)?.UpperDir ?? '',
     },
   };

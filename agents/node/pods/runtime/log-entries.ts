@@ -3,7 +3,7 @@
 export type EntryOptions = {
   /** Entries before this time are left out; wall time. */
   readonly sinceMs?: number;
-  /** Each line begins with its time, with nine digits of a second. */
+  /** Prefix each line with its time, in nanoseconds. */
   readonly timestamps?: boolean;
 };
 
@@ -24,7 +24,7 @@ export function endsLine(raw: Buffer): boolean {
   return (at - before) % 2 === 0;
 }
 
-/** Turns entries into the text that people read. */
+/** Formats entries as log text. */
 export class EntryText {
   readonly #since: string;
   readonly #timestamps: boolean;
@@ -54,13 +54,13 @@ function parse(raw: string): Entry {
     try {
       return JSON.parse(raw.slice(start)) as Entry;
     } catch {
-      // Tried from the last beginning of an entry, or given up.
+      // Retry from the last start of an entry, then skip the line.
     }
   }
   return {};
 }
 
-/** Times of one length, so that they compare as texts: Docker drops zeros at the end. */
+/** Pads the fraction, so that times compare as strings: Docker drops trailing zeros. */
 function fixedTime(time: string): string {
   const [seconds = '', fraction = ''] = time.replace(/Z$/, '').split('.');
   return `${seconds}.${fraction.padEnd(FRACTION_DIGITS, '0')}Z`;

@@ -1,17 +1,19 @@
 /**
- * The files of a container's log, as Docker's json-file driver rotates them: `<path>` is written to, `<path>.1` came before
- * it, and so on; the oldest is dropped. Where the daemon compresses them, `.gz` is behind the names of all but the first. A file that is
- * open here stays readable to its end whatever becomes of its name.
+ * The rotated files of Docker's json-file driver: `<path>` is current, `<path>.1` is the previous
+ * one, and so on, with `.gz` if the daemon compresses them. An open file stays readable after it is
+ * renamed or deleted.
  */
 
-import { type FileHandle, open, stat } from 'node:fs/promises';
+import { type FileHandle, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createGunzip } from 'node:zlib';
 import { endsLine } from './log-entries.ts';
-import { beginAlike, openPacked } from './packed-log.ts';
 
 export type LogFile = {
   readonly handle: FileHandle;
   readonly inode: number;
-  /** When it was opened. */
+  /** The size when it was opened. */
   readonly sizeBytes: number;
 };
 
@@ -20,13 +22,17 @@ const NEWLINE = 0x0a;
 /** While files are being renamed one name is missing; two in a row are the end. */
 const MISSING_MAX = 2;
 
+/** Longer than any entry, so that it includes a timestamp. */
+const HEAD_BYTES = 64 * 1024;
+
 /** Opens every file there is, the oldest first. The caller closes them. */
 export async function openLogFiles(path: string): Promise<LogFile[]> {
   const files: LogFile[] = [];
-  // From the newest on: names only ever move the other way, so that a rotation meanwhile shows a file twice and hides none.
+  // Newest first: a concurrent rotation then shows a file twice, and never hides one.
   for (let age = 0, missing = 0; missing < MISSING_MAX; age++) {
     const name = age === 0 ? path : `${path}.${age}`;
-    const handle = (await opened(open(name, 'r'))) ?? (await opened(openPacked(`${name}.gz`)));
+    const handle =
+      (await unlessMissing(open(name, 'r'))) ?? (await unlessMissing(openCompressed(`${name}.gz`)));
     if (handle === undefined) {
       missing++;
       continue;
@@ -40,12 +46,12 @@ export async function openLogFiles(path: string): Promise<LogFile[]> {
   return files.reverse();
 }
 
-/** Where the same log is among `files`: under its inode, or the newest that begins like it. */
+/** The index of the same log file: by inode, or else by its first bytes. */
 async function indexOf(files: readonly LogFile[], file: LogFile): Promise<number> {
   const at = files.findIndex(({ inode }) => inode === file.inode);
   if (at >= 0) return at;
   for (const [index, other] of files.entries()) {
-    if (await beginAlike(other.handle, file.handle)) return index;
+    if (await haveSameHead(other.handle, file.handle)) return index;
   }
   return -1;
 }
@@ -65,7 +71,7 @@ export async function closeLogFiles(files: readonly LogFile[]): Promise<void> {
   await Promise.all(files.map(({ handle }) => handle.close().catch(() => {})));
 }
 
-/** Where the last `lines` lines begin: which file, and how far into it. */
+/** The file and offset at which the last `lines` lines begin. */
 export async function tailStart(
   files: readonly LogFile[],
   lines: number,
@@ -113,11 +119,54 @@ async function* entriesBackwards({
   }
 }
 
-async function opened(file: Promise<FileHandle>): Promise<FileHandle | undefined> {
+async function unlessMissing(file: Promise<FileHandle>): Promise<FileHandle | undefined> {
   try {
     return await file;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;
   }
+}
+
+/**
+ * Decompresses a rotated log into an unlinked file, which the caller closes. Rejects as `open`
+ * does.
+ */
+async function openCompressed(path: string): Promise<FileHandle> {
+  const packed = await open(path, 'r');
+  const directory = await mkdtemp(join(tmpdir(), 'skein-log-'));
+  try {
+    const text = await open(join(directory, 'log'), 'w+');
+    try {
+      const unpacked = createGunzip();
+      packed
+        .createReadStream({ autoClose: false })
+        .on('error', (error) => unpacked.destroy(error))
+        .pipe(unpacked);
+      // writeFile on a handle continues at the current position.
+      for await (const chunk of unpacked) await text.writeFile(chunk as Buffer);
+      return text;
+    } catch (error) {
+      await text.close();
+      throw error;
+    }
+  } finally {
+    await packed.close();
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+/**
+ * True if both files begin with the same bytes: compression changes the inode. Timestamps make the
+ * beginning unique.
+ */
+async function haveSameHead(one: FileHandle, other: FileHandle): Promise<boolean> {
+  const [a, b] = await Promise.all([headOf(one), headOf(other)]);
+  const length = Math.min(a.length, b.length);
+  return length > 0 && a.subarray(0, length).equals(b.subarray(0, length));
+}
+
+async function headOf(handle: FileHandle): Promise<Buffer> {
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+  return buffer.subarray(0, bytesRead);
 }

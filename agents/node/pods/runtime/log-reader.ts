@@ -1,10 +1,12 @@
 /**
- * Reads a container's log from its files, at the reader's pace: while the reader waits nothing is read, and nothing but one
- * block is held. A follower goes from file to file as the log rotates. Docker's own follower loses lines there.
+ * Reads a container's log files with backpressure, holding one block at most. Following continues
+ * across rotations, where Docker's own follower loses lines.
  */
 
 import { watch } from 'node:fs';
 import { dirname } from 'node:path';
+import type Docker from 'dockerode';
+import type { LogOptions } from '../../../../src/lib/container-streams.ts';
 import { EntryText } from './log-entries.ts';
 import {
   closeLogFiles,
@@ -19,13 +21,13 @@ export type ReadLogOptions = {
   readonly timestamps?: boolean;
   readonly tailLines?: number;
   readonly limitBytes?: number;
-  /** Resolves when nothing more will be written. Absent: what is there now is read, and no more. */
+  /** Resolves when the container has exited. Absent: do not follow. */
   readonly ended?: Promise<void>;
 };
 
 const BLOCK_BYTES = 64 * 1024;
 const NEWLINE = 0x0a;
-/** No entry is longer; what is has lost its end. */
+/** Longer entries are corrupt, and dropped. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
 
 /** The text of the log whose newest file is `path`. Files are open until the reader returns, or the signal fires. */
@@ -36,7 +38,7 @@ export async function readLog(
 ): Promise<AsyncIterable<Uint8Array>> {
   const changes = options.ended === undefined ? undefined : new Changes(dirname(path), signal);
   const reader = new Reader(path, options, changes);
-  // A reader that is never asked again cannot clean up after itself.
+  // An abandoned generator never runs its finally block.
   signal.addEventListener('abort', () => void reader.close(), { once: true });
   try {
     await reader.open();
@@ -44,7 +46,7 @@ export async function readLog(
     await reader.close();
     throw error;
   }
-  return limited(reader.text(), options.limitBytes);
+  return truncate(reader.text(), options.limitBytes);
 }
 
 class Reader {
@@ -54,7 +56,7 @@ class Reader {
   readonly #text: EntryText;
   #files: LogFile[] = [];
   #offset = 0;
-  /** The beginning of an entry whose end was not there yet. */
+  /** An incomplete last entry. */
   #rest = Buffer.alloc(0);
   #ended: boolean;
   #closed = false;
@@ -67,7 +69,7 @@ class Reader {
     this.#ended = options.ended === undefined;
     const end = () => {
       this.#ended = true;
-      changes?.tell();
+      changes?.notify();
     };
     options.ended?.then(end, end);
   }
@@ -90,13 +92,13 @@ class Reader {
   async *text(): AsyncGenerator<Uint8Array> {
     try {
       while (!this.#closed) {
-        // Taken before reading: what is written or ends meanwhile is looked at once more.
+        // Captured before reading, so that a concurrent write or exit causes another round.
         const [seen, ended] = [this.#changes?.count ?? 0, this.#ended];
         // A container that has written nothing yet has no file.
         if (this.#files.length === 0) this.#files = await openLogFiles(this.#path);
         yield* this.#toEnd();
         if (await this.#hasNextFile()) {
-          // Nobody writes to a file any more that has a successor: this is the last of it.
+          // A rotated file is complete: read the rest.
           yield* this.#toEnd();
           this.#leaveFile();
         } else if (ended) return;
@@ -123,7 +125,7 @@ class Reader {
     this.#rest = Buffer.alloc(0);
   }
 
-  /** What the current file holds from here on. */
+  /** Reads the current file to its end. */
   async *#toEnd(): AsyncGenerator<Uint8Array> {
     const [file] = this.#files;
     if (file === undefined) return;
@@ -144,7 +146,7 @@ class Reader {
   #take(block: Buffer): string {
     const bytes = this.#rest.length === 0 ? block : Buffer.concat([this.#rest, block]);
     const end = bytes.lastIndexOf(NEWLINE) + 1;
-    // A copy: a short rest must not hold a whole block.
+    // Copied, so that the block can be freed.
     this.#rest = Buffer.from(bytes.subarray(end));
     if (this.#rest.length > ENTRY_BYTES_MAX) this.#rest = Buffer.alloc(0);
     let text = '';
@@ -162,12 +164,12 @@ class Changes {
   readonly #watcher: ReturnType<typeof watch>;
 
   constructor(directory: string, signal: AbortSignal) {
-    this.#watcher = watch(directory, { signal }, () => this.tell());
-    // A directory that goes away ends the container as well, which is heard of otherwise.
+    this.#watcher = watch(directory, { signal }, () => this.notify());
+    // The directory is removed with the container, whose exit is reported separately.
     this.#watcher.on('error', () => {});
   }
 
-  tell(): void {
+  notify(): void {
     this.count++;
     this.#wake();
   }
@@ -182,11 +184,11 @@ class Changes {
 
   close(): void {
     this.#watcher.close();
-    this.tell();
+    this.notify();
   }
 }
 
-async function* limited(
+async function* truncate(
   source: AsyncIterable<Uint8Array>,
   limitBytes = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<Uint8Array> {
@@ -196,4 +198,38 @@ async function* limited(
     left -= chunk.length;
     if (left <= 0) return;
   }
+}
+
+/**
+ * The container's stdout and stderr in the order written. Docker provides the path and the exit;
+ * the files are read directly.
+ */
+export async function dockerLogs(
+  docker: Docker,
+  id: string,
+  options: Omit<LogOptions, 'previous'>,
+  signal: AbortSignal,
+): Promise<AsyncIterable<Uint8Array>> {
+  const container = docker.getContainer(id);
+  const { LogPath } = await container.inspect({ abortSignal: signal });
+  if (!LogPath) throw new Error('the container has no log file');
+  const { follow = false, sinceTime, sinceSeconds } = options;
+  const sinceMs =
+    sinceTime === undefined
+      ? sinceSeconds && Math.max(0, Date.now() - sinceSeconds * 1000)
+      : Date.parse(sinceTime);
+  return readLog(
+    LogPath,
+    {
+      ...(options as Pick<ReadLogOptions, 'timestamps' | 'tailLines' | 'limitBytes'>),
+      ...(sinceMs ? { sinceMs } : {}),
+      ...(follow ? { ended: endOf(container, signal) } : {}),
+    },
+    signal,
+  );
+}
+
+/** Docker closes the log before it reports the exit. The loss of the daemon also ends the log. */
+async function endOf(container: Docker.Container, signal: AbortSignal): Promise<void> {
+  await container.wait({ abortSignal: signal }).catch(() => {});
 }

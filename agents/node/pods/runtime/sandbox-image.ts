@@ -47,12 +47,12 @@ export async function busyboxTar(
   return Buffer.concat(chunks);
 }
 
-/** What a sandbox runs: nothing, for ever. */
+/** The sandbox's command. */
 export const PAUSE_COMMAND = ['/bin/sleep', '2147483647'] as const;
 
 /**
- * As above for pods that share their process namespace: there it is process 1, and must collect
- * orphans, which a waiting shell does.
+ * With shareProcessNamespace the sandbox is process 1 and must reap orphans, which a waiting shell
+ * does.
  */
 export const PAUSE_REAPING_COMMAND = [
   '/bin/sh',

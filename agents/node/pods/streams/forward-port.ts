@@ -1,6 +1,6 @@
 /**
- * Connects to a port of a pod. Port-forward enters the pod: debuggers, admin pages and databases listen on its localhost alone. The proxy of
- * the API stays outside, as those who may use it are clients like others.
+ * Connects to a pod's port. Port-forward dials localhost inside the pod's network namespace, where
+ * debuggers and databases listen. The API's proxy dials the pod IP, like any other client.
  */
 
 import type { ByteDuplex, PortTarget } from '../../../../src/lib/container-streams.ts';
@@ -16,7 +16,9 @@ export type ForwardDeps = {
 const LOOPBACK = ['127.0.0.1', '::1'] as const;
 const HOST = 'host';
 
-/** The connection. Rejects with runtime-failed or network-failed, in upstream's words. */
+/**
+ * Opens the connection. Rejects with runtime-failed or network-failed, with upstream's messages.
+ */
 export async function forwardPort(
   deps: ForwardDeps,
   pod: PodDescription,
@@ -42,7 +44,7 @@ export async function forwardPort(
       );
     }
   }
-  // Programs that listen at the pod's address and nowhere else: upstream does not reach them.
+  // Unlike upstream, also reach programs that listen only on the pod IP.
   if (!hostNetwork) {
     const outside = await deps.dialer.connect(ip, port, signal).catch(() => undefined);
     if (outside !== undefined) return outside;

@@ -1,11 +1,11 @@
-/** The files of a control group that say what its processes use, and what they mean; both versions. Pure. */
+/** Locates and parses a cgroup's statistics, v1 and v2. Pure. */
 
 import type { CpuDetails, IoDetails, MemoryDetails } from '../../../../src/lib/node-details.ts';
 import { cgroupPaths, ROOT, TICK_NANOSECONDS } from './parse.ts';
 
 export type GroupFiles = {
   readonly version: 1 | 2;
-  /** Below the root of control groups. */
+  /** Relative to the cgroup root. */
   readonly group: string;
   /** Path of each file, by the name under which its text is read below. */
   readonly files: Readonly<Record<string, string>>;
@@ -18,7 +18,7 @@ export type GroupReading = {
   readonly processes: number;
 };
 
-/** Version 1: a tree for each controller. */
+/** cgroup v1 has one hierarchy per controller. */
 const FILES_1: Readonly<Record<string, readonly [controller: string, file: string]>> = {
   cpu: ['cpuacct', 'cpuacct.usage'],
   cpuKinds: ['cpuacct', 'cpuacct.stat'],
@@ -44,7 +44,10 @@ const FILES_2: Readonly<Record<string, string>> = {
   processes: 'pids.current',
 };
 
-/** Where the figures of a container's group are, from its process's /proc/<pid>/cgroup; undefined if the text names none. */
+/**
+ * The statistics files of a container's cgroup, from /proc/<pid>/cgroup; undefined if it lists
+ * none.
+ */
 export function groupFiles(text: string, containerId: string): GroupFiles | undefined {
   const paths = cgroupPaths(text, containerId);
   const memory = paths.get('memory');
@@ -61,17 +64,17 @@ export function groupFiles(text: string, containerId: string): GroupFiles | unde
   return { version: 2, group, files: Object.fromEntries(files) };
 }
 
-/** What the texts of the files say. A file that could not be read counts as zero: kernels lack some. */
+/** Parses the files. A missing one counts as zero: not every kernel has all. */
 export function readGroup(
   version: GroupFiles['version'],
   texts: Readonly<Record<string, string>>,
 ): GroupReading {
-  return version === 1 ? readFirst(texts) : readSecond(texts);
+  return version === 1 ? readV1(texts) : readV2(texts);
 }
 
 type Texts = Readonly<Record<string, string>>;
 
-function readFirst(texts: Texts): GroupReading {
+function readV1(texts: Texts): GroupReading {
   const kinds = fieldsOf(texts['cpuKinds']);
   const quota = fieldsOf(texts['quota']);
   const stat = fieldsOf(texts['memoryStat']);
@@ -105,7 +108,7 @@ function readFirst(texts: Texts): GroupReading {
   };
 }
 
-function readSecond(texts: Texts): GroupReading {
+function readV2(texts: Texts): GroupReading {
   const cpu = fieldsOf(texts['cpu']);
   const stat = fieldsOf(texts['memoryStat']);
   const events = fieldsOf(texts['events']);

@@ -1,12 +1,11 @@
-/** Measures what this node's containers use, when somebody asks. */
+/** Collects the CPU and memory usage of this node's containers on demand. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
-import type { NodeUsage } from '../../../../src/lib/usage.ts';
+import type { NodeUsage, PodUsage, Usage } from '../../../../src/lib/usage.ts';
 import { nodeFilter, ownedBy } from '../common/labels.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
-import { type ContainerReading, type Sample, usageBetween } from './decide.ts';
-import { kernelText } from './kernel-files.ts';
-import { type CgroupFiles, cgroupFiles, parseCgroup, parseMachine } from './parse.ts';
+import { kernelText } from './machine.ts';
+import { type CgroupFiles, cgroupFiles, parseCgroup, parseMachine, type Reading } from './parse.ts';
 
 export type CollectorDeps = {
   readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect'>;
@@ -15,16 +14,31 @@ export type CollectorDeps = {
   readonly read?: (path: string) => string;
 };
 
-/** How long an answer is good for. */
+/** How long a result is cached. */
 const FRESH_MS = 10_000;
-/** An older sample would give an average of times long gone. */
+/** An older sample is not used for rates. */
 const COMPARABLE_MS = 60_000;
-/** Between the two samples of a first answer. */
+/** The interval between the two samples of a first result. */
 const FIRST_WINDOW_MS = 1000;
-/** Bounds the questions to the runtime in one round. */
+/** The deadline for the runtime's calls in one round. */
 const ROUND_DEADLINE_MS = 5000;
 
-/** The figures of one node. */
+export type ContainerReading = Reading & {
+  readonly id: string;
+  readonly namespace: string;
+  readonly pod: string;
+  readonly name: string;
+};
+
+/** All readings at one time. */
+export type Sample = {
+  readonly monotonicMs: number;
+  readonly atMs: number;
+  readonly machine: Reading;
+  readonly containers: readonly ContainerReading[];
+};
+
+/** The resource metrics of one node. */
 export class UsageCollector {
   readonly #deps: CollectorDeps;
   readonly #node: string;
@@ -41,7 +55,7 @@ export class UsageCollector {
     this.#read = deps.read ?? kernelText;
   }
 
-  /** Figures of the last seconds; all who ask at once share a round. Rejects with runtime-failed. */
+  /** Recent usage; concurrent callers share a round. Rejects with runtime-failed. */
   usage(): Promise<NodeUsage> {
     if (this.#usage !== undefined && this.#age() < FRESH_MS) return Promise.resolve(this.#usage);
     this.#round ??= this.#measure().finally(() => {
@@ -120,4 +134,42 @@ export class UsageCollector {
     const { pid = 0 } = (await this.#deps.runtime.inspect(id, signal)) ?? {};
     return pid === 0 ? undefined : cgroupFiles(this.#read(`/proc/${pid}/cgroup`), id);
   }
+}
+
+/** A node's usage; `before` must be the older sample. */
+function usageBetween(node: string, before: Sample, now: Sample): NodeUsage {
+  const windowMs = now.monotonicMs - before.monotonicMs;
+  const earlier = new Map(before.containers.map((one) => [one.id, one]));
+  const pods = new Map<string, PodUsage & { containers: (Usage & { name: string })[] }>();
+  const incomplete = new Set<string>();
+  for (const container of now.containers) {
+    const { id, namespace, pod, name } = container;
+    const key = `${namespace}/${pod}`;
+    const first = earlier.get(id);
+    if (first === undefined) {
+      incomplete.add(key);
+      continue;
+    }
+    const known = pods.get(key) ?? { namespace, pod, containers: [] };
+    known.containers.push({ name, ...usage(first, container, windowMs) });
+    pods.set(key, known);
+  }
+  // Omit pods with a missing container, whose sum would be too low.
+  for (const key of incomplete) pods.delete(key);
+  return {
+    node,
+    atMs: now.atMs,
+    windowMs,
+    ...usage(before.machine, now.machine, windowMs),
+    pods: [...pods.values()],
+  };
+}
+
+function usage(before: Reading, now: Reading, windowMs: number): Usage {
+  const spent = Math.max(0, now.cpuNanoseconds - before.cpuNanoseconds);
+  return {
+    cpuNanocores: Math.round((spent * 1000) / windowMs),
+    cpuTotalNanoseconds: now.cpuNanoseconds,
+    memoryBytes: now.memoryBytes,
+  };
 }

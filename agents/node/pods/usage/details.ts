@@ -1,6 +1,6 @@
 /**
- * Measures everything that the pages of a kubelet show beyond CPU and memory in use, when somebody asks: control groups,
- * networks, disks. All who ask within a few seconds get the same answer.
+ * Collects the statistics for `stats/summary` and `metrics/cadvisor` on demand: cgroups, networks,
+ * disks. Results are cached for a few seconds.
  */
 
 import { readdir, stat, statfs } from 'node:fs/promises';
@@ -18,8 +18,15 @@ import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
 import type { ContainerInspection, ContainerRuntime } from '../ports.ts';
 import { type GroupFiles, groupFiles, readGroup } from './cgroup.ts';
 import { DiskUsage } from './disk-usage.ts';
-import { kernelTextOrNone, sharesNetwork } from './kernel-files.ts';
-import { bootTimeMs, interfacesOf, machineMemory, processCount, processOf } from './machine.ts';
+import {
+  bootTimeMs,
+  interfacesOf,
+  kernelTextOrNone,
+  machineMemory,
+  processCount,
+  processOf,
+  sharesNetwork,
+} from './machine.ts';
 
 export type DetailsDeps = {
   readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect' | 'info' | 'images'>;
@@ -36,13 +43,13 @@ export type DetailsOptions = {
   readonly volumesRoot?: string;
 };
 
-/** What is read once of a container's life. */
-type Known = {
+/** Cached for the container's lifetime. */
+type CachedContainer = {
   readonly owner: Owned;
   readonly info: ContainerInspection;
   readonly files: GroupFiles;
 };
-type Running = Known & { readonly container: string };
+type Running = CachedContainer & { readonly container: string };
 type Sizes = ReadonlyMap<string, FilesDetails>;
 type Volume = { readonly name: string; readonly path: string; readonly onDisk: boolean };
 
@@ -55,8 +62,8 @@ export class DetailsCollector {
   readonly #options: DetailsOptions;
   readonly #diskUsage: DiskUsage;
   /** By container id. */
-  #known = new Map<string, Known>();
-  /** By uid of the pod; they are there before its sandbox, and stay as they are. */
+  #known = new Map<string, CachedContainer>();
+  /** By pod uid; volumes are set up before the sandbox and do not change. */
   #volumes = new Map<string, readonly Volume[]>();
   #last: { readonly atMs: number; readonly details: NodeDetails } | undefined;
   #round: Promise<NodeDetails> | undefined;
@@ -67,7 +74,7 @@ export class DetailsCollector {
     this.#diskUsage = deps.diskUsage ?? new DiskUsage(deps.clock);
   }
 
-  /** Figures at most ten seconds old. Rejects with runtime-failed. */
+  /** Statistics at most ten seconds old. Rejects with runtime-failed. */
   details(): Promise<NodeDetails> {
     const now = this.#deps.clock.monotonicMs();
     if (this.#last !== undefined && now - this.#last.atMs < FRESH_MS) {
@@ -94,8 +101,8 @@ export class DetailsCollector {
     }
   }
 
-  /** Everything of ours that runs, sandboxes included. */
-  async #containers(signal: AbortSignal): Promise<readonly Known[]> {
+  /** The node's running containers, including sandboxes. */
+  async #containers(signal: AbortSignal): Promise<readonly CachedContainer[]> {
     const { runtime } = this.#deps;
     const listed = await runtime.list(nodeFilter(this.#options.nodeName), signal);
     const running = listed.filter(({ state }) => state === 'running');
@@ -115,7 +122,9 @@ export class DetailsCollector {
     return all;
   }
 
-  async #pods(known: readonly Known[]): Promise<Pick<NodeDetails, 'pods' | 'persistentVolumes'>> {
+  async #pods(
+    known: readonly CachedContainer[],
+  ): Promise<Pick<NodeDetails, 'pods' | 'persistentVolumes'>> {
     const sandboxes = known.filter(({ owner }) => owner.container === undefined);
     const running = known.flatMap((one): Running[] =>
       one.owner.container === undefined ? [] : [{ ...one, container: one.owner.container }],
@@ -124,7 +133,7 @@ export class DetailsCollector {
     await Promise.all(
       sandboxes.map(async ({ owner: { podUid } }) => {
         const known = this.#volumes.get(podUid);
-        // A pod that is about to go may lose them meanwhile: then they are looked for again, if it is still there.
+        // A terminating pod may lose its volumes meanwhile; the next round retries.
         const found = known ?? (await this.#volumesOf(podUid).catch(() => undefined));
         if (found !== undefined) volumes.set(podUid, found);
       }),
@@ -144,7 +153,8 @@ export class DetailsCollector {
         uid: owner.podUid,
         sandboxId: info.id,
         interfaces: podInterfaces(info.pid),
-        // One pod after the other: what the kernel tells is read at once, and others want their turn.
+        // One pod at a time: kernel files are read synchronously, and must not block the event loop
+        // for long.
         containers: await Promise.all(own.map((one) => containerDetails(one, sizes))),
         volumes: (volumes.get(owner.podUid) ?? []).flatMap(({ name, path, onDisk }) => {
           const size = sizes.get(path);
@@ -232,12 +242,15 @@ async function containerDetails(
   };
 }
 
-/** A pod on the node's own network has none for itself. */
+/** A hostNetwork pod has no interfaces of its own. */
 function podInterfaces(pid: number): PodDetails['interfaces'] {
   return sharesNetwork(pid) ? [] : interfacesOf(kernelTextOrNone(`/proc/${pid}/net/dev`));
 }
 
-/** A pod without volumes has no directory for them. Any other failure must not be remembered as an answer. */
+/**
+ * A pod without volumes has no directory for them. Other errors must not be cached as an empty
+ * list.
+ */
 function noneIfAbsent(error: NodeJS.ErrnoException): string[] {
   if (error.code !== 'ENOENT') throw error;
   return [];

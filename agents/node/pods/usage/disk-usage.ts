@@ -1,6 +1,6 @@
 /**
- * What directories take on disk. Counting files costs, so it happens in a program of its own at the lowest priority, for all
- * directories at once, only when somebody asks, and the less often the longer it takes.
+ * Measures the disk usage of directories on demand, with du(1) at the lowest priority, for all
+ * directories at once. The longer it takes, the less often it runs.
  */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
@@ -12,12 +12,12 @@ export type CountFiles = (
   directories: readonly string[],
 ) => Promise<ReadonlyMap<string, FilesDetails>>;
 
-/** How old a figure may become. */
+/** How long a result is cached. */
 const FRESH_MS = 60_000;
 /** Counting takes at most this share of the time. */
 const BUSY_SHARE = 0.05;
-/** Whoever asks waits this long for figures that are new; then those there are must do. */
-const PATIENCE_MS = 1_500;
+/** Callers wait this long for a new result, then get the cached one. */
+const WAIT_MS = 1_500;
 const COUNT_DEADLINE_MS = 60_000;
 
 export class DiskUsage {
@@ -33,7 +33,7 @@ export class DiskUsage {
     this.#count = count;
   }
 
-  /** The figures there are; those of a directory that was never counted are missing. Never rejects. */
+  /** The latest results; directories not measured yet are omitted. Never rejects. */
   async of(directories: readonly string[]): Promise<ReadonlyMap<string, FilesDetails>> {
     const now = this.#clock.monotonicMs();
     const unknown = directories.some((directory) => !this.#asked.has(directory));
@@ -44,7 +44,7 @@ export class DiskUsage {
     }
     if (this.#round === undefined) return this.#known;
     const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = this.#clock.after(PATIENCE_MS, resolve);
+    const timer = this.#clock.after(WAIT_MS, resolve);
     await Promise.race([this.#round, late]);
     timer.cancel();
     return this.#known;
@@ -77,7 +77,7 @@ async function du(
   directories: readonly string[],
 ): Promise<Map<string, number>> {
   const args = ['-s', '-x', '--null', ...flags, '--', ...directories];
-  // It complains of what vanished while it counted, and fails; the rest of what it says is good.
+  // du fails if files vanish meanwhile; its output is still valid.
   const script = ['-c', 'nice -n 19 du "$@" 2>/dev/null || true', 'du', ...args];
   const limits = { deadlineMs: COUNT_DEADLINE_MS, ownGroup: true };
   const output = await runCommand('sh', script, limits);

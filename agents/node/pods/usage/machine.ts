@@ -1,5 +1,6 @@
-/** What the kernel says of the machine, its processes and its network. Pure. */
+/** Reads kernel files, and parses the machine's memory, process and network statistics. */
 
+import { readFileSync, readlinkSync } from 'node:fs';
 import type { InterfaceDetails, NodeDetails, Traffic } from '../../../../src/lib/node-details.ts';
 import { fieldsOf } from './cgroup.ts';
 import { TICK_NANOSECONDS } from './parse.ts';
@@ -35,7 +36,7 @@ export function machineMemory(meminfo: string, vmstat: string): NodeDetails['mem
   };
 }
 
-/** A process as /proc/<pid>/stat tells of it. */
+/** Parses /proc/<pid>/stat. */
 export function processOf(
   text: string,
   bootedAtMs: number,
@@ -62,4 +63,30 @@ export function bootTimeMs(stat: string): number {
 /** How many processes and threads there are, from /proc/loadavg. */
 export function processCount(loadavg: string): number {
   return Number(/^\S+ \S+ \S+ \d+\/(\d+) /.exec(loadavg)?.[1] ?? 0);
+}
+
+/**
+ * Reads a file of /proc or /sys; throws if it does not exist. Synchronous: that takes about 20
+ * microseconds, and ten times as long through the thread pool.
+ */
+export function kernelText(path: string): string {
+  return readFileSync(path, 'utf8');
+}
+
+/** The text, empty if there is none. */
+export function kernelTextOrNone(path: string): string {
+  try {
+    return kernelText(path);
+  } catch {
+    return '';
+  }
+}
+
+/** True if the process is in our network namespace; false if it has exited. */
+export function sharesNetwork(pid: number): boolean {
+  try {
+    return readlinkSync(`/proc/${pid}/ns/net`) === readlinkSync('/proc/self/ns/net');
+  } catch {
+    return false;
+  }
 }

@@ -1,25 +1,25 @@
-/** The kernel's texts about control groups and the machine. Pure. */
+/** Parses the CPU and memory usage of cgroups and the machine. Pure. */
 
-/** Where the figures of a control group are. */
+/** The paths of a cgroup's usage files. */
 export type CgroupFiles = {
   readonly cpu: string;
   readonly memory: string;
   readonly memoryStat: string;
 };
 
-/** A reading: CPU time since the beginning, and memory now. */
+/** Cumulative CPU time and current memory. */
 export type Reading = { readonly cpuNanoseconds: number; readonly memoryBytes: number };
 
 /** The texts of the files of a control group, or of /proc/stat and /proc/meminfo. */
 export type CgroupTexts = { readonly [K in keyof CgroupFiles]: string };
 
 export const ROOT = '/sys/fs/cgroup';
-/** What /proc/stat counts in: USER_HZ is 100 on every architecture that Node runs on. */
+/** The unit of /proc/stat: USER_HZ is 100 on every architecture that Node.js runs on. */
 export const TICK_NANOSECONDS = 10_000_000;
 
 /**
- * The groups of a container by controller, from its process's /proc/<pid>/cgroup; that of version 2 has no name. An init system
- * inside may have moved its process further down: the group that bears the container's id is meant.
+ * A container's cgroups by controller ('' for v2), from /proc/<pid>/cgroup. An init system inside
+ * may have moved the process to a child cgroup: paths are cut at the container's id.
  */
 export function cgroupPaths(text: string, containerId: string): ReadonlyMap<string, string> {
   const paths = new Map<string, string>();
@@ -33,7 +33,7 @@ export function cgroupPaths(text: string, containerId: string): ReadonlyMap<stri
   return paths;
 }
 
-/** The files that show what a container uses. Undefined if the text names none. */
+/** A container's usage files; undefined if the text lists no cgroup. */
 export function cgroupFiles(text: string, containerId: string): CgroupFiles | undefined {
   const paths = cgroupPaths(text, containerId);
   const memory = paths.get('memory');
@@ -54,7 +54,7 @@ export function cgroupFiles(text: string, containerId: string): CgroupFiles | un
   };
 }
 
-/** What the files of a group say, of either version. */
+/** Parses the usage files of cgroup v1 or v2. */
 export function parseCgroup({ cpu, memory, memoryStat }: CgroupTexts): Reading {
   const microseconds = /^usage_usec (\d+)$/m.exec(cpu)?.[1];
   const inactive =
@@ -65,10 +65,10 @@ export function parseCgroup({ cpu, memory, memoryStat }: CgroupTexts): Reading {
   };
 }
 
-/** What the whole machine uses: /proc/stat and /proc/meminfo. */
+/** The machine's usage, from /proc/stat and /proc/meminfo. */
 export function parseMachine(stat: string, meminfo: string): Reading {
   const ticks = (/^cpu +(.*)$/m.exec(stat)?.[1] ?? '').split(' ').map(Number);
-  // Idle time and waiting for disks are no work; time of guests is in that of user already.
+  // idle and iowait do not count; guest time is included in user.
   const [user = 0, nice = 0, system = 0, _idle, _wait, irq = 0, softIrq = 0] = ticks;
   const kibibytes = (name: string) =>
     Number(new RegExp(`^${name}: +(\\d+) kB$`, 'm').exec(meminfo)?.[1] ?? 0);

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Test } from 'tap';
-import { localVolumes } from '../../../../agents/node/volumes/agent.ts';
+import { localVolumes } from '../../../../agents/node/volumes/local-provisioner.ts';
 import type { AnyRef } from '../../../../src/actors/types.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeNodes, node, type TestCluster } from '../support.ts';

@@ -154,7 +154,7 @@ t.test('cni: a plugin that hangs is killed at its deadline, helpers included', a
 t.test('cni: a plugin that prints without end is ended', async (t) => {
   const { directory } = await plugins(t, { yes: 'yes' });
   await t.rejects(createCniRunner([directory]).add(configOf('yes'), CONTAINER), {
-    message: /prints without end/,
+    message: /output is too long/,
   });
 });
 

@@ -4,9 +4,10 @@
  */
 
 import { createInterface } from 'node:readline';
+import { startAttachmentRepair } from '../../../../agents/node/network/attachment-repair.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
-import { followLinkLosses } from '../../../../agents/node/network/link-losses.ts';
+import { monitorLinks } from '../../../../agents/node/network/link-monitor.ts';
 import {
   applyNetwork,
   enableForwarding,
@@ -17,10 +18,8 @@ import type { NodeNetwork, PodNetworkMode } from '../../../../agents/node/networ
 import { planNetwork } from '../../../../agents/node/network/plan.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
-import { startUpkeep } from '../../../../agents/node/network/upkeep.ts';
-import { kernelFlowTable } from '../../../../agents/node/proxy/flow-table.ts';
-import { openNftables } from '../../../../agents/node/proxy/libnftables.ts';
-import { routeLocalhost } from '../../../../agents/node/proxy/localhost.ts';
+import { kernelConntrack } from '../../../../agents/node/proxy/conntrack.ts';
+import { openNftables, routeLocalhost } from '../../../../agents/node/proxy/libnftables.ts';
 import { createProxy, type ServiceProxy } from '../../../../agents/node/proxy/proxy.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/ruleset.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
@@ -114,7 +113,7 @@ async function perform(action: HostAction): Promise<unknown> {
         clock: systemClock,
         log: silentLogger,
       };
-      const { repairLinks } = startUpkeep(deps, builtInReservations(stateDir));
+      const { repairLinks } = startAttachmentRepair(deps, builtInReservations(stateDir));
       const options = {
         nodeName: 'a',
         nodeAddress: '',
@@ -124,7 +123,7 @@ async function perform(action: HostAction): Promise<unknown> {
       } as const;
       const agent = createNetworkAgent({ ...deps, client: informers.client }, options);
       await agent.start();
-      followLinkLosses(deps, (lines) => {
+      monitorLinks(deps, (lines) => {
         agent.linksLost(lines);
         repairLinks();
       });
@@ -138,7 +137,7 @@ async function perform(action: HostAction): Promise<unknown> {
         {
           client: informers.client,
           nftables: openNftables(),
-          flows: kernelFlowTable(silentLogger, systemClock),
+          flows: kernelConntrack(silentLogger, systemClock),
           routeLocalhost: () => routeLocalhost(true),
           cluster: () => cluster,
           outOfReach: () => outOfReach,

@@ -1,7 +1,7 @@
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { AddressBook } from '../../../../agents/node/network/address-book.ts';
 import type { CniConfig } from '../../../../agents/node/network/cni.ts';
+import { LastAddresses } from '../../../../agents/node/network/last-addresses.ts';
 import {
   createPodNetwork,
   type NetworkTarget,
@@ -233,17 +233,17 @@ t.test('pod-network: a former address that is taken is no reason to fail', async
   t.strictSame([...held.keys()], ['c1', 'c2']);
 });
 
-t.test('address-book: the latest pods are remembered, the oldest forgotten', async (t) => {
+t.test('last-addresses: the latest pods are remembered, the oldest forgotten', async (t) => {
   const path = `${t.testdir()}/state/addresses.json`;
-  const book = new AddressBook(path);
+  const book = new LastAddresses(path);
   t.equal(await book.of('u0'), undefined);
   await Promise.all(
     Array.from({ length: 300 }, (_, pod) => book.remember(`u${pod}`, `10.0.${pod % 250}.1`)),
   );
-  const again = new AddressBook(path);
+  const again = new LastAddresses(path);
   t.equal(await again.of('u299'), '10.0.49.1');
   t.equal(await again.of('u43'), undefined);
   t.equal(await again.of('u44'), '10.0.44.1');
   await writeFile(path, '{"u1": 7, ');
-  t.equal(await new AddressBook(path).of('u1'), undefined, 'a damaged book is an empty one');
+  t.equal(await new LastAddresses(path).of('u1'), undefined, 'a damaged book is an empty one');
 });

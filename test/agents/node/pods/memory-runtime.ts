@@ -17,8 +17,6 @@ import type {
   RuntimeContainerState,
   RuntimeInfo,
 } from '../../../../agents/node/pods/ports.ts';
-import { MemoryProcess } from '../../../../agents/node/pods/runtime/memory-program.ts';
-import { MemorySession } from '../../../../agents/node/pods/runtime/memory-session.ts';
 import { abortError } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type {
@@ -27,6 +25,8 @@ import type {
   LogOptions,
 } from '../../../../src/lib/container-streams.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { MemoryProcess } from './memory-program.ts';
+import { MemorySession } from './memory-session.ts';
 
 type Operation = 'resize' | 'create' | 'start' | 'stop' | 'inspect' | 'remove' | 'list' | 'exec';
 

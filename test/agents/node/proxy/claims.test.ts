@@ -21,10 +21,10 @@ t.test('claims: the older object has the port, in whatever order they are heard 
   ]) {
     const claims = new Claims();
     for (const one of order) claims.set(one, new Set([KEY]));
-    t.equal(claims.rival(pod.id, KEY), undefined);
-    t.equal(claims.rival(service.id, KEY)?.id, pod.id);
+    t.equal(claims.holder(pod.id, KEY), undefined);
+    t.equal(claims.holder(service.id, KEY)?.id, pod.id);
     // The Service has lost already: it is in nobody's way.
-    t.equal(claims.rival(unknown.id, KEY), undefined, 'pods are kept apart by the scheduler');
+    t.equal(claims.holder(unknown.id, KEY), undefined, 'pods are kept apart by the scheduler');
   }
 });
 
@@ -33,10 +33,10 @@ t.test('claims: of one age, the Service has it; within a namespace nobody loses'
   const service = claimant('Service', 'a', 1);
   const [own, other] = [claimant('Pod', 'a', 1), claimant('Pod', 'b', 1)];
   for (const one of [own, other, service]) claims.set(one, new Set([KEY]));
-  t.equal(claims.rival(service.id, KEY), undefined);
-  t.equal(claims.rival(own.id, KEY), undefined);
-  t.equal(claims.rival(other.id, KEY)?.id, service.id);
-  t.equal(claims.rival(other.id, 'tcp . 1'), undefined, 'a key that nobody wants');
+  t.equal(claims.holder(service.id, KEY), undefined);
+  t.equal(claims.holder(own.id, KEY), undefined);
+  t.equal(claims.holder(other.id, KEY)?.id, service.id);
+  t.equal(claims.holder(other.id, 'tcp . 1'), undefined, 'a key that nobody wants');
 });
 
 t.test('claims: whoever may win or lose by a change is named', async (t) => {
@@ -46,6 +46,6 @@ t.test('claims: whoever may win or lose by a change is named', async (t) => {
   t.strictSame(claims.set(second, new Set([KEY, 'udp . 5'])), [first]);
   t.strictSame(claims.set(second, new Set(['udp . 5', KEY])), [], 'nothing changed');
   t.strictSame(claims.set(first, new Set()), [second]);
-  t.equal(claims.rival(second.id, KEY), undefined);
+  t.equal(claims.holder(second.id, KEY), undefined);
   t.strictSame(claims.set(first, new Set()), []);
 });

@@ -4,7 +4,7 @@ import {
   claimsOfHostPorts,
   claimsOfService,
   limitHostPorts,
-  withoutForeignAddresses,
+  withoutReservedAddresses,
   withoutTakenAddresses,
 } from '../../../../agents/node/proxy/exposure.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/ruleset.ts';
@@ -43,14 +43,14 @@ t.test(
     ];
     for (const [ip, port, text] of table) {
       const model = { ...MODEL, port, externalIps: ['203.0.113.1', ip] };
-      const { allowed, findings } = withoutForeignAddresses([model], CLUSTER);
+      const { allowed, findings } = withoutReservedAddresses([model], CLUSTER);
       const left = text === undefined ? ['203.0.113.1', ip] : ['203.0.113.1'];
       t.strictSame(allowed, [{ ...model, externalIps: left }], `${ip}:${port}`);
       t.equal(findings.length, text === undefined ? 0 : 1);
       if (text) t.match(findings[0], { reason: 'AddressIgnored', text, everywhere: true });
     }
     const repeated = { ...MODEL, externalIps: ['10.96.0.10'] };
-    const { allowed, findings } = withoutForeignAddresses([repeated], CLUSTER);
+    const { allowed, findings } = withoutReservedAddresses([repeated], CLUSTER);
     t.strictSame([allowed[0]?.externalIps, findings], [[], []], 'its own address is no offence');
   },
 );

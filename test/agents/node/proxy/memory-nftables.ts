@@ -266,8 +266,8 @@ function keyObject(text: string): unknown {
   return { concat: text.split(' . ').map((part) => (/^\d+$/.test(part) ? Number(part) : part)) };
 }
 
-function refused(said: string): SkeinError {
-  return new SkeinError('network-failed', `nftables refused a transaction: ${said}`, {
+function refused(message: string): SkeinError {
+  return new SkeinError('network-failed', `nftables refused a transaction: ${message}`, {
     retryable: true,
   });
 }

@@ -20,7 +20,7 @@ t.test('proxy: publishes host ports with the permissions of its user', async (t)
   );
   const nftables = new MemoryNftables();
   const proxy = createProxy(
-    { client, nftables, flows: { forgetUdp: async () => 0 }, clock, log: logger },
+    { client, nftables, flows: { deleteStaleUdp: async () => 0 }, clock, log: logger },
     { nodeName: 'n', clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' },
   );
   t.teardown(() => {

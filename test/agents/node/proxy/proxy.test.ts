@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
 import { observeTable } from '../../../../agents/node/proxy/observed.ts';
-import type { Flow, FlowEnd, FlowTable, NftListing } from '../../../../agents/node/proxy/ports.ts';
+import type { Conntrack, Flow, FlowEnd, NftListing } from '../../../../agents/node/proxy/ports.ts';
 import { createProxy, type ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';
 import type { ClusterAddresses } from '../../../../src/lib/cluster-addresses.ts';
@@ -61,15 +61,15 @@ class FaultyNftables extends MemoryNftables {
 }
 
 /** Connection tracking: one sender with one flow to each destination. */
-class FlowsInMemory implements FlowTable {
+class FlowsInMemory implements Conntrack {
   sweeps = 0;
   tracked: readonly Flow[] = [];
 
-  track(to: FlowEnd, answeredBy: FlowEnd): void {
-    this.tracked = [...this.tracked, { from: { ip: '10.0.0.9', port: 5000 }, to, answeredBy }];
+  track(to: FlowEnd, replyFrom: FlowEnd): void {
+    this.tracked = [...this.tracked, { from: { ip: '10.0.0.9', port: 5000 }, to, replyFrom }];
   }
 
-  async forgetUdp(isStale: (flow: Flow) => boolean): Promise<number> {
+  async deleteStaleUdp(isStale: (flow: Flow) => boolean): Promise<number> {
     this.sweeps++;
     const kept = this.tracked.filter((flow) => !isStale(flow));
     const forgotten = this.tracked.length - kept.length;
@@ -104,7 +104,8 @@ function world(t: Test, options: { synced?: boolean } & Partial<ProxyOptions> = 
       cluster: () => around.cluster,
       outOfReach: () => around.outOfReach,
       findPod: (key) => informers.client.informer('Pod').get(key),
-      tell: (kind, { metadata }, { reason }) => told.push(`${kind} ${metadata.name} ${reason}`),
+      recordEvent: (kind, { metadata }, { reason }) =>
+        told.push(`${kind} ${metadata.name} ${reason}`),
     },
     {
       nodeName: 'node1',
@@ -285,7 +286,7 @@ t.test('proxy: stale UDP flows are forgotten once the new rules are in place', a
   const { informers, nftables, flows, proxy, pass } = world(t);
   const to = { ip: '10.96.0.10', port: 80 };
   const [first, second] = ['10.244.1.2', '10.244.1.3'].map((ip) => ({ ip, port: 8080 }));
-  const answering = () => flows.tracked.map(({ answeredBy }) => answeredBy.ip);
+  const answering = () => flows.tracked.map(({ replyFrom }) => replyFrom.ip);
   for (const backend of [first, second]) if (backend) flows.track(to, backend);
   informers.put('Service', service('dns', '10.96.0.10', 'UDP'));
   informers.put('EndpointSlice', slice('dns', ['10.244.1.3'], 'UDP'));

@@ -118,9 +118,9 @@ t.test('transaction: differences lead to the same table as building it anew', as
       await rebuilt.run(`${BASE}\n${atOnce(renderCommands(atOnce(ruleset.rebuild())))}`);
       const fresh = new Ruleset();
       atOnce(fresh.change(new Map([...last].sort(([a], [b]) => (a < b ? 1 : -1)))));
-      const anew = new MemoryNftables();
-      await anew.run(`${BASE}\n${atOnce(renderCommands(atOnce(fresh.rebuild())))}`);
-      const [one, two, three] = [kernel, rebuilt, anew].map((nft) => JSON.stringify(nft.dump()));
+      const exists = new MemoryNftables();
+      await exists.run(`${BASE}\n${atOnce(renderCommands(atOnce(fresh.rebuild())))}`);
+      const [one, two, three] = [kernel, rebuilt, exists].map((nft) => JSON.stringify(nft.dump()));
       return one === two && one === three;
     }),
     { numRuns: 400 },

@@ -33,8 +33,8 @@ function end(text: string) {
   return { ip: text.slice(0, at), port: Number(text.slice(at + 1)) };
 }
 
-const stale = (routes: UdpRoutes, to: string, answeredBy: string): boolean =>
-  routes.isStale({ from: end('10.0.0.9:5000'), to: end(to), answeredBy: end(answeredBy) });
+const stale = (routes: UdpRoutes, to: string, replyFrom: string): boolean =>
+  routes.isStale({ from: end('10.0.0.9:5000'), to: end(to), replyFrom: end(replyFrom) });
 
 const WAYS_IN = ['10.96.0.10:53', '203.0.113.7:53', '10.0.0.1:30053', '192.168.7.1:30053'];
 
@@ -96,7 +96,7 @@ t.test(
 t.test('udp-routes: what is not for Services is left alone', async (t) => {
   const routes = new UdpRoutes(OPTIONS);
   routes.addService(port({ protocol: 'tcp' }));
-  for (const [to, answeredBy] of [
+  for (const [to, replyFrom] of [
     ['10.244.1.2:8080', '10.244.1.2:8080'],
     ['10.0.0.1:30053', '10.0.0.1:30053'],
     ['8.8.8.8:53', '8.8.8.8:53'],
@@ -104,7 +104,7 @@ t.test('udp-routes: what is not for Services is left alone', async (t) => {
     ['2001:db8::1:53', '2001:db8::1:53'],
     ['2001:db8::1:53', '2001:db8::2:53'],
   ] as const) {
-    t.notOk(stale(routes, to, answeredBy), `${to} answered by ${answeredBy}`);
+    t.notOk(stale(routes, to, replyFrom), `${to} answered by ${replyFrom}`);
   }
 });
 
@@ -127,9 +127,9 @@ t.test(
     const routes = new UdpRoutes(OPTIONS);
     const guard = { ips: ['203.0.113.7'], sources: ['10.1.0.0/16', '10.0.0.9/32'] };
     routes.addService(port({ guard, externalIps: ['203.0.113.7', '203.0.113.9'] }));
-    const answeredBy = end('10.244.1.2:8080');
+    const replyFrom = end('10.244.1.2:8080');
     const isStale = (from: string, to: string) =>
-      routes.isStale({ from: end(from), to: end(to), answeredBy });
+      routes.isStale({ from: end(from), to: end(to), replyFrom });
     t.notOk(isStale('10.0.0.9:5000', '203.0.113.7:53'));
     t.ok(isStale('10.0.0.8:5000', '203.0.113.7:53'));
     for (const to of ['203.0.113.9:53', '10.0.0.1:30053', '10.96.0.10:53']) {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { NO_CONTROL_GROUPS } from '../../../../../agents/node/pods/cgroups/no-groups.ts';
+import { NO_CONTROL_GROUPS } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { wasOomKilled } from '../../../../../agents/node/pods/containers/exits.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';

@@ -1,12 +1,12 @@
 /** The actor that looks after a node, over a world in memory. */
 
 import t from 'tap';
-import type { Observations } from '../../../../../agents/node/pods/eviction/decide.ts';
 import {
   type EvictionOrder,
   type EvictionPorts,
   evictionBehaviour,
 } from '../../../../../agents/node/pods/eviction/eviction.ts';
+import type { Observations } from '../../../../../agents/node/pods/eviction/pressure.ts';
 import type { PodUse } from '../../../../../agents/node/pods/eviction/rank.ts';
 import { readThresholds } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
@@ -55,7 +55,7 @@ class World {
       onPressure: (pressures) => {
         this.shown = pressures;
       },
-      tell: ({ message }) => this.said.push(message),
+      recordEvent: ({ message }) => this.said.push(message),
     };
   }
 

@@ -2,24 +2,26 @@
 
 import t from 'tap';
 import { LABEL, TYPE_CONTAINER } from '../../../../../agents/node/pods/common/labels.ts';
-import { pressureRefusal } from '../../../../../agents/node/pods/eviction/admission.ts';
 import { deadContainers } from '../../../../../agents/node/pods/eviction/dead-containers.ts';
+import { pressureRefusal } from '../../../../../agents/node/pods/eviction/eviction-manager.ts';
+import {
+  evictionMessage,
+  storageExcess,
+} from '../../../../../agents/node/pods/eviction/messages.ts';
+import { memoryOf, processesOf } from '../../../../../agents/node/pods/eviction/observe.ts';
 import {
   assess,
   isNear,
   isRelieved,
-  NOTHING_SEEN,
+  NO_HISTORY,
   type Observation,
   type Observations,
-} from '../../../../../agents/node/pods/eviction/decide.ts';
-import { evictionMessage } from '../../../../../agents/node/pods/eviction/messages.ts';
-import { memoryOf, processesOf } from '../../../../../agents/node/pods/eviction/observe.ts';
+} from '../../../../../agents/node/pods/eviction/pressure.ts';
 import {
   type ContainerUse,
   type PodUse,
   rankPods,
 } from '../../../../../agents/node/pods/eviction/rank.ts';
-import { storageExcess } from '../../../../../agents/node/pods/eviction/storage-limits.ts';
 import {
   hardReservation,
   readDuration,
@@ -90,19 +92,19 @@ t.test(
       minimumReclaim: ['memory.available=50Mi'],
     }).slice(0, 1);
     const times = { transitionMs: 60_000 };
-    const well = assess(thresholds, memory(100), NOTHING_SEEN, { ...times, nowMs: 0 });
+    const well = assess(thresholds, memory(100), NO_HISTORY, { ...times, nowMs: 0 });
     t.same([well.pressures, well.due], [[], []]);
-    const short = assess(thresholds, memory(99), well.memory, { ...times, nowMs: 1000 });
+    const short = assess(thresholds, memory(99), well.history, { ...times, nowMs: 1000 });
     t.same([short.pressures, short.due.length], [['MemoryPressure'], 1]);
-    const better = assess(thresholds, memory(149), short.memory, { ...times, nowMs: 2000 });
+    const better = assess(thresholds, memory(149), short.history, { ...times, nowMs: 2000 });
     t.equal(better.due.length, 1, 'the minimum reclaim is not free yet');
     t.notOk(isRelieved(thresholds, memory(149)));
-    const free = assess(thresholds, memory(150), better.memory, { ...times, nowMs: 3000 });
+    const free = assess(thresholds, memory(150), better.history, { ...times, nowMs: 3000 });
     t.same([free.pressures, free.due], [['MemoryPressure'], []]);
     t.ok(isRelieved(thresholds, memory(150)));
-    const again = assess(thresholds, memory(149), free.memory, { ...times, nowMs: 4000 });
+    const again = assess(thresholds, memory(149), free.history, { ...times, nowMs: 4000 });
     t.equal(again.due.length, 0, 'it was resolved');
-    const later = assess(thresholds, memory(500), free.memory, { ...times, nowMs: 62_000 });
+    const later = assess(thresholds, memory(500), free.history, { ...times, nowMs: 62_000 });
     t.same(later.pressures, []);
   },
 );
@@ -116,16 +118,16 @@ t.test(
       softGracePeriod: ['memory.available=10s'],
     });
     const times = { transitionMs: 0 };
-    const look = (free: number, before = NOTHING_SEEN, nowMs = 0) =>
+    const look = (free: number, before = NO_HISTORY, nowMs = 0) =>
       assess(thresholds, memory(free), before, { ...times, nowMs });
     const first = look(50);
     t.same([first.pressures, first.due.length], [['MemoryPressure'], 0]);
-    const second = look(50, first.memory, 9_999);
+    const second = look(50, first.history, 9_999);
     t.equal(second.due.length, 0);
-    t.equal(look(50, second.memory, 10_000).due.length, 1);
-    const relieved = look(200, second.memory, 10_000);
+    t.equal(look(50, second.history, 10_000).due.length, 1);
+    const relieved = look(200, second.history, 10_000);
     t.same(relieved.pressures, []);
-    t.equal(look(50, relieved.memory, 11_000).due.length, 0);
+    t.equal(look(50, relieved.history, 11_000).due.length, 0);
   },
 );
 
@@ -147,7 +149,7 @@ t.test('eviction: memory comes before disk, and what cannot be read meets nothin
   });
   const none = { available: 0, capacity: 1000 };
   const all = seen({ 'nodefs.available': none, 'memory.available': none });
-  const found = assess(thresholds, all, NOTHING_SEEN, { nowMs: 0, transitionMs: 0 });
+  const found = assess(thresholds, all, NO_HISTORY, { nowMs: 0, transitionMs: 0 });
   t.same(
     found.due.map(({ signal }) => signal),
     ['memory.available', 'nodefs.available'],

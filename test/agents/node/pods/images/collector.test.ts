@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { EventText } from '../../../../../agents/node/pods/common/events.ts';
+import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
 import {
   bytesToFree,
   COLLECTION_DEFAULTS,
   type CollectionPolicy,
   removalOrder,
-} from '../../../../../agents/node/pods/images/choose.ts';
-import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
+} from '../../../../../agents/node/pods/images/gc-policy.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { MemoryImages } from '../memory-images.ts';
@@ -31,7 +31,8 @@ class Machine {
       ...{ store, clock, log: silentLogger },
       wanted: () => this.wanted,
       removeOldContainers: async () => {},
-      tell: ({ reason, message }: EventText) => void this.events.push(`${reason}: ${message}`),
+      recordEvent: ({ reason, message }: EventText) =>
+        void this.events.push(`${reason}: ${message}`),
       disk: async (signal: AbortSignal) => {
         const images = await store.list(signal);
         const usedBytes = images.reduce((sum, { sizeBytes }) => sum + sizeBytes, this.otherBytes);

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { imageFor } from '../../../../../agents/node/pods/images/image-for.ts';
 import type {
-  EnsureHow,
+  EnsureOptions,
   ImageOutcome,
   Images,
 } from '../../../../../agents/node/pods/images/images.ts';
@@ -14,11 +14,11 @@ const never = new AbortController().signal;
 /** What a container gets and what its pod's events say, when `ensure` answers so. */
 async function told(
   outcome: ImageOutcome,
-  meanwhile: (how: EnsureHow, clock: VirtualClock) => void = () => {},
+  meanwhile: (how: EnsureOptions, clock: VirtualClock) => void = () => {},
 ) {
   const clock = new VirtualClock();
   const events: string[] = [];
-  const ensure = async (_pod: unknown, _wanted: unknown, how: EnsureHow) => {
+  const ensure = async (_pod: unknown, _wanted: unknown, how: EnsureOptions) => {
     meanwhile(how, clock);
     return outcome;
   };

@@ -1,16 +1,16 @@
 import t from 'tap';
 import {
-  type EnsureHow,
+  type EnsureOptions,
   Images,
   type ImagesOptions,
   imageIdOf,
 } from '../../../../../agents/node/pods/images/images.ts';
 import type { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import type {
-  BringOptions,
-  Brought,
-  NodesImages,
-} from '../../../../../agents/node/pods/images/nodes-images.ts';
+  FetchOptions,
+  FetchOutcome,
+  PeerImages,
+} from '../../../../../agents/node/pods/images/peer-images.ts';
 import type {
   ImageInfo,
   PullOutcome,
@@ -34,7 +34,7 @@ class World {
   /** Pulls wait until `wake`. */
   isSlow = false;
   auths: readonly RegistryAuth[] = [];
-  neighbours: (options: BringOptions) => Brought = () => ({ kind: 'nobody' });
+  neighbours: (options: FetchOptions) => FetchOutcome = () => ({ kind: 'none' });
   readonly images: Images;
 
   constructor(options: ImagesOptions = {}) {
@@ -49,10 +49,10 @@ class World {
     };
     const keyring = { keysFor: async () => ({ auths: this.auths, missing: [] }) };
     const nodes = {
-      bring: async (name: string, how: BringOptions) => {
-        const brought = this.neighbours(how);
-        if (brought.kind === 'brought') this.add(name.replace('@sha256:', ':sha256-'));
-        return brought;
+      fetch: async (name: string, how: FetchOptions) => {
+        const fetched = this.neighbours(how);
+        if (fetched.kind === 'fetched') this.add(name.replace('@sha256:', ':sha256-'));
+        return fetched;
       },
     };
     this.images = new Images(
@@ -60,7 +60,7 @@ class World {
         runtime,
         clock: this.clock,
         keyring: keyring as unknown as Keyring,
-        nodes: nodes as unknown as NodesImages,
+        nodes: nodes as unknown as PeerImages,
       },
       options,
     );
@@ -70,7 +70,7 @@ class World {
     this.here.set(name, { id: `sha256:${HEX}`, sizeBytes: 5, user: '', digests: [] });
   }
 
-  ensure(image: string, policy?: string, more: Partial<EnsureHow> = {}) {
+  ensure(image: string, policy?: string, more: Partial<EnsureOptions> = {}) {
     const how = {
       onPull: () => {},
       onProgress: () => {},
@@ -83,7 +83,7 @@ class World {
 }
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
-const from = (node: string): Brought => ({ kind: 'brought', id: 'x', from: node });
+const from = (node: string): FetchOutcome => ({ kind: 'fetched', id: 'x', from: node });
 
 t.test(
   'images: what is done follows from policy, presence and what the registry says',
@@ -137,10 +137,10 @@ t.test(
   'images: other nodes come first for what was made by hand, else when no registry answers',
   async (t) => {
     const world = new World();
-    world.neighbours = ({ which }) => (which === 'handmade' ? from('node-b') : { kind: 'nobody' });
+    world.neighbours = ({ which }) => (which === 'sideloaded' ? from('node-b') : { kind: 'none' });
     t.match(await world.ensure('own:1'), { kind: 'pulled', from: 'node-b' });
     t.same(world.asked, []);
-    world.neighbours = ({ which }) => (which === 'any' ? from('node-c') : { kind: 'nobody' });
+    world.neighbours = ({ which }) => (which === 'any' ? from('node-c') : { kind: 'none' });
     t.match(await world.ensure('app:1'), { kind: 'pulled', from: undefined });
     world.registry = REFUSED;
     t.match(await world.ensure('secret:1'), { kind: 'failed' }, 'a no of the registry is obeyed');

@@ -2,7 +2,7 @@
 
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { type EnsureHow, Images } from '../../../../../agents/node/pods/images/images.ts';
+import { type EnsureOptions, Images } from '../../../../../agents/node/pods/images/images.ts';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
@@ -56,7 +56,7 @@ function node(secrets: Record<string, Record<string, string>> = {}) {
   const keyring = new Keyring({ objects, log }, { configPath });
   const one = new Images({ runtime, keyring, clock: systemClock });
   const missing: string[] = [];
-  const how: EnsureHow = {
+  const how: EnsureOptions = {
     onPull: () => {},
     onProgress: () => {},
     onMissingSecrets: (names) => void missing.push(...names),

@@ -1,13 +1,20 @@
-/** Makes and deletes the volumes of this node: the provisioner `skein.io/local`, on every node for its own disk. */
+/**
+ * The provisioner `skein.io/local`: each node provisions and deletes PersistentVolumes on its own
+ * disk.
+ */
 
+import { chmod, mkdir, rmdir } from 'node:fs/promises';
 import type { ActorContext, Behaviour } from '../../../src/actors/types.ts';
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import { createEventRecorder, type EventRecorder } from '../../../src/client/events.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { runCommand } from '../../../src/lib/command.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { invariant } from '../../../src/lib/invariant.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
+import { pointsWithin, readMounts } from '../../../src/lib/mounts.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import {
   LOCAL_PROVISIONER,
@@ -19,8 +26,13 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
 } from '../../../src/resources/generated/kinds.ts';
-import { decideEnd, isWanted, volumeFor, volumeNameOf } from './decide.ts';
-import { VolumeDirectories } from './directories.ts';
+import {
+  decideReclaim,
+  isOwnName,
+  needsProvisioning,
+  volumeFor,
+  volumeNameOf,
+} from './provisioning.ts';
 
 export type LocalVolumesDeps = {
   readonly client: Client;
@@ -31,11 +43,17 @@ export type LocalVolumesDeps = {
 
 export type LocalVolumesOptions = {
   readonly nodeName: string;
-  /** The directory below which the volumes' data is. */
+  /** The parent directory of the volumes' data. */
   readonly root: string;
 };
 
 type Ended = { readonly kind: 'ended' };
+
+/** Containers may run as any user; the root directory keeps the host's users out. */
+const MODE = 0o777;
+const ROOT_MODE = 0o700;
+/** A removal that takes longer goes on with the next attempt. */
+const REMOVE_DEADLINE_MS = 90_000;
 
 /** The node's provisioner as an actor. */
 export function localVolumes(
@@ -86,7 +104,7 @@ class LocalProvisioner {
         {
           kind: 'PersistentVolumeClaim',
           keys: ({ metadata }) => [`${metadata.namespace}/${metadata.name}`],
-          filter: ({ object }) => isWanted(object, this.#node),
+          filter: ({ object }) => needsProvisioning(object, this.#node),
         },
         {
           kind: 'PersistentVolume',
@@ -107,12 +125,12 @@ class LocalProvisioner {
     const [namespace = '', name = ''] = key.split('/');
     if (namespace === '') {
       const volume = client.informer('PersistentVolume').get({ name });
-      if (volume !== undefined && decideEnd(volume, this.#node) !== 'keep') {
-        await this.#end(name, signal);
+      if (volume !== undefined && decideReclaim(volume, this.#node) !== 'keep') {
+        await this.#reclaim(name, signal);
       }
     } else {
       const claim = client.informer('PersistentVolumeClaim').get({ namespace, name });
-      if (claim !== undefined && isWanted(claim, this.#node)) await this.#provision(claim);
+      if (claim !== undefined && needsProvisioning(claim, this.#node)) await this.#provision(claim);
     }
     return { kind: 'done' };
   }
@@ -126,7 +144,7 @@ class LocalProvisioner {
     const text = `External provisioner is provisioning volume for claim "${namespace}/${name}"`;
     this.#events.event(subject, 'Normal', 'Provisioning', text);
     try {
-      if (!(await this.#make(claim))) return;
+      if (!(await this.#createVolume(claim))) return;
     } catch (error) {
       const className = storageClassOf(claim);
       const why = `failed to provision volume with StorageClass "${className}": ${messageOf(error)}`;
@@ -137,16 +155,19 @@ class LocalProvisioner {
     this.#events.event(subject, 'Normal', 'ProvisioningSucceeded', done);
   }
 
-  /** Makes directory and volume; false if the claim needs none any more, or has one from another node. */
-  async #make(seen: PersistentVolumeClaim): Promise<boolean> {
+  /**
+   * Creates directory and PersistentVolume; false if the claim no longer needs one, or another node
+   * has provisioned it.
+   */
+  async #createVolume(seen: PersistentVolumeClaim): Promise<boolean> {
     const { client } = this.#deps;
-    // A replica that lags shows claims that have gone: nobody would ever use their volumes.
+    // A lagging replica may show a deleted claim, whose volume would never be used.
     const claim = await this.#current('PersistentVolumeClaim', seen.metadata);
     if (claim === undefined || claim.metadata.uid !== seen.metadata.uid) return false;
-    if (!isWanted(claim, this.#node)) return false;
+    if (!needsProvisioning(claim, this.#node)) return false;
     const name = volumeNameOf(claim);
     const storageClass = await client.get('StorageClass', { name: storageClassOf(claim) ?? '' });
-    const path = await this.#directories.make(name);
+    const path = await this.#directories.create(name);
     try {
       const volume = volumeFor(claim, storageClass, { node: this.#node, path });
       await client.create('PersistentVolume', volume);
@@ -160,12 +181,12 @@ class LocalProvisioner {
     return false;
   }
 
-  /** Ends a volume. The API is asked first: what is deleted here comes back from nowhere. */
-  async #end(name: string, signal: AbortSignal): Promise<void> {
+  /** Reclaims a volume. Reads it from the API first, since deleting data is irreversible. */
+  async #reclaim(name: string, signal: AbortSignal): Promise<void> {
     const volume = await this.#current('PersistentVolume', { name });
-    const end = volume === undefined ? 'keep' : decideEnd(volume, this.#node);
-    if (volume === undefined || end === 'keep') return;
-    if (end === 'delete') {
+    const action = volume === undefined ? 'keep' : decideReclaim(volume, this.#node);
+    if (volume === undefined || action === 'keep') return;
+    if (action === 'delete') {
       try {
         await this.#directories.remove(name, signal);
       } catch (error) {
@@ -174,14 +195,14 @@ class LocalProvisioner {
         throw error;
       }
     }
-    await this.#letGo(volume);
+    await this.#deleteVolume(volume);
     this.#deps.log.info(
-      { volume: name, data: end === 'delete' ? 'deleted' : 'kept' },
-      'a volume ended',
+      { volume: name, data: action === 'delete' ? 'deleted' : 'kept' },
+      'reclaimed a PersistentVolume',
     );
   }
 
-  /** The object as the API has it now, or undefined. */
+  /** A linearizable read; undefined if not found. */
   async #current<K extends 'PersistentVolume' | 'PersistentVolumeClaim'>(
     kind: K,
     { namespace, name }: ObjectKey,
@@ -194,8 +215,8 @@ class LocalProvisioner {
     }
   }
 
-  /** Deletes the object and takes out the finalizer that kept it until its data was seen to. */
-  async #letGo({ metadata }: PersistentVolume): Promise<void> {
+  /** Deletes the PersistentVolume and removes the provisioner's finalizer. */
+  async #deleteVolume({ metadata }: PersistentVolume): Promise<void> {
     const { client } = this.#deps;
     const { name, uid = '' } = metadata;
     try {
@@ -211,5 +232,47 @@ class LocalProvisioner {
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
+  }
+}
+
+/** The data directories of volumes, named after them, below one root. */
+class VolumeDirectories {
+  readonly #root: string;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  /** The path of a volume's data. Derived from its name, never from its spec. */
+  pathOf(name: string): string {
+    invariant(isOwnName(name), 'a volume made here is named after the uid of its claim', { name });
+    return `${this.#root}/${name}`;
+  }
+
+  /** Creates the directory. Idempotent. */
+  async create(name: string): Promise<string> {
+    const path = this.pathOf(name);
+    await mkdir(this.#root, { recursive: true, mode: ROOT_MODE });
+    await mkdir(path, { recursive: true });
+    // The mode of mkdir is subject to the umask.
+    await chmod(path, MODE);
+    return path;
+  }
+
+  /** Removes the directory with its data. Rejects while anything is mounted below it. */
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    const path = this.pathOf(name);
+    const [mounted] = pointsWithin(await readMounts(), path);
+    if (mounted !== undefined) throw new Error(`${mounted} is still mounted; unmount it first`);
+    // In a child process: a million small files must not keep this one busy.
+    const args = ['-rf', '--one-file-system', '--', path];
+    await runCommand('rm', args, { deadlineMs: REMOVE_DEADLINE_MS, signal });
+  }
+
+  /** Removes the directory if it is empty. */
+  async discard(name: string): Promise<void> {
+    await rmdir(this.pathOf(name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOTEMPTY' && error.code !== 'ENOENT') throw error;
+    });
   }
 }

@@ -4,29 +4,29 @@ import type { BlobRequest, BlobSource, OpenBlob } from '../../../../src/lib/blob
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { layersOf, readSmall, unpackArchive } from './archive.ts';
 import type { BlobStore } from './blob-store.ts';
-import type { DiskUse } from './choose.ts';
+import type { DiskUse } from './gc-policy.ts';
 import type { ImageStore } from './store.ts';
 
-export type OwnBlobsDeps = {
+export type BlobServerDeps = {
   readonly store: ImageStore;
   readonly blobs: BlobStore;
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
-  /** Ends what is unpacked when this node stops. */
+  /** Aborts unpacking when this node stops. */
   readonly stopping: AbortSignal;
 };
 
-/** Transfers at once; who is one too many asks another node, of which there are ever more. */
+/** Concurrent transfers; further readers are refused and try another node. */
 const READERS_MAX = 8;
 /** Docker writes an image to its own disk once before it hands it out. */
 const COPIES = 2;
 const DISK_RESERVE_SHARE = 0.05;
 
-export class OwnBlobs implements BlobSource {
-  readonly #deps: OwnBlobsDeps;
+export class BlobServer implements BlobSource {
+  readonly #deps: BlobServerDeps;
   readonly #unpacking = new Map<string, Promise<void>>();
   #readers = 0;
 
-  constructor(deps: OwnBlobsDeps) {
+  constructor(deps: BlobServerDeps) {
     this.#deps = deps;
   }
 
@@ -38,7 +38,7 @@ export class OwnBlobs implements BlobSource {
     const { blobs } = this.#deps;
     this.#readers++;
     const release = once(() => this.#readers--);
-    // Also when nobody ever reads what was opened.
+    // Also if the blob is never read.
     signal.addEventListener('abort', release, { once: true });
     try {
       if ((await blobs.sizeOf(digest)) === undefined) await this.#unpack(image);
@@ -53,7 +53,7 @@ export class OwnBlobs implements BlobSource {
     }
   }
 
-  /** Once, however many ask. */
+  /** Concurrent requests share one unpacking. */
   #unpack(image: string): Promise<void> {
     const running = this.#unpacking.get(image);
     if (running !== undefined) return running;
@@ -68,7 +68,7 @@ export class OwnBlobs implements BlobSource {
     if (image?.id !== id) throw new SkeinError('runtime-failed', `image ${id} is not here`);
     const { capacityBytes, availableBytes } = await disk(stopping);
     if (availableBytes - COPIES * image.sizeBytes < capacityBytes * DISK_RESERVE_SHARE) {
-      throw new SkeinError('store-full', `no room on the disk to unpack image ${id}`);
+      throw new SkeinError('store-full', `not enough disk space to unpack image ${id}`);
     }
     await blobs.sweep();
     await unpackArchive(await store.save(id, stopping), blobs);
@@ -77,7 +77,7 @@ export class OwnBlobs implements BlobSource {
       const sizes = await Promise.all(layers.map((layer) => blobs.sizeOf(layer)));
       if (sizes.every((size) => size !== undefined)) return;
     }
-    // Docker's store on containerd compresses layers and counts other digests.
+    // Docker's containerd image store compresses layers, which changes their digests.
     const text = `the runtime keeps image ${id} in a form that other nodes cannot check`;
     throw new SkeinError('runtime-failed', text);
   }

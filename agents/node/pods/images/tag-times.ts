@@ -1,7 +1,6 @@
 /**
- * When names came to mean what they mean. A tag that moved to another image moves on every node in its
- * own time; the time at which it was first given travels with the image, so that an old image that
- * arrives late is not taken for the newer one.
+ * Records when each tag was assigned to its image. That time is transferred with the image, so that
+ * an old image that arrives late is not mistaken for the newer one.
  */
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -12,19 +11,19 @@ type Entry = { readonly id: string; readonly sinceMs: number };
 
 const NAMES_MAX = 2_000;
 
-export class NameTimes {
+export class TagTimes {
   readonly #path: string;
   #names: Map<string, Entry> | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  /** @param path a file of this node; what is not in it, or damaged, is unknown. */
+  /** @param path the state file; if it is missing or corrupt, all times are unknown. */
   constructor(path: string) {
     this.#path = path;
   }
 
   /**
-   * Wall time since when the name means this image; undefined when that is not known. A name that meant
-   * another one when it was last noted was moved by somebody in between: that counts as done now.
+   * The wall time since which the name refers to this image, if known. A name that was retagged
+   * since it was recorded counts as tagged now.
    */
   async since(name: string, id: string, nowMs: number): Promise<number | undefined> {
     const entry = (await this.#load()).get(canonicalName(name));

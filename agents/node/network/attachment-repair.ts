@@ -1,6 +1,6 @@
 /**
- * Looks after what CNI plugins set up, as they themselves never do again after ADD: the host's links and routes to its pods, which other managers of the
- * machine's network take away, and the reservations of their addresses, which power cuts spoil. It is woken by changes and does not poll.
+ * Repairs CNI attachments after ADD: host links and routes, which network managers remove, and IP
+ * reservations, which power failures corrupt. Driven by events, not by polling.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
@@ -17,29 +17,29 @@ import { repairReservations, reservationsOf } from './reservations.ts';
 /** The links and routes of this machine. */
 export interface HostLinks {
   read(): Promise<HostState>;
-  /** Runs lines of `ip -batch`, each whether or not those before it worked. */
+  /** Runs lines of `ip -batch`, continuing after errors. */
   change(lines: readonly string[]): Promise<void>;
 }
 
-export type UpkeepDeps = {
-  /** What is attached now, by container; without addresses where it is not yet, or not for long. */
+export type AttachmentRepairDeps = {
+  /** Attachments by container id; without IPs during ADD and DEL. */
   readonly attached: () => Promise<ReadonlyMap<string, Attachment>>;
-  /** The configuration in force; rejects while there is none. */
+  /** The current configuration; rejects while there is none. */
   readonly config: () => Promise<CniConfig>;
   readonly links: HostLinks;
   readonly clock: Clock;
   readonly log: Logger;
 };
 
-/** Reservations that change within this time are looked at together. */
-const GATHER_MS = 250;
+/** Changes of reservations within this time are handled together. */
+const BATCH_MS = 250;
 
 /**
- * Looks now, and whenever `repairLinks` is called or the reservations of `directory` (the built-in configuration's) change. Returns how to have links
- * looked at, and how to end all that.
+ * Repairs now, on each call of `repairLinks`, and when the reservations in `directory` (the
+ * built-in configuration's) change.
  */
-export function startUpkeep(
-  deps: UpkeepDeps,
+export function startAttachmentRepair(
+  deps: AttachmentRepairDeps,
   directory: string,
 ): { readonly repairLinks: () => void; readonly stop: () => void } {
   const { clock } = deps;
@@ -50,14 +50,14 @@ export function startUpkeep(
   let watcher: FSWatcher | undefined;
   let stopped = false;
   const onChange = (_: unknown, name: string | null): void => {
-    if (name !== null && isIP(name) === 0) return; // The plugin's notes, and its lock, which we take ourselves.
-    timer ??= clock.after(GATHER_MS, () => {
+    if (name !== null && isIP(name) === 0) return; // The plugin's other files, and its lock.
+    timer ??= clock.after(BATCH_MS, () => {
       timer = undefined;
       reservations();
     });
   };
   const begin = async (): Promise<void> => {
-    // Made beforehand, as there is nothing to watch otherwise.
+    // The directory must exist to be watched.
     await mkdir(directory, { recursive: true });
     if (stopped) return;
     watcher = watch(directory, { persistent: false }, onChange);
@@ -79,7 +79,7 @@ export function startUpkeep(
   };
 }
 
-/** Runs `work` one at a time, and once more for all who ask meanwhile. What it rejects with is logged. */
+/** Serializes `work`; calls during a run cause one more run. Logs its errors. */
 function coalesced(work: () => Promise<void>, log: Logger): () => void {
   let running = false;
   let again = false;
@@ -88,7 +88,7 @@ function coalesced(work: () => Promise<void>, log: Logger): () => void {
     while (again) {
       again = false;
       await work().catch((error: unknown) => {
-        log.warn({ error: messageOf(error) }, 'the network of pods could not be looked after');
+        log.warn({ error: messageOf(error) }, 'repairing CNI attachments failed');
       });
     }
     running = false;
@@ -100,14 +100,15 @@ function coalesced(work: () => Promise<void>, log: Logger): () => void {
 }
 
 /**
- * Puts back what the host lost of its side. `seen` remembers the links of containers by their routes. Rejects when links cannot be read, or some
- * lines did not work.
+ * Restores the host side of all attachments. `seen` caches each container's link, as found by its
+ * route. Rejects if reading or a change fails.
  */
 async function repairLinks(
-  { attached, links, log }: UpkeepDeps,
+  { attached, links, log }: AttachmentRepairDeps,
   seen: Map<string, string>,
 ): Promise<void> {
-  // In this order: a pod that ended since has no link any more, and nothing is put back.
+  // Attachments before links: a pod that is deleted in between has no link, and nothing is
+  // restored.
   const attachments = await attached();
   for (const id of seen.keys()) if (!attachments.has(id)) seen.delete(id);
   if (attachments.size === 0) return;
@@ -119,13 +120,13 @@ async function repairLinks(
   });
   const lines = repairLines(wanted, state);
   if (lines.length === 0) return;
-  log.warn({ lines }, 'somebody took links or routes of pods: they are put back');
+  log.warn({ lines }, 'restoring removed links or routes of pods');
   await links.change(lines);
 }
 
-/** Those of the built-in configuration, of the present one, and of all that something is attached by. */
+/** Covers the built-in configuration, the current one, and those of all attachments. */
 async function repairAllReservations(
-  { attached, config, log }: UpkeepDeps,
+  { attached, config, log }: AttachmentRepairDeps,
   directory: string,
 ): Promise<void> {
   const present = await config().catch(() => undefined);
@@ -136,6 +137,6 @@ async function repairAllReservations(
   for (const one of new Set([directory, ...others])) {
     const changes = await repairReservations(one, attached);
     if (changes.remove.length + changes.write.length === 0) continue;
-    log.warn({ directory: one, ...changes }, 'reservations of pod addresses were put right');
+    log.warn({ directory: one, ...changes }, 'repaired host-local IP reservations');
   }
 }

@@ -1,4 +1,4 @@
-/** A command in a container of the in-memory runtime: `cat` gives back its input, the rest as programs do. */
+/** An exec in the in-memory runtime: `cat` echoes stdin, other commands run as a MemoryProcess. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { ExecExit, ExecOutput, ExecSession } from '../../../../src/lib/container-streams.ts';

@@ -1,6 +1,6 @@
 /**
- * The address each pod had last, so that it gets the same one when its sandbox is made anew: after a reboot of a node that is
- * cut off, the Services that this node knows still name the old one. A hint: losing it costs a pod its address and nothing else.
+ * Each pod's last IP, so that a recreated sandbox gets it again: after a partitioned node reboots,
+ * its EndpointSlices still have the old one. Only a hint: without it the pod gets a new IP.
  */
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { dirname } from 'node:path';
 /** Twice the pods of a full node; the oldest are forgotten. */
 const PODS_MAX = 256;
 
-export class AddressBook {
+export class LastAddresses {
   readonly #path: string;
   #addresses: Promise<Map<string, string>> | undefined;
   #writing: Promise<void> = Promise.resolve();

@@ -21,50 +21,56 @@ async function until(t: Test, what: string, holds: () => Promise<boolean>): Prom
   t.ok(await holds(), what);
 }
 
-t.test('upkeep: whatever others take of the host’s side of a pod is put back', async (t) => {
-  const both = await hosts(t);
-  const address = await both.addPod('a', 'pod');
-  await both.serve('pod', 8080);
-  const ip = (line: string) => both.namespaces.ip('a', line);
-  const route = await ip(`route show ${address}`);
-  const [, link = ''] = /dev (\S+)/.exec(route) ?? [];
-  const answers = () =>
-    both.ask('a', address, 8080).then(
-      (said) => said === 'pod',
-      () => false,
-    );
-  t.ok(await answers());
-  await both.act('a', { do: 'upkeep' });
-  const losses = {
-    'its route': `route del ${address}`,
-    'the address that it has for a gateway': `addr flush dev ${link} scope global`,
-    'its link, which takes the route with it': `link set ${link} down`,
-  };
-  for (const [what, line] of Object.entries(losses)) {
-    await ip(line);
-    const isWhole = async () => {
-      const [now, links] = [await ip(`route show ${address}`), await ip(`addr show ${link}`)];
-      return now === route && links.includes('10.244.1.1/32') && (await answers());
+t.test(
+  'attachment-repair: whatever others take of the host’s side of a pod is put back',
+  async (t) => {
+    const both = await hosts(t);
+    const address = await both.addPod('a', 'pod');
+    await both.serve('pod', 8080);
+    const ip = (line: string) => both.namespaces.ip('a', line);
+    const route = await ip(`route show ${address}`);
+    const [, link = ''] = /dev (\S+)/.exec(route) ?? [];
+    const answers = () =>
+      both.ask('a', address, 8080).then(
+        (said) => said === 'pod',
+        () => false,
+      );
+    t.ok(await answers());
+    await both.act('a', { do: 'upkeep' });
+    const losses = {
+      'its route': `route del ${address}`,
+      'the address that it has for a gateway': `addr flush dev ${link} scope global`,
+      'its link, which takes the route with it': `link set ${link} down`,
     };
-    await until(t, `${what} comes back`, isWhole);
-  }
-});
+    for (const [what, line] of Object.entries(losses)) {
+      await ip(line);
+      const isWhole = async () => {
+        const [now, links] = [await ip(`route show ${address}`), await ip(`addr show ${link}`)];
+        return now === route && links.includes('10.244.1.1/32') && (await answers());
+      };
+      await until(t, `${what} comes back`, isWhole);
+    }
+  },
+);
 
-t.test('upkeep: packets of pods are forwarded, whoever reads sysctl.conf again', async (t) => {
-  const both = await hosts(t);
-  await both.act('a', { do: 'upkeep' });
-  const inside = (script: string) =>
-    both.namespaces.run('a', ['sh', '-c', `cd /proc/sys/net/ipv4; ${script}`]);
-  for (const [path, taken, wanted] of [
-    ['ip_forward', '0', '1'],
-    ['conf/all/rp_filter', '1', '0'],
-  ] as const) {
-    await inside(`echo ${taken} > ${path}`);
-    await until(t, path, async () => (await inside(`cat ${path}`)).trim() === wanted);
-  }
-});
+t.test(
+  'attachment-repair: packets of pods are forwarded, whoever reads sysctl.conf again',
+  async (t) => {
+    const both = await hosts(t);
+    await both.act('a', { do: 'upkeep' });
+    const inside = (script: string) =>
+      both.namespaces.run('a', ['sh', '-c', `cd /proc/sys/net/ipv4; ${script}`]);
+    for (const [path, taken, wanted] of [
+      ['ip_forward', '0', '1'],
+      ['conf/all/rp_filter', '1', '0'],
+    ] as const) {
+      await inside(`echo ${taken} > ${path}`);
+      await until(t, path, async () => (await inside(`cat ${path}`)).trim() === wanted);
+    }
+  },
+);
 
-t.test('upkeep: what was lost while no node ran is put back at its start', async (t) => {
+t.test('attachment-repair: what was lost while no node ran is put back at its start', async (t) => {
   const both = await hosts(t);
   const address = await both.addPod('a', 'pod');
   await both.addPod('a', 'older');
@@ -94,7 +100,7 @@ t.test('upkeep: what was lost while no node ran is put back at its start', async
   t.notMatch(await routes(), /10\.244\.1\.3/, 'and none of a pod that ended');
 });
 
-t.test('upkeep: exactly the addresses of what is attached are reserved', async (t) => {
+t.test('attachment-repair: exactly the addresses of what is attached are reserved', async (t) => {
   const both = await hosts(t);
   const first = await both.addPod('a', 'first');
   const second = await both.addPod('a', 'second');

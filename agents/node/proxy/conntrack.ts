@@ -1,4 +1,4 @@
-/** Connection tracking of the kernel, over netlink: thousands of flows are gone through in milliseconds, in slices. */
+/** Lists and deletes conntrack entries over netlink, in time slices. */
 
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -13,14 +13,14 @@ import {
   readAttributes,
 } from '../../../src/lib/netlink.ts';
 import { Slices } from '../../../src/lib/slices.ts';
-import type { Flow, FlowEnd, FlowTable } from './ports.ts';
+import type { Conntrack, Flow, FlowEnd } from './ports.ts';
 
 /** Messages of the subsystem ctnetlink (1): IPCTNL_MSG_CT_GET and IPCTNL_MSG_CT_DELETE. */
 const GET_FLOWS = (1 << 8) | 1;
 const DELETE_FLOW = (1 << 8) | 2;
 const FAMILY_BYTES = 4;
 const IPPROTO_UDP = 17;
-/** Attributes of a flow (CTA_...): the tuples of both directions; and what else tells it from others. */
+/** Attributes of an entry (CTA_...): the tuples of both directions, id and zone. */
 const ORIGINAL = 1;
 const REPLY = 2;
 const ID = 12;
@@ -30,11 +30,11 @@ const ADDRESSES = 1;
 const PROTOCOL = 2;
 
 /** The flow table of this process's network namespace. Failures are logged: stale flows expire by themselves. */
-export function kernelFlowTable(log: Logger, clock: Clock): FlowTable {
+export function kernelConntrack(log: Logger, clock: Clock): Conntrack {
   return {
-    async forgetUdp(isStale) {
+    async deleteStaleUdp(isStale) {
       let socket: NetlinkSocket | undefined;
-      let forgotten = 0;
+      let deleted = 0;
       try {
         socket = new NetlinkSocket(NETLINK_NETFILTER);
         const slices = new Slices(clock);
@@ -47,21 +47,21 @@ export function kernelFlowTable(log: Logger, clock: Clock): FlowTable {
           if (slices.isOver) await slices.rest();
         }
         for (const deletion of stale) {
-          if (forget(socket, deletion)) forgotten++;
+          if (deleteEntry(socket, deletion)) deleted++;
           if (slices.isOver) await slices.rest();
         }
       } catch (error) {
-        log.warn({ error: messageOf(error) }, 'stale UDP flows could not be forgotten');
+        log.warn({ error: messageOf(error) }, 'deleting stale UDP conntrack entries failed');
       } finally {
         socket?.close();
       }
-      return forgotten;
+      return deleted;
     },
   };
 }
 
-/** False when it ended by itself meanwhile. */
-function forget(socket: NetlinkSocket, deletion: Buffer): boolean {
+/** Returns false if the entry has expired meanwhile. */
+function deleteEntry(socket: NetlinkSocket, deletion: Buffer): boolean {
   try {
     for (const _ of socket.ask(DELETE_FLOW, NLM_F_ACK, deletion));
     return true;
@@ -81,10 +81,10 @@ export function readUdpFlow({ payload }: Pick<NetlinkMessage, 'payload'>): Flow 
     } else if (type === REPLY) reply = readTuple(value);
   }
   if (original === undefined || reply === undefined) return undefined;
-  return { from: original.from, to: original.to, answeredBy: reply.from };
+  return { from: original.from, to: original.to, replyFrom: reply.from };
 }
 
-/** What deletes the flow of a message, and no other that has taken its place. Pure. */
+/** The payload that deletes this entry, and not a newer one with the same tuple. Pure. */
 export function deletionOf({ payload }: Pick<NetlinkMessage, 'payload'>): Buffer {
   const parts = [Buffer.from(payload.subarray(0, FAMILY_BYTES))];
   for (const { type, value } of readAttributes(payload.subarray(FAMILY_BYTES))) {

@@ -1,11 +1,11 @@
 /**
- * When a node is short of something, and of what it must win back some. Pure: from the thresholds, what is free, the time,
- * and what was found at the look before.
+ * Derives node pressure conditions and due thresholds from the eviction signals, the time and the
+ * previous state. Pure.
  */
 
 import { levelIn, type Signal, type Threshold } from './thresholds.ts';
 
-/** What is free, of how much: bytes, inodes or processes. */
+/** In bytes, inodes or processes. */
 export type Observation = { readonly available: number; readonly capacity: number };
 export type Observations = ReadonlyMap<Signal, Observation>;
 
@@ -13,11 +13,11 @@ export type Observations = ReadonlyMap<Signal, Observation>;
 const PRESSURES = ['MemoryPressure', 'DiskPressure', 'PIDPressure'] as const;
 export type Pressure = (typeof PRESSURES)[number];
 
-/** What a signal is about, as messages name it. */
+/** The starved resource, as messages name it. */
 export type Starved = 'memory' | 'ephemeral-storage' | 'inodes' | 'pids';
 
-/** What one look leaves for the next. */
-export type Memory = {
+/** The state between two syncs. */
+export type PressureHistory = {
   /** Since when each threshold has been met, by the clock of `assess`. */
   readonly metSinceMs: ReadonlyMap<Threshold, number>;
   /** Thresholds whose grace period is over: they hold until their minimum reclaim is free. */
@@ -26,14 +26,18 @@ export type Memory = {
 };
 
 export type Assessment = {
-  readonly memory: Memory;
-  /** Conditions that the node shows: what was seen within the transition period. */
+  readonly history: PressureHistory;
+  /** Conditions observed within the pressure transition period. */
   readonly pressures: readonly Pressure[];
-  /** Thresholds that call for an eviction now, memory first: without it nothing else can be done. */
+  /** Thresholds that require an eviction now, memory first. */
   readonly due: readonly Threshold[];
 };
 
-export const NOTHING_SEEN: Memory = { metSinceMs: new Map(), due: [], pressureSeenMs: new Map() };
+export const NO_HISTORY: PressureHistory = {
+  metSinceMs: new Map(),
+  due: [],
+  pressureSeenMs: new Map(),
+};
 
 const ABOUT: Readonly<Record<Signal, { readonly pressure: Pressure; readonly starved: Starved }>> =
   {
@@ -45,18 +49,18 @@ const ABOUT: Readonly<Record<Signal, { readonly pressure: Pressure; readonly sta
     'imagefs.inodesFree': { pressure: 'DiskPressure', starved: 'inodes' },
     'pid.available': { pressure: 'PIDPressure', starved: 'pids' },
   };
-/** Memory that is this close to its threshold is looked at more often: it may be gone in a second. */
+/** Memory within this factor of its threshold is checked more often. */
 const NEAR = 2;
 
 export function starvedOf({ signal }: Threshold): Starved {
   return ABOUT[signal].starved;
 }
 
-/** What follows from one look. `nowMs` must not go backwards. */
+/** Evaluates one set of observations. `nowMs` must be monotonic. */
 export function assess(
   thresholds: readonly Threshold[],
   observations: Observations,
-  before: Memory,
+  before: PressureHistory,
   { nowMs, transitionMs }: { readonly nowMs: number; readonly transitionMs: number },
 ): Assessment {
   const met = thresholds.filter(
@@ -71,15 +75,15 @@ export function assess(
     const seenMs = pressureSeenMs.get(one);
     return seenMs !== undefined && (seenMs === nowMs || nowMs - seenMs < transitionMs);
   });
-  return { memory: { metSinceMs, due, pressureSeenMs }, pressures, due: memoryFirst(due) };
+  return { history: { metSinceMs, due, pressureSeenMs }, pressures, due: memoryFirst(due) };
 }
 
-/** True once every threshold is clear, its minimum reclaim included: nobody need be evicted. */
+/** True if no threshold is met, including its minimum reclaim. */
 export function isRelieved(thresholds: readonly Threshold[], observations: Observations): boolean {
   return !thresholds.some((one) => isUnresolved(one, observations));
 }
 
-/** True if memory may run short soon: the next look should not be long in coming. Disks fill more slowly. */
+/** True if memory is close to a threshold. Disks fill more slowly, and do not count. */
 export function isNear(thresholds: readonly Threshold[], observations: Observations): boolean {
   return thresholds.some((one) => {
     const seen = observations.get(one.signal);

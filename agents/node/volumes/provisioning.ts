@@ -1,4 +1,4 @@
-/** Which volumes a node makes and deletes, and what they look like. Pure. */
+/** Decides which volumes a node provisions and reclaims, and builds their objects. Pure. */
 
 import { formatQuantity } from '../../../src/resources/common/quantity.ts';
 import {
@@ -18,8 +18,8 @@ import type {
   StorageClass,
 } from '../../../src/resources/generated/kinds.ts';
 
-/** True if the claim waits for a volume that this node is to make. */
-export function isWanted(claim: PersistentVolumeClaim, node: string): boolean {
+/** True if the claim waits for this node to provision its volume. */
+export function needsProvisioning(claim: PersistentVolumeClaim, node: string): boolean {
   const { annotations = {}, deletionTimestamp } = claim.metadata;
   if (deletionTimestamp !== undefined || isFullyBound(claim) || claim.spec.volumeName) return false;
   return (
@@ -27,19 +27,22 @@ export function isWanted(claim: PersistentVolumeClaim, node: string): boolean {
   );
 }
 
-/** The name of a claim's volume: the same wherever it is made, so that there is never a second one. */
+/** The name of a claim's volume; the same on every node, so that there is never a second one. */
 export function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
   return `pvc-${metadata.uid}`;
 }
 
 const NAME = /^pvc-[0-9a-f-]{1,64}$/;
 
-/** True for names that `volumeNameOf` gives. A volume of another name was not made here, whatever it says. */
+/**
+ * True for names from `volumeNameOf`. Other volumes are not this provisioner's, whatever their
+ * annotations.
+ */
 export function isOwnName(name: string): boolean {
   return NAME.test(name);
 }
 
-/** The volume of a claim: a directory at `path` on the disk of `node`, the claim's from the beginning. */
+/** The PersistentVolume for a directory at `path` on `node`, pre-bound to the claim. */
 export function volumeFor(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass,
@@ -66,16 +69,17 @@ export function volumeFor(
   };
 }
 
-/**
- * What becomes of a volume on this node: `delete` its data and then itself, `let-go` of the object and keep the data, or `keep` both.
- */
-export function decideEnd(volume: PersistentVolume, node: string): 'keep' | 'delete' | 'let-go' {
+/** `delete` deletes data and object, `retain` only the object, `keep` neither. */
+export function decideReclaim(
+  volume: PersistentVolume,
+  node: string,
+): 'keep' | 'delete' | 'retain' {
   if (nodeOfLocalVolume(volume) !== node || !isOwnName(volume.metadata.name)) return 'keep';
   const { phase = 'Pending' } = volume.status ?? {};
   const isDeleted = volume.metadata.deletionTimestamp !== undefined;
   const isReleased = phase === 'Released' || phase === 'Failed';
-  // A volume that is deleted under its claim stays until the claim has gone as well.
+  // A deleted volume stays while it is bound.
   if (phase === 'Bound' || !(isDeleted || isReleased)) return 'keep';
   if (volume.spec.persistentVolumeReclaimPolicy === 'Delete') return 'delete';
-  return isDeleted ? 'let-go' : 'keep';
+  return isDeleted ? 'retain' : 'keep';
 }

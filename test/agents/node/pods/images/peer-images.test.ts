@@ -3,11 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import {
-  type ImageNodes,
-  NodesImages,
-} from '../../../../../agents/node/pods/images/nodes-images.ts';
-import type { Offer } from '../../../../../agents/node/pods/images/offers.ts';
+import type { Offer } from '../../../../../agents/node/pods/images/peer-images.ts';
+import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
 import type { BlobRequest, BlobSource } from '../../../../../src/lib/blobs.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
@@ -21,7 +18,7 @@ const KB = 1024;
 
 type Node = {
   readonly store: MemoryImages;
-  readonly images: NodesImages;
+  readonly images: PeerImages;
   readonly directory: string;
   /** What was read from it. */
   readonly served: BlobRequest[];
@@ -46,7 +43,7 @@ class Cluster {
 
   add(name: string, directory = `${this.#directory}/${name}`): Node {
     const store = this.#nodes.get(name)?.store ?? new MemoryImages();
-    const images = new NodesImages(
+    const images = new PeerImages(
       {
         store,
         nodes: this.#seenFrom(name),
@@ -64,7 +61,7 @@ class Cluster {
     return node;
   }
 
-  #seenFrom(self: string): ImageNodes {
+  #seenFrom(self: string): ImagePeers {
     return {
       ask: async (name, signal) => {
         const offers: Offer[] = [];
@@ -108,11 +105,11 @@ t.test(
     const id = a.store.add('app:1', { contents: [randomBytes(300 * KB), 'top'] });
     const progress: number[] = [];
     const onProgress = ({ doneBytes }: { doneBytes: number }) => void progress.push(doneBytes);
-    t.match(await b.images.bring('app:1', { ...any, onProgress }, never), { from: 'a', id });
+    t.match(await b.images.fetch('app:1', { ...any, onProgress }, never), { from: 'a', id });
     t.match(await b.store.find('app:1', never), { id, tags: ['app:1'] });
     t.ok(progress.length > 2 && (progress.at(-1) ?? 0) >= 300 * KB);
     a.isAway = true;
-    t.match(await c.images.bring('app:1', any, never), { from: 'b', id });
+    t.match(await c.images.fetch('app:1', any, never), { from: 'b', id });
     t.equal(b.store.saves.size, 0, 'what came is passed on as it came');
   },
 );
@@ -122,9 +119,9 @@ t.test('images of nodes: pods that want the same cause one transfer', async (t) 
   const [a, b] = [cluster.add('a'), cluster.add('b')];
   const id = a.store.add('app:1', { contents: ['base', 'top'] });
   const all = await Promise.all(
-    Array.from({ length: 5 }, () => b.images.bring('app:1', any, never)),
+    Array.from({ length: 5 }, () => b.images.fetch('app:1', any, never)),
   );
-  t.ok(all.every(({ kind }) => kind === 'brought'));
+  t.ok(all.every(({ kind }) => kind === 'fetched'));
   t.equal(a.served.length, 3, 'the configuration and two layers');
   t.equal(a.store.saves.get(id), 1);
 });
@@ -137,7 +134,7 @@ t.test(
     const contents = Array.from({ length: 8 }, () => randomBytes(200 * KB));
     for (const { store } of [a, b]) store.add('app:1', { contents });
     c.store.add('base:1', { contents: contents.slice(0, 2) });
-    t.match(await c.images.bring('app:1', any, never), { kind: 'brought' });
+    t.match(await c.images.fetch('app:1', any, never), { kind: 'fetched' });
     const { layers = [] } = (await c.store.find('app:1', never)) ?? {};
     const served = [...a.served, ...b.served].map(({ digest }) => digest);
     t.equal(served.length, 7);
@@ -151,7 +148,7 @@ t.test('images of nodes: a transfer that is cut goes on where it was', async (t)
   const [a, b] = [cluster.add('a'), cluster.add('b')];
   a.store.add('app:1', { contents: [randomBytes(1000 * KB)] });
   a.cutAfterBytes = 400 * KB;
-  t.match(await b.images.bring('app:1', any, never), { kind: 'brought' });
+  t.match(await b.images.fetch('app:1', any, never), { kind: 'fetched' });
   t.same(
     a.served.slice(1).map(({ offset }) => offset),
     [0, 400 * KB, 800 * KB],
@@ -164,7 +161,7 @@ t.test('images of nodes: also after a restart, and from another node', async (t)
   for (const { store } of [a, b]) store.add('app:1', { contents: [Buffer.alloc(1000 * KB, 7)] });
   b.isAway = true;
   a.cutAfterBytes = 600 * KB;
-  const interrupted = c.images.bring('app:1', any, never);
+  const interrupted = c.images.fetch('app:1', any, never);
   await until('the first part is here', 5_000, () => a.served.length === 2);
   a.isAway = true;
   await until('the part is on disk', 5_000, async () => {
@@ -172,8 +169,8 @@ t.test('images of nodes: also after a restart, and from another node', async (t)
   });
   b.isAway = false;
   const again = cluster.add('c', c.directory);
-  t.match(await interrupted, { kind: 'brought' });
-  t.match(await again.images.bring('app:1', any, never), { kind: 'brought' });
+  t.match(await interrupted, { kind: 'fetched' });
+  t.match(await again.images.fetch('app:1', any, never), { kind: 'fetched' });
   const offsets = b.served.map(({ offset }) => offset);
   t.ok(offsets.length === 1 && (offsets[0] ?? 0) > 0, `offsets ${offsets}`);
 });
@@ -184,10 +181,10 @@ t.test('images of nodes: false content is refused, and so is who sent it', async
   const contents = [randomBytes(300 * KB), randomBytes(300 * KB)];
   for (const { store } of [a, b]) store.add('app:1', { contents });
   a.isFalse = true;
-  t.match(await c.images.bring('app:1', any, never), { kind: 'brought', from: 'b' });
+  t.match(await c.images.fetch('app:1', any, never), { kind: 'fetched', from: 'b' });
   const asked = a.served.length;
   a.store.add('other:1');
-  t.match(await c.images.bring('other:1', any, never), { kind: 'nobody' }, 'not asked again');
+  t.match(await c.images.fetch('other:1', any, never), { kind: 'none' }, 'not asked again');
   t.equal(a.served.length, asked);
 });
 
@@ -198,7 +195,7 @@ t.test('images of nodes: a liar that breaks off is found among honest ones', asy
   const content = randomBytes(1000 * KB);
   for (const { store } of [a, b]) store.add('app:2', { contents: [content] });
   Object.assign(a, { isFalse: true, cutAfterBytes: 300 * KB });
-  t.match(await c.images.bring('app:2', any, never), { kind: 'brought' });
+  t.match(await c.images.fetch('app:2', any, never), { kind: 'fetched' });
   t.match(await c.store.find('app:2', never), { tags: ['app:2'] });
 });
 
@@ -213,10 +210,10 @@ t.test(
     const fresh = c.store.add('app:latest', { contents: ['new'] });
     await c.images.loaded(['app:latest'], never);
     c.isAway = true;
-    t.match(await b.images.bring('app', any, never), { id: old });
+    t.match(await b.images.fetch('app', any, never), { id: old });
     c.isAway = false;
-    t.match(await b.images.bring('app', { ...any, localId: old }, never), { id: fresh });
-    t.match(await b.images.bring('app', { ...any, localId: fresh }, never), { kind: 'nobody' });
+    t.match(await b.images.fetch('app', { ...any, localId: old }, never), { id: fresh });
+    t.match(await b.images.fetch('app', { ...any, localId: fresh }, never), { kind: 'none' });
     t.match(await b.store.find('app:latest', never), { id: fresh });
   },
 );
@@ -228,12 +225,12 @@ t.test(
     const [a, b, c] = [cluster.add('a'), cluster.add('b'), cluster.add('c')];
     const digest = `r.example/app@sha256:${'b'.repeat(64)}`;
     const id = a.store.add('r.example/app:1', { digests: [digest] });
-    const handmade = { which: 'handmade' } as const;
-    t.match(await b.images.bring('r.example/app:1', handmade, never), { kind: 'nobody' });
-    t.match(await b.images.bring('r.example/app:1', any, never), { id });
+    const sideloaded = { which: 'sideloaded' } as const;
+    t.match(await b.images.fetch('r.example/app:1', sideloaded, never), { kind: 'none' });
+    t.match(await b.images.fetch('r.example/app:1', any, never), { id });
     a.isAway = true;
-    t.match(await c.images.bring('r.example/app:1', handmade, never), { kind: 'nobody' });
-    t.match(await c.images.bring(digest, any, never), { id, from: 'b' });
+    t.match(await c.images.fetch('r.example/app:1', sideloaded, never), { kind: 'none' });
+    t.match(await c.images.fetch(digest, any, never), { id, from: 'b' });
     t.match(await c.store.list(never), [{ tags: [`r.example/app:sha256-${'b'.repeat(64)}`] }]);
   },
 );
@@ -241,7 +238,7 @@ t.test(
 t.test('images of nodes: without any that has it there is nothing', async (t) => {
   const cluster = new Cluster(t);
   const b = cluster.add('b');
-  t.same(await b.images.bring('app:1', any, never), { kind: 'nobody' });
+  t.same(await b.images.fetch('app:1', any, never), { kind: 'none' });
 });
 
 t.test('images of nodes: what is here stays unless another one is known to be newer', async (t) => {
@@ -249,10 +246,10 @@ t.test('images of nodes: what is here stays unless another one is known to be ne
   const [a, b] = [cluster.add('a'), cluster.add('b')];
   a.store.add('app:latest', { contents: ['one'] });
   const localId = b.store.add('app:latest', { contents: ['two'] });
-  t.match(await b.images.bring('app', { ...any, localId }, never), { kind: 'nobody' });
+  t.match(await b.images.fetch('app', { ...any, localId }, never), { kind: 'none' });
   await a.images.loaded(['app:latest'], never);
-  t.match(await b.images.bring('app', { ...any, localId }, never), { kind: 'brought' });
+  t.match(await b.images.fetch('app', { ...any, localId }, never), { kind: 'fetched' });
   const moved = b.store.add('app:latest', { contents: ['three'] });
-  t.match(await b.images.bring('app', { ...any, localId: moved }, never), { kind: 'nobody' });
-  t.match(await a.images.bring('app', { ...any, localId: 'x' }, never), { id: moved });
+  t.match(await b.images.fetch('app', { ...any, localId: moved }, never), { kind: 'none' });
+  t.match(await a.images.fetch('app', { ...any, localId: 'x' }, never), { id: moved });
 });

@@ -1,6 +1,6 @@
 /**
- * Images of other nodes: finds who has one, brings its content, and gives it to the runtime under the
- * name it has there. And the other way round: tells what this node has.
+ * Images from peers: finds nodes that have an image, fetches its blobs and loads it into the
+ * runtime. Also answers the peers' queries.
  */
 
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
@@ -11,94 +11,116 @@ import type { Logger } from '../../../../src/lib/logger.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type { PullProgress } from '../ports.ts';
 import { packArchive } from './archive.ts';
+import { BlobServer } from './blob-server.ts';
 import { BlobStore } from './blob-store.ts';
-import type { DiskUse } from './choose.ts';
-import { NameTimes } from './name-times.ts';
+import type { DiskUse } from './gc-policy.ts';
 import { digestOfTag, digestTag, taggedName } from './names.ts';
-import { type Choice, choose, type Offer } from './offers.ts';
-import { OwnBlobs } from './own-blobs.ts';
 import type { ImageContent, ImageStore } from './store.ts';
+import { TagTimes } from './tag-times.ts';
 import { Transfer } from './transfer.ts';
 
-/** The other nodes, as far as images go. */
-export interface ImageNodes {
-  /** Asks every node within reach what it has under a name or id. Never rejects for silent ones. */
+export type Offer = {
+  /** Name of the node. */
+  readonly node: string;
+  /** Id of the image. */
+  readonly id: string;
+  readonly sizeBytes: number;
+  /** All names it has there; digests are among them as tags that stand for them. */
+  readonly names: readonly string[];
+  /** Sideloaded: built, or loaded from an archive. The field's name is part of the wire format. */
+  readonly isHandmade: boolean;
+  /** Wall time at which the image got the name that was asked for; 0: unknown. */
+  readonly sinceMs: number;
+};
+
+export type Choice = {
+  readonly id: string;
+  readonly sizeBytes: number;
+  readonly isHandmade: boolean;
+  readonly sinceMs: number;
+  readonly names: readonly string[];
+  readonly nodes: readonly string[];
+};
+
+/** The image service of the other nodes. */
+export interface ImagePeers {
+  /** Queries all reachable nodes for a name or id. Ignores those that do not respond. */
   ask(name: string, signal: AbortSignal): Promise<readonly Offer[]>;
   blobsOf(node: string): BlobSource;
 }
 
-export type NodesImagesDeps = {
-  readonly nodes: ImageNodes;
+export type PeerImagesDeps = {
+  readonly nodes: ImagePeers;
   readonly store: ImageStore;
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Ends everything that is under way when this node stops. */
+  /** Aborts all transfers when this node stops. */
   readonly stopping: AbortSignal;
 };
 
-export type BringOptions = {
-  /** `handmade`: only what never came from a registry. */
-  readonly which: 'handmade' | 'any';
-  /** The image that is here under this name. */
+export type FetchOptions = {
+  /** `sideloaded`: only images that never came from a registry. */
+  readonly which: 'sideloaded' | 'any';
+  /** The id of the local image with this name. */
   readonly localId?: string | undefined;
   readonly onProgress?: (progress: PullProgress) => void;
 };
 
-export type Brought =
-  | { readonly kind: 'brought'; readonly id: string; readonly from: string }
-  /** No other node has it, or nothing newer than what is here. */
-  | { readonly kind: 'nobody' }
+export type FetchOutcome =
+  | { readonly kind: 'fetched'; readonly id: string; readonly from: string }
+  /** No peer has the image, or a newer one. */
+  | { readonly kind: 'none' }
   | { readonly kind: 'failed'; readonly message: string };
 
 const ASK_DEADLINE_MS = 3_000;
-const LOOK_DEADLINE_MS = 10_000;
+const FIND_DEADLINE_MS = 10_000;
 const LOAD_DEADLINE_MS = 30 * 60_000;
 const SWEEP_MS = 5 * 60_000;
-/** A blob that was not asked for in this time is hardly being read; who still reads it is not disturbed. */
+/** A blob not requested for this long is probably unused; open readers survive its deletion. */
 const UNREAD_MS = 60_000;
-/** A node that sent false content is not asked for this long. */
+/** A node that sent corrupt content is skipped for this long. */
 const DISTRUST_MS = 10 * 60_000;
-/** Blobs, what Docker unpacks of them, and the image itself. */
+/** The blobs, Docker's unpacked copy, and the image itself. */
 const COPIES = 3;
 /** Images that are searched for layers in common. */
 const COMPARED_MAX = 100;
 
-export class NodesImages {
-  readonly #deps: NodesImagesDeps;
+export class PeerImages {
+  readonly #deps: PeerImagesDeps;
   readonly #blobs: BlobStore;
-  readonly #times: NameTimes;
+  readonly #times: TagTimes;
   readonly #distrusted = new Map<string, number>();
-  readonly #transfers = new Map<string, Promise<Brought>>();
+  readonly #transfers = new Map<string, Promise<FetchOutcome>>();
   /** The content of this node's images, for others. */
-  readonly own: OwnBlobs;
+  readonly own: BlobServer;
 
-  /** @param directory of this node, for what is on its way. */
-  constructor(deps: NodesImagesDeps, directory: string) {
+  /** @param directory holds blobs in transit, and the times of tags. */
+  constructor(deps: PeerImagesDeps, directory: string) {
     this.#deps = deps;
     this.#blobs = new BlobStore(`${directory}/blobs`, deps.clock);
-    this.#times = new NameTimes(`${directory}/names.json`);
-    this.own = new OwnBlobs({ ...deps, blobs: this.#blobs });
+    this.#times = new TagTimes(`${directory}/names.json`);
+    this.own = new BlobServer({ ...deps, blobs: this.#blobs });
   }
 
-  /** Deletes leftovers now and then until the node stops. Never rejects. */
+  /** Deletes expired blobs periodically until the node stops. Never rejects. */
   async run(): Promise<void> {
     const { clock, stopping, log } = this.#deps;
     while (!stopping.aborted) {
       await this.#blobs.sweep().catch((error: unknown) => {
-        log.warn({ error: messageOf(error) }, 'leftovers of images could not be deleted');
+        log.warn({ error: messageOf(error) }, 'deleting expired image blobs failed');
       });
       await sleep(SWEEP_MS, clock, stopping).catch(() => {});
     }
   }
 
-  /** For pressure on the disk: deletes what is kept for others and not being read, and answers its bytes. */
+  /** For DiskPressure: deletes idle blobs; returns the bytes freed. */
   free(): Promise<number> {
     return this.#blobs.sweep(UNREAD_MS);
   }
 
-  /** What this node has under a name or id; undefined when it has nothing. */
+  /** This node's offer for a name or id, if it has the image. */
   async offer(name: string, signal: AbortSignal): Promise<Omit<Offer, 'node'> | undefined> {
     const image = await this.#find(name, signal);
     if (image === undefined) return undefined;
@@ -110,22 +132,22 @@ export class NodesImages {
     return { id, sizeBytes, names: [...new Set([...tags, ...exact])], isHandmade, sinceMs };
   }
 
-  /** Brings the image that other nodes have under this name. Rejects only when the signal fires. */
-  async bring(name: string, options: BringOptions, signal: AbortSignal): Promise<Brought> {
-    const choice = choose(await this.#offers(name, signal));
+  /** Fetches the image from peers. Rejects only when the signal fires. */
+  async fetch(name: string, options: FetchOptions, signal: AbortSignal): Promise<FetchOutcome> {
+    const choice = chooseOffer(await this.#offers(name, signal));
     const { localId } = options;
-    if (choice === undefined || choice.id === localId) return { kind: 'nobody' };
+    if (choice === undefined || choice.id === localId) return { kind: 'none' };
     const local = localId === undefined ? undefined : await this.offer(name, signal);
-    // Where nobody knows what is newer, what is here stays.
-    if (local !== undefined && choice.sinceMs <= local.sinceMs) return { kind: 'nobody' };
-    if (options.which === 'handmade' && !choice.isHandmade) return { kind: 'nobody' };
+    // The local image stays unless the other is known to be newer.
+    if (local !== undefined && choice.sinceMs <= local.sinceMs) return { kind: 'none' };
+    if (options.which === 'sideloaded' && !choice.isHandmade) return { kind: 'none' };
     const key = `${choice.id} ${name}`;
     const running = this.#transfers.get(key) ?? this.#begin(choice, name, options);
     this.#transfers.set(key, running);
     return running.finally(() => this.#transfers.delete(key));
   }
 
-  /** Notes that images were put on this node now under these names. */
+  /** Records that images were loaded under these names now. */
   async loaded(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const name of names) {
       const image = await this.#find(name, signal);
@@ -135,13 +157,13 @@ export class NodesImages {
     }
   }
 
-  async #begin(choice: Choice, name: string, { onProgress }: BringOptions): Promise<Brought> {
+  async #begin(choice: Choice, name: string, { onProgress }: FetchOptions): Promise<FetchOutcome> {
     const { log } = this.#deps;
     try {
       const from = await this.#transfer(choice, name, onProgress ?? (() => {}));
-      return { kind: 'brought', id: choice.id, from: from.join(', ') };
+      return { kind: 'fetched', id: choice.id, from: from.join(', ') };
     } catch (error) {
-      log.warn({ image: name, error: messageOf(error) }, 'an image did not come from another node');
+      log.warn({ image: name, error: messageOf(error) }, 'fetching an image from peers failed');
       return { kind: 'failed', message: messageOf(error) };
     }
   }
@@ -153,16 +175,16 @@ export class NodesImages {
   ): Promise<readonly string[]> {
     const { store, nodes, clock, log, stopping } = this.#deps;
     const { id, sizeBytes } = choice;
-    await this.#checkRoom(choice, stopping);
+    await this.#checkFreeSpace(choice, stopping);
     const transfer = new Transfer(
       {
         ...this.#deps,
         blobs: this.#blobs,
         blobsOf: (node) => nodes.blobsOf(node),
-        whoHas: async (image, signal) => {
+        findNodes: async (image, signal) => {
           return (await this.#offers(image, signal)).map(({ node }) => node);
         },
-        onFalse: (node) => this.#distrusted.set(node, clock.monotonicMs() + DISTRUST_MS),
+        onCorrupt: (node) => this.#distrusted.set(node, clock.monotonicMs() + DISTRUST_MS),
       },
       {
         id,
@@ -187,19 +209,19 @@ export class NodesImages {
     await this.#times.note(name, id, choice.sinceMs);
     const transferMs = Math.round(arrivedMs - startedMs);
     const loadMs = Math.round(clock.monotonicMs() - arrivedMs);
-    log.info({ image: name, id, from, transferMs, loadMs }, 'an image came from another node');
-    // What an earlier attempt brought needs nobody.
+    log.info({ image: name, id, from, transferMs, loadMs }, 'fetched an image from peers');
+    // Empty if an earlier attempt had fetched every blob.
     return from.length > 0 ? from : choice.nodes;
   }
 
-  async #checkRoom({ sizeBytes }: Choice, signal: AbortSignal): Promise<void> {
+  async #checkFreeSpace({ sizeBytes }: Choice, signal: AbortSignal): Promise<void> {
     const { availableBytes } = await this.#deps.disk(signal);
     if (availableBytes >= COPIES * sizeBytes) return;
-    const text = `the image needs ${COPIES * sizeBytes} bytes of disk while it is brought, and ${availableBytes} are free`;
+    const text = `the image needs ${COPIES * sizeBytes} bytes of disk during its transfer, and ${availableBytes} are free`;
     throw new SkeinError('store-full', text);
   }
 
-  /** Who has the image, without those that lately sent false content. */
+  /** The peers' offers, without nodes that recently sent corrupt content. */
   async #offers(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
     const { nodes, clock } = this.#deps;
     const options = { deadlineMs: ASK_DEADLINE_MS, clock, what: 'asking other nodes', signal };
@@ -209,7 +231,10 @@ export class NodesImages {
     return offers.filter(({ node }) => (this.#distrusted.get(node) ?? 0) <= nowMs);
   }
 
-  /** The lowest layers of an image that some image here has as well: only from the bottom up do they count as the same. */
+  /**
+   * The longest prefix of `layers` that a local image shares: Docker identifies a layer by its
+   * whole chain.
+   */
   async #present(layers: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { store } = this.#deps;
     let common = 0;
@@ -224,7 +249,7 @@ export class NodesImages {
 
   async #find(name: string, signal: AbortSignal): Promise<ImageContent | undefined> {
     const { store, clock } = this.#deps;
-    const options = { deadlineMs: LOOK_DEADLINE_MS, clock, what: `looking for ${name}`, signal };
+    const options = { deadlineMs: FIND_DEADLINE_MS, clock, what: `looking for ${name}`, signal };
     return withDeadline(async (inner) => {
       const image = await store.find(name, inner);
       const tag = digestTag(name);
@@ -233,8 +258,30 @@ export class NodesImages {
   }
 }
 
-/** The name that was asked for, and the digests that prove where the image once came from. */
+/** The requested name, and the tags that stand for the image's registry digests. */
 function namesFor(name: string, others: readonly string[]): readonly string[] {
   const asked = name.startsWith('sha256:') ? [] : [digestTag(name) ?? taggedName(name)];
   return [...new Set([...asked, ...others.filter((other) => digestOfTag(other) !== undefined)])];
+}
+
+/**
+ * The most recently tagged image; if the times are equal or unknown, the one that most nodes have.
+ * Undefined without offers.
+ */
+function chooseOffer(offers: readonly Offer[]): Choice | undefined {
+  const byId = new Map<string, Offer[]>();
+  for (const offer of offers) byId.set(offer.id, [...(byId.get(offer.id) ?? []), offer]);
+  const choices = [...byId].map(([id, same]) => ({
+    id,
+    sizeBytes: Math.max(...same.map(({ sizeBytes }) => sizeBytes)),
+    // One node that pulled it is enough to know that a registry has it.
+    isHandmade: same.every(({ isHandmade }) => isHandmade),
+    sinceMs: Math.max(...same.map(({ sinceMs }) => sinceMs)),
+    names: [...new Set(same.flatMap(({ names }) => names))],
+    nodes: same.map(({ node }) => node),
+  }));
+  choices.sort(
+    (a, b) => b.sinceMs - a.sinceMs || b.nodes.length - a.nodes.length || (a.id < b.id ? -1 : 1),
+  );
+  return choices[0];
 }

@@ -1,16 +1,15 @@
-/** Joins the eviction of a node to its pods: what the actor needs, and what others ask of it. */
+/** Connects the eviction loop to the pod agent, and holds the node's pressure conditions. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ActorRef, Behaviour } from '../../../../src/actors/types.ts';
 import type { NodeDetails } from '../../../../src/lib/node-details.ts';
+import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { nodeSubject } from '../common/events.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
 import type { PodMessage } from '../protocol.ts';
-import { pressureRefusal } from './admission.ts';
 import { removeDeadContainers } from './dead-containers.ts';
-import type { Pressure } from './decide.ts';
 import {
   type EvictionMessage,
   type EvictionOptions,
@@ -18,57 +17,61 @@ import {
   type EvictionPorts,
   evictionBehaviour,
 } from './eviction.ts';
-import { observe, onOneDisk } from './observe.ts';
-import { podUses } from './use.ts';
+import { EVICTED } from './messages.ts';
+import { observe, onSameFileSystem } from './observe.ts';
+import type { Pressure } from './pressure.ts';
+import { isCriticalPod, podUses } from './rank.ts';
 
-export type KeeperComponents = {
+export type EvictionManagerComponents = {
   readonly services: PodServices;
-  /** Pods of this node as the API or the disk has them; undefined until both were asked. */
+  /** The node's pods, from the API or checkpoints; undefined while they are not known. */
   readonly pods: () => readonly Pod[] | undefined;
   readonly actorOf: (uid: string) => ActorRef<PodMessage> | undefined;
-  /** Most processes and threads of the node at once. */
+  /** The node's limit of processes and threads. */
   readonly pidsMax: number;
-  /** What the node and its pods use. */
+  /** Resource usage of the node and its pods. */
   readonly details: () => Promise<NodeDetails>;
 };
 
-/** How long is waited for a pod to end, beyond its grace, before the node is looked at again. */
+/** The wait for an evicted pod beyond its grace period. */
 const END_DEADLINE_MS = 30_000;
 const ENDED_PHASES = ['Succeeded', 'Failed'];
 
-export class PressureKeeper {
+const MEMORY_TAINT = { key: 'node.kubernetes.io/memory-pressure', effect: 'NoSchedule' };
+
+export class EvictionManager {
   readonly #onChange: () => void;
   #pressures: readonly Pressure[] | undefined;
   /** Pods that were evicted and whose status may not show it yet. */
   readonly #evicted = new Set<string>();
 
-  /** `onChange` is called when the conditions of the node are others than before. */
+  /** `onChange` is called when the pressure conditions change. */
   constructor(onChange: () => void) {
     this.#onChange = onChange;
   }
 
-  /** What the node is short of; undefined until it was looked at. */
+  /** The pressure conditions; undefined before the first sync. */
   pressures(): readonly Pressure[] | undefined {
     return this.#pressures;
   }
 
-  /** Why a new pod is not taken; undefined if it is. */
+  /** The reason for rejecting a new pod, if any. */
   refusal(pod: Pod): ReturnType<typeof pressureRefusal> {
     return pressureRefusal(this.#pressures ?? [], pod);
   }
 
-  /** The actor that looks after the node. */
+  /** The eviction loop. */
   behaviour(
-    components: KeeperComponents,
+    components: EvictionManagerComponents,
     options: EvictionOptions,
   ): Behaviour<EvictionMessage, unknown> {
     return evictionBehaviour(this.#ports(components), options);
   }
 
-  #ports({ services, pods, actorOf, pidsMax, details }: KeeperComponents): EvictionPorts {
+  #ports({ services, pods, actorOf, pidsMax, details }: EvictionManagerComponents): EvictionPorts {
     const { runtime, groups, clock, events, settings } = services;
     const { nodeName, root } = settings;
-    // Asked once: the answer costs the daemon more than everything else in a look.
+    // Cached: `docker info` costs more than the rest of a sync.
     let known: string | undefined;
     const imageRoot = async (signal: AbortSignal) => {
       const call = { clock, signal };
@@ -84,14 +87,14 @@ export class PressureKeeper {
         return observe({ ...places, imageRoot: await imageRoot(signal).catch(() => '') });
       },
       use: async () => podUses(await details()),
-      sharedDisk: async (signal) => onOneDisk(root, await imageRoot(signal)),
+      sharedDisk: async (signal) => onSameFileSystem(root, await imageRoot(signal)),
       reclaimDisk: (signal) => reclaimDisk(services, pods() ?? [], signal),
       onPressure: (pressures) => {
         const before = this.#pressures;
         this.#pressures = pressures;
         if (!isDeepStrictEqual(before, pressures)) this.#onChange();
       },
-      tell: (event) => events.record(nodeSubject(nodeName), event),
+      recordEvent: (event) => events.record(nodeSubject(nodeName), event),
     };
   }
 
@@ -106,7 +109,7 @@ export class PressureKeeper {
   }
 
   async #evict(
-    actorOf: KeeperComponents['actorOf'],
+    actorOf: EvictionManagerComponents['actorOf'],
     what: { readonly pod: Pod; readonly order: EvictionOrder; readonly signal: AbortSignal },
   ): Promise<void> {
     const { pod, order, signal } = what;
@@ -116,12 +119,12 @@ export class PressureKeeper {
       (replyTo) => ({ kind: 'evict', order, replyTo }),
       { deadlineMs, signal },
     );
-    // Whoever takes too long is still there to be hurried by the next look.
+    // After a timeout the pod stays a candidate for the next sync.
     if (ended?.kind === 'answered') this.#evicted.add(uid);
   }
 }
 
-/** Dead containers first: an image is free only when nothing was made from it. */
+/** Dead containers first: they keep their images in use. */
 async function reclaimDisk(
   services: PodServices,
   pods: readonly Pod[],
@@ -130,4 +133,29 @@ async function reclaimDisk(
   const { settings, collectImages } = services;
   await removeDeadContainers({ ...services, nodeName: settings.nodeName }, pods, { signal });
   await collectImages(signal);
+}
+
+/**
+ * The kubelet's admission under node pressure: the reason for rejecting a new pod, if any.
+ * MemoryPressure alone rejects only BestEffort pods.
+ */
+export function pressureRefusal(
+  pressures: readonly Pressure[],
+  pod: Pod,
+): { readonly reason: string; readonly message: string } | undefined {
+  if (pressures.length === 0 || isCriticalPod(pod)) return undefined;
+  const onlyMemory = pressures.every((one) => one === 'MemoryPressure');
+  if (onlyMemory && (qosClassOf(pod) !== 'BestEffort' || toleratesMemoryPressure(pod))) {
+    return undefined;
+  }
+  const message = `The node had condition: [${pressures.join(' ')}]. `;
+  return { reason: EVICTED, message };
+}
+
+function toleratesMemoryPressure({ spec }: Pod): boolean {
+  return (spec.tolerations ?? []).some(({ key, effect, operator, value }) => {
+    if (effect && effect !== MEMORY_TAINT.effect) return false;
+    if (key && key !== MEMORY_TAINT.key) return false;
+    return operator === 'Exists' || (key !== undefined && key !== '' && !value);
+  });
 }

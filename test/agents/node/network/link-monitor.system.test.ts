@@ -6,13 +6,13 @@ import { until } from '../../../support/dockerd.ts';
 
 const ROOT = new URL('../../../../', import.meta.url).pathname;
 const PROGRAM = `
-import { followLinkLosses } from '${ROOT}agents/node/network/link-losses.ts';
+import { monitorLinks } from '${ROOT}agents/node/network/link-monitor.ts';
 import { systemClock } from '${ROOT}src/lib/clock.ts';
 import { silentLogger } from '${ROOT}src/lib/logger.ts';
-followLinkLosses({ clock: systemClock, log: silentLogger }, () => console.log('started'));
+monitorLinks({ clock: systemClock, log: silentLogger }, () => console.log('started'));
 process.stdin.resume();`;
 
-t.test('link-losses: a node that is killed leaves no program behind', async (t) => {
+t.test('link-monitor: a node that is killed leaves no program behind', async (t) => {
   const node = spawn(process.execPath, ['--input-type=module-typescript', '-e', PROGRAM], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });

@@ -1,6 +1,6 @@
 /**
- * The shell words that containers of the in-memory runtime understand: echo, exit, sleep, cat, true,
- * false, and `trap "exit N" TERM`, joined by semicolons. Enough to tell programs apart, no more.
+ * The shell commands of the in-memory runtime: echo, exit, sleep, cat, true, false, and `trap "exit
+ * N" TERM`, joined by semicolons.
  */
 
 import type { Clock, Timer } from '../../../../src/lib/clock.ts';
@@ -83,7 +83,7 @@ export class MemoryProcess {
     if (this.#trapCode !== undefined) this.#exit(this.#trapCode);
   }
 
-  /** Ends without a word. */
+  /** Stops without calling the listener. */
   end(): void {
     this.#over = true;
     this.#timer?.cancel();

@@ -1,6 +1,6 @@
 /**
- * Keeps the kernel's table equal to what the owners want: sends the difference, builds everything anew when a transaction was
- * refused or others changed the table, and reads it back to notice that.
+ * Syncs the kernel's table: applies diffs, verifies the table, and rebuilds it after a failed
+ * transaction or an external change.
  */
 
 import type { Clock } from '../../../src/lib/clock.ts';
@@ -19,7 +19,7 @@ import {
 } from './ruleset.ts';
 import { type NftCommand, Ruleset, renderCommands } from './transaction.ts';
 
-export type TableKeeperDeps = {
+export type TableSyncerDeps = {
   readonly nftables: Nftables;
   readonly clock: Clock;
   readonly log: Logger;
@@ -28,29 +28,29 @@ export type TableKeeperDeps = {
 const NOTHING: ObservedTable = { chains: new Map(), sets: new Set(), elements: new Map() };
 
 /** Calls must not overlap. */
-export class TableKeeper {
-  readonly #deps: TableKeeperDeps;
+export class TableSyncer {
+  readonly #deps: TableSyncerDeps;
   readonly #base: BaseOptions;
   readonly #ruleset = new Ruleset();
   /** The base's chains and sets, as the kernel showed them when they were made. */
   #baseObserved = NOTHING;
   #rebuild = true;
-  /** The kernel's generation at which the table was as it should be; undefined if that is not known. */
-  #right: number | undefined;
+  /** The generation at which the table was last known to be correct. */
+  #verifiedGeneration: number | undefined;
 
-  constructor(deps: TableKeeperDeps, base: BaseOptions) {
+  constructor(deps: TableSyncerDeps, base: BaseOptions) {
     this.#deps = deps;
     this.#base = base;
   }
 
-  /** False until the first transaction has passed, and while the table is to be built anew. */
+  /** False until the first transaction has succeeded, and while a rebuild is pending. */
   get inPlace(): boolean {
     return !this.#rebuild;
   }
 
   /**
-   * Has a table that an earlier process left behind let pass what is addressed to the nodes, before anything is known of the cluster:
-   * with the mesh's port taken, it never would be. Without a table there is nothing to do. Never rejects.
+   * Exempts the nodes' ports in the table of a previous process, if there is one. Runs before the
+   * informers sync, which they never would with the mesh's port captured. Never rejects.
    */
   async protect(nodes: Fragment): Promise<void> {
     const { nftables, log } = this.#deps;
@@ -61,15 +61,15 @@ export class TableKeeper {
       );
     try {
       if (!(await has('prerouting')) || !(await has('output'))) return;
-      await nftables.run(nodesScript(nodes, { anew: await has(NODES_CHAIN) }));
+      await nftables.run(nodesScript(nodes, { exists: await has(NODES_CHAIN) }));
     } catch (error) {
-      log.warn({ error: messageOf(error) }, 'earlier service rules may keep the mesh from working');
+      log.warn({ error: messageOf(error) }, 'the previous service rules may block the mesh port');
     }
   }
 
   /**
-   * Makes `changes` (owner to fragment; undefined removes) hold. False when the kernel refused: nothing has changed then,
-   * and the next call builds the whole table, these changes included.
+   * Applies `changes` (owner to fragment; undefined removes). Returns false if the transaction
+   * failed: the next call then rebuilds the table, these changes included.
    */
   async apply(changes: ReadonlyMap<string, Fragment | undefined>): Promise<boolean> {
     const { log, clock } = this.#deps;
@@ -85,29 +85,29 @@ export class TableKeeper {
     }
   }
 
-  /** Reads the table back if others changed anything; what they changed in it is put right by the next `apply`. */
+  /** Lists the table if the generation has changed; the next `apply` repairs any difference. */
   async verify(): Promise<void> {
     if (this.#rebuild) return;
     const { nftables, log, clock } = this.#deps;
     const generation = await nftables.generation?.();
-    if (generation !== undefined && generation === this.#right) return;
+    if (generation !== undefined && generation === this.#verifiedGeneration) return;
     const found = await this.#observe().catch(() => NOTHING);
     const difference = await inSlices(tableDifference(await this.#wanted(), found), clock);
-    this.#right = difference === undefined ? generation : undefined;
+    this.#verifiedGeneration = difference === undefined ? generation : undefined;
     if (difference === undefined) return;
     log.warn({ difference }, 'service rules were changed by someone else; rebuilding');
     this.#rebuild = true;
   }
 
-  /** One transaction of ours. If it was the only one, the table is as right as before. */
+  /** Runs one transaction. The table stays verified if no other transaction came between. */
   async #run(commands: readonly NftCommand[]): Promise<void> {
     const { nftables, clock } = this.#deps;
     const script = await inSlices(renderCommands(commands), clock);
     const before = await nftables.generation?.();
     await nftables.run(script);
-    if (before === undefined || before !== this.#right) return;
+    if (before === undefined || before !== this.#verifiedGeneration) return;
     const after = await nftables.generation?.();
-    if (after === before + 1) this.#right = after;
+    if (after === before + 1) this.#verifiedGeneration = after;
   }
 
   async #observe(): Promise<ObservedTable> {
@@ -137,7 +137,7 @@ export class TableKeeper {
     ];
     await nftables.run(script.join('\n'));
     this.#rebuild = false;
-    this.#right = undefined;
+    this.#verifiedGeneration = undefined;
     const own = await inSlices(this.#ruleset.observed(), clock);
     log.info(
       { chains: own.chains.size, elements: own.elements.size },
@@ -151,7 +151,7 @@ export class TableKeeper {
         elements: new Map(),
       };
     } catch (error) {
-      // Without it, only what services contribute is verified.
+      // Then only the Services' fragments are verified.
       log.debug({ error: messageOf(error) }, 'the service rules could not be read back');
     }
   }

@@ -1,4 +1,4 @@
-/** Which images go when the disk fills up. Pure. */
+/** The policy of image garbage collection. Pure. */
 
 export type DiskUse = { readonly capacityBytes: number; readonly availableBytes: number };
 
@@ -9,7 +9,10 @@ export type CollectionPolicy = {
   readonly lowThresholdPercent: number;
   /** An image stays at least this long after it was first seen. Default 2 min. */
   readonly ageMsMin: number;
-  /** An image that was not used for longer goes, however much room there is. Default: none goes for that. */
+  /**
+   * imageMaximumGCAge: an image unused for longer is removed regardless of disk usage. Default: no
+   * limit.
+   */
   readonly unusedMsMax: number;
 };
 
@@ -20,7 +23,7 @@ export const COLLECTION_DEFAULTS: CollectionPolicy = {
   unusedMsMax: Number.POSITIVE_INFINITY,
 };
 
-/** What is known of one image; times on the monotonic clock. */
+/** The usage record of one image; monotonic times. */
 export type ImageUse = {
   readonly id: string;
   readonly sizeBytes: number;
@@ -39,15 +42,15 @@ export function bytesToFree(disk: DiskUse, policy: CollectionPolicy): number {
   return Math.max(0, wanted - availableBytes);
 }
 
-/** True if nothing has used the image for so long that it goes for that alone. */
-export function isForgotten(
+/** True if the image has been unused for longer than `unusedMsMax`. */
+export function exceedsMaxAge(
   { firstSeenMs, usedMs }: ImageUse,
   options: { readonly nowMs: number; readonly unusedMsMax: number },
 ): boolean {
   return options.nowMs - Math.max(firstSeenMs, usedMs) > options.unusedMsMax;
 }
 
-/** Images that may go, the longest unused first, those of the same use by age. */
+/** Removable images, least recently used first, then oldest first. */
 export function removalOrder(
   images: readonly ImageUse[],
   options: { readonly nowMs: number; readonly ageMsMin: number },

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { deletionOf, readUdpFlow } from '../../../../agents/node/proxy/flow-table.ts';
+import { deletionOf, readUdpFlow } from '../../../../agents/node/proxy/conntrack.ts';
 import { attribute, readAttributes, readMessages } from '../../../../src/lib/netlink.ts';
 
 const port = (type: number, number: number) =>
@@ -24,30 +24,30 @@ const FAMILY = Buffer.of(2, 0, 0, 0);
 const TIMEOUT = attribute(7, Buffer.of(0, 0, 0, 30));
 const ID = attribute(12, Buffer.of(1, 2, 3, 4));
 
-t.test('flow-table: a flow of UDP is read as who sends, to whom, and who answers', async (t) => {
+t.test('conntrack: a flow of UDP is read as who sends, to whom, and who answers', async (t) => {
   const original = tuple(1, { addresses: ['0a000009', '0a000001'], ports: [5000, 30053] });
   const reply = tuple(2, { addresses: ['0af40102', '0a000009'], ports: [8080, 5000] });
   const payload = Buffer.concat([FAMILY, original, reply, TIMEOUT, ID]);
   t.strictSame(readUdpFlow({ payload }), {
     from: { ip: '10.0.0.9', port: 5000 },
     to: { ip: '10.0.0.1', port: 30053 },
-    answeredBy: { ip: '10.244.1.2', port: 8080 },
+    replyFrom: { ip: '10.244.1.2', port: 8080 },
   });
   t.strictSame(deletionOf({ payload }), Buffer.concat([FAMILY, original, ID]), 'that one alone');
 });
 
-t.test('flow-table: IPv6 addresses are read in their shortest form', async (t) => {
+t.test('conntrack: IPv6 addresses are read in their shortest form', async (t) => {
   const [here, there] = ['20010db8000000000000000000000001', 'fd000000000000000000000000000a0b'];
   const original = tuple(1, { addresses: [here, there], ports: [5000, 53] });
   const reply = tuple(2, { addresses: [there, here], ports: [53, 5000] });
   t.strictSame(readUdpFlow({ payload: Buffer.concat([FAMILY, original, reply]) }), {
     from: { ip: '2001:db8::1', port: 5000 },
     to: { ip: 'fd00::a0b', port: 53 },
-    answeredBy: { ip: 'fd00::a0b', port: 53 },
+    replyFrom: { ip: 'fd00::a0b', port: 53 },
   });
 });
 
-t.test('flow-table: other protocols, and what is cut short, are no flows of UDP', async (t) => {
+t.test('conntrack: other protocols, and what is cut short, are no flows of UDP', async (t) => {
   const ends = { addresses: ['0a000009', '0a000001'], ports: [5000, 80] } as const;
   const tcp = Buffer.concat([FAMILY, tuple(1, { ...ends, protocol: 6 }), tuple(2, ends)]);
   t.equal(readUdpFlow({ payload: tcp }), undefined);
