@@ -24,6 +24,8 @@ type Node = {
   readonly served: BlobRequest[];
   /** Breaks every transfer after as many bytes. */
   cutAfterBytes: number;
+  /** Is away from the first cut on. */
+  leavesAtCut?: boolean;
   isAway: boolean;
   /** Sends other bytes than it should. */
   isFalse: boolean;
@@ -87,7 +89,9 @@ class Cluster {
         const left = node.cutAfterBytes - bytes;
         yield node.isFalse ? Buffer.alloc(Math.min(left, chunk.length)) : chunk.subarray(0, left);
         bytes += chunk.length;
-        if (bytes > node.cutAfterBytes) throw broken('the link is cut');
+        if (bytes <= node.cutAfterBytes) continue;
+        if (node.leavesAtCut) node.isAway = true;
+        throw broken('the link is cut');
       }
     };
     return { sizeBytes, chunks: damaged() };
@@ -161,9 +165,9 @@ t.test('images of nodes: also after a restart, and from another node', async (t)
   for (const { store } of [a, b]) store.add('app:1', { contents: [Buffer.alloc(1000 * KB, 7)] });
   b.isAway = true;
   a.cutAfterBytes = 600 * KB;
+  a.leavesAtCut = true;
   const interrupted = c.images.fetch('app:1', any, never);
-  await until('the first part is here', 5_000, () => a.served.length === 2);
-  a.isAway = true;
+  await until('the first part is here', 5_000, () => a.isAway);
   await until('the part is on disk', 5_000, async () => {
     return (await readdir(`${c.directory}/blobs`)).some((name) => name.endsWith('.part'));
   });
