@@ -5,6 +5,7 @@
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
+import { loadLab } from '../../src/lab/state.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { httpGet } from './support/http.ts';
@@ -103,6 +104,14 @@ async function healed(host: string): Promise<void> {
     const status = await cluster.status(host);
     return status?.quorum && status.members.every((member) => member.ready === 'True');
   });
+}
+
+/** Also continues dockerd's parent: nsenter stops itself together with its child. */
+async function signalDocker(host: string, signal: 'SIGSTOP' | 'SIGCONT'): Promise<void> {
+  const pid = (await loadLab(cluster.name)).state.hosts[host]?.dockerd?.pid;
+  const parent = /^PPid:\s*(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
+  process.kill(Number(pid), signal);
+  if (signal === 'SIGCONT') process.kill(Number(parent), signal);
 }
 
 t.before(async () => {
@@ -282,10 +291,10 @@ spec:
 
     await cluster.isolate(host);
     await cluster.kill(host);
-    await shell('kill -STOP $(cat /run/docker.pid)');
+    await signalDocker(host, 'SIGSTOP');
     await waitFor('its processes to be killed', async () => (await processes()) === '');
     t.equal((await podOn('db-0', other)).metadata.uid, metadata.uid, 'killed before it is deleted');
-    await shell('kill -CONT $(cat /run/docker.pid)');
+    await signalDocker(host, 'SIGCONT');
     await cluster.startHost(host);
     const isSuccessor = (pod: Pod) => ready(pod) && pod.metadata.uid !== metadata.uid;
     t.not((await until('another db-0', 'db-0', isSuccessor, other)).spec.nodeName, host);

@@ -3,8 +3,13 @@ import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { NodeHeartbeat } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { Timer } from '../../../../src/lib/clock.ts';
+import {
+  leaseOf,
+  leasePatch,
+  nodeInstance,
+} from '../../../../src/resources/core/pod/fencing-lease.ts';
 import { deployment, service } from '../objects.ts';
-import { FakeNodes, node, TestCluster } from '../support.ts';
+import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -232,4 +237,35 @@ t.test('node lifecycle: a Node that is deleted gives its members back', async (t
   const { cluster, victim, isReplaced } = await cutOff(t);
   await cluster.client.delete('Node', { name: victim });
   await cluster.until('replaced', isReplaced, 60_000);
+});
+
+t.test('node lifecycle: arming a fencing lease again defeats a deletion in flight', async (t) => {
+  const { cluster, nodes, hearts } = await start(t);
+  const { client, store } = cluster;
+  nodes.kill('n2');
+  const { metadata } = await client.create('Pod', pod('db', { nodeName: 'n2' }));
+  const instance = nodeInstance(await client.get('Node', { name: 'n2' }));
+  const arm = async () => {
+    const patch = leasePatch(
+      await client.get('Pod', metadata),
+      { state: 'Armed', seconds: 5, instance },
+      0,
+    );
+    await client.patch('Pod', metadata, patch, { subresource: 'status' });
+  };
+  await arm();
+  let raced = false;
+  const transact = store.transact.bind(store);
+  store.transact = async (transaction, options) => {
+    if (!raced && transaction.operations.some(({ op }) => op === 'delete')) {
+      raced = true;
+      await arm();
+    }
+    return transact(transaction, options);
+  };
+  hearts.silent.add('n2');
+  await cluster.until('the first deletion', () => raced);
+  await cluster.pass(7000);
+  t.match(cluster.list('Pod').map(leaseOf), [{ state: 'Revoked' }], 'a whole new wait');
+  await cluster.until('deleted', () => cluster.list('Pod').length === 0, 2000);
 });
