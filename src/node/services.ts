@@ -89,7 +89,7 @@ export async function startServices(context: ServiceContext): Promise<void> {
   const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);
   const podsAgent = await startNodePods(
     {
-      store: core.store,
+      store,
       client,
       tokens,
       clusterKey,
