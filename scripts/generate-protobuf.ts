@@ -13,8 +13,8 @@ type Dump = Record<string, { readonly fields: Fields }>;
 const LEFT_OUT = /\.(example\d?|testapigroup|audit|auditregistration|imagepolicy|admission)\.v/;
 
 /**
- * Fields whose contents stand in their parent in JSON (Go's embedded structs); `-` stands for their name. Only messages:
- * `handler` and `rule` are also the names of texts.
+ * Fields that are inlined into their parent in JSON (Go's embedded structs); their name is written as `-`. Only messages:
+ * `handler` and `rule` are also the names of string fields.
  */
 const INLINE: ReadonlySet<string> = new Set([
   'volumeSource',
@@ -27,7 +27,7 @@ const INLINE: ReadonlySet<string> = new Set([
   'ruleWithOperations',
 ]);
 
-/** Where the name in JSON is neither the message's own nor follows from it. */
+/** JSON field names that cannot be derived from the protobuf field's name. */
 const JSON_NAMES: Readonly<Record<string, string>> = {
   uID: 'uid',
   aPIGroup: 'apiGroup',
@@ -121,7 +121,7 @@ function jsonName(message: string, field: string, type: string): string {
   return field.charAt(0).toLowerCase() + field.slice(1);
 }
 
-/** Types of other packages begin with a point; older definitions left it out. */
+/** Type names of other packages begin with a dot; older definitions left it out. */
 function typeText(type: string): string {
   return type.replace('repeated ', '*').replace(/(^|[*,])(?=k8s\.io\.)/, '$1.');
 }

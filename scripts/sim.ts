@@ -1,6 +1,6 @@
 /**
  * `scripts/sim`: the simulation of consensus and store; with `agents` first, of the cluster on top of them; with `mutations`
- * first, the proof that both bite.
+ * first, the proof that both detect planted faults.
  */
 
 const [first, ...rest] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-/** Creates and deletes many pods in a lab, and holds what is there afterwards against what was there before. */
+/** Creates and deletes many pods in a lab, and compares the host's resources before and after. */
 
 import { parseArgs } from 'node:util';
 import { messageOf } from '../src/lib/errors.ts';

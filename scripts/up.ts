@@ -64,7 +64,7 @@ async function loadImages(name: string): Promise<void> {
   }
 }
 
-/** The arguments; rejects what is none. */
+/** Parses the arguments; rejects invalid ones. */
 function readArguments() {
   return parseArgs({
     options: {

@@ -22,7 +22,7 @@ export type LoadRequest = {
   /** Default application/json. */
   readonly accept?: string;
   readonly body?: string;
-  /** By HTTP/1.1 only: the user as whom an administrator asks. */
+  /** The user to impersonate. HTTP/1.1 only. */
   readonly user?: string;
 };
 

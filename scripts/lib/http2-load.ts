@@ -17,7 +17,7 @@ import type { LoadRequest, LoadTarget } from './http-load.ts';
 
 type Waiting = { resolve: (code: number) => void; reject: (error: Error) => void };
 
-/** What its requests have to say goes out together at the end of each turn, and so comes back together. */
+/** Writes the requests of one turn of the event loop in one batch, so that the responses come back batched too. */
 export class Http2LoadConnection {
   readonly #socket: TLSSocket;
   readonly #authority: string;
@@ -37,7 +37,7 @@ export class Http2LoadConnection {
     socket.on('error', fail);
     socket.on('close', () => fail(new Error('the server closed a connection')));
     this.#write(PREFACE);
-    // No table, so that an answer's code can be read without remembering anything.
+    // No HPACK dynamic table, so that a response's status can be decoded without state.
     this.#write(openingFrames({ headerTableBytes: 0 }));
   }
 

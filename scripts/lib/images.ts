@@ -9,8 +9,8 @@ import { buildImageArchive, type ImageSpec } from '../../src/lab/image-archive.t
 const BUSYBOX_PATHS = ['/bin/busybox', '/usr/bin/busybox'];
 
 /**
- * An HTTP server that says who it is. On SIGTERM it goes on serving for a moment, as a well-behaved server
- * does: the news that it is leaving takes time to reach every node.
+ * An HTTP server that identifies itself. On SIGTERM it goes on serving for a moment, as a well-behaved server
+ * does: the removal of its endpoint takes time to reach every node.
  */
 function webServer(port: number, greeting: string): string {
   return `#!/bin/sh
@@ -85,9 +85,9 @@ const APPLETS = [
 export type ImageOptions = {
   /** The program it runs, installed as /bin/serve. Default: a shell. */
   readonly script?: string;
-  /** Stands before the command. Default: nothing. */
+  /** The image's Entrypoint. Default: none. */
   readonly entrypoint?: readonly string[];
-  /** What it runs if that is not the script or a shell. */
+  /** The image's Cmd. Default: the script, or a shell. */
   readonly command?: readonly string[];
   /** Mode of busybox. Default 0o755. */
   readonly busyboxMode?: number;

@@ -1,4 +1,4 @@
-/** The pods of one namespace as a watch tells of them, and waiting for one of them to come into a state. */
+/** Watches the pods of one namespace, and waits for them to reach a state. */
 
 import type { ApiClient } from '../../src/chaos/api-client.ts';
 
@@ -36,7 +36,7 @@ export class PodWatch {
     this.#path = path;
   }
 
-  /** Follows until the signal fires. */
+  /** Watches until the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const { metadata, items } = await this.#client.json<List>(this.#host, this.#path);
@@ -56,7 +56,7 @@ export class PodWatch {
     return this.#until(() => test(this.#pods.get(name)), deadlineMs);
   }
 
-  /** The same of all pods together. */
+  /** Waits likewise for a condition on all pods. */
   untilAll(test: (pods: readonly WatchedPod[]) => boolean, deadlineMs: number): Promise<boolean> {
     return this.#until(() => test([...this.#pods.values()]), deadlineMs);
   }

@@ -1,5 +1,5 @@
 /**
- * A program: asks the Node process whose inspector listens on this host's loopback (SIGUSR1 opens it) what it holds after a
+ * A program: queries the Node process whose inspector listens on this host's loopback (SIGUSR1 opens it) for its resources after a
  * garbage collection, and prints it as lines `<what>: <number>`.
  */
 
@@ -7,7 +7,7 @@ const INSPECTOR = 'http://127.0.0.1:9229/json/list';
 const DEADLINE_MS = 10_000;
 const POLL_MS = 50;
 
-/** Evaluated inside the process. External memory holds what buffers hold. */
+/** Evaluated inside the process. External memory includes the contents of buffers. */
 const LOOK = `(() => {
   const { heapUsed, external } = process.memoryUsage();
   const mib = Math.round((heapUsed + external) / 2 ** 20);
@@ -48,7 +48,7 @@ function call(method: string, params: object = {}): Promise<unknown> {
   });
 }
 
-// The second round frees what finalizers of the first let go.
+// The second collection frees the objects that finalizers of the first have released.
 for (const _round of [1, 2]) await call('HeapProfiler.collectGarbage');
 const held = String(await call('Runtime.evaluate', { expression: LOOK }));
 const [mib, handles] = JSON.parse(held) as [number, number];

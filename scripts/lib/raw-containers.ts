@@ -11,7 +11,7 @@ import { createCniRunner } from '../../agents/node/network/cni-runner.ts';
 const IMAGE = 'busybox:latest';
 const COMMAND = ['sleep', '100000'];
 const STATE = '/run/raw-containers';
-/** Apart from the pods' own addresses. */
+/** Does not overlap the pod CIDR. */
 const SUBNET = '10.199.0.0/16';
 const MTU = 1450;
 const REMOVALS_ABREAST = 8;

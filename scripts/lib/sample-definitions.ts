@@ -27,7 +27,7 @@ export type SampleOptions = {
 const SKEW = 1.4;
 const DEFINITIONS_PER_GROUP = 7;
 const DEPTH_MAX = 9;
-/** What a definition weighs besides its schemas. */
+/** The size of a definition without its schemas. */
 const FRAME_BYTES = 700;
 const VERSIONS = ['v1', 'v1beta1', 'v1alpha1', 'v1alpha2'];
 const WORDS =
@@ -134,7 +134,7 @@ class Writer {
   #root(bytes: number): JSONSchemaProps {
     const spec = this.#object(bytes * 0.85 - 500, 1, false);
     const status = this.#object(bytes * 0.15 - 300, 1, false);
-    // The fields that columns, scale and rules speak of.
+    // The fields that printer columns, the scale subresource and validation rules refer to.
     Object.assign(spec.properties ?? {}, {
       replicas: { type: 'integer', format: 'int32', minimum: 0, default: 1 },
       title: { type: 'string', maxLength: 253 },
@@ -176,7 +176,7 @@ class Writer {
       const left = end - this.#written;
       const name = `${random.pick(WORDS)}${capital(random.pick(WORDS))}${at}`;
       const isLeaf = depth >= DEPTH_MAX || left < 700 || random.chance(0.55);
-      // A part takes a good piece of what is left: trees are as uneven as those people write.
+      // Each property takes a large share of the remaining bytes: real schemas are unbalanced trees.
       const share = Math.min(left, 400 + left * (0.1 + 0.4 * random.float()));
       const schema = isLeaf ? this.#leaf(inList) : this.#branch(share, depth + 1, inList);
       properties[name] = schema;
@@ -290,7 +290,7 @@ const CONDITIONS: JSONSchemaProps = {
   'x-kubernetes-list-map-keys': ['type'],
 };
 
-/** The webhook is nobody's: what is stored in the version that is asked for needs none. */
+/** The conversion webhook does not exist: requests in the storage version never call it. */
 function conversion(group: string): CustomResourceDefinition['spec']['conversion'] {
   const service = {
     namespace: 'default',

@@ -1,9 +1,9 @@
-/** Everything a pod could leave behind on its host, counted; and whether it grew. */
+/** Counts every resource that a pod could leak on its host, and compares two counts. */
 
 import { readdir } from 'node:fs/promises';
 import type { LabCluster } from '../../src/lab/cluster.ts';
 
-/** By what was counted. */
+/** Counts by the name of the resource. */
 export type Figures = Readonly<Record<string, number>>;
 
 export type Compared = {
@@ -19,7 +19,7 @@ const inspected = new Set<number>();
 
 const PROBE = new URL('./process-inside.ts', import.meta.url).pathname;
 
-/** What may differ although nothing leaked. Everything else must not grow at all. */
+/** Growth that is tolerated, since it occurs without a leak. All other counts must not grow at all. */
 const ALLOWED: Readonly<Record<string, number>> = {
   // Connections that are kept alive to Docker and to clients.
   'open files of the process': 16,
@@ -58,7 +58,7 @@ export async function figuresOf(lab: LabCluster, host: string): Promise<Figures>
   return { ...counted, 'open files of the process': files.length, ...inside };
 }
 
-/** Holds two counts against each other. Pure. */
+/** Compares two counts. Pure. */
 export function compareFigures(before: Figures, after: Figures): readonly Compared[] {
   return Object.entries(after).map(([what, now]) => {
     const earlier = before[what] ?? 0;

@@ -1,21 +1,21 @@
-/** The pods of a soak: of every shape that takes something of its node, drawn from a seed. Pure. */
+/** The pods of a soak, drawn from a seed: a shape for every resource that a pod can use on its node. Pure. */
 
 import type { Random } from '../../src/lib/random.ts';
 
 export type SoakPod = {
   readonly shape: string;
   readonly manifest: { readonly metadata: { readonly name: string }; readonly spec: object };
-  /** What is waited for before the pod is deleted; `nothing`: it is deleted on its way. */
+  /** The state to wait for before the pod is deleted; `nothing`: it is deleted while it starts. */
   readonly until: 'ready' | 'over' | 'nothing';
-  /** Waited after that. */
+  /** Delay between that state and the deletion. */
   readonly lingerMs: number;
-  /** Of the deletion; the pod's own when absent. */
+  /** Grace period of the deletion. Default: the pod's own. */
   readonly graceSeconds?: number;
-  /** Somebody follows the log of container `main` until it ends. */
+  /** Whether a client follows the log of container `main` until it ends. */
   readonly followed: boolean;
 };
 
-/** ConfigMap and Secret that pods refer to; whoever runs the soak makes them. */
+/** ConfigMap and Secret that pods refer to; the caller creates them. */
 export const SOAK_CONFIG = 'soak';
 
 type Shape = {
@@ -35,7 +35,7 @@ const SLEEP = 'echo here; exec sleep 100000';
 const HOST_PORT_FIRST = 20_000;
 const HOST_PORTS = 10_000;
 
-/** By name: what each pod of the shape is like. `index` tells pods apart that must not share something. */
+/** The pod shapes by name. `index` tells pods apart that must not share a resource. */
 const SHAPES: Readonly<Record<string, (index: number) => Shape>> = {
   plain: () => ({ until: 'ready', spec: { containers: [container('main', SLEEP)] } }),
   probed: (index) => ({
@@ -46,7 +46,7 @@ const SHAPES: Readonly<Record<string, (index: number) => Shape>> = {
           // The runtime's own work for a probe counts against the container's limit.
           readinessProbe: { exec: { command: ['true'] }, periodSeconds: 1, timeoutSeconds: 10 },
           ports: [{ containerPort: 80, hostPort: HOST_PORT_FIRST + (index % HOST_PORTS) }],
-          // Asks for little: many of them run side by side.
+          // Small resource requests: many of these pods run side by side.
           resources: {
             requests: { cpu: '10m', memory: '32Mi' },
             limits: { cpu: '1', memory: '32Mi' },
@@ -120,7 +120,7 @@ export function soakPod(index: number, random: Random): SoakPod {
   const make = SHAPES[shape];
   if (make === undefined) throw new Error(`no shape ${shape}`);
   const { until, spec, lingerMs = 0 } = make(index);
-  // One in eight is taken down somewhere on its way up: that is where things are forgotten.
+  // One in eight is deleted while it starts, where cleanup is most easily missed.
   const early = random.chance(1 / 8);
   const graceSeconds = random.pick([null, 0, 1]);
   return {

@@ -1,6 +1,6 @@
 /**
- * A soak: a lab with one host, on which pods of every shape are created and deleted side by side. What is on the host
- * afterwards must be what was there before.
+ * A soak: a lab with one host, on which pods of every shape are created and deleted side by side. Afterwards the host
+ * must hold no more resources than before.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ import { SOAK_CONFIG, SOAK_SHAPES, type SoakPod, soakPod } from './soak-pods.ts'
 export type SoakOptions = {
   /** Names the lab. */
   readonly name: string;
-  /** Most pods. */
+  /** The maximum number of pods to create. */
   readonly pods: number;
   /** No new pods after this time. */
   readonly minutes: number;
@@ -29,7 +29,7 @@ export type SoakOptions = {
 export type SoakOutcome = {
   readonly pods: number;
   readonly figures: readonly Compared[];
-  /** Pods that did not come up or did not go, in words. */
+  /** A message for each pod that did not start or did not terminate. */
   readonly stuck: readonly string[];
 };
 
@@ -38,17 +38,17 @@ const NAMESPACE = '/api/v1/namespaces/default';
 const PODS = `${NAMESPACE}/pods`;
 /** Pods that exist at once. */
 const ABREAST = 20;
-/** A pod that takes longer to come up or to go hangs. */
+/** A pod that takes longer to start or to terminate counts as stuck. */
 const POD_DEADLINE_MS = 120_000;
-/** What ends in the background must have ended by then. */
+/** Deadline for cleanup that runs in the background. */
 const SETTLE_MS = 90_000;
 const SETTLE_LOOK_MS = 5_000;
-/** Pods of 2 kB that nobody runs. */
+/** Pods of 2 kB that never run. */
 const CACHED_PODS = 8_000;
 const REPORT_EVERY = 100;
-/** Shown of the node's log when a soak breaks off. */
+/** Length of the node's log tail that is shown when a soak aborts. */
 const LOG_LINES = 30;
-/** Past changes are memory that is meant to be used: little of it, so that leaks stand out. */
+/** The watch history uses memory by design: it is kept small, so that leaks stand out. */
 const FLAGS = ['--history-mib=4'];
 
 /** Runs a soak in a lab of its own, which is gone afterwards. */
@@ -64,7 +64,7 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
     await soak.prepare(stop.signal);
     await fillCaches(bench.target(0));
     await soak.forget();
-    // Every shape once: what is made at the first pod and kept on purpose is there before the count.
+    // Every shape once, so that resources which the first pod creates for good are part of the first count.
     await soak.run(SOAK_SHAPES.length * 2, Number.POSITIVE_INFINITY, seededRandom(0));
     const before = await soak.settled();
     report('counted; the soak begins');
@@ -154,7 +154,7 @@ class Soak {
     return next;
   }
 
-  /** Counts when nothing is more than in `before`, or than at the look before; or at the deadline. */
+  /** Counts until no figure exceeds `before` (without it, the previous count), or until the deadline. */
   async settled(before?: Figures): Promise<Figures> {
     const deadline = performance.now() + SETTLE_MS;
     let last: Figures | undefined;
@@ -171,7 +171,7 @@ class Soak {
     }
   }
 
-  /** One pod's life. Rejects with where it hangs. */
+  /** Creates one pod, waits for it and deletes it. Rejects with the step at which it is stuck. */
   async #live(pod: SoakPod): Promise<void> {
     const { manifest, until, lingerMs, graceSeconds, followed } = pod;
     const { name } = manifest.metadata;

@@ -1,5 +1,5 @@
 /**
- * Functions, classes and constants that are exported and imported by nobody. What only tests import counts as used; types may be exported to
+ * Finds exported functions, classes and constants that no file imports. An import by a test counts as a use; types may be exported to
  * be named.
  */
 

@@ -14,7 +14,7 @@ export type FieldFacts = {
   quantity?: true;
   /** All values that the field or its items may have. */
   enum?: string[];
-  /** What the field is for, if it refers to another type: the client's models say it of all others. */
+  /** The description of a field that refers to another type; the client's models describe all other fields. */
   description?: string;
 };
 
@@ -76,7 +76,7 @@ export type OpenApiDocument = {
   };
 };
 
-/** Adds what only the documents of a server (/openapi/v3/...) say of fields. Mutates the table. */
+/** Adds the facts that only a server's documents (/openapi/v3/...) have. Mutates the table. */
 export function addOpenApiFacts(table: FactsTable, { components }: OpenApiDocument): void {
   for (const [name, { properties = {} }] of Object.entries(components?.schemas ?? {})) {
     const facts = table[name];

@@ -6,7 +6,7 @@ export type OlderVersion = {
   readonly version: string;
   /** Prefix of the types that replaced this version's. */
   readonly from: string;
-  /** The kinds it has; what they consist of follows. */
+  /** The version's kinds; the types that they refer to are included. */
   readonly kinds: readonly string[];
   /** Fields that were optional then: `DeploymentSpec.selector`. */
   readonly optional?: readonly string[];
@@ -129,7 +129,7 @@ const FLAT_METRICS: OlderVersion['changes'] = {
   },
 };
 
-/** What holds for all versions could be said once, above them. */
+/** Settings common to all versions of a CustomResourceDefinition could be given once, in its spec. */
 const DEFINITIONS: OlderVersion['changes'] = {
   CustomResourceDefinitionSpec: {
     version: TEXT,

@@ -1,4 +1,4 @@
-/** Which API types this release carries: the roots whose closure is generated, and the kinds of `KindMap`. */
+/** The API types of this release: the roots whose closure is generated, and the kinds of `KindMap`. */
 
 const CORE = 'io.k8s.api.core.v1.';
 const META = 'io.k8s.apimachinery.pkg.apis.meta.v1.';
@@ -69,7 +69,7 @@ export const KIND_MAP: Readonly<Record<string, string>> = {
     'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinition',
 };
 
-/** Types that are generated beside the stored kinds: what subresources and reviews carry. */
+/** Types that are generated beside the stored kinds: the bodies of subresources and reviews. */
 export const ROOTS: readonly string[] = [
   ...Object.values(KIND_MAP),
   'io.k8s.api.events.v1.Event',

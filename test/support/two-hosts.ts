@@ -47,7 +47,7 @@ export class TwoHosts {
     }
   }
 
-  /** Where a host's network agent keeps its files. */
+  /** The state directory of a host's network agent. */
   stateDir(host: HostName): string {
     return `${this.#dir}/${host}`;
   }

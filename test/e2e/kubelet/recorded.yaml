@@ -1,4 +1,4 @@
-# What a kubelet of Kubernetes made of pods.yaml (record.ts).
+# The outcomes of pods.yaml under a kubelet of Kubernetes (record.ts).
 always-exits:
   - Running BestEffort
   - "condition ContainersReady False ContainersNotReady containers with unready status: [a]"

@@ -26,7 +26,7 @@ export type ClusterOptions = {
   readonly flags?: readonly string[];
   /** Load the test images on every host. Default true; tests without pods save the time. */
   readonly images?: boolean;
-  /** How Docker is set up on the hosts. Default bare. */
+  /** The Docker setup of the hosts. Default bare. */
   readonly docker?: lab.DockerSetup;
   /** Enable faults of disks and clocks. Default false. */
   readonly faults?: boolean;
