@@ -31,6 +31,9 @@ async function bench(t: Test, attemptsMax = 6) {
   const received: Message[] = [];
   const reachable = { now: true };
   const position = { last: 0, match: 0 };
+  /** The receiver warns once it has synced and closed the file of an interrupted stream. */
+  const warnings: object[] = [];
+  const receiverLog = { ...silentLogger, warn: (facts: object) => void warnings.push(facts) };
   const transfers: SnapshotTransfer[] = [];
   const open = async (name: string) => {
     const options = { nodeId: name, clusterId: 'c', segmentBytes: 16 * 1024 };
@@ -51,7 +54,7 @@ async function bench(t: Test, attemptsMax = 6) {
         storage,
         clock: systemClock,
         random: seededRandom(1),
-        logger: silentLogger,
+        logger: name === 'b' ? receiverLog : silentLogger,
         ...(name === 'a' ? { metrics } : {}),
       },
       {
@@ -100,7 +103,7 @@ async function bench(t: Test, attemptsMax = 6) {
   };
   const files = () => readdir(`${directory}/b/snapshots`);
   const world = { network, storages, reports, received, reachable, position, sender };
-  return { ...world, attach, open, directory, send, sent, percent, arrived, files };
+  return { ...world, warnings, attach, open, directory, send, sent, percent, arrived, files };
 }
 
 /** Waits for an asynchronous condition. */
@@ -113,15 +116,16 @@ async function eventually(condition: () => Promise<boolean>, what: string): Prom
 }
 
 t.test('snapshots: an interrupted transfer resumes at the offset of the receiver', async (t) => {
-  const { network, storages, reports, received, attach, send, sent, percent, arrived, files } =
-    await bench(t);
+  const { network, storages, reports, received, warnings, ...world } = await bench(t, 20);
+  const { attach, send, sent, percent, arrived, files } = world;
   attach('b', storages.b);
   send();
   for (const part of [0.25, 0.6]) {
     await eventually(async () => (await sent()) > SIZE * part, 'it is under way');
     t.ok((await percent())[0], 'and its progress can be seen');
     network.cut(['a'], ['b'], { notice: true });
-    await new Promise((resolve) => setImmediate(resolve));
+    // Until then the receiver refuses another stream, and Raft has to start a new transfer.
+    await until(() => warnings.splice(0).length > 0, 'the receiver has closed its file');
     network.heal();
   }
   await until(() => reports.length > 0, 'the transfer ends');

@@ -99,16 +99,21 @@ t.test('requests: pending ones fail at once when the peer dies, on both sides', 
   const [a, b] = await startCluster(t, 2);
   if (!a || !b) return;
   let aborted = false;
+  let arrived = 0;
   a.serve('hang', (_body, _from, signal) => {
+    arrived++;
     signal.addEventListener('abort', () => {
       aborted = true;
     });
     return new Promise(() => {});
   });
-  b.serve('hang', () => new Promise(() => {}));
+  b.serve('hang', () => {
+    arrived++;
+    return new Promise(() => {});
+  });
   const fromA = a.request(b.self, 'hang', 0, { deadlineMs: 60_000 });
   const fromB = b.request(a.self, 'hang', 0, { deadlineMs: 60_000 });
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await until(() => arrived === 2);
   const started = performance.now();
   await Promise.all([b.stop(), t.rejects(fromB), t.rejects(fromA, { code: 'stream-closed' })]);
   await until(() => aborted);
