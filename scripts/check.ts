@@ -1,14 +1,14 @@
 /**
  * The one gate: types, lint and format, layering, unit, golden and property tests, a short simulation.
- * About three minutes on two cores. `npm run check`
+ * `npm run check`
  */
 
 import { spawn } from 'node:child_process';
 import { findViolations } from './lib/layering.ts';
-import { findTests, runTests, tierOf } from './lib/run-tests.ts';
+import { findTests, runTests, tierOf } from './lib/test-runner/run-tests.ts';
 import { findUnusedExports } from './lib/unused-exports.ts';
 
-/** Test files at once, on two cores: many of them wait for elections, leases or kubectl half of the time. */
+/** Test files at once, on two cores: many of them wait for elections or leases half of the time. */
 const JOBS = 3;
 const root = new URL('..', import.meta.url).pathname.replace(/\/$/, '');
 
@@ -58,7 +58,7 @@ for (const [name, work] of [
 const files = (await findTests(`${root}/test`)).filter((file) => tierOf(file) === 'unit');
 let tally = { passed: 0, failed: 0, skipped: 0 };
 await step('tests', async () => {
-  tally = await runTests(files, { root, jobs: JOBS });
+  tally = await runTests(files, { root, jobs: JOBS, warm: true });
   return tally.failed === 0;
 });
 const failed = tally.failed + failedGates.length;

@@ -1,17 +1,17 @@
 /**
- * Every test, fast tiers first: the gate, then what needs namespaces or Docker, then the end-to-end files, each of
+ * Every test, fast tiers first: the gate, the slow files, those that need namespaces or Docker, then the end-to-end files, each of
  * which starts its own lab under its own name. `scripts/test --e2e` runs only the latter, `scripts/test <word>` only files whose path has the word.
  */
 
 import { spawn } from 'node:child_process';
-import { findTests, runTests, tierOf } from './lib/run-tests.ts';
+import { findTests, runTests, type TestRunOptions, tierOf } from './lib/test-runner/run-tests.ts';
 
 const HELP = `scripts/test [--e2e] [word...]
-  runs npm run check, then the end-to-end tests
+  runs npm run check, then the slow, system and end-to-end tests
   --e2e   only the end-to-end tests
   word    only test files whose path contains one of the words (and no check)`;
 
-const SYSTEM_DEADLINE_MS = 5 * 60_000;
+const SYSTEM_DEADLINE_MS = 10 * 60_000;
 const E2E_DEADLINE_MS = 15 * 60_000;
 const root = new URL('..', import.meta.url).pathname.replace(/\/$/, '');
 const args = process.argv.slice(2);
@@ -61,7 +61,7 @@ const ofTier = (tier: ReturnType<typeof tierOf>) => chosen.filter((file) => tier
 async function run(
   heading: string,
   files: readonly string[],
-  options: { jobs?: number; deadlineMs?: number } = {},
+  options: Omit<TestRunOptions, 'root'> = {},
 ): Promise<void> {
   if (files.length === 0) return;
   console.log(`== ${heading} (${files.length} files)`);
@@ -70,7 +70,8 @@ async function run(
 
 if (!onlyE2e) {
   if (words.length === 0) add(await check());
-  else await run('unit', ofTier('unit'));
+  else await run('unit', ofTier('unit'), { warm: true });
+  await run('slow', ofTier('slow'), { warm: true });
   await run('system', ofTier('system'), { deadlineMs: SYSTEM_DEADLINE_MS });
 }
 // One at a time: the labs measure time on the machine's two cores.

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { findTests, runTests, tierOf } from '../../scripts/lib/run-tests.ts';
+import { findTests, runTests, tierOf } from '../../scripts/lib/test-runner/run-tests.ts';
 
 /** Runs one file of the given text and answers the tally and what was printed. */
 async function run(t: Test, text: string, deadlineMs = 10_000) {
@@ -109,5 +109,6 @@ t.test('run-tests: files are found by their ending, and belong to a tier', async
   t.strictSame(await findTests(`${root}/none`), []);
   t.equal(tierOf('/r/test/node/settings/config.test.ts'), 'unit');
   t.equal(tierOf('/r/test/node/start.system.test.ts'), 'system');
+  t.equal(tierOf('/r/test/cli/commands.slow.test.ts'), 'slow');
   t.equal(tierOf('/r/test/e2e/lab.test.ts'), 'e2e');
 });

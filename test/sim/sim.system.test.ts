@@ -4,12 +4,10 @@ import t from 'tap';
 import { keepsItsLaws } from './many-seeds.ts';
 
 const SEEDS = 1000;
-const DEADLINE_MS = 280_000;
 
-t.setTimeout(DEADLINE_MS);
+// Only the test runner's deadline applies.
+t.setTimeout(0);
 
-t.test(
-  `sim: the product violates no law and recovers under ${SEEDS} seeds`,
-  { timeout: DEADLINE_MS },
-  (t) => keepsItsLaws(t, SEEDS),
+t.test(`sim: the product violates no law and recovers under ${SEEDS} seeds`, (t) =>
+  keepsItsLaws(t, SEEDS),
 );

@@ -20,6 +20,7 @@ import { type Harness, startServer } from './harness.ts';
 import { type Http2Client, http2Client } from './http2-client.ts';
 
 process.env['SKEIN_TEST_HTTP'] = '2';
+t.teardown(() => delete process.env['SKEIN_TEST_HTTP']);
 await import('./requests.test.ts');
 await import('./watch.test.ts');
 await import('../streams/log.test.ts');

@@ -3,7 +3,6 @@
 import { mkdir, mkdtemp, realpath, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import t from 'tap';
 import type {
   ClusterTrustBundle,
   ConfigMap,
@@ -90,7 +89,7 @@ export const fields = (pod: Pod) => ({
 
 const root = await mkdtemp(join(tmpdir(), 'skein-volumes-'));
 let made = 0;
-t.teardown(() => rm(root, { recursive: true, force: true }));
+process.once('exit', () => rmSync(root, { recursive: true, force: true }));
 
 /** A new empty directory. */
 export async function directory(): Promise<string> {

@@ -1,0 +1,129 @@
+/** Finds test files, runs them side by side and reads their TAP: failures are shown, successes counted. */
+
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+import { Parser } from 'tap-parser';
+import { TestProcess } from './test-process.ts';
+
+export type TestRunOptions = {
+  readonly root: string;
+  /** Files run at once. Default 2. */
+  readonly jobs?: number;
+  /** A file that runs longer is killed and counts as failed. Default 5 minutes. */
+  readonly deadlineMs?: number;
+  /** Whether files share processes. Default: each has its own. */
+  readonly warm?: boolean;
+  /** Prints a line of the report. Default: to standard output. */
+  readonly print?: (line: string) => void;
+};
+
+export type TestTally = { passed: number; failed: number; skipped: number };
+
+type FileOutcome = TestTally & { readonly report: string; readonly seconds: number };
+
+/**
+ * Source text by which a file gets a process of its own: it imports other test files, which a process evaluates only once,
+ * or it measures the heap or the event loop, to which earlier files would contribute.
+ */
+const NEEDS_OWN_PROCESS = /import\W+[\w./-]+\.test\.ts'|memoryUsage|measureTurns/;
+/** Each file's seconds in its last run. */
+const DURATIONS = 'node_modules/.cache/test-durations.json';
+
+/** Test files (`*.test.ts`) below `folder`, sorted. */
+export async function findTests(folder: string): Promise<string[]> {
+  const entries = await readdir(folder, { withFileTypes: true, recursive: true }).catch(() => []);
+  return entries
+    .filter((entry) => entry.isFile() && entry.name.endsWith('.test.ts'))
+    .map((entry) => join(entry.parentPath, entry.name))
+    .sort();
+}
+
+/** The tier of a test file, by its name (test/README.md). */
+export function tierOf(file: string): 'unit' | 'slow' | 'system' | 'e2e' {
+  if (file.includes('/e2e/')) return 'e2e';
+  if (file.endsWith('.slow.test.ts')) return 'slow';
+  return file.endsWith('.system.test.ts') ? 'system' : 'unit';
+}
+
+/** Runs `files`, the longest of the last run first, and prints one line each, with its failures in full. */
+export async function runTests(
+  files: readonly string[],
+  options: TestRunOptions,
+): Promise<TestTally> {
+  const { root, jobs = 2, deadlineMs = 300_000, warm = false, print = console.log } = options;
+  const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
+  const durations = await readDurations(root);
+  const waiting = files.toSorted((a, b) => (durations[b] ?? 0) - (durations[a] ?? 0));
+  const job = async (): Promise<void> => {
+    const common = new TestProcess({ root, deadlineMs, warm });
+    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
+      const name = relative(root, file);
+      const alone = NEEDS_OWN_PROCESS.test(await readFile(file, 'utf8'));
+      const host = alone ? new TestProcess({ root, deadlineMs, warm }) : common;
+      const shared = host.used;
+      let outcome = await runFile(file, host);
+      // An earlier file may be to blame, by a timer or a module's state that no check for leaks sees.
+      if (outcome.failed > 0 && shared) {
+        print(`  redo ${name} in a new process; after other files it gave:\n${outcome.report}`);
+        outcome = await runFile(file, host);
+      }
+      if (alone) await host.stop();
+      durations[file] = outcome.seconds;
+      tally.passed += outcome.passed;
+      tally.failed += outcome.failed;
+      tally.skipped += outcome.skipped;
+      const mark = outcome.failed === 0 ? 'ok  ' : 'FAIL';
+      print(`  ${mark} ${name} (${outcome.passed} passed, ${outcome.seconds.toFixed(1)} s)`);
+      if (outcome.failed > 0) print(outcome.report);
+    }
+    await common.stop();
+  };
+  await Promise.all(Array.from({ length: jobs }, job));
+  await mkdir(dirname(join(root, DURATIONS)), { recursive: true });
+  await writeFile(join(root, DURATIONS), JSON.stringify(durations));
+  return tally;
+}
+
+function readDurations(root: string): Promise<Record<string, number>> {
+  return readFile(join(root, DURATIONS), 'utf8')
+    .then(JSON.parse)
+    .catch(() => ({}));
+}
+
+async function runFile(file: string, host: TestProcess): Promise<FileOutcome> {
+  const started = performance.now();
+  const { code, stdout, stderr } = await host.run(file);
+  const seconds = (performance.now() - started) / 1000;
+  const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
+  const parser = new Parser();
+  parser.on('assert', (point) => {
+    if (point.skip) tally.skipped++;
+    else if (point.ok) tally.passed++;
+    else tally.failed++;
+  });
+  const parsed = new Promise<boolean>((resolve) => parser.on('complete', ({ ok }) => resolve(ok)));
+  parser.end(stdout);
+  const whole = await parsed;
+  // A file that dies, breaks off or claims nothing has failed whatever it printed before.
+  if ((code !== 0 || !whole) && tally.failed === 0) tally.failed++;
+  if (tally.passed + tally.failed + tally.skipped === 0) tally.failed++;
+  if (tally.failed === 0) return { ...tally, seconds, report: '' };
+  await host.stop();
+  const parts = [failuresOf(stdout), failuresOf(stderr), `    (exit: ${code})`];
+  return { ...tally, seconds, report: parts.filter((part) => part !== '').join('\n') };
+}
+
+/** The part of a TAP text worth showing: failing points with their diagnostics, and what was no TAP. */
+function failuresOf(output: string): string {
+  const lines = output.split('\n');
+  const shown: string[] = [];
+  let inFailure = false;
+  for (const line of lines) {
+    const text = line.trimStart();
+    if (text.startsWith('not ok')) inFailure = true;
+    else if (/^(ok |# Subtest|1\.\.|TAP version)/.test(text)) inFailure = false;
+    const noise = /^(ok |# Subtest|1\.\.|TAP version|# \{|# time=)/.test(text) || text === '';
+    if (inFailure || !noise) shown.push(`    ${line}`);
+  }
+  return shown.slice(0, 200).join('\n');
+}

@@ -1,0 +1,119 @@
+/** The runner's end of a process that runs test files: its output, its deadline and its end. */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { join } from 'node:path';
+
+export type ProcessOptions = {
+  readonly root: string;
+  /** A file that runs longer is killed and counts as failed. */
+  readonly deadlineMs: number;
+  /** Whether the process is `worker.ts`, which takes many files, and not the test file itself. */
+  readonly warm: boolean;
+};
+
+/** The exit code or signal of a file, and whether its process can take another. */
+export type FileEnd = { readonly code: number | string; readonly reusable: boolean };
+
+export type FileOutput = FileEnd & { readonly stdout: string; readonly stderr: string };
+
+/** Precedes a `FileEnd` in JSON on a worker's standard output, where it cannot overtake the file's TAP. */
+export const END_MARK = '\0end of test file ';
+
+const STDERR_KEPT_BYTES = 200_000;
+/** Between SIGTERM, which lets a test clean up, and SIGKILL. */
+const KILL_GRACE_MS = 20_000;
+/** For output that is on its way when a file's process has ended. */
+const OUTPUT_GRACE_MS = 1_000;
+
+type Running = { readonly child: ChildProcess; readonly exited: Promise<FileEnd> };
+
+/** Runs one file at a time, in the process of the last one if that is reusable and in a new one if not. */
+export class TestProcess {
+  readonly #options: ProcessOptions;
+  #running: Running | undefined;
+
+  constructor(options: ProcessOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the next file would share its process with earlier ones. */
+  get used(): boolean {
+    return this.#running !== undefined;
+  }
+
+  async run(file: string): Promise<FileOutput> {
+    const { deadlineMs, warm } = this.#options;
+    this.#running ??= this.#start(warm ? join(import.meta.dirname, 'worker.ts') : file);
+    const { child, exited } = this.#running;
+    const output = { stdout: '', stderr: '' };
+    const marked = Promise.withResolvers<FileEnd>();
+    let partialLine = '';
+    const onStdout = (text: string) => {
+      const lines = (partialLine + text).split('\n');
+      partialLine = lines.pop() ?? '';
+      for (const line of lines) {
+        const [before, end] = line.split(END_MARK);
+        output.stdout += `${before}\n`;
+        if (end !== undefined) marked.resolve(JSON.parse(end) as FileEnd);
+      }
+    };
+    const onStderr = (text: string) => {
+      output.stderr = (output.stderr + text).slice(-STDERR_KEPT_BYTES);
+    };
+    child.stdout?.on('data', onStdout);
+    child.stderr?.on('data', onStderr);
+    if (warm) child.send(file);
+    const soft = setTimeout(() => child.kill('SIGTERM'), deadlineMs);
+    const hard = setTimeout(() => child.kill('SIGKILL'), deadlineMs + KILL_GRACE_MS);
+    const end = await Promise.race([marked.promise, exited]);
+    clearTimeout(soft);
+    clearTimeout(hard);
+    if (!end.reusable || end.code !== 0) await this.stop();
+    child.stdout?.off('data', onStdout);
+    child.stderr?.off('data', onStderr);
+    return { ...end, ...output, stdout: output.stdout + partialLine };
+  }
+
+  /** Ends the process, if there is one. A worker exits by itself, which writes its compile cache. */
+  async stop(): Promise<void> {
+    if (this.#running === undefined) return;
+    const { child, exited } = this.#running;
+    this.#running = undefined;
+    if (child.connected) child.disconnect();
+    const hard = setTimeout(() => child.kill('SIGKILL'), KILL_GRACE_MS);
+    await exited;
+    clearTimeout(hard);
+  }
+
+  #start(script: string): Running {
+    const { root, deadlineMs, warm } = this.#options;
+    const child = spawn(process.execPath, [script], {
+      cwd: root,
+      stdio: ['ignore', 'pipe', 'pipe', warm ? 'ipc' : 'ignore'],
+      env: {
+        // Stripping types and compiling take half the time that a module needs to load.
+        NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/tests'),
+        ...process.env,
+        // The deadline here is the only one: tap's own is 30 s a file, which a busy machine needs at times.
+        TAP_TIMEOUT: `${deadlineMs / 1000}`,
+      },
+    });
+    child.stdout?.setEncoding('utf8');
+    child.stderr?.setEncoding('utf8');
+    return { child, exited: exitOf(child) };
+  }
+}
+
+/** Resolves once the output is complete; a program left behind may hold it open and is not waited for. */
+async function exitOf(child: ChildProcess): Promise<FileEnd> {
+  const streams = [child.stdout, child.stderr];
+  const closed = streams.map((stream) => new Promise((resolve) => stream?.once('close', resolve)));
+  const code = await new Promise<number | string>((resolve) => {
+    child.once('exit', (status, signal) => resolve(signal ?? status ?? 1));
+    child.on('error', (error) => resolve(error.message));
+  });
+  const late = new Promise((resolve) => setTimeout(resolve, OUTPUT_GRACE_MS).unref());
+  await Promise.race([Promise.all(closed), late]);
+  for (const stream of streams) stream?.destroy();
+  return { code, reusable: false };
+}
