@@ -31,7 +31,7 @@ const SMALL_DISK_MB = 200;
 const LARGE_WRITES_MAX = 150;
 const LARGE_BYTES = 900_000;
 /**
- * test/consensus/power-loss.test.ts tries every byte offline; here only every so many, with the
+ * test/consensus/power-loss.slow.test.ts tries every byte offline; here only every so many, with the
  * data of a cluster.
  */
 const STRIDE = 13;

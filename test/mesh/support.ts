@@ -23,7 +23,7 @@ export type NodeOptions = PeerAddressesOptions & {
 
 let seed = 1;
 
-/** True: use the nodes through a relay between threads, see relayed.test.ts. */
+/** True: use the nodes through a relay between threads, see relayed.slow.test.ts. */
 export const relay = { on: false };
 
 /** A mesh node on a free loopback port; stops when the test ends. */

@@ -43,7 +43,7 @@ export type TestClusterOptions = {
   readonly state?: (name: string, logger: Logger) => StoreState;
 };
 
-/** True: members have their state in another thread, see test/consensus/relayed.test.ts. */
+/** True: members have their state in another thread, see test/consensus/relayed.slow.test.ts. */
 export const relay = { on: false };
 
 const STOP_MS = 2000;

@@ -1,5 +1,5 @@
 /**
- * A short simulation of whole clusters as part of the gate, and the proof that its laws detect
+ * A short simulation of whole clusters, and the proof that its laws detect
  * faults.
  */
 
