@@ -5,7 +5,6 @@
 
 import { registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
-import type { Test } from 'tap';
 import { changesSince, countHandles, snapshotGlobals } from './leaks.ts';
 import { END_MARK, type FileEnd } from './test-process.ts';
 
@@ -33,7 +32,7 @@ replacePackage(
   'tap',
   'let t; export { t as default }; export const setRoot = (to) => { t = to; };',
 );
-const { setRoot } = (await import('tap')) as unknown as { setRoot(root: Test): void };
+const { setRoot } = (await import('tap')) as unknown as { setRoot(root: object): void };
 
 /** Writes the TAP of `file` to standard output. Resolves to whether it passed, once the event loop is empty. */
 async function runToEnd(file: string): Promise<boolean> {
