@@ -36,6 +36,7 @@ t.test('warm processes: files share modules, and each has its own root test', as
      t.test('two', async (t) => t.pass());`,
     `t.test('three', async (sub) => {
        sub.strictSame([shared.files, shared.tornDown, t.jobs], [2, true, 1]);
+       sub.equal(process.send, undefined);
        sub.not(t.testdirName, shared.directory);
      });`,
   ]);

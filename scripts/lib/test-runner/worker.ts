@@ -69,4 +69,6 @@ async function runFile(file: string): Promise<void> {
   process.stdout.write(`${END_MARK}${JSON.stringify(end)}\n`);
 }
 
+// A module that finds `process.send` takes itself for a forked child and waits for messages.
+delete process.send;
 process.once('message', runFile);
