@@ -201,7 +201,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     return agent;
   }
 
-  // Set by http2.test.ts, which repeats tests over HTTP/2.
+  // Set by http2.slow.test.ts, which repeats tests over HTTP/2.
   const isHttp2 = process.env['SKEIN_TEST_HTTP'] === '2';
   const clients = new Map<KeyPair | 'nobody', Http2Client>();
   function clientOf(as: KeyPair | 'nobody'): Http2Client {

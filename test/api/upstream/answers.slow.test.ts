@@ -2,7 +2,7 @@
  * Some ten thousand objects, valid and invalid, and kube-apiserver's response to each: defaults,
  * validation errors and immutable fields. The tables in `answers/` were recorded from it
  * (record.ts); Skein must answer the same. By hand, for some samples only: SAMPLES=service,pod node
- * test/api/upstream/answers.test.ts
+ * test/api/upstream/answers.slow.test.ts
  */
 
 import t from 'tap';

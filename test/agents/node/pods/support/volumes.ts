@@ -1,5 +1,6 @@
 /** Fixtures for volume tests: in-memory objects and a temporary directory. */
 
+import { rmSync } from 'node:fs';
 import { mkdir, mkdtemp, realpath, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
