@@ -67,7 +67,8 @@ export class Users {
       client
         .create('StatefulSet', members(name, machines.length))
         .catch((error: Error & { readonly reason?: string }) => {
-          if (error.reason !== 'AlreadyExists') throw error;
+          // Without its reason, so that NotFound is retried too: the namespace may not exist yet.
+          if (error.reason !== 'AlreadyExists') throw new Error(error.message);
         }),
     );
   }
