@@ -6,6 +6,7 @@
 import type { NodeId } from '../../../raft/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import type { Host } from '../machine/host.ts';
 import type { SimNetwork } from '../machine/network.ts';
 import type { Turns } from '../world/turns.ts';
@@ -36,6 +37,10 @@ export async function runOutage(components: OutageComponents, outage: Outage): P
     view
       .list('pods')
       .filter((pod) => pod.metadata.labels?.['app'] === LEASED && isLive(pod) && isReady(pod));
+  // Some outages begin before the node has confirmed the lease.
+  if (outage.olds === 0 && (!outage.amidFaults || random.chance(0.7))) {
+    await turns.until(() => ready().length > 0 && ready().every(leaseOf), WAIT_MS_MAX);
+  }
   if (!(await turns.until(() => ready().length > 0, WAIT_MS_MAX))) return;
   const { metadata, spec } = random.pick(ready());
   const victim = hosts.get(spec.nodeName ?? '');
