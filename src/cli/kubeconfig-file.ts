@@ -5,6 +5,7 @@ import { mkdir, open, readFile, realpath, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { parse, stringify } from 'yaml';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { KUBERNETES_YAML } from '../lib/kubernetes-yaml.ts';
 
 type Entry = { readonly name?: unknown };
 type Kubeconfig = Readonly<Record<string, unknown>>;
@@ -42,7 +43,7 @@ export async function addToKubeconfig(path: string, text: string): Promise<void>
 
 function mergedText(path: string, present: string, text: string): string {
   const old = kubeconfigIn(path, present);
-  const added = parse(text) as Kubeconfig;
+  const added = parse(text, { schema: KUBERNETES_YAML }) as Kubeconfig;
   const lists = LISTS.map((name) => {
     const fresh = entriesOf(added, name);
     const names = new Set(fresh.map((entry) => entry.name));
@@ -50,13 +51,16 @@ function mergedText(path: string, present: string, text: string): string {
     return [name, [...others, ...fresh]] as const;
   });
   const current = { 'current-context': added['current-context'] };
-  return stringify({ ...old, ...Object.fromEntries(lists), ...current }, { lineWidth: 0 });
+  return stringify(
+    { ...old, ...Object.fromEntries(lists), ...current },
+    { schema: KUBERNETES_YAML, lineWidth: 0 },
+  );
 }
 
 function kubeconfigIn(path: string, text: string): Kubeconfig {
   const why = 'holds something else than a kubeconfig; choose another file';
   try {
-    const found = parse(text) as Kubeconfig | null;
+    const found = parse(text, { schema: KUBERNETES_YAML }) as Kubeconfig | null;
     if (found?.['kind'] === 'Config') return found;
   } catch (error) {
     throw new SkeinError('config-invalid', `${path} ${why}: ${messageOf(error)}`);

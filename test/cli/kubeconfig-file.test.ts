@@ -4,6 +4,7 @@ import { chmod, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { parse, stringify } from 'yaml';
+import { kubeconfigText } from '../../src/api/auth/kubeconfig.ts';
 import { addToKubeconfig } from '../../src/cli/kubeconfig-file.ts';
 
 const config = (cluster: string, server: string) => ({
@@ -37,4 +38,21 @@ t.test('kubeconfig: a file that holds something else is left as it is', async (t
     message: /letter holds something else than a kubeconfig/,
   });
   t.equal(await readFile(file, 'utf8'), 'Dear all');
+});
+
+t.test('kubeconfig: strings that kubectl would read as booleans stay quoted', async (t) => {
+  const config =
+    'kind: Config\nusers: [{name: a, user: {exec: {args: ["off"], provideClusterInfo: yes}}}]';
+  const path = `${t.testdir({ config })}/config`;
+  const text = kubeconfigText({
+    server: 'https://a',
+    authorityPem: '',
+    credentials: { token: 't' },
+    namespace: 'no',
+  });
+  t.match(text, 'namespace: "no"');
+  await addToKubeconfig(path, text);
+  const { users, contexts } = parse(await readFile(path, 'utf8'), { version: '1.1' });
+  t.strictSame(users[0].user.exec, { args: ['off'], provideClusterInfo: true });
+  t.equal(contexts[0].context.namespace, 'no');
 });

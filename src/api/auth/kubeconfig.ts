@@ -1,6 +1,7 @@
 /** The text of a kubeconfig file: one cluster, one user, one context. */
 
 import { stringify } from 'yaml';
+import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 import type { KeyPair } from './pki.ts';
 
 export type KubeconfigOptions = {
@@ -46,7 +47,7 @@ export function kubeconfigText(options: KubeconfigOptions): string {
       users: [{ name: userName, user }],
       contexts: [{ name: clusterName, context }],
     },
-    { lineWidth: 0 },
+    { schema: KUBERNETES_YAML, lineWidth: 0 },
   );
 }
 
