@@ -39,10 +39,11 @@ const NOT_BEFORE_SLACK_SECONDS = 60;
 const VERIFIED_TOKENS_MAX = 4096;
 /** A pod's tokens are accepted for this long after its grace period, as upstream. */
 const DELETED_POD_LEEWAY_MS = 60_000;
+const INVALID_SINCE_LABEL = 'kubernetes.io/legacy-token-invalid-since';
 
 /** The cluster state that token verification reads. */
 export interface LiveObjects {
-  /** The uid of a live object; undefined if it does not exist or is being deleted. */
+  /** The uid of a live object; undefined if it does not exist, is being deleted or is invalidated. */
   uidOf(
     kind: 'ServiceAccount' | 'Pod' | 'Secret' | 'Node',
     namespace: string,
@@ -267,7 +268,9 @@ export function createLiveObjects(store: Pick<StoreReader, 'get'>, clock: Clock)
     uidOf(kind, namespace, name) {
       const found = store.get(`${PREFIXES[kind]}${namespace}/${name}`);
       if (found === undefined) return undefined;
-      const { metadata } = found.object as KubeObject;
+      const { metadata, type } = found.object as KubeObject & { readonly type?: string };
+      const isTokenSecret = type === 'kubernetes.io/service-account-token';
+      if (isTokenSecret && metadata.labels?.[INVALID_SINCE_LABEL]) return undefined;
       if (metadata.deletionTimestamp === undefined) return metadata.uid;
       // A terminating pod cleans up with its token. A finalizer or a lost node must not prolong that.
       const endMs = Date.parse(metadata.deletionTimestamp) + DELETED_POD_LEEWAY_MS;

@@ -355,3 +355,14 @@ t.test('tokens: of a pod that stays Terminating end a minute after its grace', a
   clock.advance(1);
   t.equal(live.uidOf('Pod', 'default', 'a'), undefined);
 });
+
+t.test('tokens: a token Secret with legacy-token-invalid-since is not live', async (t) => {
+  const uidWith = (since: string, type = 'kubernetes.io/service-account-token') => {
+    const labels = { 'kubernetes.io/legacy-token-invalid-since': since };
+    const stored = { object: { type, metadata: { uid: 'u', labels } } } as unknown as StoredObject;
+    return createLiveObjects({ get: () => stored }, systemClock).uidOf('Secret', 'default', 'a');
+  };
+  t.equal(uidWith('2026-01-01'), undefined);
+  t.equal(uidWith(''), 'u');
+  t.equal(uidWith('2026-01-01', 'Opaque'), 'u');
+});
