@@ -135,10 +135,11 @@ function statusOf(code: number, answer: unknown): Json {
 
 function withoutOwners(object: unknown, omits: boolean): unknown {
   if (!omits || typeof object !== 'object' || object === null) return object;
-  const { metadata, items, ...rest } = object as Json;
+  if (Array.isArray(object)) return object; // A JSON patch.
+  const { metadata, items } = object as Json;
   const { managedFields: _owners, ...kept } = (metadata ?? {}) as Json;
   return {
-    ...rest,
+    ...object,
     ...(metadata === undefined ? {} : { metadata: kept }),
     ...(Array.isArray(items) ? { items: items.map((item) => withoutOwners(item, true)) } : {}),
   };

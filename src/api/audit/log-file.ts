@@ -140,7 +140,10 @@ class LogFile implements AuditSink {
     const file = this.#file;
     this.#file = undefined;
     await file?.close();
-    await rename(path, backupOf(path, this.#components.clock.nowMs()));
+    await rename(path, backupOf(path, this.#components.clock.nowMs())).catch((error: unknown) => {
+      // An administrator or logrotate may have removed the file.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    });
     this.#size = 0;
     await this.#prune();
   }

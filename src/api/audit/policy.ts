@@ -5,6 +5,7 @@
 
 import { parse } from 'yaml';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 
 /** Audit levels; each includes the previous ones. */
 const LEVELS = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
@@ -76,7 +77,7 @@ export function readAuditPolicy(text: string): AuditPolicy {
 
 function parsePolicyText(text: string): unknown {
   try {
-    return parse(text);
+    return parse(text, { schema: KUBERNETES_YAML });
   } catch (error) {
     throw new SkeinError('config-invalid', `the audit policy is no YAML: ${messageOf(error)}`);
   }

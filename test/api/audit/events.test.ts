@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { AuditLog, type AuditSink } from '../../../src/api/audit/audit-log.ts';
 import { auditedVerbs } from '../../../src/api/audit/audited-verbs.ts';
-import { OBJECT_BYTES_MAX } from '../../../src/api/audit/event.ts';
+import { auditEvent, OBJECT_BYTES_MAX } from '../../../src/api/audit/event.ts';
 import { openLogFile } from '../../../src/api/audit/log-file.ts';
 import { readAuditPolicy } from '../../../src/api/audit/policy.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
@@ -226,4 +226,19 @@ t.test('audit: requests outside of the policy leave no event', async (t) => {
   await ask(server, 'version', '/version');
   t.equal((await of('version')).length, 2);
   t.notOk(events.some(({ auditID }) => auditID === 'health'));
+});
+
+t.test('audit: omitManagedFields omits nothing else', async (t) => {
+  const request = { verb: 'patch', path: '/' };
+  const facts = { auditId: 'a', uri: '/', request, sourceIPs: [], userAgent: '', receivedMs: 0 };
+  for (const requestObject of [[{ op: 'remove', path: '/data' }], { items: { a: 1 } }]) {
+    const now = { stage: 'ResponseComplete', atMs: 0, annotations: {}, requestObject } as const;
+    const event = auditEvent({ level: 'Request', omitManagedFields: true }, facts, now);
+    t.strictSame(event['requestObject'], requestObject);
+  }
+});
+
+t.test('audit: a policy is YAML 1.1', async (t) => {
+  const { rules } = policyOf('&a {level: Request, omitManagedFields: yes}, {<<: *a, verbs: [get]}');
+  t.match(rules[1], { level: 'Request', omitManagedFields: true, verbs: ['get'] });
 });

@@ -1,7 +1,7 @@
 /** Audit sinks: a rotated file and a webhook; neither may block a request. */
 
 import { once } from 'node:events';
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -185,4 +185,15 @@ t.test('audit webhook: an invalid kubeconfig is reported with its path', async (
     code: 'config-invalid',
     message: /a: expected a kube/,
   });
+});
+
+t.test('audit file: rotation goes on after the file was removed', async (t) => {
+  const path = join(t.testdir({ 'audit.log': 'x'.repeat(limits.fileBytesMax) }), 'audit.log');
+  const { parts, lost } = components();
+  const file = await openLogFile(parts, { path, ...limits });
+  await rm(path);
+  file.take('next');
+  await file.close(GRACE_MS);
+  t.equal(lost.events, 0);
+  t.equal(await readFile(path, 'utf8'), 'next\n');
 });
