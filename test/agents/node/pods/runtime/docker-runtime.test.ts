@@ -1,25 +1,31 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { type Agent, type ClientRequest, createServer } from 'node:http';
+import { type Agent, type ClientRequest, createServer, type RequestListener } from 'node:http';
 import { tmpdir } from 'node:os';
 import { inspect } from 'node:util';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 
 const STARTED = 'http.client.request.start';
 
-t.test('docker: what a call costs does not grow with the calls under way', async (t) => {
+/** Serves `listener` in Docker's place; returns the socket's path. */
+async function startDaemon(t: Test, listener: RequestListener): Promise<string> {
   // The name of a socket is short.
   const directory = await mkdtemp(`${tmpdir()}/docker-`);
   t.teardown(() => rm(directory, { recursive: true }));
   const socketPath = `${directory}/docker.sock`;
-  const daemon = createServer((_request, response) => {
-    response.writeHead(200, { 'Content-Type': 'application/json' }).end('[]');
-  });
+  const daemon = createServer(listener);
   await new Promise<void>((resolve) => {
     daemon.listen(socketPath, resolve);
   });
   t.teardown(() => daemon.close());
+  return socketPath;
+}
+
+t.test('docker: what a call costs does not grow with the calls under way', async (t) => {
+  const socketPath = await startDaemon(t, (_request, response) => {
+    response.writeHead(200, { 'Content-Type': 'application/json' }).end('[]');
+  });
   const printed: string[] = [];
   const onStart = (message: unknown) => {
     const { agent } = (message as { request: ClientRequest & { agent: Agent } }).request;
@@ -38,22 +44,11 @@ t.test('docker: what a call costs does not grow with the calls under way', async
 t.test(
   'docker: the socket counts, whatever DOCKER_HOST says to the commands of a person',
   async (t) => {
-    const directory = await mkdtemp(`${tmpdir()}/docker-`);
-    t.teardown(() => rm(directory, { recursive: true }));
-    const socketPath = `${directory}/docker.sock`;
-    const daemon = createServer((_request, response) => {
+    const socketPath = await startDaemon(t, (_request, response) => {
       response.writeHead(200, { 'Content-Type': 'application/json' }).end('{"ServerVersion":"7"}');
     });
-    await new Promise<void>((resolve) => {
-      daemon.listen(socketPath, resolve);
-    });
-    t.teardown(() => daemon.close());
     const { signal } = new AbortController();
-    for (const elsewhere of [
-      `unix://${directory}/none.sock`,
-      'no address at all',
-      'ssh://nobody',
-    ]) {
+    for (const elsewhere of [`unix://${socketPath}.none`, 'no address at all', 'ssh://nobody']) {
       process.env['DOCKER_HOST'] = elsewhere;
       t.teardown(() => void delete process.env['DOCKER_HOST']);
       const runtime = createDockerRuntime({ socketPath });
@@ -62,3 +57,15 @@ t.test(
     }
   },
 );
+
+t.test('docker: the stop timeout is capped, so that its nanoseconds fit 64 bits', async (t) => {
+  const timeouts: (string | null)[] = [];
+  const socketPath = await startDaemon(t, ({ url = '' }, response) => {
+    timeouts.push(new URLSearchParams(url.split('?')[1]).get('t'));
+    response.writeHead(204).end();
+  });
+  const runtime = createDockerRuntime({ socketPath });
+  for (const seconds of [29.5, 2 ** 62])
+    await runtime.stop('c1', seconds, new AbortController().signal);
+  t.strictSame(timeouts, ['30', '2147483647']);
+});

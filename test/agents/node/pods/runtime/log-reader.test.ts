@@ -1,9 +1,11 @@
 import { appendFile, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { gzipSync } from 'node:zlib';
+import type Docker from 'dockerode';
 import t, { type Test } from 'tap';
 import { EntryText, endsLine } from '../../../../../agents/node/pods/runtime/log-entries.ts';
 import {
+  dockerLogs,
   type ReadLogOptions,
   readLog,
 } from '../../../../../agents/node/pods/runtime/log-reader.ts';
@@ -192,4 +194,15 @@ t.test('logs: files that Docker has compressed are read, by a follower once', as
   t.equal(await read(writer, { tailLines: 3 }), '3\n4\n5\n');
   ended.resolve();
   t.equal(await following, '1\n2\n3\n4\n5\n');
+});
+
+t.test('logs: sinceSeconds beyond the range of dates gives the whole log', async (t) => {
+  const writer = await writerOf(t);
+  await writer.write('one\n');
+  const container = { inspect: async () => ({ LogPath: writer.path }) };
+  const docker = { getContainer: () => container } as unknown as Docker;
+  const since = async (sinceSeconds: number) =>
+    textOf(await dockerLogs(docker, 'c1', { sinceSeconds }, never));
+  t.equal(await since(60), '');
+  t.equal(await since(2 ** 62), 'one\n');
 });
