@@ -130,7 +130,10 @@ function parse(text: string): Config {
   for (const line of text.split('\n')) {
     const [key, ...rest] = line.trim().split(/\s+/);
     if (key === 'nameserver') config.servers.push(...rest.slice(0, 1));
-    if (key === 'search' || key === 'domain') config.searches = rest;
+    if (key === 'search' || key === 'domain') {
+      // systemd-resolved writes `search .`, which breaks lookups with musl.
+      config.searches = rest.map((name) => name.replace(/\.$/, '')).filter((name) => name !== '');
+    }
     if (key === 'options') config.options.push(...rest);
   }
   return config;

@@ -1,6 +1,6 @@
 /** Writes a pod's /etc/hosts and /etc/resolv.conf into its directory and provides their mounts. */
 
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { podSubject } from '../common/events.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
@@ -23,8 +23,8 @@ export async function writeEtcFiles(
     ? hostNetworkHostsFile(pod, await textOf(settings.hostsPath))
     : hostsFile(pod, ips, settings.clusterDns?.domain ?? CLUSTER_DOMAIN);
   const resolv = resolvConf(pod, await nodeResolvConf(settings), settings.clusterDns);
-  await writeFile(join(directory, 'hosts'), hosts, { mode: 0o644 });
-  await writeFile(join(directory, 'resolv.conf'), resolv.text, { mode: 0o644 });
+  await writeReadable(join(directory, 'hosts'), hosts);
+  await writeReadable(join(directory, 'resolv.conf'), resolv.text);
   for (const message of resolv.omissions) {
     events.record(podSubject(pod), { type: 'Warning', reason: 'DNSConfigForming', message });
   }
@@ -40,6 +40,12 @@ export function etcMounts(settings: PodSettings, pod: Pod, spec: AnyContainer): 
     { hostPath: join(directory, 'hosts'), containerPath: '/etc/hosts', readOnly },
   ];
   return files.filter(({ containerPath }) => !own.has(containerPath));
+}
+
+/** Mode 0644 regardless of the umask: containers run as any user. */
+async function writeReadable(path: string, text: string): Promise<void> {
+  await writeFile(path, text, { mode: 0o644 });
+  await chmod(path, 0o644);
 }
 
 function etcDirectory(settings: PodSettings, pod: Pod): string {

@@ -1,12 +1,15 @@
 /** A sandbox's hostname, /etc files, host ports and bandwidth limits. */
 
+import { statSync } from 'node:fs';
 import t from 'tap';
+import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import {
   hostsFile,
   resolvConf,
   utsHostnameOf,
 } from '../../../../../agents/node/pods/sandbox/etc-files.ts';
+import { etcMounts, writeEtcFiles } from '../../../../../agents/node/pods/sandbox/etc-writer.ts';
 import {
   bandwidthOf,
   hostPortsOf,
@@ -117,4 +120,23 @@ t.test('bandwidth: annotations are parsed and invalid values rejected', async (t
   t.throws(() => of('1'), /unreasonably small \(< 1kbit\)/);
   t.throws(() => of('2P'), /unreasonably large \(> 1Pbit\)/);
   t.throws(() => of('fast'), /"fast" is no quantity/);
+});
+
+t.test('etc: the search domains of the node lose the root and trailing dots', async (t) => {
+  const of = pod({ dnsPolicy: 'Default' });
+  t.equal(textOf(of, 'nameserver 10.0.0.1\nsearch .\n', undefined), 'nameserver 10.0.0.1\n');
+  t.equal(textOf(of, 'search example. example\n', undefined), 'search example\n');
+});
+
+t.test('etc: every user of a pod can read the files, whatever the umask', async (t) => {
+  const root = t.testdir();
+  const before = process.umask(0o077);
+  t.teardown(() => void process.umask(before));
+  const services = { settings: { root, resolvConfPath: `${root}/none` } } as PodServices;
+  await writeEtcFiles(services, pod(), ['10.0.0.9']);
+  const mounts = etcMounts(services.settings, pod(), { name: 'main' });
+  t.strictSame(
+    mounts.map(({ hostPath }) => statSync(hostPath).mode & 0o777),
+    [0o644, 0o644],
+  );
 });
