@@ -75,7 +75,7 @@ async function terminationMessage(
 ): Promise<string> {
   const restartCount = Number(info.labels[LABEL.restartCount] ?? 0);
   const path = terminationLogPath(services.settings, pod, name, restartCount);
-  const text = await head(path);
+  const text = await tail(path);
   if (text !== '') return text;
   const policy = containerSpec(pod, name)?.terminationMessagePolicy;
   if (policy !== 'FallbackToLogsOnError' || info.exitCode === 0) return '';
@@ -87,15 +87,16 @@ async function terminationMessage(
   });
 }
 
-async function head(path: string): Promise<string> {
+async function tail(path: string): Promise<string> {
   const file = await open(path, 'r').catch(() => undefined);
   if (file === undefined) return '';
   try {
+    const { size } = await file.stat();
     const { buffer, bytesRead } = await file.read(
       Buffer.alloc(MESSAGE_BYTES_MAX),
       0,
       MESSAGE_BYTES_MAX,
-      0,
+      Math.max(0, size - MESSAGE_BYTES_MAX),
     );
     return buffer.subarray(0, bytesRead).toString('utf8');
   } finally {

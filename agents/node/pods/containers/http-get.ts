@@ -51,7 +51,8 @@ export function httpGet(
   target: HttpTarget,
   how: { readonly userAgent: string; readonly signal: AbortSignal },
 ): Promise<HttpResult> {
-  const { host, port, path, scheme } = target;
+  const { host, port, scheme } = target;
+  const path = target.path.replace(/[^!-~]+/g, (text) => encodeURI(text.toWellFormed()));
   const headers: Record<string, string | string[]> = {
     'user-agent': how.userAgent,
     accept: '*/*',
@@ -63,6 +64,7 @@ export function httpGet(
     const custom = old !== undefined && !['user-agent', 'accept', 'connection'].includes(key);
     headers[key] = custom ? [old, value].flat() : value;
   }
+  for (const key of ['user-agent', 'accept']) if (headers[key] === '') delete headers[key];
   const options = { host, port, path, headers, agent: false, signal: how.signal } as const;
   return new Promise((resolve) => {
     const fail = (error: Error) => resolve({ kind: 'failed', message: failureText(target, error) });
@@ -87,14 +89,14 @@ async function read(message: IncomingMessage): Promise<HttpResult> {
   let size = 0;
   for await (const chunk of message) {
     size += (chunk as Buffer).length;
-    if (size > BODY_BYTES_MAX) break;
     chunks.push(chunk as Buffer);
+    if (size > BODY_BYTES_MAX) break;
   }
   const { location } = message.headers;
   return {
     kind: 'answered',
     status: message.statusCode ?? 0,
-    body: Buffer.concat(chunks).toString('utf8'),
+    body: Buffer.concat(chunks).subarray(0, BODY_BYTES_MAX).toString('utf8'),
     ...(location === undefined ? {} : { location }),
   };
 }

@@ -1,9 +1,16 @@
+import { writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { NO_CONTROL_GROUPS } from '../../../../../agents/node/pods/cgroups/groups.ts';
-import { wasOomKilled } from '../../../../../agents/node/pods/containers/exits.ts';
+import {
+  exitOf,
+  terminationMount,
+  wasOomKilled,
+} from '../../../../../agents/node/pods/containers/exits.ts';
+import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
+import { pod } from '../support/records.ts';
 
 const { signal } = new AbortController();
 
@@ -42,7 +49,7 @@ function killed({ flaggedAt = Infinity, kills }: { flaggedAt?: number; kills?: n
     }
     return answer;
   };
-  return { ask, looks: () => looks };
+  return { ask, info, looks: () => looks };
 }
 
 t.test('OOMKilled: the runtime’s flag counts even if it is set late', async (t) => {
@@ -67,4 +74,15 @@ t.test('OOMKilled: other exits are not polled', async (t) => {
   t.equal(await container.ask({ exitCode: 1 }), false);
   t.equal(await container.ask({ finishedAtMs: 1 }), false, 'the runtime has long made up its mind');
   t.equal(container.looks(), 0);
+});
+
+t.test('termination message: a long file gives its last 4096 bytes', async (t) => {
+  const services = { settings: { root: t.testdir() }, groups: NO_CONTROL_GROUPS } as PodServices;
+  const { hostPath } = await terminationMount(services.settings, pod(), { name: 'main' }, 0);
+  const info = { ...killed({}).info, exitCode: 1 };
+  for (const text of ['short', `${'x'.repeat(5000)}the cause`]) {
+    await writeFile(hostPath, text);
+    const { message } = await exitOf(services, pod(), { name: 'main', info }, signal);
+    t.equal(message, text.slice(-4096));
+  }
 });
