@@ -2,6 +2,7 @@
 
 import { withDeadline } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { expand } from '../common/downward-api.ts';
 import { type HookTarget, podIPOf, portNumber } from '../containers/hooks.ts';
 import { type HttpTarget, httpGet, httpTarget, urlOf } from '../containers/http-get.ts';
 import type { PodServices } from '../deps.ts';
@@ -44,7 +45,9 @@ async function perform(
 ): Promise<CheckResult> {
   const { exec, httpGet: get, tcpSocket, grpc } = probe;
   if (exec) {
-    const command = exec.command ?? [];
+    // As upstream, valueFrom is not resolved here.
+    const env = new Map(target.spec.env?.map(({ name, value = '' }) => [name, value]));
+    const command = (exec.command ?? []).map((word) => expand(word, (name) => env.get(name)));
     const { exitCode, output } = await services.runtime.execSync(target.id, command, {}, signal);
     return { kind: exitCode === 0 ? 'success' : 'failure', message: output };
   }

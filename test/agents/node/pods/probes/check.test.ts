@@ -163,3 +163,20 @@ t.test('probes: gRPC calls the health service', async (t) => {
   });
   t.match(await probe({ grpc: { port: deadPort } }), { kind: 'failure' });
 });
+
+t.test('probes: exec expands $(NAME) from the literal values of env', async (t) => {
+  const execSync = async (_id: string, command: readonly string[]) => ({
+    exitCode: 0,
+    output: command.join(' '),
+  });
+  const echoing = { ...services, runtime: { ...services.runtime, execSync } };
+  const spec = { name: 'main', env: ['1', '80'].map((value) => ({ name: 'PORT', value })) };
+  const exec = { command: ['ping', '$(PORT)', '$$(PORT)', '$(date)'] };
+  const { message } = await check(
+    echoing,
+    { pod: pod(), spec, id: 'c1', podIPs: [] },
+    { exec },
+    signal,
+  );
+  t.equal(message, 'ping 80 $(PORT) $(date)');
+});
