@@ -33,7 +33,7 @@ const HELP = `scripts/bench [--save] [--quick] [api] [pods] [failover] [consensu
 export type Row = {
   readonly what: string;
   readonly measured: string;
-  /** What is to be reached, or the peer in the same run. */
+  /** The goal, or the peer in the same run. */
   readonly goal: string;
 };
 
@@ -95,7 +95,7 @@ async function benchKubernetes(): Promise<void> {
     },
   );
   const interrupted = new AbortController();
-  // Whoever ends a whole group of processes sends it twice.
+  // A signal to the whole process group arrives twice.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupted.abort());
   await onLab('benchkube', 1, async (lab) => {
     const report = (line: string) => console.log(line);

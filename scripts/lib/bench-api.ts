@@ -35,7 +35,7 @@ function configMap(name: string, value: string): string {
   return JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name }, data });
 }
 
-/** What is asked of one ConfigMap, by verb, in the order of its life. */
+/** The requests for one ConfigMap, by verb, in the order of its life. */
 export const REQUESTS = {
   create: (name) => ({ method: 'POST', path: PATH, body: configMap(name, 'new') }),
   get: (name) => ({ method: 'GET', path: `${PATH}/${name}` }),

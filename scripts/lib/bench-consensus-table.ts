@@ -3,11 +3,11 @@
 import { type ConsensusFigures, describeHardware, type LoadFigures } from './bench-consensus.ts';
 import { tableOf } from './bench-report.ts';
 
-/** What is to be reached, by case: puts per second and their p99, and reads, as a multiple of etcd's. */
+/** The goals by case: puts per second and their p99, and reads, as a multiple of etcd's. */
 const PUT_GOAL_CLIENTS = [16, 128];
 const GET_GOAL = 1.5;
 const FAILOVER_GOAL = 0.5;
-/** What each of Skein's calls is compared with. */
+/** The call of etcd that each of Skein's is compared with. */
 const PEER_CALLS: Readonly<Record<string, string>> = { put: 'put', get: 'get', 'lease-get': 'get' };
 const CALL_NAMES: Readonly<Record<string, string>> = {
   get: 'linearizable get',

@@ -1,4 +1,4 @@
-/** What the machine itself can do, to read other figures by: one fdatasync, one round trip, its cores. */
+/** The hardware baseline of the other figures: one fdatasync, one round trip, its cores. */
 
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { connect } from 'node:net';

@@ -18,7 +18,7 @@ import {
 
 export type Endpoint = { readonly host: string; readonly port: number };
 
-/** What a member says of itself: ids are only good for comparison. */
+/** A member's status: ids are only good for comparison. */
 export type KvStatus = { readonly member: number; readonly leader: number };
 
 const CONNECT_MS = 2_000;

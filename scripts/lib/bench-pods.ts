@@ -274,7 +274,7 @@ function percentile(values: readonly number[], share: number): string {
   return (sorted[Math.floor((sorted.length - 1) * share)] ?? 0).toFixed(0);
 }
 
-/** What a process takes of a core while nobody asks more of it. */
+/** The CPU usage of an idle process, as a share of a core. */
 async function busyPercent(pid: number): Promise<number> {
   const before = await processorSeconds(pid);
   await new Promise((resolve) => setTimeout(resolve, IDLE_MS));

@@ -1,4 +1,4 @@
-/** What many readers ask of one node: a list of ten thousand pods, and a thousand watches that all hear of every change. */
+/** Read load on one node: a list of ten thousand pods, and a thousand watches that all hear of every change. */
 
 import { writeFile } from 'node:fs/promises';
 import type { TLSSocket } from 'node:tls';

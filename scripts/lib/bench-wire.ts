@@ -58,7 +58,7 @@ export function openingFrames({ headerTableBytes = 4096 } = {}): Buffer {
   ]);
 }
 
-/** What both sides of a connection must answer at once, or undefined. */
+/** The immediate reply that a frame requires, or undefined. */
 export function replyTo({ type, flags, payload }: Frame): Buffer | undefined {
   if ((flags & FLAG.ack) !== 0) return undefined;
   if (type === FRAME.settings) return encodeFrame(FRAME.settings, FLAG.ack, 0, Buffer.alloc(0));

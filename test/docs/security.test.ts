@@ -1,4 +1,4 @@
-/** What docs/security.md tells people to write into files is good there. */
+/** The configuration examples of docs/security.md are valid. */
 
 import { readFileSync } from 'node:fs';
 import t from 'tap';

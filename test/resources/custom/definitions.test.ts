@@ -1,4 +1,4 @@
-/** What definitions may say, and in which words they are refused. */
+/** Validation of CustomResourceDefinitions, with its messages. */
 
 import t from 'tap';
 import { unknownFormats } from '../../../src/resources/apiextensions/schema-rules.ts';

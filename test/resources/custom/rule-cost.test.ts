@@ -1,4 +1,4 @@
-/** What rules cost, by the numbers that Kubernetes' API server comes to for the same expressions and schemas. */
+/** Cost estimates of CEL rules, compared with kube-apiserver's for the same expressions and schemas. */
 
 import t from 'tap';
 import { costOf } from '../../../src/resources/custom/rules/cost.ts';

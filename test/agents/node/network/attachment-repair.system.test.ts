@@ -1,4 +1,4 @@
-/** What CNI set up for a pod, and others spoil: systemd-networkd, somebody with `ip`, a power cut. */
+/** Repair of a pod's CNI attachment after systemd-networkd, `ip` or a power cut damaged it. */
 
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';

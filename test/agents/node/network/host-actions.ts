@@ -54,7 +54,7 @@ export type HostAction =
       readonly do: 'proxy';
       readonly nodeName: string;
       readonly verifyMs?: number;
-      /** What the hosts listen on. Default: nothing. */
+      /** The hosts' own listeners. Default: none. */
       readonly nodes?: ClusterAddresses['nodes'];
     }
   | {

@@ -98,7 +98,7 @@ function statements(script: string): string[] {
 
 type Groups = readonly (string | undefined)[];
 
-/** What can be commanded: the form of a line, and what it does with the parts of the form. */
+/** The supported commands: the pattern of a line, and the handler of its captures. */
 const COMMANDS: readonly {
   readonly form: RegExp;
   readonly apply: (tables: Tables, groups: Groups) => void;
@@ -211,7 +211,7 @@ const targetsIn = (text: string): string[] =>
 const setsIn = (text: string): string[] =>
   [...text.matchAll(/@([A-Za-z][\w/.-]*)/g)].map(([, name = '']) => name);
 
-/** What is referred to must be there when the transaction ends: it cannot be deleted under its users. */
+/** A referenced object must exist when the transaction ends: it cannot be deleted under its users. */
 function checkReferences(tables: Tables): void {
   for (const table of tables.values()) {
     const texts = [

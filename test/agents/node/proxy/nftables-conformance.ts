@@ -1,4 +1,4 @@
-/** What every Nftables must do, whatever stands behind it. */
+/** The conformance suite of all implementations of Nftables. */
 
 import t, { type Test } from 'tap';
 import { observeTable } from '../../../../agents/node/proxy/observed.ts';

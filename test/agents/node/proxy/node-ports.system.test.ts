@@ -55,7 +55,7 @@ t.test("proxy: connections to the nodes' own ports arrive, whatever objects say"
   t.equal(await hosts.ask('b', HOSTS.a.address, 8088), 'thief', 'the rest of the pod works');
   t.equal(await hosts.ask('a', '203.0.113.7', 7946), 'one', 'and the rest of the Service');
 
-  // What the objects ask for, as if nothing had kept it out of the table.
+  // The rules that the objects request, as if nothing had kept them out of the table.
   const nft = (command: string) => hosts.namespaces.run('a', ['nft', command]);
   const chain = 'goto ext-default/greedy/tcp/p7946';
   for (const { protocol, port } of ports) {

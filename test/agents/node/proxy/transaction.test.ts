@@ -67,7 +67,7 @@ const hostPorts = fc.oneof(
     .map(([ip, ports]) => hostPortFragment(ip, ports)),
 );
 
-/** What one transaction changes. */
+/** The changes of one transaction. */
 const change = fc
   .tuple(
     fc.option(fragmentOf('a'), { nil: null }),

@@ -28,7 +28,7 @@ const node = await TestNode.start({
   mounter: systemMounter,
   agent: {
     cgroupRoot: ROOT,
-    // What is left for pods is small enough to be used up.
+    // Allocatable is small enough to be used up.
     kubeReserved: { memory: String(totalmem() - PODS_MIB * MIB) },
     evictionHard: ['memory.available<100Mi'],
   },

@@ -11,7 +11,7 @@ import { pod } from '../support/records.ts';
 const image = { id: 'sha256:1', sizeBytes: 42, user: '', digests: [], reference: 'app:1' };
 const never = new AbortController().signal;
 
-/** What a container gets and what its pod's events say, when `ensure` answers so. */
+/** The container's image and its pod's events for one result of `ensure`. */
 async function told(
   outcome: ImageOutcome,
   meanwhile: (how: EnsureOptions, clock: VirtualClock) => void = () => {},

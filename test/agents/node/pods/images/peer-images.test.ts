@@ -20,7 +20,7 @@ type Node = {
   readonly store: MemoryImages;
   readonly images: PeerImages;
   readonly directory: string;
-  /** What was read from it. */
+  /** The reads that it served. */
   readonly served: BlobRequest[];
   /** Breaks every transfer after as many bytes. */
   cutAfterBytes: number;

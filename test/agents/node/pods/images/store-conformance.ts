@@ -1,4 +1,4 @@
-/** What every store of images must do, Docker's and the one in memory alike. */
+/** The conformance suite of image stores: Docker's and the one in memory alike. */
 
 import type { Test } from 'tap';
 import { packArchive, unpackArchive } from '../../../../../agents/node/pods/images/archive.ts';

@@ -1,4 +1,4 @@
-/** What every container runtime must do, Docker and the one in memory alike. */
+/** The conformance suite of container runtimes: Docker and the one in memory alike. */
 
 import type { Test } from 'tap';
 import type {

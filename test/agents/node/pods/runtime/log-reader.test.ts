@@ -128,7 +128,7 @@ t.test('logs: a follower gets every line once, however the log rotates', async (
     }
   })();
   let written = '';
-  /** What was written before each rotation. */
+  /** The output written before each rotation. */
   const marks: number[] = [];
   for (let index = 0; index < 400; index++) {
     const lines = Array.from({ length: random.int(1, 40) }, (_, at) => `${index}.${at}\n`);

@@ -45,7 +45,7 @@ async function podInside(t: Test) {
 
 type Where = { readonly hostNetwork: boolean; readonly pid: number; readonly at: PortTarget['at'] };
 
-/** What an echo server answers through the port, or why there is none. */
+/** The reply of an echo server through the port, or why there is none. */
 async function answer(port: number, { hostNetwork, pid, at }: Where): Promise<string> {
   const inspection = { state: 'running', pid } as ContainerInspection;
   const described = {

@@ -1,4 +1,4 @@
-/** What the kernel's texts mean for the pages of a kubelet, and how seldom files are counted. */
+/** Parsing of kernel statistics for the kubelet's endpoints, and the interval of disk usage scans. */
 
 import t from 'tap';
 import { groupFiles, readGroup } from '../../../../../agents/node/pods/usage/cgroup.ts';

@@ -1,4 +1,4 @@
-/** What real containers use, by the control groups of this machine. */
+/** Resource usage of real containers, by the control groups of this machine. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
