@@ -259,8 +259,9 @@ class Libp2pMesh implements MeshNode {
   async stop(): Promise<void> {
     const started = this.#started;
     if (started === undefined) return;
-    this.#started = undefined;
+    // First: the listeners of the disconnections read peers() and addresses().
     started.table.stop();
+    this.#started = undefined;
     this.#admission.allowNonMembers(false);
     this.#admission.members = new Map();
     for (const connection of started.host.getConnections()) connection.abort(stopped());

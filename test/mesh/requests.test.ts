@@ -139,3 +139,11 @@ t.test('requests: a node may send one to itself', async (t) => {
   t.strictSame(answer, sent);
   t.not(answer, sent, 'a copy, as from any other node');
 });
+
+t.test('mesh: a listener can read the peers while a stop disconnects them', async (t) => {
+  const [a] = await startCluster(t, 2);
+  const seen: unknown[] = [];
+  a?.onPeer(({ kind }) => seen.push([kind, a.peers().some((peer) => peer.connected)]));
+  await a?.stop();
+  t.strictSame(seen, [['disconnected', false]]);
+});
