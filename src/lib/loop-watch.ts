@@ -125,6 +125,8 @@ class Watch implements LoopWatch {
     const limits = { intervalMs, limitMs: STALL_MS, sampled: samples.length > 0 };
     const stall = detectStall(gap, limits);
     if (stall !== undefined) this.#report(stall, gap, samples);
+    // After a pause of the process the other loop is overdue as well: a sample would blame its code.
+    if (stall?.cause === 'paused') return;
     if (this.#sampling === undefined) this.#sampleOther(SAMPLE_MS.first);
   }
 
