@@ -1,4 +1,4 @@
-/** The product's version, from package.json. */
+/** The product's version, from package.json, and that of its API. */
 
 import { readFileSync } from 'node:fs';
 
@@ -7,3 +7,6 @@ const manifest = JSON.parse(
 ) as { version: string };
 
 export const VERSION: string = manifest.version;
+
+/** The Kubernetes release of the API. */
+export const KUBERNETES_VERSION = { major: '1', minor: '34', patch: '3' } as const;

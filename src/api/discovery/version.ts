@@ -1,7 +1,6 @@
 /** /version: the Kubernetes release that the API corresponds to, and Skein's own version. */
 
-/** The Kubernetes release of the API. */
-export const KUBERNETES_VERSION = { major: '1', minor: '34', patch: '3' } as const;
+import { KUBERNETES_VERSION } from '../../lib/version.ts';
 
 /**
  * The version in Kubernetes' format: `v1.34.3+skein0.2.0`. The build metadata is Skein's own

@@ -7,10 +7,10 @@
 
 import { createHash } from 'node:crypto';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { KUBERNETES_VERSION } from '../../lib/version.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { KindCatalog, Serving } from '../discovery/catalog.ts';
 import { type Document, documentOf } from '../discovery/documents.ts';
-import { KUBERNETES_VERSION } from '../discovery/version.ts';
 import { holdsDocument, sendDocument } from '../http/documents.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { mediaRanges } from '../http/negotiate.ts';

@@ -2,6 +2,7 @@
 
 import { sleep } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
+import { KUBERNETES_VERSION } from '../../../../src/lib/version.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
 import type { LifecycleHandler, Pod } from '../kinds.ts';
@@ -18,7 +19,7 @@ export type HookTarget = {
   readonly podIPs: readonly string[];
 };
 
-const USER_AGENT = 'kube-lifecycle/1.32';
+const USER_AGENT = `kube-lifecycle/${KUBERNETES_VERSION.major}.${KUBERNETES_VERSION.minor}`;
 const PASSED: HookResult = { kind: 'passed' };
 
 /** Runs a handler to its end. Failures are values; rejects only with code aborted when the signal fires. */

@@ -2,6 +2,7 @@
 
 import { withDeadline } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { KUBERNETES_VERSION } from '../../../../src/lib/version.ts';
 import { expand } from '../common/downward-api.ts';
 import { type HookTarget, podIPOf, portNumber } from '../containers/hooks.ts';
 import { type HttpTarget, httpGet, httpTarget, urlOf } from '../containers/http-get.ts';
@@ -10,7 +11,7 @@ import type { HttpGetAction, Probe } from '../kinds.ts';
 import { checkGrpc } from './grpc.ts';
 import { type CheckResult, timeoutMs } from './thresholds.ts';
 
-const USER_AGENT = 'kube-probe/1.32';
+const USER_AGENT = `kube-probe/${KUBERNETES_VERSION.major}.${KUBERNETES_VERSION.minor}`;
 const REDIRECTS_MAX = 10;
 
 /** The result of one probe; never rejects unless `signal` fires. */
@@ -30,10 +31,9 @@ export async function check(
     });
   } catch (error) {
     if (signal.aborted) throw error;
-    const message = hasCode(error, 'deadline-exceeded')
-      ? timeoutText(services, target, probe)
-      : messageOf(error);
-    return { kind: 'failure', message };
+    return hasCode(error, 'deadline-exceeded')
+      ? { kind: 'failure', message: timeoutText(services, target, probe) }
+      : { kind: 'error', message: messageOf(error) };
   }
 }
 

@@ -77,7 +77,7 @@ export class Prober {
       (signal) => check(this.#services, target, probe, signal),
       (result) => ({ kind: 'probed', name, id, probe: kind, result }),
       (error) => {
-        const result = { kind: 'failure' as const, message: messageOf(error) };
+        const result = { kind: 'error' as const, message: messageOf(error) };
         return { kind: 'probed', name, id, probe: kind, result };
       },
     );
@@ -103,7 +103,7 @@ export class Prober {
       probe,
     );
     tracked.states.set(kind, state);
-    if (result.kind === 'failure' || result.warns) this.#recordEvent(record, spec, kind, result);
+    if (result.kind !== 'success' || result.warns) this.#recordEvent(record, spec, kind, result);
     if (kind === 'startup' && verdict === 'success') {
       this.#startProbes(spec, { ...phase, started: true });
       return { kind: 'started' };
@@ -151,7 +151,8 @@ export class Prober {
   }
 
   #recordEvent(record: PodRecord, spec: AnyContainer, kind: ProbeKind, result: CheckResult): void {
-    const [reason, what] = result.warns ? ['ProbeWarning', 'warning'] : ['Unhealthy', 'failed'];
+    const reason = result.warns ? 'ProbeWarning' : 'Unhealthy';
+    const what = { success: 'warning', failure: 'failed', error: 'errored' }[result.kind];
     const message = `${TITLES[kind]} probe ${what}: ${result.message}`;
     const subject = podSubject(record.pod, spec.name);
     this.#services.events.record(subject, { type: 'Warning', reason, message });

@@ -5,7 +5,8 @@ import type { Probe } from '../kinds.ts';
 export type ProbeKind = 'startup' | 'liveness' | 'readiness';
 
 export type CheckResult = {
-  readonly kind: 'success' | 'failure';
+  /** `error`: the probe could not be run, which says nothing about the container. */
+  readonly kind: 'success' | 'failure' | 'error';
   readonly message: string;
   /** A success that records a ProbeWarning event. Default false. */
   readonly warns?: boolean;
@@ -24,12 +25,13 @@ const PERIOD_SECONDS = 10;
 const TIMEOUT_SECONDS = 1;
 const FAILURES = 3;
 
-/** Counts a result; `verdict` is set when its threshold is reached. */
+/** Counts a result; `verdict` is set when its threshold is reached. Errors do not count. */
 export function countResult(
   state: ProbeState,
   result: CheckResult['kind'],
   probe: Probe,
 ): { readonly state: ProbeState; readonly verdict: CheckResult['kind'] | undefined } {
+  if (result === 'error') return { state, verdict: undefined };
   const consecutive = state.last === result ? state.consecutive + 1 : 1;
   const needed =
     result === 'success' ? (probe.successThreshold ?? 1) : (probe.failureThreshold ?? FAILURES);

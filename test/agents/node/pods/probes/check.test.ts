@@ -52,7 +52,7 @@ const httpPort = await listen(
     });
     if (url === '/ok') return response.end('fine');
     if (url === '/moved') return response.writeHead(302, { location: '/ok' }).end();
-    if (url === '/away') return response.writeHead(302, { location: 'http://192.0.2.1/' }).end();
+    if (url === '/away') return response.writeHead(302, { location: 'http://127.0.0.2:1/' }).end();
     if (url === '/loop') return response.writeHead(302, { location: '/loop' }).end();
     if (url === '/slow') return undefined;
     return response.writeHead(503).end();
@@ -88,7 +88,7 @@ t.test('probes: HTTP sends httpHeaders and resolves named ports', async (t) => {
     { name: 'Host', value: 'example' },
   ];
   await probe({ httpGet: { path: '/ok', port: 'web', httpHeaders } }, httpPort);
-  t.same(seen, [{ path: '/ok', agent: 'kube-probe/1.32', extra: 'a', host: 'example' }]);
+  t.same(seen, [{ path: '/ok', agent: 'kube-probe/1.34', extra: 'a', host: 'example' }]);
 });
 
 t.test('probes: HTTPS does not verify the certificate', async (t) => {
@@ -162,6 +162,14 @@ t.test('probes: gRPC calls the health service', async (t) => {
     message: 'error: health rpc failed: 100% odd',
   });
   t.match(await probe({ grpc: { port: deadPort } }), { kind: 'failure' });
+});
+
+t.test('probes: a runtime that is down is an error, not a failure of the container', async (t) => {
+  const execSync = () => Promise.reject(new Error('Docker does not answer'));
+  const down = { ...services, runtime: { ...services.runtime, execSync } };
+  const target = { pod: pod(), spec: { name: 'main' }, id: 'c1', podIPs: [] };
+  const result = await check(down, target, { exec: { command: ['true'] } }, signal);
+  t.strictSame(result, { kind: 'error', message: 'Docker does not answer' });
 });
 
 t.test('probes: exec expands $(NAME) from the literal values of env', async (t) => {

@@ -43,15 +43,24 @@ t.test('probes: periods count from start to start, and a warning becomes an even
   ]);
 });
 
-t.test('probes: thresholds count consecutive results', async (t) => {
+t.test('probes: thresholds count consecutive results, and skip errors', async (t) => {
   const probe = { failureThreshold: 2, successThreshold: 2 };
   let state = NO_RESULTS;
   const verdicts = (
-    ['failure', 'failure', 'success', 'failure', 'success', 'success'] as const
+    ['failure', 'error', 'error', 'failure', 'success', 'failure', 'success', 'success'] as const
   ).map((result) => {
     const counted = countResult(state, result, probe);
     state = counted.state;
     return counted.verdict;
   });
-  t.same(verdicts, [undefined, 'failure', undefined, undefined, undefined, 'success']);
+  t.same(verdicts, [
+    undefined,
+    undefined,
+    undefined,
+    'failure',
+    undefined,
+    undefined,
+    undefined,
+    'success',
+  ]);
 });

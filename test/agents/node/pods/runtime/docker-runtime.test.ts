@@ -48,7 +48,11 @@ t.test(
       response.writeHead(200, { 'Content-Type': 'application/json' }).end('{"ServerVersion":"7"}');
     });
     const { signal } = new AbortController();
-    for (const elsewhere of [`unix://${socketPath}.none`, 'no address at all', 'ssh://nobody']) {
+    for (const elsewhere of [
+      `unix://${socketPath}.none`,
+      'no address at all',
+      'ssh://127.0.0.1:1',
+    ]) {
       process.env['DOCKER_HOST'] = elsewhere;
       t.teardown(() => void delete process.env['DOCKER_HOST']);
       const runtime = createDockerRuntime({ socketPath });
