@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 
 export type WebhookServer = {
   readonly url: URL;
@@ -27,7 +28,8 @@ type Fields = Readonly<Record<string, unknown>>;
  */
 export async function readWebhookServer(path: string): Promise<WebhookServer> {
   try {
-    return await serverOf(parse(await readFile(path, 'utf8')) as Fields, dirname(path));
+    const fields = parse(await readFile(path, 'utf8'), { schema: KUBERNETES_YAML }) as Fields;
+    return await serverOf(fields, dirname(path));
   } catch (cause) {
     throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });
   }
