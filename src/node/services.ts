@@ -143,8 +143,25 @@ async function serveApi(
     const member = memberOfNode(store, nodeName);
     return member && remoteContainerStreams(mesh, member.peer);
   };
+  const isUnreachable = (nodeName: string) =>
+    mesh
+      .peers()
+      .some(({ peer, connected }) => !connected && peer === memberOfNode(store, nodeName)?.peer);
   const api = await startApi(
-    { cluster, store, clock, random, log, metrics, health, audit, usage, inside, streamsFor },
+    {
+      cluster,
+      store,
+      clock,
+      random,
+      log,
+      metrics,
+      health,
+      audit,
+      usage,
+      inside,
+      streamsFor,
+      isUnreachable,
+    },
     config,
     VERSION,
   );

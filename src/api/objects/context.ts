@@ -9,6 +9,7 @@ import type { ResourceKind } from '../../resources/types.ts';
 import type { Store } from '../../store/types.ts';
 import type { Permissions } from '../auth/authorization-modes.ts';
 import type { RequestContext, Target, TokenIssuer } from '../types.ts';
+import type { EndpointComponents } from './pick-endpoint.ts';
 
 export type VerbsComponents = {
   readonly store: Store;
@@ -16,6 +17,7 @@ export type VerbsComponents = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly isUnreachable?: EndpointComponents['isUnreachable'];
   /** Absent: serviceaccounts/token returns an error. */
   readonly tokens?: TokenIssuer;
   /** For the RBAC escalation check. Absent: everybody may grant everything. */

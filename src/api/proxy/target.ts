@@ -2,20 +2,18 @@
  * Resolves a proxy request to a pod's port: by the pod's name, or through a service's endpoints.
  */
 
-import type { Random } from '../../lib/random.ts';
 import type { Endpoints, Pod, Service } from '../../resources/generated/kinds.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import { unknownPath } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
+import { type EndpointComponents, pickEndpoint } from '../objects/pick-endpoint.ts';
 import { type ApiError, badRequest, failure } from '../status.ts';
 import type { PodView } from '../streams/pod-target.ts';
 import type { ApiVerbs } from '../types.ts';
 
-export type TargetComponents = {
+export type TargetComponents = EndpointComponents & {
   readonly verbs: Pick<ApiVerbs, 'get'>;
   readonly catalog: KindCatalog;
-  /** Selects an endpoint of a service. */
-  readonly random: Random;
 };
 
 export type Scheme = 'http' | 'https';
@@ -72,12 +70,9 @@ export async function serviceTarget(
       throw error;
     },
   );
-  const choices = (endpoints?.subsets ?? []).flatMap(({ addresses = [], ports = [] }) => {
-    const found = ports.find((one) => (one.name ?? '') === portName)?.port;
-    return found === undefined ? [] : addresses.map((address) => ({ address, port: found }));
-  });
-  if (choices.length === 0) throw unavailable(`no endpoints available for service "${name}"`);
-  const { address, port: number } = components.random.pick(choices);
+  const picked = pickEndpoint(components, endpoints, portName);
+  if (picked === undefined) throw unavailable(`no endpoints available for service "${name}"`);
+  const { address, port: number } = picked;
   const { kind, name: podName } = address.targetRef ?? {};
   if (kind !== 'Pod' || podName === undefined) {
     throw failure(

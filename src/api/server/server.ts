@@ -27,6 +27,7 @@ import { FlowControl } from '../flow-control/flow-control.ts';
 import { WorkEstimator } from '../flow-control/work-estimate.ts';
 import { BodyRoom } from '../http/body-room.ts';
 import type { HealthCheck } from '../http/health.ts';
+import type { EndpointComponents } from '../objects/pick-endpoint.ts';
 import { OpenApiDocuments } from '../openapi/documents.ts';
 import { ProxyEndpoints } from '../proxy/endpoints.ts';
 import { StreamEndpoints, type StreamsFor } from '../streams/endpoints.ts';
@@ -47,6 +48,7 @@ export type ApiServerComponents = {
   readonly issuer: TokenVerification;
   /** Connects to the node that runs a pod, for log, exec, attach and port-forward. */
   readonly streamsFor: StreamsFor;
+  readonly isUnreachable?: EndpointComponents['isUnreachable'];
   /** Resource usage of nodes, for `nodes/<name>/proxy`. Default: no measurements. */
   readonly usage?: ClusterUsage;
   /** Default: no further details of nodes. */
@@ -272,6 +274,7 @@ function createHandler(
       streamsFor: components.streamsFor,
     }),
     proxy: new ProxyEndpoints({
+      isUnreachable: components.isUnreachable,
       verbs,
       catalog,
       streamsFor: components.streamsFor,

@@ -7,17 +7,15 @@ import { request as httpsRequest } from 'node:https';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
-import type { Random } from '../../lib/random.ts';
 import type { Endpoints, Service } from '../../resources/generated/kinds.ts';
 import { objectKey } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { type EndpointComponents, pickEndpoint } from '../objects/pick-endpoint.ts';
 import { WebhookAgent } from './connect.ts';
 
-export type WebhookComponents = {
+export type WebhookComponents = EndpointComponents & {
   readonly store: Pick<StoreReader, 'get'>;
   readonly clock: Clock;
-  /** Selects an endpoint of a Service. */
-  readonly random: Random;
 };
 
 /** `clientConfig` of a webhook, in definitions and configurations. */
@@ -86,21 +84,18 @@ function placeOf(components: WebhookComponents, { url, service }: WebhookAddress
 
 type ServicePort = { readonly namespace: string; readonly name: string; readonly port: number };
 
-function endpointOf({ store, random }: WebhookComponents, { namespace, name, port }: ServicePort) {
+function endpointOf(components: WebhookComponents, { namespace, name, port }: ServicePort) {
   const find = (plural: string) =>
-    store.get(objectKey({ group: '', plural, namespace, name }))?.object;
+    components.store.get(objectKey({ group: '', plural, namespace, name }))?.object;
   const service = find('services') as Service | undefined;
   if (service === undefined) throw new Error(`service "${name}" not found`);
   const declared = service.spec?.ports?.find((one) => one.port === port);
   if (declared === undefined)
     throw new Error(`no service port ${port} found for service "${name}"`);
-  const { subsets = [] } = (find('endpoints') as Endpoints | undefined) ?? {};
-  const choices = subsets.flatMap(({ addresses = [], ports = [] }) => {
-    const found = ports.find((one) => (one.name ?? '') === (declared.name ?? ''));
-    return found === undefined ? [] : addresses.map(({ ip }) => ({ ip, port: found.port }));
-  });
-  if (choices.length === 0) throw new Error(`no endpoints available for service "${name}"`);
-  return random.pick(choices);
+  const endpoints = find('endpoints') as Endpoints | undefined;
+  const picked = pickEndpoint(components, endpoints, declared.name ?? '');
+  if (picked === undefined) throw new Error(`no endpoints available for service "${name}"`);
+  return { ip: picked.address.ip, port: picked.port };
 }
 
 function post(

@@ -38,6 +38,7 @@ export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store'> & {
   readonly log: Logger;
   readonly metrics: Registry;
   readonly streamsFor: StreamsFor;
+  readonly isUnreachable: (nodeName: string) => boolean;
   readonly usage: ClusterUsage;
   readonly inside: NodeInside;
   readonly health: readonly HealthCheck[];
@@ -63,14 +64,14 @@ export async function startApi(
   config: NodeConfig,
   version: string,
 ): Promise<NodeApi> {
-  const { cluster, store, clock, random, log, metrics } = components;
+  const { cluster, store, clock, random, log, metrics, isUnreachable } = components;
   const tokens = createServiceAccountTokens(
     { clock, live: createLiveObjects(store, clock) },
     { keys: replicatedTokenKeys(store, cluster.tokenKeyPem) },
   );
   const permissions = await permissionsOf(components, config);
   const verbs = createVerbs(
-    { store, kinds: allKinds, clock, random, logger: log, tokens, permissions },
+    { store, kinds: allKinds, clock, random, logger: log, tokens, permissions, isUnreachable },
     {
       serviceCidr: cluster.serviceCidr,
       clusterAddresses: clusterAddressesOf(store, config, cluster),
@@ -101,6 +102,7 @@ export async function startApi(
       issuer: tokens.issuer,
       authorizer: permissions.authorizer,
       streamsFor: components.streamsFor,
+      isUnreachable,
       usage: components.usage,
       inside: components.inside,
       health: components.health,
