@@ -116,7 +116,7 @@ t.test('pods: readiness probes continue during termination, liveness probes do n
   await node.podUntil('leaving', 'is ready', isReady);
   await remove(node, 'leaving');
   // From now on both probes fail.
-  runtime.fault('exec', 'leaving', 'no more');
+  runtime.execSync = async () => ({ exitCode: 1, output: 'no more' });
   await node.podUntil('leaving', 'is unready', (pod) => pod !== undefined && !isReady(pod), 5_000);
   const said = (await node.events('leaving')).map(({ message }) => message);
   t.notOk(said.some((message) => message?.startsWith('Liveness')));
