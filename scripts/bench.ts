@@ -20,7 +20,7 @@ import { benchMemory } from './lib/bench-memory.ts';
 import { benchPods } from './lib/bench-pods.ts';
 import { benchPressure } from './lib/bench-pressure.ts';
 import { benchReaders } from './lib/bench-readers.ts';
-import { saveSection, tableOf } from './lib/bench-report.ts';
+import { type Row, saveSection, tableOf } from './lib/bench-report.ts';
 import { benchWatches } from './lib/bench-watches.ts';
 
 const HELP = `scripts/bench [--save] [--quick] [api] [pods] [failover] [consensus] [memory] [fairness] [pressure] [kubernetes]
@@ -29,13 +29,6 @@ const HELP = `scripts/bench [--save] [--quick] [api] [pods] [failover] [consensu
            kubernetes: programs to compare with, or KUBE_APISERVER and ETCD; else those of the search path
   --save   writes the tables to docs/benchmarks.md
   --quick  consensus, pods, fairness, pressure: a short run that shows that it works; never saved`;
-
-export type Row = {
-  readonly what: string;
-  readonly measured: string;
-  /** The goal, or the peer in the same run. */
-  readonly goal: string;
-};
 
 /** A node has released the memory of its start by then. */
 const IDLE_MS = 60_000;

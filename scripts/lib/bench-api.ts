@@ -3,9 +3,9 @@
  * server of Node takes of the same requests.
  */
 
-import type { Row } from '../bench.ts';
 import { type BareServer, startBareServer } from './bench-bare.ts';
 import type { BenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { type LoadRequest, type LoadResult, runLoad } from './http-load.ts';
 
 const OBJECTS = 1000;

@@ -1,8 +1,8 @@
 /** Fail-over: SIGKILL of the leader's process under constant writes, until the next acknowledged one. */
 
 import { labKill, labStart, labStatus } from '../../src/lab/index.ts';
-import type { Row } from '../bench.ts';
 import type { BenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { runLoad } from './http-load.ts';
 
 const KILLS = 20;

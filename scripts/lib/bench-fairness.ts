@@ -7,8 +7,8 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiClient } from '../../src/chaos/api-client.ts';
-import type { Row } from '../bench.ts';
 import { startBenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { type LoadResult, type LoadTarget, runLoad } from './http-load.ts';
 
 /** Of the flood, each with a request under way: more than its queues hold. */

@@ -8,8 +8,8 @@ import { request } from 'node:https';
 import { callControl } from '../../src/control/client.ts';
 import type { SecretsStatus } from '../../src/control/types.ts';
 import { labKill, labStart } from '../../src/lab/index.ts';
-import type { Row } from '../bench.ts';
 import type { BenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { type LoadTarget, runLoad } from './http-load.ts';
 
 const CONNECTIONS = 16;

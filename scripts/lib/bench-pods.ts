@@ -7,8 +7,8 @@ import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { ApiClient } from '../../src/chaos/api-client.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
-import type { Row } from '../bench.ts';
 import type { BenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { isReady, PodWatch } from './pod-watch.ts';
 
 const HOST = 'node1';

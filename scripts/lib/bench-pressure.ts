@@ -8,8 +8,8 @@ import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiClient } from '../../src/chaos/api-client.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
-import type { Row } from '../bench.ts';
 import { startBenchLab } from './bench-lab.ts';
+import type { Row } from './bench-report.ts';
 import { MemoryShortage } from './memory-shortage.ts';
 
 const BURNERS = 4 * availableParallelism();

@@ -2,9 +2,9 @@
 
 import { writeFile } from 'node:fs/promises';
 import type { TLSSocket } from 'node:tls';
-import type { Row } from '../bench.ts';
 import type { BenchLab } from './bench-lab.ts';
 import { fetchAll, pod, resident } from './bench-memory.ts';
+import type { Row } from './bench-report.ts';
 import { openWatch, openWatches } from './bench-watches.ts';
 import { type LoadTarget, runLoad } from './http-load.ts';
 

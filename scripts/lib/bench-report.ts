@@ -2,6 +2,13 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 
+export type Row = {
+  readonly what: string;
+  readonly measured: string;
+  /** The goal, or the peer in the same run. */
+  readonly goal: string;
+};
+
 const PATH = new URL('../../docs/benchmarks.md', import.meta.url).pathname;
 const TITLE = '# Benchmarks';
 

@@ -4,9 +4,9 @@
  */
 
 import { connect, type TLSSocket } from 'node:tls';
-import type { Row } from '../bench.ts';
 import type { BenchLab } from './bench-lab.ts';
 import { fetchAll, loopStallMs, resident } from './bench-memory.ts';
+import type { Row } from './bench-report.ts';
 import {
   encodeFrame,
   FLAG,
