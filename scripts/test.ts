@@ -4,6 +4,7 @@
  */
 
 import { spawn } from 'node:child_process';
+import { basename } from 'node:path';
 import { findTests, runTests, type TestRunOptions, tierOf } from './lib/test-runner/run-tests.ts';
 
 const HELP = `scripts/test [--e2e] [word...]
@@ -13,6 +14,19 @@ const HELP = `scripts/test [--e2e] [word...]
 
 const SYSTEM_DEADLINE_MS = 10 * 60_000;
 const E2E_DEADLINE_MS = 15 * 60_000;
+/** End-to-end files that mostly wait, and measure no time. */
+const PAIRED = [
+  'admission',
+  'client-library',
+  'custom-resources',
+  'docker-rules',
+  'identity',
+  'node-ports',
+  'permissions',
+  'recovery',
+  'secrets',
+  'workload-kinds',
+];
 const root = new URL('..', import.meta.url).pathname.replace(/\/$/, '');
 const args = process.argv.slice(2);
 if (args.includes('--help')) {
@@ -74,8 +88,16 @@ if (!onlyE2e) {
   await run('slow', ofTier('slow'), { warm: true });
   await run('system', ofTier('system'), { deadlineMs: SYSTEM_DEADLINE_MS });
 }
-// One at a time: the labs measure time on the machine's two cores.
-await run('end to end', ofTier('e2e'), { jobs: 1, deadlineMs: E2E_DEADLINE_MS });
+const isPaired = (file: string) => PAIRED.includes(basename(file, '.test.ts'));
+await run('end to end, two at once', ofTier('e2e').filter(isPaired), {
+  deadlineMs: E2E_DEADLINE_MS,
+});
+// One at a time: these measure time on the machine's two cores, or keep them busy.
+await run(
+  'end to end',
+  ofTier('e2e').filter((file) => !isPaired(file)),
+  { jobs: 1, deadlineMs: E2E_DEADLINE_MS },
+);
 const skipped = total.skipped > 0 ? `, ${total.skipped} skipped` : '';
 console.log(`${total.passed} passed, ${total.failed} failed${skipped}`);
 process.exitCode = total.failed === 0 ? 0 : 1;
