@@ -3,6 +3,7 @@
  * cluster, joins one with a token, or restarts as a member.
  */
 
+import type { StartedConsensus } from '../consensus/relay/relayed-consensus.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
@@ -51,7 +52,7 @@ export type ClusterCoreComponents = {
 export type ClusterCore = OwnAddresses & {
   readonly cluster: ClusterFile;
   readonly mesh: JoinableMesh;
-  readonly consensus: Consensus;
+  readonly consensus: StartedConsensus;
   readonly store: Store;
   readonly clusterKey: ClusterKey;
   /** The state behind `store`; for backups, and for the encryption at rest. */

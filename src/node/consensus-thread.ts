@@ -3,8 +3,11 @@
  */
 
 import { MessageChannel, Worker } from 'node:worker_threads';
-import { startRelayedConsensus } from '../consensus/relay/relayed-consensus.ts';
-import type { Consensus, StateMachine } from '../consensus/types.ts';
+import {
+  type StartedConsensus,
+  startRelayedConsensus,
+} from '../consensus/relay/relayed-consensus.ts';
+import type { StateMachine } from '../consensus/types.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
@@ -39,7 +42,7 @@ export interface ConsensusThread {
     mesh: RelayedMesh,
     stateMachine: StateMachine,
     settings: ConsensusStart,
-  ): Promise<Consensus>;
+  ): Promise<StartedConsensus>;
   /** Updates the members' zones. */
   tellZones(zones: Zones): void;
   /** Returns its metrics as Prometheus text. */

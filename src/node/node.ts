@@ -7,6 +7,7 @@
 
 import { flushCompileCache } from 'node:module';
 import { checkSocketPath } from '../control/server.ts';
+import { abortableWait } from '../lib/async.ts';
 import { systemClock } from '../lib/clock.ts';
 import { forbidCoreDumps } from '../lib/core-dumps.ts';
 import { messageOf, type SkeinError } from '../lib/errors.ts';
@@ -216,6 +217,8 @@ async function start(config: NodeConfig, starting: Starting): Promise<ClusterCor
     onFatal,
   });
   stops.add('membership', () => membership.stop());
+  // Agents that followed the replay would put the cluster's past into the kernel and the proxies.
+  await abortableWait(Promise.race([core.consensus.replayed, thread.failed]), signal);
   checkApiAddress(core, config);
   await recordHostChanges(config, core.cluster);
   await startServices({ core, config, paths, shared, stops, signal });

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { internalKey } from '../../src/store/keys.ts';
-import { TestCluster, until } from '../support/consensus-cluster.ts';
+import { relay, TestCluster, until } from '../support/consensus-cluster.ts';
+
+relay.on = true;
 
 const KEY = internalKey('test', 'last');
 const put = (value: number) => ({
@@ -25,6 +27,8 @@ t.test(
     const name = follower?.name ?? '';
     const valueAt = (member: string) =>
       (cluster.member(member).store.get(KEY)?.object as { value: number } | undefined)?.value;
+    // Several pages, which a start replays one by one.
+    await Promise.all(Array.from({ length: 1000 }, () => leader.store.transact(put(0))));
     await leader.store.transact(put(1));
     await until(() => valueAt(name) === 1, 'the follower to apply');
     // The group is idle now: no other write would persist the commit index.
@@ -35,7 +39,7 @@ t.test(
     const others = [...cluster.members.keys()];
     cluster.network.cut([name], others);
     await cluster.start(name);
-    await until(() => valueAt(name) === 1, 'the write, without anybody to ask', 2000);
+    t.equal(valueAt(name), 1, 'as soon as it has started, without anybody to ask');
     t.equal(cluster.member(name).consensus.status().leader, undefined);
   },
 );

@@ -170,6 +170,7 @@ async function createRelayed(
       beyond,
     );
   });
+  await consensus.replayed;
   const stop = async () => {
     // A hung disk never answers; the connection would keep the test's process alive.
     const late = new Promise((resolve) => setTimeout(resolve, STOP_MS).unref());

@@ -31,6 +31,14 @@ export type RelayedConsensusComponents = {
   readonly onError: (error: unknown) => void;
 };
 
+export type StartedConsensus = Consensus & {
+  /**
+   * Resolves when the state has every entry that the log on disk holds as committed, which needs no
+   * quorum. Until then the state passes through its own past. Stays pending if consensus fails.
+   */
+  readonly replayed: Promise<void>;
+};
+
 /** A read that waits until the state has applied an index. */
 type Reader = {
   readonly position: LogIndex;
@@ -45,15 +53,15 @@ const POSITION_DEADLINE_MS = 30_000;
 
 /**
  * Serves the state machine, then calls `start`, with which the other thread joins the group.
- * Resolves when it has joined: the state is restored by then.
+ * Resolves when it has joined: the state is restored from the newest snapshot by then.
  */
 export async function startRelayedConsensus(
   components: RelayedConsensusComponents,
   start: () => Promise<unknown>,
-): Promise<Consensus> {
+): Promise<StartedConsensus> {
   const consensus = new RelayedConsensus(components);
   await start();
-  return consensus;
+  return Object.assign(consensus, { replayed: consensus.whenApplied(consensus.status().commit) });
 }
 
 class RelayedConsensus implements Consensus {
@@ -119,6 +127,15 @@ class RelayedConsensus implements Consensus {
         this.#readers.add(reader);
       }, fail);
     });
+  }
+
+  async whenApplied(position: LogIndex): Promise<void> {
+    if (position <= this.#applied) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const reader = { position, resolve, reject: () => {} };
+    this.#readers.add(reader);
+    await promise;
+    this.#readers.delete(reader);
   }
 
   diskSilence(): SkeinError | undefined {
