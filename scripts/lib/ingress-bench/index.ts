@@ -68,23 +68,23 @@ async function measure(rig: Rig, size: typeof FULL, traefik: string): Promise<Ro
     goal: '',
   });
 
-  await rig.write('PUT', [rewritingIngressOf(rewriting)]);
+  await rig.write('PUT', [rewritingIngressOf(rewriting, REWRITE.path)]);
   const peers = [await startBare(rig, sites, 'same'), await startTraefik(rig, traefik)];
   const plainer = await startBare(rig, sites, 'default');
+  const rewritten = `http://${rewriting.host}${REWRITE.request}`;
   const loads: Load[] = [
     { what: 'HTTP/1.1', url: `http://${plain.host}${PATH}`, goal: GOAL },
     { what: 'HTTPS with HTTP/2', url: `https://${plain.host}${PATH}`, goal: GOAL },
-    {
-      what: 'HTTP/1.1, regex and rewrite',
-      url: `http://${rewriting.host}${REWRITE.request}`,
-      goal: '',
-    },
+    { what: 'HTTP/1.1, regex and rewrite', url: rewritten, goal: GOAL },
   ];
   const skein = { name: 'Skein', ports: { http: 80, https: 443 }, pids: await rig.proxyPids() };
   for (const load of loads) {
     const contenders = [skein, ...peers, ...(load === loads[0] ? [plainer] : [])];
     add(...(await compareTraffic(rig, contenders, { load, rounds: size.turns })));
   }
+  await rig.write('PUT', [rewritingIngressOf(rewriting, REWRITE.scriptedPath)]);
+  const load = { what: 'HTTP/1.1, a regex that needs Lua', url: rewritten, goal: '' };
+  add(...(await compareTraffic(rig, [skein, ...peers], { load, rounds: size.turns })));
   const beside = peers.map(async ({ name, pids }) => `${name}: ${await proportionalMib(pids)} MiB`);
   add({
     what: 'memory of the proxy after that (PSS)',

@@ -17,8 +17,13 @@ export type Site = { readonly name: string; readonly host: string; readonly keys
 export const BACKEND_PORTS = [9000, 9001] as const;
 export const PATH = '/hello';
 export const NGINX = 'nginx.ingress.kubernetes.io';
-/** The rule of the site that needs more than a map. */
-export const REWRITE = { path: '/api/(.*)', target: '/$1', request: `/api${PATH}` } as const;
+/** The rule of the site that rewrites. `scriptedPath` has no shortcut, so Skein's Lua gets it. */
+export const REWRITE = {
+  path: '/api/(.*)',
+  scriptedPath: '/api/(.+)',
+  target: '/$1',
+  request: `/api${PATH}`,
+} as const;
 
 const TRAEFIK = 'traefik.ingress.kubernetes.io';
 const NAMESPACE = 'namespaces/default';
@@ -66,11 +71,11 @@ export function ingressOf(
 }
 
 /** The site's Ingress with the rule REWRITE, in the words of both controllers. */
-export function rewritingIngressOf(site: Site): Placed {
+export function rewritingIngressOf(site: Site, path: string): Placed {
   const annotations = {
     [`${NGINX}/rewrite-target`]: REWRITE.target,
     [`${TRAEFIK}/router.pathmatcher`]: 'PathRegexp',
     [`${TRAEFIK}/router.middlewares`]: 'rewrite@file',
   };
-  return ingressOf(site, { path: REWRITE.path, pathType: 'ImplementationSpecific', annotations });
+  return ingressOf(site, { path, pathType: 'ImplementationSpecific', annotations });
 }

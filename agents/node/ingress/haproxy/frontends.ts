@@ -6,6 +6,7 @@ import { HTTP_LOG_LINES, LOG_SOURCE_LINES, STREAM_LOG_LINES } from './access-log
 import { scopeOf } from './maps.ts';
 import { crtListOf, JAIL, NAMES_MAP, ROUTES_MAP, SUFFIXES_MAP, WORKER_USER } from './names.ts';
 import { PATH_BYTES_MAX } from './path-keys.ts';
+import { SHORTCUT_LINES } from './shortcuts.ts';
 import { DRAW_DIGITS } from './tables.ts';
 
 export type FrontendOptions = {
@@ -140,6 +141,7 @@ function httpLines(listener: Listener, { hasAccessLog, scriptLines }: FrontendOp
     'acl scripted var(txn.rules) -m found',
     // Most requests skip the remaining lines.
     'http-request allow unless scripted || { req.fhdr(content-length) -m found }',
+    ...SHORTCUT_LINES,
     ...scriptLines,
     // A body that trickles in must not hold an endpoint. One without a length may be a stream.
     'http-request wait-for-body time 20s at-least 16k if { req.fhdr(content-length) -m found }',

@@ -43,6 +43,9 @@ export const digest = (content: string | Uint8Array): string =>
 /** The bytes of a text as HAProxy's converter `hex` writes them. */
 export const hex = (text: string): string => Buffer.from(text).toString('hex').toUpperCase();
 
+/** For users' text in the values of maps. */
+export const base64 = (text: string): string => Buffer.from(text).toString('base64');
+
 /** The content of a text file; empty if there is none. */
 export function textOf(files: Files, name: string): string {
   const content = files.get(name) ?? '';

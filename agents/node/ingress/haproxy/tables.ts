@@ -6,8 +6,9 @@
 import type { Steps } from '../../../../src/lib/slices.ts';
 import type { Backend, Rule, Target } from '../../../cluster/common/routing/model.ts';
 import { encodeRules } from '../rules/index.ts';
-import { digest } from './names.ts';
+import { base64, digest } from './names.ts';
 import { candidatesByKey, withNormalPath } from './path-keys.ts';
+import { shortcutsOf, soleBackendOf } from './shortcuts.ts';
 
 export type Table = {
   readonly name: string;
@@ -23,21 +24,29 @@ type Entry = readonly [key: string, route: string];
 /** Streams choose their target by a random number of this many decimal digits. */
 export const DRAW_DIGITS = 4;
 
-/** The keys are those of path-keys.ts. A route is `slot|source in base64` or `||rules file`. */
+/**
+ * The keys are those of path-keys.ts, whose route is `slot|source in base64` or `||rules file`, and
+ * for each rules file those of shortcuts.ts, behind its name and a colon.
+ */
 export function* hostTable(
   hostRules: readonly Rule[],
   options: { readonly slotOf: SlotOf; readonly clientPort: number },
 ): Steps<Table> {
+  const rules = hostRules.map(withNormalPath);
+  const byKey = yield* candidatesByKey(rules);
   const rulesFiles = new Map<string, Uint8Array>();
+  const entries: Entry[] = [];
   const scriptedRoute = (candidates: readonly Rule[]): string => {
     const content = encodeRules(candidates, options);
     const file = digest(content);
+    if (!rulesFiles.has(file)) {
+      const shortcuts = shortcutsOf(byKey === undefined ? [] : candidates, options.slotOf);
+      for (const [key, shortcut] of shortcuts) entries.push([`${file}:${key}`, shortcut]);
+    }
     rulesFiles.set(file, content);
     return `||${file}`;
   };
-  const rules = hostRules.map(withNormalPath);
-  const byKey = yield* candidatesByKey(rules);
-  const entries: Entry[] = byKey === undefined ? [['', scriptedRoute(rules)]] : [];
+  if (byKey === undefined) entries.push(['', scriptedRoute(rules)]);
   for (const [key, candidates] of byKey ?? []) {
     entries.push([key, plainRoute(candidates, options.slotOf) ?? scriptedRoute(candidates)]);
     yield;
@@ -67,14 +76,9 @@ function tableOf(entries: readonly Entry[], rulesFiles: Table['rulesFiles']): Ta
 
 /** The route of requests that need no script: one rule sends them all, unchanged, to one backend. */
 function plainRoute([rule]: readonly Rule[], slotOf: SlotOf): string | undefined {
-  if (rule?.action.type !== 'forward' || rule.path.type === 'regex') return undefined;
-  const [target, ...others] = rule.action.targets.filter(({ weight }) => weight > 0);
-  if (target?.backend === undefined || target.backend.tls?.serverName !== undefined) {
-    return undefined;
-  }
-  const extras = [others, rule.conditions, rule.filters, target.filters ?? []];
-  if (extras.some((list) => list.length > 0)) return undefined;
-  return `${slotOf(target.backend)}|${base64(rule.source)}`;
+  if (rule === undefined || rule.path.type === 'regex' || rule.filters.length > 0) return undefined;
+  const backend = soleBackendOf(rule);
+  return backend && `${slotOf(backend)}|${base64(rule.source)}`;
 }
 
 /** The fewest prefixes that cover the draws from `first` up to, but without, `end`. */
@@ -88,5 +92,3 @@ function prefixesOf(first: number, end: number): string[] {
   }
   return prefixes;
 }
-
-const base64 = (text: string): string => Buffer.from(text).toString('base64');

@@ -126,10 +126,10 @@ export function hostileCases(t: Test, fixture: Fixture): void {
 
   t.test('a damaged rule file fails its requests, and no others', async (t) => {
     const service = await fixture.service();
-    const intact = await fixture.filtered(service, { type: 'timeout', ms: 9000 });
+    const intact = await fixture.filtered(service, { type: 'rewrite-host', host: 'intact.test' });
     const directory = join(fixture.directory, 'jail/rules');
     const before = new Set(await readdir(directory));
-    const site = await fixture.filtered(service, { type: 'timeout', ms: 9001 });
+    const site = await fixture.filtered(service, { type: 'rewrite-host', host: 'damaged.test' });
     for (const name of await readdir(directory)) {
       if (!before.has(name)) await truncate(join(directory, name), 60);
     }
