@@ -23,10 +23,9 @@ import { dataPaths, readClusterFile, takeDataDir, unusable } from './disk/data-d
 import { startMembership } from './joining/membership.ts';
 import { checkPorts } from './machine/free-ports.ts';
 import { recordHostChanges } from './machine/host-changes.ts';
-import { keepIdleMemoryLow } from './machine/idle-memory.ts';
+import { keepIdleMemoryLow, releaseAfterStart } from './machine/idle-memory.ts';
 import { raiseOwnPriority } from './machine/own-priority.ts';
 import { checkPrerequisites } from './machine/prerequisites.ts';
-import { residentMib } from './machine/release-memory.ts';
 import { type Shared, startServices } from './services.ts';
 import { checkApiAddress } from './serving/cluster-names.ts';
 import { rehearse } from './serving/rehearsal.ts';
@@ -62,11 +61,7 @@ const HANDOVER_DEADLINE_MS = 3000;
 /** Leaves the first moment to clients that have waited for the node. */
 const REHEARSAL_DELAY_MS = 300;
 /** Time after which the work of a start is done. */
-const SETTLED_MS = 5000;
-/** V8 drops the bytecode of functions that have not run for 30 s, as those of the start. */
-const BYTECODE_AGE_MS = 32_000;
-/** In a larger process the garbage of the start is not worth a collection. */
-const RELEASE_MIB_MAX = 300;
+const SETTLED_MS = 4000;
 
 /** The settings with the default address in the family that the node used before; see keepFamily. */
 export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> {
@@ -141,9 +136,7 @@ function scheduleWarmUp(
   const { clock, log } = shared;
   const ended = new AbortController();
   const upMs = clock.monotonicMs();
-  const release = () => {
-    if (residentMib() < RELEASE_MIB_MAX) void thread.releaseHeaps();
-  };
+  let endReleases = () => {};
   let timer = clock.after(REHEARSAL_DELAY_MS, async () => {
     if (warmUp) {
       await rehearse(shared, { signal: ended.signal }).catch((error: unknown) => {
@@ -154,13 +147,13 @@ function scheduleWarmUp(
     timer = clock.after(Math.max(0, upMs + SETTLED_MS - clock.monotonicMs()), () => {
       // Again, for the modules that agents have loaded since.
       flushCompileCache();
-      release();
-      timer = clock.after(BYTECODE_AGE_MS, release);
+      endReleases = releaseAfterStart({ clock, releaseHeaps: thread.releaseHeaps });
     });
   });
   return async () => {
     ended.abort();
     timer.cancel();
+    endReleases();
   };
 }
 

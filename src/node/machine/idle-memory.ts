@@ -1,6 +1,6 @@
 /**
- * Releases memory after a busy time: expired events of the watch window, parsed objects, the Raft
- * log before a new snapshot, and then the garbage of both threads.
+ * Releases memory after the start, and after a busy time: expired events of the watch window, parsed
+ * objects, the Raft log before a new snapshot, and then the garbage of both threads.
  */
 
 import type { Consensus } from '../../consensus/types.ts';
@@ -31,6 +31,13 @@ const IDLE_SAMPLES = 22;
 const GROWTH_MIB = 8;
 /** A shorter log is not worth a snapshot. */
 const LOG_ENTRIES_MIN = 5000;
+/** A release after the start waits until the event loop is used less than this for QUIET_MS. */
+const QUIET_UTILIZATION = 0.25;
+const QUIET_MS = 1000;
+/** V8 drops the bytecode of functions that have not run for 30 s, as those of the start. */
+const BYTECODE_AGE_MS = 32_000;
+/** In a larger process the garbage of the start is not worth a collection. */
+const START_RELEASE_MIB_MAX = 300;
 
 /** Decides when to release memory: it has grown, and the event loop has been idle for long. */
 export class IdleDetector {
@@ -65,6 +72,31 @@ export function keepIdleMemoryLow(
     });
   };
   let timer = clock.after(SAMPLE_MS, sample);
+  return () => timer.cancel();
+}
+
+/**
+ * Releases the garbage of the start, and later its bytecode, until the returned function is called.
+ * A busy node is left alone: the collections would cost it its optimized code.
+ */
+export function releaseAfterStart(
+  { clock, releaseHeaps }: Pick<IdleMemoryComponents, 'clock' | 'releaseHeaps'>,
+  measure = usageMeter(),
+): () => void {
+  let isFirst = true;
+  const watch = () => {
+    measure();
+    timer = clock.after(QUIET_MS, sample);
+  };
+  const sample = () => {
+    const { utilization, residentMib } = measure();
+    if (residentMib >= START_RELEASE_MIB_MAX) return;
+    if (utilization >= QUIET_UTILIZATION) return watch();
+    void releaseHeaps();
+    if (isFirst) timer = clock.after(BYTECODE_AGE_MS, watch);
+    isFirst = false;
+  };
+  let timer = clock.after(QUIET_MS, sample);
   return () => timer.cancel();
 }
 

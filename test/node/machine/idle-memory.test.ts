@@ -5,7 +5,11 @@ import type { LogIndex } from '../../../raft/types.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { IdleDetector, keepIdleMemoryLow } from '../../../src/node/machine/idle-memory.ts';
+import {
+  IdleDetector,
+  keepIdleMemoryLow,
+  releaseAfterStart,
+} from '../../../src/node/machine/idle-memory.ts';
 
 t.test(
   'memory: released once after it has grown, when the node has been idle for long',
@@ -71,4 +75,22 @@ t.test('memory: a long log is compacted before the collection, a short one stays
     await new Promise(setImmediate);
     t.equal(node.oldestAtCollection, oldest);
   }
+});
+
+t.test('memory: the two releases after a start wait while the node is busy', async (t) => {
+  const clock = new VirtualClock();
+  let [releases, utilization] = [0, 0];
+  const releaseHeaps = async () => void releases++;
+  releaseAfterStart({ clock, releaseHeaps }, () => ({ utilization, residentMib: 200 }));
+  const releasesAfter = (seconds: number, used: number) => {
+    utilization = used;
+    clock.advance(seconds * 1000);
+    return releases;
+  };
+  t.equal(releasesAfter(60, 0.5), 0);
+  t.equal(releasesAfter(1, 0.1), 1);
+  t.equal(releasesAfter(30, 0.1), 1, 'bytecode has to age');
+  t.equal(releasesAfter(60, 0.5), 1);
+  t.equal(releasesAfter(1, 0.1), 2);
+  t.equal(releasesAfter(600, 0.1), 2);
 });
