@@ -55,19 +55,19 @@ export function shortcutsOf(
 ): Map<string, string> {
   const shortcuts = new Map<string, string>();
   const lengths = new Set<number>();
-  const add = (key: string, value: () => string | undefined): void => {
+  const add = (key: string, value = SCRIPT): void => {
     // The longest key wins, so none may extend the key of an earlier rule.
     if ([...lengths].some((length) => shortcuts.has(key.slice(0, length)))) return;
-    shortcuts.set(key, value() ?? SCRIPT);
+    shortcuts.set(key, value);
     lengths.add(key.length);
   };
   for (const rule of candidates) {
     for (const form of formsOfPath(rule.path)) {
-      if (PLAIN_TEXT.test(form.text)) add(keyOf(form), () => shortcutOf(rule, form, slotOf));
-      else add('', () => undefined);
+      if (PLAIN_TEXT.test(form.text)) add(keyOf(form), shortcutOf(rule, form, slotOf));
+      else add('');
     }
   }
-  add('', () => undefined);
+  add('');
   return shortcuts;
 }
 

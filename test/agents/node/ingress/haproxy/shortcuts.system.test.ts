@@ -3,7 +3,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import fc from 'fast-check';
 import t from 'tap';
 import type {
@@ -123,6 +123,11 @@ t.test('common rewrites, timeouts and body limits work without the rules files',
   const directory = join(daemon.directory, RULES);
   for (const file of await readdir(directory)) await rm(join(directory, file));
   const post = (body: Call['body'] & {}): Call => ({ method: 'POST', body });
+  const announce = (length: number, protocol: 'http1' | 'h2'): Call => {
+    const body = new PassThrough();
+    if (protocol === 'http1') body.write('1');
+    return { ...post(body), protocol, headers: { 'content-length': `${length}` } };
+  };
   const cases: [string, string, Call?][] = [
     ['/api', 'a /'],
     ['/API/Users?id=1', 'a /Users?id=1'],
@@ -135,6 +140,8 @@ t.test('common rewrites, timeouts and body limits work without the rules files',
     ['/small', 'a /small', post('123')],
     ['/small', '500', post('1234')],
     ['/small', '500', post(Readable.from(['12', '34']))],
+    ['/small', '500', announce(4, 'h2')],
+    ['/small', '500', announce(2 ** 32 + 1, 'http1')],
     ['/slow', '504'],
     ['/upper', 'a /public/per'],
     ['/up../secret', '500'],
