@@ -61,11 +61,13 @@ export async function startRelayedConsensus(
 ): Promise<StartedConsensus> {
   const consensus = new RelayedConsensus(components);
   await start();
-  return Object.assign(consensus, { replayed: consensus.whenApplied(consensus.status().commit) });
+  return consensus;
 }
 
-class RelayedConsensus implements Consensus {
+class RelayedConsensus implements StartedConsensus {
   readonly nodeId: NodeId;
+  readonly #replay = Promise.withResolvers<void>();
+  readonly replayed = this.#replay.promise;
   readonly #calls: ThreadCalls;
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
@@ -77,6 +79,8 @@ class RelayedConsensus implements Consensus {
   #writingSinceMs: number | undefined;
   #gained: LeadershipEvent | undefined;
   #applied = 0 as LogIndex;
+  /** The commit index of the first status. */
+  #replayEnd: LogIndex | undefined;
   /** A read index request not sent yet: readers of this turn share it. */
   #position: Promise<LogIndex> | undefined;
 
@@ -127,15 +131,6 @@ class RelayedConsensus implements Consensus {
         this.#readers.add(reader);
       }, fail);
     });
-  }
-
-  async whenApplied(position: LogIndex): Promise<void> {
-    if (position <= this.#applied) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const reader = { position, resolve, reject: () => {} };
-    this.#readers.add(reader);
-    await promise;
-    this.#readers.delete(reader);
   }
 
   diskSilence(): SkeinError | undefined {
@@ -195,11 +190,13 @@ class RelayedConsensus implements Consensus {
 
   #onProgress(index: LogIndex): void {
     this.#applied = index;
+    if (this.#replayEnd !== undefined && index >= this.#replayEnd) this.#replay.resolve();
     for (const reader of this.#readers) if (reader.position <= index) reader.resolve();
   }
 
   #onStatus({ status, levels, writeAgeMs }: StatusMessage): void {
     this.#status = status;
+    this.#replayEnd ??= status.commit;
     this.#levels = { ...levels, members: new Map(levels.members) };
     // Entries without data, and an installed snapshot, advance the index as well.
     this.#onProgress(Math.max(this.#applied, status.applied) as LogIndex);
