@@ -87,7 +87,8 @@ export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): 
   }
 }
 
-async function endOf(logFile: string): Promise<string> {
+/** The last lines of a log, to be appended to an error's message. */
+export async function endOf(logFile: string): Promise<string> {
   const text = (await readFile(logFile, 'utf8').catch(() => '')).trim();
   if (text === '') return '';
   return `; the end of ${logFile}:\n${text.split('\n').slice(-LOG_LINES_QUOTED).join('\n')}`;

@@ -9,7 +9,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { cgroupOf, killHost, removeCgroups, startInit, waitForInit } from './host.ts';
 import { buildShim, shimEnvironment } from './host-faults.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
-import { waitFor } from './launch.ts';
+import { endOf, waitFor } from './launch.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
 import {
   changeAddress,
@@ -55,7 +55,8 @@ export type LabUpOptions = LabDaemons & {
  * once.
  */
 const READY_DEADLINE_MS = 180_000;
-const STOP_DEADLINE_MS = 15_000;
+/** A node gives up its own stop after 30 s. */
+const STOP_DEADLINE_MS = 35_000;
 const POLL_MS = 100;
 const TOKEN_TTL_SECONDS = 600;
 const NODE1 = 'node1';
@@ -180,7 +181,7 @@ export async function labStop(name: string, hostName: string): Promise<void> {
     if (await waitGone(skein, STOP_DEADLINE_MS)) return;
     throw new SkeinError(
       'deadline-exceeded',
-      `skein on ${hostName} did not end within ${STOP_DEADLINE_MS / 1000} s of SIGTERM`,
+      `skein on ${hostName} did not end within ${STOP_DEADLINE_MS / 1000} s of SIGTERM${await endOf(`${host.dir}/skein.log`)}`,
     );
   });
 }
