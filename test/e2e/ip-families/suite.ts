@@ -19,6 +19,7 @@ import {
 import {
   clusterIps,
   egress,
+  gateway,
   names,
   podToPod,
   policy,
@@ -34,6 +35,7 @@ const STEPS: Record<string, (t: Test, fixture: Fixture) => Promise<void>> = {
   'Services get the families of their ipFamilyPolicy': clusterIps,
   "host ports, node ports and load balancers answer at the nodes' addresses": portsOfNodes,
   'addresses of a pool are announced on the link': poolAddresses,
+  "a Gateway answers at the nodes' addresses": gateway,
   'traffic that leaves the cluster is masqueraded': egress,
   'names resolve in both directions': names,
   'a pod reaches the API and trusts its certificate': apiFromPod,

@@ -24,6 +24,7 @@ const POOL_DEFINITION = new URL(
   '../../../agents/cluster/load-balancer/address-pool-definition.yaml',
   import.meta.url,
 );
+const GATEWAY_PORT = 8081;
 const BOTH = { ipFamilyPolicy: 'PreferDualStack' };
 
 /** Pods reach each other without NAT. */
@@ -107,6 +108,25 @@ export async function poolAddresses(t: Test, fixture: Fixture): Promise<void> {
   const answers = answersAt(ips, { http: 80 }, server.name);
   await expectAnswers(t, fixture, { outside: answers, pod: answers });
   t.strictSame(await ingressOf(fixture, 'pooled'), ips);
+}
+
+/** The proxy listens in each family, and reaches a Service that has IPv6 endpoints only. */
+export async function gateway(t: Test, fixture: Fixture): Promise<void> {
+  const { cluster, server } = fixture;
+  await createService(fixture, 'routed', { ipFamilies: ['IPv6'] });
+  const metadata = { name: 'web', namespace: NAMESPACE };
+  const listeners = [{ name: 'http', port: GATEWAY_PORT, protocol: 'HTTP' }];
+  const rules = [{ backendRefs: [{ name: 'routed', port: 80 }] }];
+  for (const object of [
+    { kind: 'Gateway', spec: { gatewayClassName: 'skein', listeners } },
+    { kind: 'HTTPRoute', spec: { parentRefs: [metadata], rules } },
+  ]) {
+    const apiVersion = 'gateway.networking.k8s.io/v1';
+    await cluster.apply(JSON.stringify({ apiVersion, metadata, ...object }));
+  }
+  const nodes = cluster.hosts.flatMap((host) => cluster.addresses(host));
+  const answers = answersAt(nodes, { http: GATEWAY_PORT }, server.name);
+  await expectAnswers(t, fixture, { outside: answers, pod: answers });
 }
 
 async function ingressOf({ pods }: Fixture, name: string): Promise<string[]> {
