@@ -4,13 +4,18 @@
  * memory.
  */
 
-import { Packr } from 'msgpackr';
+import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 
 const packr = new Packr({ useRecords: false, copyBuffers: true });
 
 /** Encodes any value of plain objects, arrays, strings, numbers, booleans, null and Uint8Array. */
 export function encode(value: unknown): Uint8Array {
   return packr.pack(value);
+}
+
+/** As `encode`, in a buffer of its own that can be transferred. The packer's buffer is used again. */
+export function encodeApart(value: unknown): Uint8Array<ArrayBuffer> {
+  return new Uint8Array(packr.pack(value, RESET_BUFFER_MODE));
 }
 
 /** Decodes what `encode` made. Throws on damaged bytes. */

@@ -5,7 +5,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
-import { decode, encode } from './codec.ts';
+import { decode, encodeApart } from './codec.ts';
 import { atTurnEnd } from './turn-end.ts';
 
 export interface ThreadPort {
@@ -32,8 +32,7 @@ export function threadPort(port: MessagePort): ThreadPort {
     onSent = [];
     for (const action of actions) action();
     if (closed || batch.length === 0) return;
-    // The encoder's buffer is pooled: the batch is a copy that the other thread owns.
-    const bytes = new Uint8Array(encode(batch));
+    const bytes = encodeApart(batch);
     port.postMessage(bytes, [bytes.buffer]);
   };
   return {

@@ -27,7 +27,8 @@ export function serveMachine(
   calls.serve('machine.probe', () => null);
   calls.hear('machine.snapshot', ([id, level]) => {
     const source = machine.snapshot(level as number | undefined);
-    const chunks = source.chunks()[Symbol.asyncIterator]();
+    // A chunk has been copied to the other thread before that asks for the next.
+    const chunks = source.chunks({ overwrite: true })[Symbol.asyncIterator]();
     views.set(id as number, { source, chunks });
   });
   calls.serve('machine.chunk', async ([id]) => {
