@@ -2,7 +2,7 @@ import t, { type Test } from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
 import { MachineRelay } from '../../src/consensus/relay/machine-relay.ts';
 import { serveMachine } from '../../src/consensus/relay/machine-server.ts';
-import type { StateMachine } from '../../src/consensus/types.ts';
+import type { ChunkOptions, StateMachine } from '../../src/consensus/types.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { ThreadCalls } from '../../src/lib/thread-calls.ts';
@@ -21,8 +21,10 @@ class Texts implements StateMachine {
 
   snapshot() {
     const view = [...this.texts];
-    const chunks = async function* () {
-      for (const text of view) yield Buffer.from(text);
+    const chunks = async function* ({ overwrite = false }: ChunkOptions = {}) {
+      if (!overwrite) throw new Error('a large state would leave its own size as garbage');
+      const buffer = Buffer.alloc(64);
+      for (const text of view) yield buffer.subarray(0, buffer.write(text));
     };
     return { chunks, release: () => {} };
   }
