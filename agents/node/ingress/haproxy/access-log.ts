@@ -124,7 +124,7 @@ export const HTTP_LOG_LINES = [
   'http-request set-var(txn.logId) req.fhdr(x-request-id)',
 ];
 
-/** After the route is known. The rules' script sets the source of other routes than plain ones. */
+/** After the route is known. A shortcut or the script sets the source of routes that are not plain. */
 export const LOG_SOURCE_LINES = [
   'http-request set-var(txn.source) var(req.route),field(2,|),b64dec',
 ];
