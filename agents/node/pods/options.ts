@@ -18,6 +18,7 @@ import type { ImagePullFallback } from './images/images.ts';
 import type { PeerImages } from './images/peer-images.ts';
 import type { ImageStore } from './images/store.ts';
 import type { NodeFacts } from './node-object/facts.ts';
+import { nodeLabels } from './node-object/node-object.ts';
 import type { NodeResources, ResourceOptions } from './node-object/resources.ts';
 import type { ContainerRuntime, Dialer, PodNetwork, ServiceAccountTokens, Vault } from './ports.ts';
 import type { Mounter } from './volumes/mounter.ts';
@@ -98,13 +99,14 @@ export type PodsAgentOptions = ResourceOptions & {
 export function podSettings(
   options: PodsAgentOptions,
   resources: NodeResources,
-  { appArmor }: NodeFacts,
+  facts: NodeFacts,
 ): PodSettings {
   const { nodeName, hostIPs, root, clusterDns } = options;
   return {
     ...resources.settings,
     nodeName,
     hostIPs,
+    initialLabels: nodeLabels(options, facts),
     root,
     sandboxImage: options.sandboxImage ?? SANDBOX_IMAGE,
     backoff: options.restartBackoff ?? RESTART_BACKOFF_DEFAULTS,
@@ -112,6 +114,6 @@ export function podSettings(
     resolvConfPath: options.resolvConfPath ?? '/etc/resolv.conf',
     hostsPath: options.hostsPath ?? '/etc/hosts',
     seccompRoot: options.seccompRoot ?? `${root}/seccomp`,
-    appArmor,
+    appArmor: facts.appArmor,
   };
 }

@@ -26,8 +26,13 @@ export type PodInfo = {
   readonly hostPorts: readonly HostPort[];
 };
 
-/** Until the informer has the Node, only the local allocatable is checked, not labels or taints. */
-export type NodeInfo = { readonly node: Node | undefined; readonly allocatable: Requests };
+export type NodeInfo = {
+  /** Undefined until the informer has it; `allocatable` then has only CPU and memory. */
+  readonly node: Node | undefined;
+  /** Stands in for a missing Node, except for static pods, which also start offline. */
+  readonly initialNode: Node;
+  readonly allocatable: Requests;
+};
 
 export type PredicateFailure =
   | {
@@ -68,7 +73,7 @@ export function failedPredicates(
   nodeInfo: NodeInfo,
 ): PredicateFailure[] {
   const { pod, hostPorts } = podInfo;
-  const { node } = nodeInfo;
+  const { node = isStatic(pod) ? undefined : nodeInfo.initialNode } = nodeInfo;
   const failures = insufficientResources(podInfo, others, nodeInfo);
   const add = (name: Extract<PredicateFailure, { kind: 'predicate' }>['name'], why: string) =>
     failures.push({ kind: 'predicate', name, why });

@@ -165,11 +165,13 @@ export class PodAdmitter {
   }
 
   #nodeInfo(node: Node | undefined): NodeInfo {
-    const { cpuMilli, memoryBytes } = this.#ports.settings.allocatable;
+    const { nodeName: name, initialLabels: labels, allocatable } = this.#ports.settings;
+    const { cpuMilli, memoryBytes } = allocatable;
     const own = { cpu: `${cpuMilli}m`, memory: memoryBytes };
     const texts = Object.entries(node?.status?.allocatable ?? own);
     const amounts = new Map(texts.map(([name, text]) => [name, quantityOf(text)]));
-    return { node, allocatable: requestsOf(amounts) };
+    const initialNode = { metadata: { name, labels }, spec: {} };
+    return { node, initialNode, allocatable: requestsOf(amounts) };
   }
 
   async #latestNode(signal: AbortSignal): Promise<Node | undefined> {

@@ -31,6 +31,8 @@ export type PodSettings = NodeSettings & {
   /** The agent's directory on the node. */
   readonly root: string;
   readonly hostIPs: readonly string[];
+  /** The labels with which the Node is registered. */
+  readonly initialLabels: Readonly<Record<string, string>>;
   readonly allocatable: FieldContext['allocatable'];
   readonly sandboxImage: string;
   readonly backoff: RestartBackoffOptions;

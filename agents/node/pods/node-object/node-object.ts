@@ -41,7 +41,10 @@ const IMAGES_MAX = 50;
 const NAMES_MAX = 5;
 
 /** The labels that the kubelet reconciles. */
-export function nodeLabels(identity: NodeIdentity, facts: NodeFacts): Record<string, string> {
+export function nodeLabels(
+  identity: Pick<NodeIdentity, 'nodeName' | 'nodeLabels'>,
+  facts: NodeFacts,
+): Record<string, string> {
   return {
     ...identity.nodeLabels,
     'kubernetes.io/hostname': identity.nodeName,

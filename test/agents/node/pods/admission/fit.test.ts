@@ -31,7 +31,7 @@ const node: Node = {
 
 function texts(one: Pod, others: readonly Pod[] = [], where: Node = node): string[] {
   const allocatable = requestsOf(readAmounts(where.status?.allocatable));
-  const room = { node: where, allocatable };
+  const room = { node: where, initialNode: node, allocatable };
   return failedPredicates(podInfoOf(one), others.map(podInfoOf), room).map((misfit) => {
     const { reason, message } = rejectionFor(misfit);
     return `${reason}: ${message}`;
@@ -57,15 +57,20 @@ t.test(
   },
 );
 
-t.test('admission: without the Node object, only the local allocatable is checked', async (t) => {
-  const room = { node: undefined, allocatable: requestsOf(readAmounts({ cpu: '2' })) };
-  const misfits = (requests: Resources) => {
-    const spec = { nodeSelector: { disk: 'slow' } };
-    return failedPredicates(podInfoOf(pod('p', requests, spec)), [], room).map(rejectionFor);
-  };
-  t.same(misfits({ cpu: '1', 'ephemeral-storage': '1Gi', memory: '1Gi' }), []);
-  t.match(misfits({ cpu: '3' }), [{ reason: 'OutOfcpu' }]);
-});
+t.test(
+  'admission: without the Node object, the local allocatable and the initial labels count',
+  async (t) => {
+    const allocatable = requestsOf(readAmounts({ cpu: '2' }));
+    const room = { node: undefined, initialNode: node, allocatable };
+    const misfits = (requests: Resources, disk = 'fast') => {
+      const spec = { nodeSelector: { disk } };
+      return failedPredicates(podInfoOf(pod('p', requests, spec)), [], room).map(rejectionFor);
+    };
+    t.same(misfits({ cpu: '1', 'ephemeral-storage': '1Gi', memory: '1Gi' }), []);
+    t.match(misfits({ cpu: '3' }), [{ reason: 'OutOfcpu' }]);
+    t.match(misfits({}, 'slow'), [{ reason: 'NodeAffinity' }]);
+  },
+);
 
 t.test('admission: NodeAffinity, NodePorts and TaintToleration reject a pod', async (t) => {
   t.same(texts(pod('p', {}, { nodeSelector: { disk: 'fast' } })), []);

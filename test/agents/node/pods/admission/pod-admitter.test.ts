@@ -4,6 +4,8 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { MemoryRuntime } from '../memory-runtime.ts';
 import { isReady, NODE, type TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 import { containersOf, isGone, remove, sleeper, world } from '../support/world.ts';
@@ -76,6 +78,20 @@ t.test('admission: node labels are checked on arrival and after a restart', asyn
   t.equal(refused?.status?.reason, 'NodeAffinity');
   const kept = await node.podUntil('other', 'goes on', isReady);
   t.same(kept?.status?.containerStatuses, other?.status?.containerStatuses);
+});
+
+t.test('admission: before the Node is registered, its initial labels are checked', async (t) => {
+  const runtime = new MemoryRuntime(systemClock);
+  runtime.addImage('busybox:1');
+  // The registration waits for this answer.
+  runtime.images = () => new Promise(() => {});
+  const { node } = await world(t, { runtime, agent: { nodeLabels: { disk: 'fast' } } });
+  await node.run('fits', { containers: [sleeper], nodeSelector: { disk: 'fast' } });
+  await node.run('other', { containers: [sleeper], nodeSelector: { disk: 'slow' } });
+  await node.podUntil('fits', 'is ready', isReady);
+  const other = await node.podUntil('other', 'is decided', (pod) => hasFailed(pod) || isReady(pod));
+  t.equal(other?.status?.reason, 'NodeAffinity');
+  await t.rejects(node.client.get('Node', { name: NODE }), /not found/);
 });
 
 t.test('admission: older pods are readmitted first after a restart', async (t) => {
