@@ -4,6 +4,7 @@
  * replaces the start of the path, a timeout and a body limit. In any doubt the script decides.
  */
 
+import type { Steps } from '../../../../src/lib/slices.ts';
 import type {
   Backend,
   PathChange,
@@ -49,10 +50,10 @@ export const SHORTCUT_LINES = [
  * is `slot|source|rewrite|timeout|body limit`, with its texts in base64. The paths of `candidates`
  * that are no regexes must match for certain.
  */
-export function shortcutsOf(
+export function* shortcutsOf(
   candidates: readonly Rule[],
   slotOf: (backend: Backend) => string,
-): Map<string, string> {
+): Steps<Map<string, string>> {
   const shortcuts = new Map<string, string>();
   const lengths = new Set<number>();
   const add = (key: string, value = SCRIPT): void => {
@@ -66,6 +67,7 @@ export function shortcutsOf(
       if (PLAIN_TEXT.test(form.text)) add(keyOf(form), shortcutOf(rule, form, slotOf));
       else add('');
     }
+    yield;
   }
   add('');
   return shortcuts;

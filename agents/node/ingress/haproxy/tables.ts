@@ -5,7 +5,7 @@
 
 import type { Steps } from '../../../../src/lib/slices.ts';
 import type { Backend, Rule, Target } from '../../../cluster/common/routing/model.ts';
-import { encodeRules } from '../rules/index.ts';
+import { rulesEncoder } from '../rules/index.ts';
 import { base64, digest } from './names.ts';
 import { candidatesByKey, withNormalPath } from './path-keys.ts';
 import { shortcutsOf, soleBackendOf } from './shortcuts.ts';
@@ -36,19 +36,23 @@ export function* hostTable(
   const byKey = yield* candidatesByKey(rules);
   const rulesFiles = new Map<string, Uint8Array>();
   const entries: Entry[] = [];
-  const scriptedRoute = (candidates: readonly Rule[]): string => {
-    const content = encodeRules(candidates, options);
+  const encodeRules = rulesEncoder(options);
+  function* scriptedRoute(candidates: readonly Rule[]): Steps<string> {
+    const content = yield* encodeRules(candidates);
     const file = digest(content);
     if (!rulesFiles.has(file)) {
-      const shortcuts = shortcutsOf(byKey === undefined ? [] : candidates, options.slotOf);
+      const shortcuts = yield* shortcutsOf(byKey === undefined ? [] : candidates, options.slotOf);
       for (const [key, shortcut] of shortcuts) entries.push([`${file}:${key}`, shortcut]);
     }
     rulesFiles.set(file, content);
     return `||${file}`;
-  };
-  if (byKey === undefined) entries.push(['', scriptedRoute(rules)]);
+  }
+  if (byKey === undefined) entries.push(['', yield* scriptedRoute(rules)]);
   for (const [key, candidates] of byKey ?? []) {
-    entries.push([key, plainRoute(candidates, options.slotOf) ?? scriptedRoute(candidates)]);
+    entries.push([
+      key,
+      plainRoute(candidates, options.slotOf) ?? (yield* scriptedRoute(candidates)),
+    ]);
     yield;
   }
   return tableOf(entries, rulesFiles);

@@ -29,20 +29,10 @@ const OPERATIONS: Readonly<Record<number, string>> = {
   11: 'set',
 };
 const FOLD_CASE = 1;
-const CACHED_MAX = 256;
-
-/** A regex is a candidate in the file of every path of its host. */
-const cache = new Map<string, Data>();
 
 /** Takes a `Regex` of the model; throws if it is not in RE2 syntax. Indexes begin at 1. */
 export function compileRegex(source: string): Data {
-  const compiled = cache.get(source) ?? reduce(programOf(source));
-  if (cache.size >= CACHED_MAX) cache.clear();
-  cache.set(source, compiled);
-  return compiled;
-}
-
-function reduce({ start, inst }: Program): Data {
+  const { start, inst } = programOf(source);
   // `\pL{100}` has one set of several hundred ranges, not a hundred of them.
   const indexes = new Map<string, number>();
   const sets: (readonly number[])[] = [];

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { parseSpan } from '../../../../src/lib/address-span.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { ADDRESS_BITS } from '../../../../src/lib/ip.ts';
+import type { Steps } from '../../../../src/lib/slices.ts';
 import type {
   Action,
   Backend,
@@ -15,7 +16,7 @@ import type {
 } from '../../../cluster/common/routing/model.ts';
 import { compileRegex } from './compile-regex.ts';
 import { passwordOf } from './passwords.ts';
-import { type Data, serialize } from './serialize.ts';
+import { type Data, Serialized, serialize } from './serialize.ts';
 
 export type RulesContext = {
   /** The name of the HAProxy backend; also asked for those of mirrors and external auth. */
@@ -28,15 +29,34 @@ export type RulesContext = {
  * Encodes the candidates for a request, of which the first that matches applies. Equal input gives
  * equal bytes, which may hold password hashes.
  */
-export function encodeRules(candidates: readonly Rule[], context: RulesContext): Uint8Array {
-  const rules = candidates.map(({ source, path, conditions, filters, action }) => ({
+export type EncodeRules = (candidates: readonly Rule[]) => Steps<Uint8Array>;
+
+/** The encoder keeps each rule's bytes, since a regex is a candidate for every path of its host. */
+export function rulesEncoder(context: RulesContext): EncodeRules {
+  const known = new Map<Rule, Serialized>();
+  return function* (candidates) {
+    const rules: Serialized[] = [];
+    for (const rule of candidates) {
+      const encoded = known.get(rule) ?? new Serialized(encodeRule(rule, context));
+      known.set(rule, encoded);
+      rules.push(encoded);
+      yield;
+    }
+    return serialize({ port: context.clientPort, rules });
+  };
+}
+
+function encodeRule(
+  { source, path, conditions, filters, action }: Rule,
+  context: RulesContext,
+): Data {
+  return {
     source,
     path: encodeMatch(path),
     conditions: conditions.map(encodeCondition),
     filters: filters.flatMap((filter) => encodeFilter(filter, source, context)),
     action: encodeAction(action, source, context),
-  }));
-  return serialize({ port: context.clientPort, rules });
+  };
 }
 
 function encodeMatch(match: PathMatch): Data {

@@ -1,5 +1,5 @@
 /** The rules that HAProxy's maps cannot express, interpreted by a Lua program. */
 
-export { encodeRules } from './encode-rules.ts';
+export { rulesEncoder } from './encode-rules.ts';
 export { passwordSection } from './passwords.ts';
 export { readScripts, rulesConfig } from './rules-config.ts';

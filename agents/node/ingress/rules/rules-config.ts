@@ -8,7 +8,7 @@ export type RulesPaths = {
   readonly scriptDirectory: string;
   /** HAProxy's chroot; the next two paths are absolute within it. Default: none. */
   readonly chroot?: string;
-  /** Holds the files of `encodeRules`; `txn.rules` is a name in it. */
+  /** Holds the files of `rulesEncoder`; `txn.rules` is a name in it. */
   readonly rulesDirectory: string;
   /** HAProxy binds it. A process that can connect to it reaches every backend. */
   readonly relaySocket: string;

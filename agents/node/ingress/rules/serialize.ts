@@ -3,12 +3,22 @@
  * no text needs quoting and none can be taken for anything else.
  */
 
+/** A value that `serialize` has written before. */
+export class Serialized {
+  readonly bytes: Uint8Array;
+
+  constructor(data: Data) {
+    this.bytes = serialize(data);
+  }
+}
+
 /** A property that is undefined is left out. */
 export type Data =
   | boolean
   | number
   | string
   | Uint8Array
+  | Serialized
   | readonly Data[]
   | { readonly [key: string]: Data | undefined };
 
@@ -17,13 +27,20 @@ export function serialize(data: Data): Uint8Array {
   let buffer = Buffer.allocUnsafe(1024);
   let end = 0;
 
+  const reserve = (bytes: number): void => {
+    if (end + bytes > buffer.length) buffer = Buffer.concat([buffer], 2 * (end + bytes));
+  };
+  const writeBytes = (bytes: Uint8Array): void => {
+    reserve(bytes.length);
+    buffer.set(bytes, end);
+    end += bytes.length;
+  };
   const writeTag = (tag: string, bytesAfter: number): void => {
-    const needed = end + 1 + bytesAfter;
-    if (needed > buffer.length) buffer = Buffer.concat([buffer], 2 * needed);
+    reserve(1 + bytesAfter);
     end = buffer.writeUInt8(tag.charCodeAt(0), end);
   };
   const writeHead = (tag: string, length: number): void => {
-    writeTag(tag, 4 + length);
+    writeTag(tag, 4);
     end = buffer.writeUInt32LE(length, end);
   };
   const write = (value: Data): void => {
@@ -34,9 +51,9 @@ export function serialize(data: Data): Uint8Array {
     } else if (typeof value === 'string') write(Buffer.from(value));
     else if (value instanceof Uint8Array) {
       writeHead('s', value.length);
-      buffer.set(value, end);
-      end += value.length;
-    } else if (Array.isArray(value)) {
+      writeBytes(value);
+    } else if (value instanceof Serialized) writeBytes(value.bytes);
+    else if (Array.isArray(value)) {
       writeHead('[', value.length);
       for (const item of value) write(item);
     } else {

@@ -122,6 +122,22 @@ t.test(
   },
 );
 
+t.test('tables: no step takes much of the time for the regexes of a host', async (t) => {
+  const rules = Array.from({ length: 500 }, (_, n) =>
+    ruleTo(targetAt(1), { type: 'regex', value: `^/${n}/[a-z]{1,40}(/|$)(.*)` }),
+  );
+  const steps = hostTable(rules, { slotOf: () => 'b1', clientPort: 80 });
+  const stepsUs: number[] = [];
+  for (let done = false; !done; ) {
+    const before = process.threadCpuUsage();
+    done = steps.next().done === true;
+    const { user, system } = process.threadCpuUsage(before);
+    stepsUs.push(user + system);
+  }
+  const share = Math.max(...stepsUs) / stepsUs.reduce((sum, us) => sum + us);
+  t.ok(share < 0.5, `the longest took ${Math.round(100 * share)} %`);
+});
+
 t.test('tables: every draw of a stream has one target, in proportion to the weights', async () => {
   fc.assert(
     fc.property(fc.array(fc.nat(1e6), { minLength: 1, maxLength: 6 }), (weights) => {

@@ -4,11 +4,12 @@ import t from 'tap';
 import type { Rule } from '../../../../../agents/cluster/common/routing/model.ts';
 import { whyNoRegex } from '../../../../../agents/cluster/common/routing/references.ts';
 import {
-  encodeRules,
   passwordSection,
   readScripts,
+  rulesEncoder,
 } from '../../../../../agents/node/ingress/rules/index.ts';
 import { runCommand } from '../../../../../src/lib/command.ts';
+import { atOnce } from '../../../../../src/lib/slices.ts';
 
 const FOLDER = new URL('../../../../../agents/node/ingress/rules/', import.meta.url).pathname;
 
@@ -74,6 +75,6 @@ t.test(
     const value = '^/(?P<id>a)|^/(?P<id>b)';
     t.equal(whyNoRegex(value), undefined);
     const rule: Rule = { ...ruleWith('a', []), path: { type: 'regex', value } };
-    t.ok(encodeRules([rule], { slotOf: () => 'b1', clientPort: 80 }).length > 0);
+    t.ok(atOnce(rulesEncoder({ slotOf: () => 'b1', clientPort: 80 })([rule])).length > 0);
   },
 );
