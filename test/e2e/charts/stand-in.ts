@@ -149,7 +149,7 @@ const CHECKS: Readonly<Record<string, () => unknown>> = {
         .flat()
         .some((one) => one?.address === HOST_IP),
     );
-    assert.doesNotMatch(read('/proc/1/cmdline'), /program\.mts/);
+    assert.doesNotMatch(read('/proc/1/cmdline'), /program\.mjs/);
     assert.match(read('/host/proc/meminfo'), /MemTotal/);
   },
   logs() {

@@ -69,7 +69,7 @@ async function checkNeeds(cluster: TestCluster, { name, needs }: Chart): Promise
   const main = WORKLOADS.find((kind) => needs.includes(kind));
   const byWorkload = Map.groupBy(needs, (need) => (OF_NODES.includes(need) ? 'daemonset' : main));
   for (const [kind, own] of byWorkload) {
-    const exec = ['-n', name, 'exec', `${kind}/${kind}`, '--', '/bin/node', '/program.mts', ...own];
+    const exec = ['-n', name, 'exec', `${kind}/${kind}`, '--', '/bin/node', '/program.mjs', ...own];
     // Endpoints, DNS and metrics follow a new pod with a delay.
     await waitFor(`the needs of ${name}`, () => cluster.kubectl(exec), 30_000);
   }

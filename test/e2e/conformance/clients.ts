@@ -44,7 +44,7 @@ export class NetClient {
     node: string,
     hostNetwork = false,
   ): Promise<NetClient> {
-    const command = ['/bin/node', '/program.mts', 'idle'];
+    const command = ['/bin/node', '/program.mjs', 'idle'];
     const nodeSelector = { 'kubernetes.io/hostname': node };
     const options = { nodeSelector, hostNetwork };
     const pod = await pods.create(t, container({ image: NET, command, resources }), options);
@@ -55,7 +55,7 @@ export class NetClient {
   /** Returns the name of the server for each request: empty without a response. */
   async ask(protocol: Protocol, address: string, port: number, times = 1): Promise<string[]> {
     const where = [protocol, address, `${port}`, `${times}`];
-    const { output } = await this.#pod.exec(['/bin/node', '/program.mts', 'ask', ...where]);
+    const { output } = await this.#pod.exec(['/bin/node', '/program.mjs', 'ask', ...where]);
     return output.split('\n').slice(0, times);
   }
 

@@ -56,7 +56,7 @@ export async function echoContainer(backends: readonly string[]): Promise<V1Cont
   return {
     name: 'echo',
     image: ECHO_IMAGE,
-    command: ['/bin/node', '/program.mts', ...backends],
+    command: ['/bin/node', '/program.mjs', ...backends],
     env: [
       { name: 'TLS_CRT', value: certificatePem },
       { name: 'TLS_KEY', value: keyPem },

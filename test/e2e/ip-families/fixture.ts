@@ -107,7 +107,7 @@ export async function ask(
 ): Promise<Answers> {
   const [status] = client.history.at(-1)?.status?.containerStatuses ?? [];
   const id = status?.containerID?.replace('docker://', '') ?? '';
-  const command = ['docker', 'exec', id, '/bin/node', '/program.mts', 'query', ...urls];
+  const command = ['docker', 'exec', id, '/bin/node', '/program.mjs', 'query', ...urls];
   const lines =
     from === 'pod'
       ? (await cluster.onHost('node1', command)).split('\n')

@@ -37,7 +37,7 @@ items:
 
 /** Whether each URL answers. */
 async function reaches(pod: TestPod, ...urls: string[]): Promise<boolean[]> {
-  const { output } = await pod.exec(['/bin/node', '/program.mts', 'query', ...urls]);
+  const { output } = await pod.exec(['/bin/node', '/program.mjs', 'query', ...urls]);
   return output.split('\n').map((answer) => answer !== '');
 }
 

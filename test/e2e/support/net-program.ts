@@ -9,12 +9,14 @@
 
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, get as getPlain } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import { get } from 'node:https';
 import { isIPv6 } from 'node:net';
 import { hostname } from 'node:os';
+import { text } from 'node:stream/consumers';
 
 const PORT = { http: 8080, udp: 8081, grpc: 5000 };
 /** An uncompressed message of two bytes: HealthCheckResponse with status SERVING. */
@@ -41,10 +43,11 @@ function serve(): void {
   health.listen(PORT.grpc);
 }
 
-async function askHttp(address: string, port: number, path = '/'): Promise<string> {
-  const host = isIPv6(address) ? `[${address}]` : address;
-  const signal = AbortSignal.timeout(PATIENCE_MS);
-  return (await fetch(`http://${host}:${port}${path}`, { signal })).text();
+/** Not by `fetch`, whose first call can spend all of the patience on loading its code. */
+async function askHttp(host: string, port: number, path = '/'): Promise<string> {
+  const request = getPlain({ host, port, path, signal: AbortSignal.timeout(PATIENCE_MS) });
+  const [response] = await once(request, 'response');
+  return text(response);
 }
 
 function askUdp(address: string, port: number): Promise<string> {
@@ -90,7 +93,6 @@ if (word === 'ask') {
   }
 } else if (word === 'query') {
   const answers = process.argv.slice(3).map((url) => query(new URL(url)).catch(() => ''));
-  // fetch goes on connecting after its abort.
-  process.stdout.write((await Promise.all(answers)).join('\n'), () => process.exit());
+  process.stdout.write((await Promise.all(answers)).join('\n'));
 } else if (word === 'idle') setInterval(() => undefined, 3_600_000);
 else serve();

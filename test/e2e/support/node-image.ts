@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
+import { stripTypeScriptTypes } from 'node:module';
 import { promisify } from 'node:util';
 import { buildImageArchive, type ImageFile } from '../../../src/lab/image-archive.ts';
 
@@ -12,11 +13,13 @@ const run = promisify(execFile);
  * which may import only Node's own modules.
  */
 export async function buildNodeImage(reference: string, program: string | URL): Promise<Buffer> {
+  // Otherwise every start in a pod would load TypeScript's compiler.
+  const script = stripTypeScriptTypes(await readFile(program, 'utf8'));
   const files: ImageFile[] = [
     ...(await programFiles({ 'bin/node': process.execPath })),
-    { path: 'program.mts', content: await readFile(program) },
+    { path: 'program.mjs', content: Buffer.from(script) },
   ];
-  const command = ['/bin/node', '/program.mts'];
+  const command = ['/bin/node', '/program.mjs'];
   return buildImageArchive([
     { reference, files, directories: ['tmp', 'proc', 'sys', 'dev', 'etc'], command },
   ]);
