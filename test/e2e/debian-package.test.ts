@@ -9,6 +9,7 @@ import { buildDeb } from '../../scripts/lib/package/deb.ts';
 import { withStage } from '../../scripts/lib/package/stage.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { runCommand } from '../../src/lib/command.ts';
+import { slowness } from '../support/slowness.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
 
@@ -61,7 +62,7 @@ await t.test('install: the first node is Ready in under 60 s', { timeout: 0 }, a
       /node1 is Ready.*skein join \S{20}.*journalctl/s,
     );
     const seconds = secondsSince(startMs);
-    t.ok(seconds < 60, `${seconds} s, with the installation of Docker`);
+    t.ok(seconds < 60 * slowness(), `${seconds} s, with the installation of Docker`);
   };
   await Promise.all([up(), second.run(INSTALL)]);
   t.equal(await first.run(STATE), 'enabled\nactive', 'the node outlives the terminal');
@@ -85,7 +86,7 @@ await t.test('join: the second machine is Ready in under 5 s', { timeout: 0 }, a
   const startMs = performance.now();
   t.match(await second.run(`skein join ${token} --service ${FLAGS}`), 'node2 is Ready');
   const seconds = secondsSince(startMs);
-  t.ok(seconds < 5, `${seconds} s`);
+  t.ok(seconds < 5 * slowness(), `${seconds} s`);
   t.equal(await kubectl('get', 'nodes', '-o', 'name'), 'node/node1\nnode/node2\n');
   t.equal(await second.run(`grep -rlsF -D skip ${token} /etc /run/skein* /var/log || :`), '');
 });

@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import type { ActorInfo } from '../../src/actors/types.ts';
 import { ApiClient } from '../../src/chaos/api-client.ts';
 import type { NodeStatusReport } from '../../src/control/types.ts';
+import { slowness } from '../support/slowness.ts';
 import { type Output, TestCluster, waitFor } from './support/cluster.ts';
 import { CHECKOUT as SKEIN } from './support/program.ts';
 import { figures, median } from './support/writes.ts';
@@ -104,7 +105,8 @@ t.test('node: a first start is ready within three seconds', async (t) => {
     times.push(performance.now() - started);
   }
   t.comment(`from skein up to a Ready node: ${figures(times)}`);
-  t.ok(median(times) < READY_MS_MAX, `the median is below ${READY_MS_MAX} ms`);
+  const limitMs = Math.round(READY_MS_MAX * slowness());
+  t.ok(median(times) < limitMs, `the median is below ${limitMs} ms`);
   const { stdout } = await skein('kubeconfig');
   const file = `${tmpdir()}/skein-e2e-node.kubeconfig`;
   t.teardown(() => rm(file, { force: true }));

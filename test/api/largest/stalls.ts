@@ -2,26 +2,13 @@
 
 import type { Test } from 'tap';
 import { measureTurns } from '../../support/longest-turn.ts';
+import { slowness } from '../../support/slowness.ts';
 import type { Ask, Harness } from '../http/harness.ts';
 
 /** Longest time in which nobody else has a turn, whatever is asked. */
 const GOAL_MS = 100;
-/** Processor time of `control` on a machine with nothing else to do. */
-const CONTROL_MS = 40;
 /** Collections of garbage, and code that is not compiled yet. */
 const TOLERANCE = 2;
-
-const CONTROL = JSON.stringify(
-  Object.fromEntries(Array.from({ length: 50_000 }, (_, n) => [`key-${n}`, `value ${n}`])),
-);
-
-/** How many times as slow as an idle machine this one is now: neighbours take caches and clock rate. */
-function slowness(): number {
-  const before = process.threadCpuUsage();
-  JSON.stringify(JSON.parse(CONTROL));
-  const { user, system } = process.threadCpuUsage(before);
-  return Math.max(1, (user + system) / 1000 / CONTROL_MS);
-}
 
 /** The processor time of one turn from which on a test fails. */
 export function stallLimitMs(): number {

@@ -7,6 +7,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { objectKey } from '../../../src/store/keys.ts';
 import { drawObject, generatorOf } from '../../resources/random-objects.ts';
 import { measureTurns } from '../../support/longest-turn.ts';
+import { slowness } from '../../support/slowness.ts';
 import { startServer } from '../http/harness.ts';
 import { samples } from '../upstream/tables.ts';
 
@@ -111,5 +112,5 @@ t.test('state metrics: a page of many pods does not hold the event loop', async 
   const text = Buffer.concat(result).toString();
   t.equal(text.match(/^kube_pod_info.*many-/gm)?.length, 4000);
   t.equal(text.match(/^# TYPE kube_pod_info/gm)?.length, 1);
-  t.ok(longestMs < 100, `${text.length} bytes; the longest turn took ${longestMs} ms`);
+  t.ok(longestMs < 100 * slowness(), `${text.length} bytes; the longest turn took ${longestMs} ms`);
 });

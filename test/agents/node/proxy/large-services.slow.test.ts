@@ -7,6 +7,7 @@ import { nthAddress } from '../../../../src/lib/ip.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { measureTurns } from '../../../support/longest-turn.ts';
+import { slowness } from '../../../support/slowness.ts';
 
 /** Leaves room for a garbage collection. */
 const TURN_MS_MAX = 250;
@@ -54,7 +55,7 @@ for (const size of CASES) {
     );
     t.teardown(() => proxy.stop());
     const { longestMs } = await measureTurns(() => proxy.start());
-    t.ok(longestMs < TURN_MS_MAX, `the longest turn took ${Math.round(longestMs)} ms`);
+    t.ok(longestMs < TURN_MS_MAX * slowness(), `the longest turn took ${Math.round(longestMs)} ms`);
     t.equal(scripts.join('').match(/10\.96\.0\.9 \. tcp \. \d+ : goto/g)?.length ?? 0, size.routed);
     t.match(events, [`ServiceTooLarge: only the first ${size.routed} of ${size.ports} spec.ports`]);
   });
