@@ -40,7 +40,12 @@ async function mounted(t: Test): Promise<Rig> {
 
 async function expectClean(t: Test, rig: Rig): Promise<void> {
   await until('volumesInUse to be empty', () => rig.inUse().length === 0);
-  const left = [rig.mounts(), readdir(`${rig.home}/kubelet/pods`), readdir(`${rig.node.root}/csi`)];
+  // A record outlives its last pod, and an inline volume is never in volumesInUse.
+  await until(
+    'no record to be left',
+    async () => (await readdir(`${rig.node.root}/csi`)).length === 0,
+  );
+  const left = [rig.mounts(), readdir(`${rig.home}/kubelet/pods`)];
   t.same((await Promise.all(left)).flat(), []);
   t.equal(await readFile(`${rig.home}/vol/data/precious`, 'utf8'), 'data');
 }
