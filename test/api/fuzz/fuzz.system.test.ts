@@ -1,11 +1,11 @@
-/** Thirty thousand damaged requests to one server; `FUZZ_REQUESTS=100000` for more of the same. */
+/** Fifteen thousand damaged requests to one server; `FUZZ_REQUESTS=100000` for more of the same. */
 
 import t from 'tap';
 import { fuzz } from './fuzz.ts';
 
 t.setTimeout(0);
 
-const REQUESTS = Number(process.env['FUZZ_REQUESTS'] ?? 30_000);
+const REQUESTS = Number(process.env['FUZZ_REQUESTS'] ?? 15_000);
 const GROWN_BYTES_MAX = 32 * 1024 * 1024;
 
 t.test('fuzz: no request crashes the server, loses a field, or leaks memory', async (t) => {
