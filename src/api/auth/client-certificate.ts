@@ -22,7 +22,11 @@ const EXPIRATION: Metric = {
   ),
 };
 
-type Verdict = { readonly user: UserInfo; readonly notAfterMs: number } | 'none' | 'rejected';
+/** Valid certificates that are remembered: checking one takes as long as several requests. */
+const KNOWN_MAX = 256;
+
+type Valid = { readonly user: UserInfo; readonly notAfterMs: number };
+type Verdict = Valid | 'none' | 'rejected';
 
 export type CertificateVerdict = UserInfo | 'none' | 'rejected';
 
@@ -32,6 +36,8 @@ export class ClientCertificates {
   readonly #clock: Clock;
   readonly #expiration: Series | undefined;
   readonly #verdicts = new WeakMap<TLSSocket, Verdict>();
+  /** By SHA-256 fingerprint. */
+  readonly #known = new Map<string, Valid>();
 
   /** @param authorityPems CA certificates of accepted clients. */
   constructor(authorityPems: readonly string[], clock: Clock, instruments?: Instruments) {
@@ -58,6 +64,8 @@ export class ClientCertificates {
     const now = this.#clock.nowMs();
     const notAfterMs = Date.parse(certificate.validTo);
     if (Date.parse(certificate.validFrom) > now || notAfterMs <= now) return 'rejected';
+    const known = this.#known.get(certificate.fingerprint256);
+    if (known !== undefined) return known;
     const signed = this.#authorities.some(
       (authority) => certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
     );
@@ -67,6 +75,9 @@ export class ClientCertificates {
     const [name] = subject.getField('CN');
     if (name === undefined || name === '') return 'rejected';
     const groups = [...subject.getField('O'), 'system:authenticated'];
-    return { user: { name, groups }, notAfterMs };
+    const valid = { user: { name, groups }, notAfterMs };
+    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
+    this.#known.set(certificate.fingerprint256, valid);
+    return valid;
   }
 }
