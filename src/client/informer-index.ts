@@ -6,6 +6,8 @@
 import type { Key, StoredObject, StoreEvent } from '../store/types.ts';
 
 const NONE: ReadonlySet<Key> = new Set();
+/** More objects would push each other, and all others, out of the cache. */
+const KEPT_MAX = 4096;
 
 export type Reading<T> = {
   /** Reads an object, and caches it. */
@@ -73,6 +75,11 @@ export class InformerIndex<T> {
  */
 export function wholeObjects<T>(): Reading<T> {
   return { keep: (item) => item.object as T, glance: (item) => item.glance() as T };
+}
+
+/** The way to read each of `count` objects. */
+export function readerOf<T>(reading: Reading<T>, count: number): (item: StoredObject) => T {
+  return count > KEPT_MAX ? reading.glance : reading.keep;
 }
 
 /**

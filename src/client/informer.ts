@@ -22,7 +22,13 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { KubeObject } from '../resources/types.ts';
 import type { Key, StoredObject, StoreEvent, StoreReader, StoreWatch } from '../store/types.ts';
-import { InformerIndex, type Reading, TextPrefilter, wholeObjects } from './informer-index.ts';
+import {
+  InformerIndex,
+  type Reading,
+  readerOf,
+  TextPrefilter,
+  wholeObjects,
+} from './informer-index.ts';
 import { TimeSlices } from './time-slices.ts';
 import type { Informer, InformerEvent, ObjectKey, SubscribeOptions } from './types.ts';
 
@@ -113,26 +119,34 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
   }
 
   list(namespace?: string): readonly T[] {
-    const prefix = namespace === undefined ? this.#prefix : `${this.#prefix}${namespace}/`;
-    return this.#items(prefix).map(this.#reading.keep);
+    return this.#items(this.#prefixOf(namespace)).map(this.#reading.keep);
   }
 
-  keys(): readonly ObjectKey[] {
-    return this.#items(this.#prefix).map(({ key }) => this.#keyOf(key));
+  scan(namespace?: string): IteratorObject<T> {
+    const view = this.#components.store.view(this.#prefixOf(namespace));
+    return Iterator.from(view.values()).map(readerOf(this.#reading, view.size));
+  }
+
+  keys(namespace?: string): IteratorObject<ObjectKey> {
+    const view = this.#components.store.view(this.#prefixOf(namespace));
+    return Iterator.from(view.values()).map(({ key }) => this.#keyOf(key));
   }
 
   byIndex(name: string, value: string): readonly T[] {
+    return [...this.scanIndex(name, value)];
+  }
+
+  scanIndex(name: string, value: string): IteratorObject<T> {
     const index = this.#completeIndex(name);
-    const objects: T[] = [];
+    const items: StoredObject[] = [];
     for (const key of index.keys(value)) {
       const stored = this.#components.store.get(key);
-      if (stored === undefined) continue;
-      const object = this.#reading.keep(stored);
-      // The store is ahead of the index within a turn: leave out objects that have lost this value
-      // since.
-      if (index.extract(object).includes(value)) objects.push(object);
+      if (stored !== undefined) items.push(stored);
     }
-    return objects;
+    const objects = items.values().map(readerOf(this.#reading, items.length));
+    // The store is ahead of the index within a turn: leave out objects that have lost this value
+    // since.
+    return objects.filter((object) => index.extract(object).includes(value));
   }
 
   countByIndex(name: string, value: string): number {
@@ -331,6 +345,10 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
       object ??= this.#reading.glance(item);
       return object;
     };
+  }
+
+  #prefixOf(namespace: string | undefined): string {
+    return namespace === undefined ? this.#prefix : `${this.#prefix}${namespace}/`;
   }
 
   #keyOf(key: Key): ObjectKey {

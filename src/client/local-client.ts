@@ -18,10 +18,13 @@ import { invariant } from '../lib/invariant.ts';
 import type { Logger } from '../lib/logger.ts';
 import { Registry } from '../lib/metrics.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
+import { collect } from '../lib/slices.ts';
 import type { KubeObject, ResourceKind } from '../resources/types.ts';
 import type { Store } from '../store/types.ts';
 import { type ClientVerbs, componentOf, measuredVerbs } from './client-metrics.ts';
+import { readerOf, wholeObjects } from './informer-index.ts';
 import { InformerSet } from './informers.ts';
+import { inSharedSlices } from './time-slices.ts';
 import type {
   Client,
   ClientDeleteOptions,
@@ -133,10 +136,12 @@ class InProcessClient implements LocalClient {
     const all = this.#target(kind, namespace === undefined ? {} : { namespace });
     const target = this.#permitted('list', all);
     const answer = await this.#verbs.list(this.#context(), target, selection);
-    return {
-      items: answer.items.map((item) => item.object as KindMap[K]),
-      resourceVersion: String(answer.revision),
-    };
+    const read = readerOf(wholeObjects<KindMap[K]>(), answer.items.length);
+    const items = await inSharedSlices(
+      this.#shared.components,
+      collect(answer.items.values().map(read)),
+    );
+    return { items, resourceVersion: String(answer.revision) };
   }
 
   async create<K extends KindName>(kind: K, object: KindMap[K]): Promise<KindMap[K]> {

@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from '../lib/clock.ts';
+import type { Steps } from '../lib/slices.ts';
 
 /** How long all reconcilers, or all readers together, run before the event loop continues. */
 const SLICE_MS = 4;
@@ -66,5 +67,24 @@ export class TimeSlices {
     const waiting = this.#waiting.sort((a, b) => a.used - b.used);
     this.#waiting = [];
     for (const { wake } of waiting) wake();
+  }
+}
+
+/**
+ * Runs a long step of a reconciler in the slices that all reconcilers share. Rejects if `signal` has
+ * fired during a pause.
+ */
+export async function inSharedSlices<T>(
+  { clock, signal }: { readonly clock: Clock; readonly signal?: AbortSignal },
+  steps: Steps<T>,
+): Promise<T> {
+  const slices = TimeSlices.ofReconcilers(clock);
+  for (let used = 0; ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    while (slices.isOver) {
+      await slices.rest(++used);
+      signal?.throwIfAborted();
+    }
   }
 }

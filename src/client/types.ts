@@ -126,10 +126,17 @@ export interface Informer<T> {
   whenIndexed(signal?: AbortSignal): Promise<void>;
   get(key: ObjectKey): T | undefined;
   list(namespace?: string): readonly T[];
-  /** The keys of all objects, without parsing any. */
-  keys(): readonly ObjectKey[];
+  /**
+   * As `list`, for more objects than one turn of the event loop may parse: they are those of this
+   * moment, and each is parsed when the iteration reaches it.
+   */
+  scan(namespace?: string): IteratorObject<T>;
+  /** As `scan`, but only the keys, for which nothing is parsed. */
+  keys(namespace?: string): IteratorObject<ObjectKey>;
   /** Returns the objects for which `extract` of a registered index returned `value`. */
   byIndex(index: string, value: string): readonly T[];
+  /** As `byIndex`, in the manner of `scan`. */
+  scanIndex(index: string, value: string): IteratorObject<T>;
   /**
    * Returns the approximate number of objects of `byIndex`, cheaply: a caller that may choose among
    * several values takes the rarest.

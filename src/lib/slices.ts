@@ -36,6 +36,16 @@ export function atOnce<T>(steps: Steps<T>): T {
   }
 }
 
+/** Reads a lazy iterable, with a step for each item, and returns those that `keeps` accepts. */
+export function* collect<T>(all: Iterable<T>, keeps = (_item: T) => true): Steps<T[]> {
+  const kept: T[] = [];
+  for (const item of all) {
+    if (keeps(item)) kept.push(item);
+    yield;
+  }
+  return kept;
+}
+
 let items = 0;
 
 /**

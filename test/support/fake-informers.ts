@@ -36,8 +36,16 @@ class FakeInformer implements Informer<KubeObject> {
     return namespace === undefined ? all : all.filter((o) => o.metadata.namespace === namespace);
   }
 
-  keys() {
-    return this.list().map(({ metadata }) => metadata);
+  scan(namespace?: string) {
+    return this.list(namespace).values();
+  }
+
+  keys(namespace?: string) {
+    return this.scan(namespace).map(({ metadata }) => metadata);
+  }
+
+  scanIndex(index: string, value: string) {
+    return this.byIndex(index, value).values();
   }
 
   byIndex(index: string, value: string): readonly KubeObject[] {

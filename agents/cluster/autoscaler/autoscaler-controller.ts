@@ -2,9 +2,11 @@
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { withDeadline } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { collect } from '../../../src/lib/slices.ts';
 import type { ClusterUsage, CustomMetrics, NodeUsage } from '../../../src/lib/usage.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
 import {
@@ -15,6 +17,7 @@ import {
 } from '../common/controller.ts';
 import { journalSubject } from '../common/journal.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../common/kinds.ts';
+import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { sameStatus } from '../common/writes.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
 import { type Fetched, queryOf } from './custom-metrics.ts';
@@ -134,7 +137,7 @@ class Autoscaler {
       );
       return;
     }
-    const pods = podsOf(client, namespace, scale.status?.selector);
+    const pods = await podsOf(this.#context, namespace, scale.status?.selector);
     if (pods === undefined) {
       const message = "the HPA target's scale is missing a selector";
       events.event(subject, 'Warning', 'SelectorRequired', message);
@@ -271,11 +274,21 @@ async function writeScale(client: Client, { kind, key }: ScaleTarget, replicas: 
 }
 
 /** Undefined if the scale has no selector. */
-function podsOf(client: Client, namespace: string, selector = ''): readonly Pod[] | undefined {
-  const parsed = parseLabelSelector(selector);
-  if (selector === '' || parsed.kind !== 'ok') return undefined;
-  const pods = client.informer('Pod').list(namespace);
-  return pods.filter(({ metadata }) => matchesSelector(parsed.selector, metadata.labels));
+async function podsOf(
+  context: ControllerContext,
+  namespace: string,
+  text = '',
+): Promise<readonly Pod[] | undefined> {
+  const parsed = parseLabelSelector(text);
+  if (text === '' || parsed.kind !== 'ok') return undefined;
+  const { selector } = parsed;
+  const pods = context.client.informer('Pod');
+  addLabelIndex(pods);
+  await pods.whenIndexed(context.signal);
+  const required = selector.filter(({ operator }) => operator === '=');
+  const labels = Object.fromEntries(required.map(({ key, values: [value = ''] }) => [key, value]));
+  const isSelected = ({ metadata }: Pod) => matchesSelector(selector, metadata.labels);
+  return inSharedSlices(context, collect(candidatePods(pods, namespace, labels), isSelected));
 }
 
 /** The metrics of one namespace's pods, by name. */

@@ -5,8 +5,11 @@
  */
 
 import { isNotFound } from '../../../src/client/errors.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client } from '../../../src/client/types.ts';
+import type { Steps } from '../../../src/lib/slices.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
+import type { ControllerContext } from './controller.ts';
 import type { LabelSelector, Pod } from './kinds.ts';
 import { claimable } from './owner-index.ts';
 import { controllerReference, decideClaim, type PodOwner } from './owners.ts';
@@ -25,25 +28,40 @@ export type Claimed = {
 
 /** Adopts and releases pods by the selector of `owner`, and returns its pods. */
 export async function claimPods(
-  client: Client,
+  context: ControllerContext,
   owner: PodOwner,
-  { selector, finalizer, accepts = () => true }: Claimed,
+  claimed: Claimed,
 ): Promise<readonly Pod[]> {
-  const owned: Pod[] = [];
-  const adoptable: Pod[] = [];
-  for (const pod of claimable(client.informer('Pod'), owner, selector)) {
-    const selected = matchesLabelSelector(selector, pod.metadata.labels ?? {}) && accepts(pod);
-    const claim = decideClaim(owner, pod, selected);
-    if (claim === 'own') owned.push(pod);
-    else if (claim === 'adopt' && !isPodFinished(pod)) adoptable.push(pod);
-    else if (claim === 'release') await release(client, owner, { pod, finalizer });
-  }
+  const { client } = context;
+  const { finalizer } = claimed;
+  const claims = await inSharedSlices(context, sortByClaim(client, owner, claimed));
+  const { owned, adoptable, unwanted } = claims;
+  for (const pod of unwanted) await release(client, owner, { pod, finalizer });
   if (adoptable.length === 0 || !(await mayAdopt(client, owner))) return owned;
   for (const pod of adoptable) {
     const adopted = await adopt(client, owner, { pod, finalizer });
     if (adopted) owned.push(adopted);
   }
   return owned;
+}
+
+type Claims = Record<'owned' | 'adoptable' | 'unwanted', Pod[]>;
+
+function* sortByClaim(
+  client: Client,
+  owner: PodOwner,
+  { selector, accepts = () => true }: Claimed,
+): Steps<Claims> {
+  const claims: Claims = { owned: [], adoptable: [], unwanted: [] };
+  for (const pod of claimable(client.informer('Pod'), owner, selector)) {
+    const selected = matchesLabelSelector(selector, pod.metadata.labels ?? {}) && accepts(pod);
+    const claim = decideClaim(owner, pod, selected);
+    if (claim === 'own') claims.owned.push(pod);
+    else if (claim === 'adopt' && !isPodFinished(pod)) claims.adoptable.push(pod);
+    else if (claim === 'release') claims.unwanted.push(pod);
+    yield;
+  }
+  return claims;
 }
 
 async function mayAdopt(client: Client, { kind, metadata }: PodOwner): Promise<boolean> {

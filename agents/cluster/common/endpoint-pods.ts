@@ -8,7 +8,7 @@ import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Pod, Service, ServicePort } from './kinds.ts';
-import { addLabelIndex, labelledPods } from './pod-index.ts';
+import { addLabelIndex, candidatePods } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
 import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';
 
@@ -34,7 +34,7 @@ export function isHeadless(service: Service): boolean {
 }
 
 /** True when `service` selects `pod`. */
-function selects(service: Service, pod: Pod): boolean {
+export function selects(service: Service, pod: Pod): boolean {
   return isManaged(service) && matchesLabels(service.spec.selector ?? {}, pod.metadata.labels);
 }
 
@@ -109,11 +109,9 @@ export function podWatch(client: Client): WatchOf<'Pod'> {
   };
 }
 
-/** The pods that `service` currently selects. */
-export function podsOf(client: Client, service: Service): readonly Pod[] {
-  const { namespace = '' } = service.metadata;
-  const labelled = labelledPods(client.informer('Pod'), namespace, service.spec.selector ?? {});
-  return labelled.filter((pod) => selects(service, pod));
+/** The candidatePods of a managed Service. */
+export function candidatesOf(client: Client, { metadata, spec }: Service): IteratorObject<Pod> {
+  return candidatePods(client.informer('Pod'), metadata.namespace ?? '', spec.selector);
 }
 
 /** The Services that select `pod`; needs the index of `podWatch`. */

@@ -3,9 +3,12 @@
  * a scan of the namespace.
  */
 
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/slices.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import type { LabelSelector } from './kinds.ts';
+import type { ControllerContext } from './controller.ts';
+import type { LabelSelector, Pod } from './kinds.ts';
 import { controllerOf } from './owners.ts';
 
 type Label = readonly [key: string, value: string];
@@ -18,28 +21,37 @@ export function addOwnerIndex<T extends KubeObject>(informer: Informer<T>): void
   informer.addIndex(OWNER_INDEX, ownerIndex);
 }
 
-/** The objects that `owner` controls. */
+/** The objects that `owner` controls, parsed lazily. */
 export function ownedBy<T extends KubeObject>(
   informer: Informer<T>,
   owner: Pick<KubeObject, 'metadata'>,
-): readonly T[] {
-  return informer.byIndex(OWNER_INDEX, owner.metadata.uid ?? '');
+): IteratorObject<T> {
+  return informer.scanIndex(OWNER_INDEX, owner.metadata.uid ?? '');
+}
+
+/** The pods that `owner` controls, read in slices. */
+export function ownedPods(
+  context: Pick<ControllerContext, 'client' | 'clock' | 'signal'>,
+  owner: Pick<KubeObject, 'metadata'>,
+): Promise<Pod[]> {
+  return inSharedSlices(context, collect(ownedBy(context.client.informer('Pod'), owner)));
 }
 
 /**
  * Candidates for `owner` and `selector`: objects that it controls, and orphans in its namespace,
  * which include all selected ones.
  */
-export function claimable<T extends KubeObject>(
+export function* claimable<T extends KubeObject>(
   informer: Informer<T>,
   owner: Pick<KubeObject, 'metadata'>,
   selector: LabelSelector,
-): readonly T[] {
+): Iterable<T> {
   const { namespace = '' } = owner.metadata;
   const labels = Object.entries(selector.matchLabels ?? {});
   const values = labels.map((label) => orphansWith(namespace, label));
   const orphaned = rarest(informer, OWNER_INDEX, [orphans(namespace), ...values]);
-  return [...ownedBy(informer, owner), ...orphaned];
+  yield* ownedBy(informer, owner);
+  yield* orphaned;
 }
 
 /** `object`, and all others with the same controller. */
@@ -59,10 +71,10 @@ export function rarest<T extends KubeObject>(
   informer: Informer<T>,
   index: string,
   values: readonly string[],
-): readonly T[] {
+): IteratorObject<T> {
   const counted = values.map((value) => ({ value, count: informer.countByIndex(index, value) }));
   const [first] = counted.sort((a, b) => a.count - b.count);
-  return first === undefined ? [] : informer.byIndex(index, first.value);
+  return first === undefined ? [].values() : informer.scanIndex(index, first.value);
 }
 
 function ownerIndex(object: KubeObject): readonly string[] {

@@ -1,10 +1,8 @@
 /** Indexes of the shared pod informer by label and by node. */
 
 import type { Informer } from '../../../src/client/types.ts';
-import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
-import type { LabelSelector, Pod } from './kinds.ts';
+import type { Pod } from './kinds.ts';
 import { rarest } from './owner-index.ts';
-import { byName } from './owners.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -17,30 +15,16 @@ export function addLabelIndex(pods: Informer<Pod>): void {
 }
 
 /**
- * Pods of `namespace` by name: a superset of those that have all `labels`; empty without labels.
+ * Pods of `namespace`, parsed lazily, among which are all that have `labels`. The caller selects:
+ * a filter here would parse all that it drops in one step.
  */
-export function labelledPods(
+export function candidatePods(
   pods: Informer<Pod>,
   namespace: string,
-  labels: Labels,
-): readonly Pod[] {
+  labels: Labels = {},
+): IteratorObject<Pod> {
   const values = Object.entries(labels).map((label) => labelled(namespace, label));
-  const found = rarest(pods, LABEL_INDEX, values);
-  return [...found].sort(byName);
-}
-
-/** The pods of `namespace` that `selector` matches. */
-export function selectedPods(
-  pods: Informer<Pod>,
-  namespace: string,
-  selector: LabelSelector | undefined,
-): readonly Pod[] {
-  const labels = selector?.matchLabels ?? {};
-  const among =
-    Object.keys(labels).length > 0
-      ? labelledPods(pods, namespace, labels)
-      : selector && pods.list(namespace);
-  return (among ?? []).filter(({ metadata }) => matchesLabelSelector(selector, metadata.labels));
+  return values.length > 0 ? rarest(pods, LABEL_INDEX, values) : pods.scan(namespace);
 }
 
 function labelIndex({ metadata: { namespace = '', labels = {} } }: Pod): readonly string[] {

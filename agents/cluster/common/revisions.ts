@@ -26,7 +26,7 @@ const ALPHABET = 'bcdfghjklmnpqrstvwxz2456789';
 
 /** The revisions of `owner`, oldest first. Needs the owner index of ControllerRevisions. */
 export function revisionsOf(client: Client, owner: PodOwner): readonly ControllerRevision[] {
-  const revisions = ownedBy(client.informer('ControllerRevision'), owner);
+  const revisions = ownedBy(client.informer('ControllerRevision'), owner).toArray();
   return [...revisions].sort((a, b) => compareInt64(toBigInt(a.revision), toBigInt(b.revision)));
 }
 

@@ -6,10 +6,13 @@
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/slices.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { inBatches } from '../common/batches.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
 import {
   API_SERVER,
@@ -27,8 +30,6 @@ const NAME = 'custom-resources';
 const WAITING_INDEX = 'custom-resources/waiting';
 /** Interval of the check for remaining objects, even if no deletion was seen. */
 const RECHECK_MS = 1_000;
-/** Maximum of concurrent deletions. */
-const PARALLEL_MAX = 32;
 
 /** Creates the CustomResourceDefinition controller. */
 export function createCustomResourcesController(deps: ControllerDeps) {
@@ -115,22 +116,18 @@ async function markInProgress(
 
 /** Deletes every object; returns true if none was left. */
 async function deleteInstances(
-  { client }: ControllerContext,
+  context: ControllerContext,
   definition: Definition,
 ): Promise<boolean> {
+  const { client } = context;
   const { kind } = customKindOf(definition);
   // A definition that was never Established has no objects.
   if (!isTrue(definition.status?.conditions, 'Established')) return true;
   const informer = metadataInformer(client, kind);
-  const objects = informer.list();
-  const waiting = objects.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  for (let at = 0; at < waiting.length; at += PARALLEL_MAX) {
-    const slice = waiting.slice(at, at + PARALLEL_MAX);
-    await Promise.all(
-      slice.map((object) =>
-        deleteIfPresent(client, kind, object as KindMap[typeof kind] & KubeObject),
-      ),
-    );
-  }
-  return informer.list().length === 0;
+  const isWaiting = ({ metadata }: KubeObject) => metadata.deletionTimestamp === undefined;
+  const waiting = await inSharedSlices(context, collect(informer.scan(), isWaiting));
+  await inBatches(waiting, (object) =>
+    deleteIfPresent(client, kind, object as KindMap[typeof kind] & KubeObject),
+  );
+  return informer.keys().next().done === true;
 }

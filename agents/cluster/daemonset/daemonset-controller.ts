@@ -5,8 +5,8 @@ import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
-import type { DaemonSet, Node, Pod } from '../common/kinds.ts';
-import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
+import type { DaemonSet, Node } from '../common/kinds.ts';
+import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import {
@@ -53,19 +53,19 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
   async reconcile(daemonSet: DaemonSet): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
     const owner = ownerOf(daemonSet);
-    await claimPods(client, owner, daemonSet.spec);
+    await claimPods(this.#context, owner, daemonSet.spec);
     if (daemonSet.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
     const { metadata } = await currentRevision(client, owner, daemonSet.spec.template);
     const hash = metadata.labels?.[REVISION_LABEL] ?? '';
-    const decide = () =>
+    const decide = async () =>
       decideDaemons({
         daemonSet,
+        pods: await ownedPods(this.#context, daemonSet),
         nodes: client.informer('Node').list(),
-        pods: this.#podsOf(daemonSet),
         hash,
         nowMs: clock.nowMs(),
       });
-    const steps = decide();
+    const steps = await decide();
     const failure =
       (await this.#keeper.delete(owner, steps.delete)) ??
       (await this.#keeper.create(
@@ -73,7 +73,7 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
         steps.create.map((node) => daemonPod(daemonSet, node, hash)),
       ));
     // Computed again: the cache now reflects the pods just created and deleted.
-    const { status, againMs } = decide();
+    const { status, againMs } = await decide();
     if (!sameStatus(daemonSet.status, status)) {
       await client.updateStatus('DaemonSet', { ...daemonSet, status });
     }
@@ -82,16 +82,11 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
     return againMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: againMs + 1 };
   }
 
-  #podsOf({ metadata }: DaemonSet): readonly Pod[] {
-    return ownedBy(this.#context.client.informer('Pod'), { metadata });
-  }
-
   async #forgetOld(daemonSet: DaemonSet, current: string): Promise<void> {
     const { client } = this.#context;
     const owner = ownerOf(daemonSet);
-    const hashes = new Set(
-      this.#podsOf(daemonSet).map(({ metadata }) => metadata.labels?.[REVISION_LABEL]),
-    );
+    const pods = await ownedPods(this.#context, daemonSet);
+    const hashes = new Set(pods.map(({ metadata }) => metadata.labels?.[REVISION_LABEL]));
     const inUse = revisionsOf(client, owner).filter(({ metadata }) =>
       hashes.has(metadata.labels?.[REVISION_LABEL]),
     );

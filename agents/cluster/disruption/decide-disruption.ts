@@ -1,6 +1,8 @@
 /** Computes the disruptionsAllowed of a PodDisruptionBudget. Pure. */
 
+import type { Steps } from '../../../src/lib/slices.ts';
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
+import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
 import { isoSeconds, sinceMs } from '../common/times.ts';
@@ -8,40 +10,46 @@ import { isoSeconds, sinceMs } from '../common/times.ts';
 /** An entry in disruptedPods expires after this time if its pod was not deleted. */
 const EVICTION_MS_MAX = 120_000;
 
+/** The controller whose spec.replicas counts for a pod. */
+export type Scaled = { readonly uid: string; readonly replicas: number };
+
 export type BudgetInputs = {
-  /** The pods that the budget selects. */
-  readonly pods: readonly Pod[];
-  /** expectedPods: the sum of their controllers' sizes; undefined if one of them has no size. */
-  readonly expected: number | undefined;
+  /** Those that the budget does not select are ignored. */
+  readonly pods: Iterable<Pod>;
+  readonly scaledAbove: (pod: Pod) => Scaled | undefined;
   readonly nowMs: number;
 };
 
+type PodCounts = {
+  selected: number;
+  healthy: number;
+  /** The sum of their controllers' sizes; undefined if one of them has no size. */
+  expected: number | undefined;
+  /** Entries of disruptedPods whose deletion is not visible yet. */
+  readonly disrupted: Record<string, string>;
+};
+
 /** The status for the given pods, and when the next entry of disruptedPods expires. */
-export function decideBudget(
+export function* decideBudget(
   budget: PodDisruptionBudget,
-  { pods, expected, nowMs }: BudgetInputs,
-): { readonly status: PodDisruptionBudgetStatus; readonly againMs: number | undefined } {
-  const disrupted = stillDisrupted(budget, pods, nowMs);
-  const healthy = pods.filter(
-    (pod) =>
-      pod.metadata.deletionTimestamp === undefined &&
-      disrupted[pod.metadata.name] === undefined &&
-      isPodReady(pod),
-  );
+  inputs: BudgetInputs,
+): Steps<{ readonly status: PodDisruptionBudgetStatus; readonly againMs: number | undefined }> {
+  const { nowMs } = inputs;
+  const { selected, healthy, expected, disrupted } = yield* countPods(budget, inputs);
   const { minAvailable, maxUnavailable } = budget.spec;
-  const counted = typeof minAvailable === 'number' ? pods.length : expected;
+  const counted = typeof minAvailable === 'number' ? selected : expected;
   const total = counted ?? 0;
   const desired =
     maxUnavailable === undefined
       ? (scaledValue(minAvailable ?? 0, total, 'up') ?? 0)
       : Math.max(0, total - (scaledValue(maxUnavailable, total, 'up') ?? 0));
-  const allowed = counted === undefined || total === 0 ? 0 : Math.max(0, healthy.length - desired);
+  const allowed = counted === undefined || total === 0 ? 0 : Math.max(0, healthy - desired);
   const ends = Object.values(disrupted).map(
     (at) => sinceMs(budget, at, nowMs) + EVICTION_MS_MAX - nowMs,
   );
   const status: PodDisruptionBudgetStatus = {
     ...(Object.keys(disrupted).length === 0 ? {} : { disruptedPods: disrupted }),
-    currentHealthy: healthy.length,
+    currentHealthy: healthy,
     desiredHealthy: desired,
     disruptionsAllowed: allowed,
     expectedPods: total,
@@ -51,19 +59,31 @@ export function decideBudget(
   return { status, againMs: ends.length === 0 ? undefined : Math.min(...ends) };
 }
 
-/** Entries of disruptedPods whose deletion is not visible yet. */
-function stillDisrupted(
+function* countPods(
   budget: PodDisruptionBudget,
-  pods: readonly Pod[],
-  nowMs: number,
-): Record<string, string> {
-  const present = new Map(pods.map((pod) => [pod.metadata.name, pod]));
-  const waiting = Object.entries(budget.status?.disruptedPods ?? {}).filter(([name, at]) => {
-    const pod = present.get(name);
-    const visible = pod === undefined || pod.metadata.deletionTimestamp !== undefined;
-    return !visible && sinceMs(budget, at, nowMs) + EVICTION_MS_MAX > nowMs;
-  });
-  return Object.fromEntries(waiting);
+  { pods, scaledAbove, nowMs }: BudgetInputs,
+): Steps<PodCounts> {
+  const counts: PodCounts = { selected: 0, healthy: 0, expected: 0, disrupted: {} };
+  const evictions = new Map(Object.entries(budget.status?.disruptedPods ?? {}));
+  const controllers = new Set<string>();
+  for (const pod of pods) {
+    yield;
+    const { name, labels, deletionTimestamp } = pod.metadata;
+    if (!matchesLabelSelector(budget.spec.selector, labels)) continue;
+    counts.selected++;
+    const scaled = counts.expected === undefined ? undefined : scaledAbove(pod);
+    if (scaled === undefined) counts.expected = undefined;
+    else if (!controllers.has(scaled.uid)) {
+      controllers.add(scaled.uid);
+      counts.expected = (counts.expected ?? 0) + scaled.replicas;
+    }
+    if (deletionTimestamp !== undefined) continue;
+    const at = evictions.get(name);
+    if (at !== undefined && sinceMs(budget, at, nowMs) + EVICTION_MS_MAX > nowMs)
+      counts.disrupted[name] = at;
+    else if (isPodReady(pod)) counts.healthy++;
+  }
+  return counts;
 }
 
 type Allowance = { readonly allowed: number; readonly known: boolean; readonly nowMs: number };

@@ -3,20 +3,23 @@
  * evictions.
  */
 
-import { keyOf, parseKey } from '../../../src/client/keys.ts';
+import { formatKey, keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import type { Pod } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
-import { addLabelIndex, selectedPods } from '../common/pod-index.ts';
+import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
 import { sameStatus } from '../common/writes.ts';
-import { decideBudget } from './decide-disruption.ts';
+import { decideBudget, type Scaled } from './decide-disruption.ts';
 
 const NAME = 'disruption';
+/** The resize of an owner with this many pods queues all budgets of its namespace. */
+const READ_MAX = 200;
 
 type Sized = KubeObject & { readonly spec: { readonly replicas?: number | undefined } };
 
@@ -33,8 +36,14 @@ export function createDisruptionController(deps: ControllerDeps) {
       addOwnerIndex(client.informer('Pod'));
       addOwnerIndex(client.informer('ReplicaSet'));
       const keysOfPod = (pod: Pod) => selecting(budgets, pod).map(keyOf);
-      const keysOfOwner = (owner: Sized) =>
-        ownedBy(client.informer('Pod'), owner).flatMap(keysOfPod);
+      const keysOfOwner = (owner: Sized): string[] => {
+        const all = budgets.keys(owner.metadata.namespace).map(formatKey).toArray();
+        // A listener cannot pause, so it reads few pods.
+        const pods = ownedBy(client.informer('Pod'), owner)
+          .take(all.length > 0 ? READ_MAX : 0)
+          .toArray();
+        return pods.length < READ_MAX ? pods.flatMap(keysOfPod) : all;
+      };
       return runReconciler({
         ...context,
         name: NAME,
@@ -45,7 +54,7 @@ export function createDisruptionController(deps: ControllerDeps) {
           {
             kind: 'Deployment',
             keys: (deployment) =>
-              ownedBy(client.informer('ReplicaSet'), deployment).flatMap(keysOfOwner),
+              ownedBy(client.informer('ReplicaSet'), deployment).flatMap(keysOfOwner).toArray(),
             filter: resizes,
             since: 'now',
           },
@@ -57,13 +66,16 @@ export function createDisruptionController(deps: ControllerDeps) {
           const budget = budgets.get(parseKey(key));
           if (!budget || budget.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
           const { namespace = '' } = budget.metadata;
-          const pods = selectedPods(client.informer('Pod'), namespace, budget.spec.selector);
-          const expected = expectedPods(client, pods);
-          const { status, againMs } = decideBudget(budget, {
-            pods,
-            expected,
+          const steps = decideBudget(budget, {
+            pods: candidatePods(
+              client.informer('Pod'),
+              namespace,
+              budget.spec.selector?.matchLabels,
+            ),
+            scaledAbove: (pod) => scaledAbove(client, pod),
             nowMs: clock.nowMs(),
           });
+          const { status, againMs } = await inSharedSlices(context, steps);
           if (!sameStatus(budget.status, status)) {
             await client.updateStatus('PodDisruptionBudget', { ...budget, status });
           }
@@ -88,21 +100,7 @@ function resizes(event: InformerEvent<Sized>): boolean {
   );
 }
 
-/**
- * The sum of the sizes of all controllers of `pods`; undefined if one pod has no controller with a
- * size.
- */
-function expectedPods(client: Client, pods: readonly Pod[]): number | undefined {
-  const sizes = new Map<string, number>();
-  for (const pod of pods) {
-    const size = sizeAbove(client, pod);
-    if (size === undefined) return undefined;
-    sizes.set(size.uid, size.replicas);
-  }
-  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
-}
-
-function sizeAbove(client: Client, pod: Pod) {
+function scaledAbove(client: Client, pod: Pod): Scaled | undefined {
   const owner = controllerOf(pod);
   if (owner === undefined) return undefined;
   const key = { namespace: pod.metadata.namespace ?? '', name: owner.name };

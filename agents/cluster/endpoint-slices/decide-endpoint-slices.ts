@@ -4,12 +4,14 @@
  */
 
 import type { IpFamily } from '../../../src/lib/ip.ts';
+import { collect, type Steps } from '../../../src/lib/slices.ts';
 import {
   addressOf,
   HEADLESS_LABEL,
   hasEndpoint,
   hostnameOf,
   isHeadless,
+  selects,
   targetPortOf,
   targetRefOf,
 } from '../common/endpoint-pods.ts';
@@ -35,10 +37,16 @@ const SLICE_MAX = 100;
 
 type Group = { readonly ports: DiscoveryEndpointPort[]; readonly endpoints: Map<string, Endpoint> };
 
+type Draft = {
+  readonly slice: EndpointSlice;
+  readonly kept: Endpoint[];
+  readonly differs: boolean;
+};
+
 export type SliceInputs = {
   readonly service: Service;
-  /** The pods it selects. */
-  readonly pods: readonly Pod[];
+  /** Those that it does not select are ignored. */
+  readonly pods: Iterable<Pod>;
   /** The existing slices of this controller for it. */
   readonly present: readonly EndpointSlice[];
   readonly zoneOf: (node: string) => string | undefined;
@@ -58,7 +66,7 @@ export type SliceDecision = SliceWrites & {
 };
 
 /** Compares the slices with the desired endpoints. */
-export function decideSlices(inputs: SliceInputs): SliceDecision {
+export function* decideSlices(inputs: SliceInputs): Steps<SliceDecision> {
   const create: EndpointSlice[] = [];
   const update: EndpointSlice[] = [];
   const doomed: EndpointSlice[] = [];
@@ -67,22 +75,20 @@ export function decideSlices(inputs: SliceInputs): SliceDecision {
   for (const slice of inputs.present) {
     if (!families.includes(slice.addressType as IpFamily)) doomed.push(slice);
   }
-  for (const family of families) {
-    const groups = groupEndpoints(inputs, family);
+  for (const [family, groups] of yield* groupEndpoints(inputs, families)) {
     const endpoints = [...groups.values()].flatMap((group) => [...group.endpoints.values()]);
     const problem = addHints(inputs.service, endpoints, inputs.nodes);
     if (problem !== undefined) hintProblems.push(`${family}: ${problem}`);
     const present = inputs.present.filter((slice) => slice.addressType === family);
-    const left = new Set(present);
+    const left = Map.groupBy(present, (slice) => canonicalJson(slice.ports ?? []));
     for (const [key, group] of groups) {
-      const own = present.filter((slice) => canonicalJson(slice.ports ?? []) === key);
-      for (const slice of own) left.delete(slice);
-      const outcome = fill(inputs.service, family, group, own);
+      const outcome = yield* fill(inputs.service, family, group, left.get(key) ?? []);
+      left.delete(key);
       create.push(...outcome.create);
       update.push(...outcome.update);
       doomed.push(...outcome.delete);
     }
-    doomed.push(...left);
+    doomed.push(...[...left.values()].flat());
   }
   return { create, update, delete: doomed, hintProblems };
 }
@@ -96,21 +102,30 @@ function isFamily(text: string): text is IpFamily {
   return text === 'IPv4' || text === 'IPv6';
 }
 
-/** Endpoints grouped by their ports; a Service without endpoints keeps one empty slice. */
-function groupEndpoints(inputs: SliceInputs, family: IpFamily): Map<string, Group> {
+/** Endpoints by family and ports; a Service without endpoints keeps one empty slice. */
+function* groupEndpoints(
+  inputs: SliceInputs,
+  families: readonly IpFamily[],
+): Steps<Map<IpFamily, Map<string, Group>>> {
   const { service, pods } = inputs;
-  const groups = new Map<string, Group>();
+  const byFamily = new Map(families.map((family) => [family, new Map<string, Group>()]));
   for (const pod of pods) {
-    const ip = addressOf(pod, family);
-    if (ip === undefined || !hasEndpoint(pod, true)) continue;
-    const ports = portsOf(service, pod);
-    const key = canonicalJson(ports);
-    const group: Group = groups.get(key) ?? { ports, endpoints: new Map() };
-    group.endpoints.set(pod.metadata.uid ?? '', endpointOf(inputs, pod, ip));
-    groups.set(key, group);
+    yield;
+    if (!selects(service, pod)) continue;
+    for (const [family, groups] of byFamily) {
+      const ip = addressOf(pod, family);
+      if (ip === undefined || !hasEndpoint(pod, true)) continue;
+      const ports = portsOf(service, pod);
+      const key = canonicalJson(ports);
+      const group: Group = groups.get(key) ?? { ports, endpoints: new Map() };
+      group.endpoints.set(pod.metadata.uid ?? '', endpointOf(inputs, pod, ip));
+      groups.set(key, group);
+    }
   }
-  if (groups.size === 0) groups.set('[]', { ports: [], endpoints: new Map() });
-  return groups;
+  for (const groups of byFamily.values()) {
+    if (groups.size === 0) groups.set('[]', { ports: [], endpoints: new Map() });
+  }
+  return byFamily;
 }
 
 function portsOf(service: Service, pod: Pod): DiscoveryEndpointPort[] {
@@ -145,17 +160,17 @@ function endpointOf({ service, zoneOf }: SliceInputs, pod: Pod, ip: string): End
   };
 }
 
-function fill(
+function* fill(
   service: Service,
   family: IpFamily,
   group: Group,
   own: readonly EndpointSlice[],
-): SliceWrites {
-  const waiting = new Map(group.endpoints);
-  const drafts = own.map((slice) => ({ slice, kept: keep(slice, waiting) }));
+): Steps<SliceWrites> {
+  const { endpoints: waiting } = group;
+  const drafts = yield* collect(own.values().map((slice) => draftOf(slice, waiting)));
   // New endpoints go to slices that are written anyway first, then to the fullest ones with room.
   const byNeed = [...drafts].sort(
-    (a, b) => Number(differs(b)) - Number(differs(a)) || b.kept.length - a.kept.length,
+    (a, b) => Number(b.differs) - Number(a.differs) || b.kept.length - a.kept.length,
   );
   for (const draft of byNeed) {
     for (const [uid, endpoint] of waiting) {
@@ -171,20 +186,22 @@ function fill(
   const full = drafts.filter(({ kept }) => kept.length > 0);
   // The last empty slice is kept: it means that the Service has no endpoints.
   const spare = full.length === 0 && fresh.length === 0 ? drafts.slice(0, 1) : [];
-  const staying = [...full, ...spare];
-  const update = staying.flatMap(({ slice, kept }) => {
+  const staying = new Map([...full, ...spare].map(({ slice, kept }) => [slice, kept]));
+  const update: EndpointSlice[] = [];
+  for (const [slice, kept] of staying) {
     const next = withEndpoints(service, slice, kept);
-    return comparedFields(next) === comparedFields(slice) ? [] : [next];
-  });
+    if (comparedFields(next) !== comparedFields(slice)) update.push(next);
+    yield;
+  }
   return {
     create: fresh.map((endpoints) => newSlice(service, family, group.ports, endpoints)),
     update,
-    delete: own.filter((slice) => !staying.some((draft) => draft.slice === slice)),
+    delete: own.filter((slice) => !staying.has(slice)),
   };
 }
 
-/** The remaining endpoints of a slice, updated; removes them from `waiting`. */
-function keep(slice: EndpointSlice, waiting: Map<string, Endpoint>): Endpoint[] {
+/** A slice with its remaining endpoints, updated; removes them from `waiting`. */
+function draftOf(slice: EndpointSlice, waiting: Map<string, Endpoint>): Draft {
   const kept: Endpoint[] = [];
   for (const endpoint of slice.endpoints ?? []) {
     const uid = endpoint.targetRef?.uid ?? '';
@@ -193,11 +210,7 @@ function keep(slice: EndpointSlice, waiting: Map<string, Endpoint>): Endpoint[] 
     waiting.delete(uid);
     kept.push(wanted);
   }
-  return kept;
-}
-
-function differs({ slice, kept }: { slice: EndpointSlice; kept: readonly Endpoint[] }): boolean {
-  return canonicalJson(slice.endpoints ?? []) !== canonicalJson(kept);
+  return { slice, kept, differs: canonicalJson(slice.endpoints ?? []) !== canonicalJson(kept) };
 }
 
 function newSlice(

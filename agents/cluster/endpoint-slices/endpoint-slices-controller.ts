@@ -2,9 +2,18 @@
 
 import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { runReconciler, type WatchOf } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/slices.ts';
+import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { isManaged, podsOf, podWatch, servicesOf, serviceWatch } from '../common/endpoint-pods.ts';
+import {
+  candidatesOf,
+  isManaged,
+  podWatch,
+  servicesOf,
+  serviceWatch,
+} from '../common/endpoint-pods.ts';
 import type { EndpointSlice, Node, Service } from '../common/kinds.ts';
 import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
 import { deleteIfPresent } from '../common/writes.ts';
@@ -73,31 +82,33 @@ const autoIndex = (service: Service): readonly string[] =>
   isTopologyAuto(service) ? ['auto'] : [];
 
 async function reconcile(
-  { client, events }: ControllerContext,
+  context: ControllerContext,
   reported: Map<string, string>,
   key: string,
 ): Promise<ReconcileResult> {
+  const { client, events } = context;
+  const remove = (slice: EndpointSlice) => deleteIfPresent(client, 'EndpointSlice', slice);
+  const slices = client.informer('EndpointSlice').scanIndex(INDEX, key);
+  const present = await inSharedSlices(context, collect(slices));
   const service = client.informer('Service').get(parseKey(key));
-  const present = client.informer('EndpointSlice').byIndex(INDEX, key);
   if (!service || !isTopologyAuto(service)) reported.delete(key);
   if (!service || !isManaged(service)) {
-    await Promise.all(present.map((slice) => deleteIfPresent(client, 'EndpointSlice', slice)));
+    await inBatches(present, remove);
     return { kind: 'done' };
   }
   if (service.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
-  const decision = decideSlices({
+  const steps = decideSlices({
     service,
-    pods: podsOf(client, service),
+    pods: candidatesOf(client, service),
     present,
     zoneOf: (name) => zoneOfNode(client.informer('Node').get({ name })),
     nodes: () => client.informer('Node').list(),
   });
+  const decision = await inSharedSlices(context, steps);
   // Create before delete, so that endpoints that move between slices are never missing.
-  await Promise.all(decision.create.map((slice) => client.create('EndpointSlice', slice)));
-  await Promise.all(decision.update.map((slice) => client.update('EndpointSlice', slice)));
-  await Promise.all(
-    decision.delete.map((slice) => deleteIfPresent(client, 'EndpointSlice', slice)),
-  );
+  await inBatches(decision.create, (slice) => client.create('EndpointSlice', slice));
+  await inBatches(decision.update, (slice) => client.update('EndpointSlice', slice));
+  await inBatches(decision.delete, remove);
   const problems = decision.hintProblems.join('; ');
   if (isTopologyAuto(service) && reported.get(key) !== problems) {
     reported.set(key, problems);

@@ -1,11 +1,13 @@
 /** The Endpoints object of a Service. Pure. */
 
+import type { Steps } from '../../../src/lib/slices.ts';
 import {
   addressOf,
   HEADLESS_LABEL,
   hasEndpoint,
   hostnameOf,
   isHeadless,
+  selects,
   targetPortOf,
   targetRefOf,
 } from '../common/endpoint-pods.ts';
@@ -35,10 +37,10 @@ const CONTROLLER = 'endpoint-controller';
 
 type Member = { readonly address: EndpointAddress; readonly ready: boolean };
 
-/** The Endpoints for `service` and `pods` (those that it selects). */
-export function decideEndpoints(service: Service, pods: readonly Pod[]): Endpoints {
+/** The Endpoints for `service` and those of `pods` that it selects. */
+export function* decideEndpoints(service: Service, pods: Iterable<Pod>): Steps<Endpoints> {
   const { name, namespace, labels } = service.metadata;
-  const subsets = decideSubsets(service, pods);
+  const subsets = yield* decideSubsets(service, pods);
   const truncated = truncate(subsets);
   return {
     apiVersion: 'v1',
@@ -79,15 +81,16 @@ export function isOurs(endpoints: Endpoints): boolean {
   return endpoints.metadata.labels?.[MANAGED_BY] === CONTROLLER;
 }
 
-function decideSubsets(service: Service, pods: readonly Pod[]): EndpointSubset[] {
+function* decideSubsets(service: Service, pods: Iterable<Pod>): Steps<EndpointSubset[]> {
   const publishAll = service.spec.publishNotReadyAddresses === true;
   const family = service.spec.ipFamilies?.[0] === 'IPv6' ? 'IPv6' : 'IPv4';
   // Pods with the same port numbers share a subset: a named port may have different numbers in
   // different pods.
   const groups = new Map<string, { ports: EndpointPort[]; members: Member[] }>();
   for (const pod of pods) {
+    yield;
     const ip = addressOf(pod, family);
-    if (ip === undefined || !hasEndpoint(pod, publishAll)) continue;
+    if (ip === undefined || !selects(service, pod) || !hasEndpoint(pod, publishAll)) continue;
     const ports = portsOf(service, pod);
     if (ports === undefined) continue;
     const key = canonicalJson(ports);

@@ -2,9 +2,10 @@
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { isManaged, podsOf, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
+import { candidatesOf, isManaged, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
 import { deleteIfPresent } from '../common/writes.ts';
 import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
@@ -31,7 +32,8 @@ export function createEndpointsController(deps: ControllerDeps) {
   );
 }
 
-async function reconcile({ client }: ControllerContext, key: string): Promise<ReconcileResult> {
+async function reconcile(context: ControllerContext, key: string): Promise<ReconcileResult> {
+  const { client } = context;
   const objectKey = parseKey(key);
   const service = client.informer('Service').get(objectKey);
   const present = client.informer('Endpoints').get(objectKey);
@@ -40,7 +42,8 @@ async function reconcile({ client }: ControllerContext, key: string): Promise<Re
     return { kind: 'done' };
   }
   if (!isManaged(service)) return { kind: 'done' };
-  const next = decideWrite(present, decideEndpoints(service, podsOf(client, service)));
+  const steps = decideEndpoints(service, candidatesOf(client, service));
+  const next = decideWrite(present, await inSharedSlices(context, steps));
   if (!next) return { kind: 'done' };
   if (present) await client.update('Endpoints', next);
   else await client.create('Endpoints', next);

@@ -46,7 +46,7 @@ function keepClass(context: ControllerContext): Promise<void> {
 
 /** Beside another class it is not the default: an upgrade must not change who serves Ingresses. */
 async function createClass(client: Client): Promise<void> {
-  const classes = client.informer('IngressClass').keys();
+  const classes = client.informer('IngressClass').keys().toArray();
   if (classes.some(({ name }) => name === CLASS_NAME)) return;
   await client.create('IngressClass', {
     metadata: { name: CLASS_NAME, ...(classes.length === 0 && { annotations: DEFAULT_CLASS }) },

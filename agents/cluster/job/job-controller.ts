@@ -3,11 +3,14 @@
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/slices.ts';
+import { inBatches } from '../common/batches.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { Job, Pod } from '../common/kinds.ts';
-import { ownedBy } from '../common/owner-index.ts';
+import { ownedPods } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
@@ -67,14 +70,15 @@ class JobController implements PodOwnersWork<Job> {
     const { selector } = job.spec;
     // A Job with another `managedBy` is ignored.
     const isOurs = !isManagedElsewhere(job);
-    if (isOurs && selector) await claimPods(client, owner, { selector, finalizer: TRACKING });
+    if (isOurs && selector)
+      await claimPods(this.#context, owner, { selector, finalizer: TRACKING });
     const { namespace = '', name } = job.metadata;
     await this.#releaseStrays({ namespace, name }, job);
     if (!isOurs) return { kind: 'done' };
     if (job.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
-    const pods = ownedBy(client.informer('Pod'), job);
+    const pods = await ownedPods(this.#context, job);
     const adopted = pods.filter((pod) => isPodActive(pod) && !isTracked(pod));
-    await Promise.all(adopted.map((pod) => this.#setTracked(pod, true)));
+    await inBatches(adopted, (pod) => this.#setTracked(pod, true));
     const steps = decideJob(job, pods, clock.nowMs());
     if (steps.expired) {
       await deleteIfPresent(client, 'Job', job, { propagationPolicy: 'Background' });
@@ -86,7 +90,7 @@ class JobController implements PodOwnersWork<Job> {
       const reported = await client.updateStatus('Job', { ...job, status: steps.status });
       this.#tellEnd(job, reported);
     }
-    await Promise.all(steps.release.map((pod) => this.#setTracked(pod, false)));
+    await inBatches(steps.release, (pod) => this.#setTracked(pod, false));
     const failure =
       (await this.#keeper.delete(owner, steps.delete)) ??
       (await this.#keeper.create(owner, steps.create));
@@ -115,12 +119,13 @@ class JobController implements PodOwnersWork<Job> {
     const isCounting =
       job !== undefined &&
       (job.metadata.deletionTimestamp === undefined || isManagedElsewhere(job));
-    const strays = this.#context.client
+    const tracked = this.#context.client
       .informer('Pod')
-      .byIndex(TRACKED_INDEX, `${namespace}/${name}`)
-      // A former Job may have had the same name.
-      .filter((pod) => !isCounting || controllerOf(pod)?.uid !== job.metadata.uid);
-    await Promise.all(strays.map((pod) => this.#setTracked(pod, false)));
+      .scanIndex(TRACKED_INDEX, `${namespace}/${name}`);
+    // A former Job may have had the same name.
+    const isStray = (pod: Pod) => !isCounting || controllerOf(pod)?.uid !== job.metadata.uid;
+    const strays = await inSharedSlices(this.#context, collect(tracked, isStray));
+    await inBatches(strays, (pod) => this.#setTracked(pod, false));
   }
 
   /** Adds or removes the tracking finalizer. */

@@ -10,6 +10,7 @@
  */
 
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import { heldSpec, sameResources } from '../../../src/resources/core/pod/resize.ts';
 import { countQuota, type Stock } from '../../../src/resources/core/quota/charge.ts';
@@ -79,41 +80,36 @@ function watchReturns(
 }
 
 async function reconcile(
-  { client, clock }: ControllerContext,
+  context: ControllerContext,
   kinds: readonly SweptKind[],
   namespace: string,
 ): Promise<ReconcileResult> {
-  const namespaced = kinds.filter((kind) => kind.namespaced);
-  const stocks = namespaced.map((measured): Stock => {
-    const objects = () => metadataInformer(client, measured.kind).list(namespace);
-    return { measured, objects };
-  });
-  let rebounded = false;
+  const { client, clock } = context;
   const nowMs = clock.nowMs();
-  const counted = client
-    .informer('ResourceQuota')
-    .list(namespace)
-    .map((quota) => ({ quota, status: countQuota(quota, stocks, nowMs) }));
-  for (const { quota, status } of counted) {
+  /** When the next terminating pod stops to be charged, whether its node confirms it or not. */
+  let dueMs = Number.POSITIVE_INFINITY;
+  const noteEnd = (pod: Pod): Pod => {
+    if (chargedUntilMs(pod) > nowMs) dueMs = Math.min(dueMs, chargedUntilMs(pod));
+    return pod;
+  };
+  const objectsOf = ({ kind }: SweptKind) =>
+    kind === 'Pod'
+      ? client.informer(kind).scan(namespace).map(noteEnd)
+      : metadataInformer(client, kind).scan(namespace);
+  const stocks = kinds
+    .filter((kind) => kind.namespaced)
+    .map((measured): Stock => ({ measured, objects: () => objectsOf(measured) }));
+  let rebounded = false;
+  for (const quota of client.informer('ResourceQuota').list(namespace)) {
+    const status = await inSharedSlices(context, countQuota(quota, stocks, nowMs));
     if (sameStatus(quota.status, status)) continue;
     rebounded ||= !sameStatus(quota.status?.hard, status.hard);
     await client.updateStatus('ResourceQuota', { ...quota, status } satisfies ResourceQuota);
   }
   if (rebounded) return { kind: 'again', afterMs: 0 };
-  const dueMs = counted.length === 0 ? Number.POSITIVE_INFINITY : nextEnd(client, namespace, nowMs);
   return dueMs === Number.POSITIVE_INFINITY
     ? { kind: 'done' }
-    : { kind: 'again', afterMs: dueMs - nowMs };
-}
-
-/** When the next terminating pod stops to be charged, whether its node confirms it or not. */
-function nextEnd(client: ControllerContext['client'], namespace: string, nowMs: number): number {
-  const ends = client
-    .informer('Pod')
-    .list(namespace)
-    .map((pod: Pod) => chargedUntilMs(pod))
-    .filter((endMs) => endMs > nowMs);
-  return ends.reduce((first, endMs) => Math.min(first, endMs), Number.POSITIVE_INFINITY);
+    : { kind: 'again', afterMs: dueMs - clock.nowMs() };
 }
 
 /** True if the event may have released quota; the kind determines the object's type. */

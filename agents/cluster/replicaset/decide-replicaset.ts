@@ -3,6 +3,7 @@
  * the status. Pure: pods, wall time and the last failure are inputs.
  */
 
+import { collect, type Steps } from '../../../src/lib/slices.ts';
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../common/kinds.ts';
 import { isPodReady, msUntilAvailable, podCondition } from '../common/pods.ts';
 import { isoSeconds } from '../common/times.ts';
@@ -23,27 +24,29 @@ export type ReplicaInputs = {
    * Number of active pods per node, including those of related ReplicaSets (of the same
    * Deployment). Only called when pods must be deleted.
    */
-  readonly perNode: () => ReadonlyMap<string, number>;
+  readonly perNode: () => Steps<ReadonlyMap<string, number>>;
   readonly nowMs: number;
 };
 
 /** Compares the active pods with spec.replicas. */
-export function decideReplicas(inputs: ReplicaInputs): ReplicaDecision {
+export function* decideReplicas(inputs: ReplicaInputs): Steps<ReplicaDecision> {
   const missing = inputs.replicas - inputs.active.length;
   if (missing > 0) return { kind: 'create', count: Math.min(missing, BURST_MAX) };
   if (missing === 0) return { kind: 'enough' };
-  const ranked = rankForDeletion(inputs.active, inputs.perNode(), inputs.nowMs);
+  const ranked = yield* rankForDeletion(inputs.active, yield* inputs.perNode(), inputs.nowMs);
   return { kind: 'delete', pods: ranked.slice(0, Math.min(-missing, BURST_MAX)) };
 }
 
 /** Pods in the order of deletion, by upstream's ranking: the least useful ones first. */
-export function rankForDeletion(
+export function* rankForDeletion(
   pods: readonly Pod[],
   perNode: ReadonlyMap<string, number>,
   nowMs: number,
-): Pod[] {
-  const ranks = new Map(pods.map((pod) => [pod, rank(pod, perNode, nowMs)]));
-  return [...pods].sort((a, b) => compareRanks(ranks.get(a) ?? [], ranks.get(b) ?? []));
+): Steps<Pod[]> {
+  const ranked = yield* collect(
+    pods.values().map((pod) => ({ pod, rank: rank(pod, perNode, nowMs) })),
+  );
+  return ranked.sort((a, b) => compareRanks(a.rank, b.rank)).map(({ pod }) => pod);
 }
 
 /** The lower rank is deleted first, element by element. */

@@ -3,11 +3,13 @@
  * ReplicationControllers as ReplicaSets with a plain selector.
  */
 
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { Steps } from '../../../src/lib/slices.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { Pod, ReplicaSet } from '../common/kinds.ts';
-import { ownedBy } from '../common/owner-index.ts';
+import { ownedBy, ownedPods } from '../common/owner-index.ts';
 import { controllerReference, type PodOwner } from '../common/owners.ts';
 import type { PodFailure, PodKeeper } from '../common/pod-keeper.ts';
 import { type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
@@ -49,11 +51,11 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
   async reconcile(replicaSet: ReplicaSet): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
     const owner = this.#ownerOf(replicaSet);
-    const owned = await claimPods(client, owner, replicaSet.spec);
+    const owned = await claimPods(this.#context, owner, replicaSet.spec);
     const dying = replicaSet.metadata.deletionTimestamp !== undefined;
     const failure = dying ? undefined : await this.#manage(owner, replicaSet, owned);
     // Computed again: the cache now reflects the pods just created and deleted.
-    const present = ownedBy(client.informer('Pod'), replicaSet);
+    const present = await ownedPods(this.#context, replicaSet);
     const { status, availableInMs } = decideStatus(replicaSet, {
       active: present.filter(isPodActive),
       terminating: present.filter(isLeaving).length,
@@ -79,12 +81,13 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     replicaSet: ReplicaSet,
     owned: readonly Pod[],
   ): Promise<PodFailure | undefined> {
-    const decision = decideReplicas({
+    const steps = decideReplicas({
       replicas: replicaSet.spec.replicas ?? 1,
       active: owned.filter(isPodActive),
       perNode: () => this.#activePerNode(replicaSet),
       nowMs: this.#context.clock.nowMs(),
     });
+    const decision = await inSharedSlices(this.#context, steps);
     switch (decision.kind) {
       case 'enough':
         return undefined;
@@ -105,13 +108,14 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
    * Counts the pods of all ReplicaSets with the same controller: a rollout should relieve crowded
    * nodes first.
    */
-  #activePerNode(replicaSet: ReplicaSet): Map<string, number> {
+  *#activePerNode(replicaSet: ReplicaSet): Steps<Map<string, number>> {
     const { client } = this.#context;
     const counts = new Map<string, number>();
     for (const sibling of this.#kind.siblings(client, replicaSet)) {
-      for (const pod of ownedBy(client.informer('Pod'), sibling).filter(isPodActive)) {
+      for (const pod of ownedBy(client.informer('Pod'), sibling)) {
         const node = pod.spec.nodeName ?? '';
-        counts.set(node, (counts.get(node) ?? 0) + 1);
+        if (isPodActive(pod)) counts.set(node, (counts.get(node) ?? 0) + 1);
+        yield;
       }
     }
     return counts;

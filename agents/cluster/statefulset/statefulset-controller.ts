@@ -8,7 +8,7 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../common/kinds.ts';
-import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
+import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
 import { controllerOf } from '../common/owners.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
@@ -104,7 +104,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
   async reconcile(set: StatefulSet): Promise<ReconcileResult> {
     const { client, clock } = this.#context;
     const owner = ownerOf(set);
-    await claimPods(client, owner, {
+    await claimPods(this.#context, owner, {
       selector: set.spec.selector,
       accepts: ({ metadata }) => ordinalOf(set, metadata.name) !== undefined,
     });
@@ -114,14 +114,14 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     const known = revisionsOf(client, owner).find(
       ({ metadata }) => metadata.name === set.status?.currentRevision,
     );
-    const inputs = (): StatefulInputs => ({
+    const inputs = async (): Promise<StatefulInputs> => ({
       set,
-      pods: ownedBy(client.informer('Pod'), set),
+      pods: await ownedPods(this.#context, set),
       current: known?.metadata.name ?? update,
       update,
       nowMs: clock.nowMs(),
     });
-    const steps = decideSteps(inputs());
+    const steps = decideSteps(await inputs());
     const made: Pod[] = [];
     for (const { ordinal, revision } of steps.create) {
       await makeClaims(client, set, ordinal);
@@ -136,12 +136,12 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
         made.filter((pod) => this.#awayMs(pod) === 0),
       ));
     // Computed again: the cache now reflects the pods just created and deleted.
-    const { status, againMs } = describeSet(inputs());
+    const { status, againMs } = describeSet(await inputs());
     if (!sameStatus(set.status, status)) {
       await client.updateStatus('StatefulSet', { ...set, status });
     }
     if (failure) throw failure.error;
-    await this.#syncRevisionsAndClaims(set, inputs());
+    await this.#syncRevisionsAndClaims(set, await inputs());
     const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];
     return waits.length === 0
       ? { kind: 'done' }

@@ -43,6 +43,8 @@ export class ClusterRecords {
     Service: new Set(),
     Pod: new Set(),
   };
+  /** The objects that existed at `watch`, until the first flush has marked them. */
+  readonly #unread = new Map<Kind, Iterable<ObjectKey>>();
   /** Not an informer's index: the first flush would complete that in one turn of the event loop. */
   readonly #slicesByService = new Map<string, readonly string[]>();
   readonly #serviceBySlice = new Map<string, string>();
@@ -62,7 +64,7 @@ export class ClusterRecords {
         this.#dirty[kind].add(formatKey(key));
         changed();
       };
-      for (const key of informer.keys()) mark(key);
+      this.#unread.set(kind, informer.keys());
       const prefilter = kind === 'Pod' ? ['podIPs'] : undefined;
       return informer.subscribe(({ key }) => mark(key), prefilter, { changesOnly: true });
     });
@@ -71,6 +73,13 @@ export class ClusterRecords {
   /** Writes the records of the objects that were marked before this call. */
   *flush(files: RecordFiles): Generator<void, void> {
     const client = this.#client;
+    for (const [kind, keys] of this.#unread) {
+      for (const key of keys) {
+        this.#dirty[kind].add(formatKey(key));
+        yield;
+      }
+      this.#unread.delete(kind);
+    }
     for (const key of this.#take('EndpointSlice')) {
       this.#indexSlice(key);
       yield;

@@ -137,7 +137,7 @@ export class PolicyAgent {
 
   async #choosePhase(): Promise<void> {
     const { client, nftables } = this.#deps;
-    if (client.informer('NetworkPolicy').keys().length === 0) {
+    if (client.informer('NetworkPolicy').keys().next().done) {
       if (this.#phase.kind === 'no-policy') return;
       this.#forgetTable();
       await nftables.run(deleteTableScript(POLICY_TABLE));

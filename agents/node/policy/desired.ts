@@ -63,6 +63,8 @@ export class DesiredPolicies {
   readonly #base: Fragment;
   readonly #model: PolicyModel;
   readonly #dirty = new Map<Kind, Set<string>>();
+  /** The objects that existed at the subscription, until the first `take` has marked them. */
+  readonly #unread = new Map<Kind, Iterable<ObjectKey>>();
   /** By container id. */
   readonly #sandboxes = new Map<string, HeldSandbox>();
 
@@ -86,7 +88,8 @@ export class DesiredPolicies {
     const ends = KINDS.map((kind) => {
       const informer = this.#client.informer(kind);
       // Initial events arrive over several turns, and a table with some of the policies is open.
-      const dirty = new Set(informer.keys().map(formatKey));
+      this.#unread.set(kind, informer.keys());
+      const dirty = new Set<string>();
       this.#dirty.set(kind, dirty);
       const listener = ({ key }: { readonly key: ObjectKey }): void => {
         dirty.add(formatKey(key));
@@ -124,6 +127,13 @@ export class DesiredPolicies {
    * one revision: a policy's deletion never arrives without the replacement created before it.
    */
   *take(): Generator<void, Changes> {
+    for (const [kind, keys] of this.#unread) {
+      for (const key of keys) {
+        this.#dirty.get(kind)?.add(formatKey(key));
+        yield;
+      }
+      this.#unread.delete(kind);
+    }
     while ([...this.#dirty.values()].some(({ size }) => size > 0)) {
       for (const [kind, keys] of this.#dirty) {
         for (const key of keys) {

@@ -127,7 +127,7 @@ export class DesiredRules {
       if (keys.length > 0) changed();
     };
     // Not left to the initial events: the first table may be built before the last of them.
-    mark(services.keys().map(keyText));
+    mark(services.keys().map(keyText).toArray());
     const ends = [
       client.informer('Node').subscribe(({ key, object }) => {
         if (key.name !== this.#nodeName) return;

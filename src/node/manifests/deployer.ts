@@ -256,7 +256,11 @@ function watches(client: Client): ReconcilerWatch[] {
       since: 'now',
       filter: (event) =>
         event.type !== 'modified' || isReady(event.object) !== isReady(event.previous),
-      keys: () => manifests.keys().map(({ name }) => name),
+      keys: () =>
+        manifests
+          .keys()
+          .map(({ name }) => name)
+          .toArray(),
     },
   ];
 }

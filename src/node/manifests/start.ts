@@ -19,7 +19,8 @@ export function startManifests(
   let loading: Promise<void> | undefined;
   const maybeLoad = (): void => {
     // Before the first scan this node would withdraw its copies.
-    if (loading || files === undefined || files.length + manifests.keys().length === 0) return;
+    if (loading || files === undefined || (files.length === 0 && manifests.keys().next().done))
+      return;
     loading = import('./deployer.ts').then(
       ({ Deployer }) => {
         deployer = new Deployer({ ...components, isMember }, nodeName, files ?? []);

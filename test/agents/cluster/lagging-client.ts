@@ -93,8 +93,16 @@ class LaggingInformer<T extends KubeObject> implements Informer<T> {
       : all.filter(({ metadata }) => (metadata.namespace ?? '') === namespace);
   }
 
-  keys() {
-    return this.list().map(({ metadata }) => metadata);
+  scan(namespace?: string) {
+    return this.list(namespace).values();
+  }
+
+  keys(namespace?: string) {
+    return this.scan(namespace).map(({ metadata }) => metadata);
+  }
+
+  scanIndex(index: string, value: string) {
+    return this.byIndex(index, value).values();
   }
 
   byIndex(index: string, value: string): readonly T[] {

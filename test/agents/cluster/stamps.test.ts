@@ -10,6 +10,7 @@ import { decideDaemons } from '../../../agents/cluster/daemonset/decide-daemonse
 import { msToDeadline } from '../../../agents/cluster/deployment/conditions.ts';
 import { decideBudget } from '../../../agents/cluster/disruption/decide-disruption.ts';
 import { decideJob } from '../../../agents/cluster/job/decide-job.ts';
+import { atOnce } from '../../../src/lib/slices.ts';
 import { deployment } from './objects.ts';
 
 const NOW = Date.parse('2026-01-01T10:00:30Z');
@@ -55,12 +56,14 @@ t.test('stamps: a pod that became ready in the future is available after its tim
 t.test('stamps: an eviction of the future does not hold up others', async (t) => {
   const budget = {
     metadata: metadata('budget'),
-    spec: { maxUnavailable: 1 },
+    spec: { maxUnavailable: 1, selector: {} },
     status: { disruptedPods: { a: AHEAD } } as never,
   };
   const conditions = [{ type: 'Ready', status: 'True' }];
   const pods: Pod[] = [{ metadata: metadata('x'), spec: template.spec, status: { conditions } }];
-  const at = (nowMs: number) => decideBudget(budget, { pods, expected: 1, nowMs }).status;
+  const at = (nowMs: number) =>
+    atOnce(decideBudget(budget, { pods, scaledAbove: () => ({ uid: 'u', replicas: 1 }), nowMs }))
+      .status;
   t.equal(at(NOW).disruptionsAllowed, 0);
   t.equal(at(NOW + 180 * SECOND).disruptionsAllowed, 1);
 });

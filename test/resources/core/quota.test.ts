@@ -1,4 +1,5 @@
 import t from 'tap';
+import { atOnce } from '../../../src/lib/slices.ts';
 import { writeAmounts } from '../../../src/resources/common/amounts.ts';
 import { chargeQuota, countQuota } from '../../../src/resources/core/quota/charge.ts';
 import { usageOf } from '../../../src/resources/core/quota/usage.ts';
@@ -180,7 +181,7 @@ t.test('quota: a recount includes every bounded resource, also unused ones', (t)
     { measured: PODS, objects: () => [taking('100m', '1Mi'), taking('1', '1Mi')] },
     { measured: { group: '', plural: 'events' }, objects: () => t.fail('events') as never },
   ];
-  t.strictSame(countQuota(quota(hard), stocks, NOW), {
+  t.strictSame(atOnce(countQuota(quota(hard), stocks, NOW)), {
     hard,
     used: { pods: '2', 'requests.cpu': '1100m', secrets: '0', 'count/jobs.batch': '0' },
   });

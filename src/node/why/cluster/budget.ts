@@ -1,13 +1,12 @@
 /** Explains why a PodDisruptionBudget allows no eviction. That is a problem only during a drain. */
 
-import { selectedPods } from '../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { PodDisruptionBudget as Budget } from '../../../resources/generated/kinds.ts';
 import { kubectlPatch } from '../common/commands.ts';
 import { causedBy, conditionEvidence, diagnose, type Finding, fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
-import { readable } from '../common/lookups.ts';
+import { readable, selectedPods } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 
 export const budgetExplainer: Explainer<Budget> = {
@@ -32,10 +31,8 @@ function* judge(budget: Budget, world: World): Steps<Finding> {
       'DisruptionsAllowed',
       `${title} allows ${countOf(disruptionsAllowed, 'eviction')}: ${state}`,
     );
-  const { namespace = '' } = budget.metadata;
-  const pods = selectedPods(world.client.informer('Pod'), namespace, budget.spec?.selector).filter(
-    (pod) => isPodActive(pod) && world.mayRead(refOf(pod)),
-  );
+  const selected = yield* selectedPods(world, budget.metadata.namespace, budget.spec?.selector);
+  const pods = selected.filter((pod) => isPodActive(pod) && world.mayRead(refOf(pod)));
   const nodes = (yield* readable(world, 'Node')).filter(({ spec }) => spec?.unschedulable);
   const drained = nodes.find((node) =>
     pods.some(({ spec }) => spec.nodeName === node.metadata.name),

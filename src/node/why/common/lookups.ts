@@ -1,9 +1,16 @@
 /** Reads the replica on behalf of a user: objects, their Events, and pods by label and node. */
 
-import { addLabelIndex, addNodeIndex } from '../../../../agents/cluster/common/pod-index.ts';
+import {
+  addLabelIndex,
+  addNodeIndex,
+  candidatePods,
+} from '../../../../agents/cluster/common/pod-index.ts';
 import type { KindMap, KindName, ObjectKey } from '../../../client/types.ts';
 import type { Evidence } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
+import { collect } from '../../../lib/slices.ts';
+import { matchesLabelSelector } from '../../../resources/common/labels.ts';
+import type { LabelSelector, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { WhyContext } from './explainer.ts';
 import { refOf, refTo } from './refs.ts';
@@ -13,9 +20,6 @@ type Event = KindMap['Event'];
 const EVENT_INDEX = 'why/involved-object';
 /** Warnings shown as evidence. */
 const WARNINGS_MAX = 3;
-
-/** Each question lists the keys of a kind once, however many objects it explains. */
-const listed = new WeakMap<WhyContext, Map<KindName, ReadonlyMap<string, ObjectKey[]>>>();
 
 /** Registers the indexes that explainers use. Idempotent. */
 export function addWhyIndexes(client: WhyContext['client']): void {
@@ -35,22 +39,23 @@ export function lookUp<K extends KindName>(
 }
 
 /** The objects of a kind that the user may get, in one namespace or in all. */
-export function* readable<K extends KindName>(
+export function readable<K extends KindName>(
   world: WhyContext,
   kind: K,
   namespace?: string,
 ): Steps<KindMap[K][]> {
-  const informer = world.client.informer(kind);
-  const byNamespace = keysByNamespace(world, kind);
-  const keys =
-    namespace === undefined ? [...byNamespace.values()].flat() : byNamespace.get(namespace);
-  const objects: KindMap[K][] = [];
-  for (const key of keys ?? []) {
-    const object = informer.get(key);
-    if (object && world.mayRead(refOf(object as KubeObject))) objects.push(object);
-    yield;
-  }
-  return objects;
+  const objects = world.client.informer(kind).scan(namespace);
+  return collect(objects, (object) => world.mayRead(refOf(object as KubeObject)));
+}
+
+/** The pods of `namespace` that `selector` matches, whether or not the user may get them. */
+export function selectedPods(
+  world: WhyContext,
+  namespace: string | undefined,
+  selector: LabelSelector | undefined,
+): Steps<Pod[]> {
+  const pods = candidatePods(world.client.informer('Pod'), namespace ?? '', selector?.matchLabels);
+  return collect(pods, ({ metadata }) => matchesLabelSelector(selector, metadata.labels));
 }
 
 /** As `readable`, but only the names, for which no object is parsed. */
@@ -60,7 +65,7 @@ export function* readableNames(
   namespace: string,
 ): Steps<string[]> {
   const names: string[] = [];
-  for (const { name } of keysByNamespace(world, kind).get(namespace) ?? []) {
+  for (const { name } of world.client.informer(kind).keys(namespace)) {
     if (world.mayRead(refTo(kind, namespace, name))) names.push(name);
     yield;
   }
@@ -97,15 +102,6 @@ export function eventEvidence(event: Event): Evidence {
 export function warningsOf(world: WhyContext, object: KubeObject): Evidence[] {
   const warnings = eventsOf(world, object).filter(({ type }) => type === 'Warning');
   return warnings.slice(0, WARNINGS_MAX).map(eventEvidence);
-}
-
-function keysByNamespace(world: WhyContext, kind: KindName): ReadonlyMap<string, ObjectKey[]> {
-  const kinds = listed.get(world) ?? new Map<KindName, ReadonlyMap<string, ObjectKey[]>>();
-  const keys =
-    kinds.get(kind) ??
-    Map.groupBy(world.client.informer(kind).keys(), (key) => key.namespace ?? '');
-  listed.set(world, kinds.set(kind, keys));
-  return keys;
 }
 
 function timeOf({ series, lastTimestamp, eventTime, metadata }: Event): string {

@@ -1,10 +1,6 @@
 /** Judges the way from a Service to its pods: selector, readiness, targetPort, NetworkPolicies. */
 
-import {
-  isManaged,
-  podsOf,
-  targetPortOf,
-} from '../../../../agents/cluster/common/endpoint-pods.ts';
+import { isManaged, targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { addBalancerIndexes, slicesOf } from '../../../../agents/cluster/common/load-balancers.ts';
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
@@ -18,7 +14,7 @@ import type { Pod, Service, ServicePort } from '../../../resources/generated/kin
 import { kubectl, kubectlPatch, shell } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { mayReadAll, readable } from '../common/lookups.ts';
+import { mayReadAll, readable, selectedPods } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { judgeSelector } from './selector.ts';
 
@@ -36,7 +32,7 @@ export function* judgeEndpoints(service: Service, world: World): Steps<Finding> 
   if (!isManaged(service)) return judgeSlices(service, world);
   if (!mayReadAll(world, 'Pod', service.metadata.namespace))
     return fine('PodsHidden', `You may not read the pods behind ${title}`);
-  const pods = podsOf(world.client as Client, service).filter(isPodActive);
+  const pods = (yield* podsOf(service, world)).filter(isPodActive);
   if (pods.length === 0) return yield* judgeSelector(service, world);
   const ready = pods.filter(
     (pod) => isPodReady(pod) || (publishNotReadyAddresses && pod.status?.podIP),
@@ -57,6 +53,11 @@ export function* judgeEndpoints(service: Service, world: World): Steps<Finding> 
       remedies: [{ text, command: shell('skein', 'why', 'connection', 'NAMESPACE/POD', target) }],
     }
   );
+}
+
+/** The pods that a Service with a selector selects. */
+export function podsOf({ metadata, spec }: Service, world: World): Steps<Pod[]> {
+  return selectedPods(world, metadata.namespace, { matchLabels: spec.selector ?? {} });
 }
 
 function judgeSlices(service: Service, world: World): Finding {

@@ -1,10 +1,9 @@
 /** Explains why nothing answers behind a Service: its address, its endpoints, its traffic policy. */
 
-import { podsOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
+import { isManaged } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { balancerCondition, ingressIps } from '../../../../agents/cluster/common/load-balancers.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { keyOf } from '../../../client/keys.ts';
-import type { Client } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
 import { kubectl, kubectlPatch } from '../common/commands.ts';
@@ -12,7 +11,7 @@ import { conditionEvidence, diagnose, type Finding, isNew } from '../common/diag
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
-import { judgeEndpoints } from './endpoints.ts';
+import { judgeEndpoints, podsOf } from './endpoints.ts';
 
 export const serviceExplainer: Explainer<Service> = {
   mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
@@ -69,8 +68,8 @@ function judgeAddress(service: Service, world: World): Finding | undefined {
 }
 
 function* judgeLocal(service: Service, world: World): Steps<Finding | undefined> {
-  if (service.spec.internalTrafficPolicy !== 'Local') return undefined;
-  const pods = podsOf(world.client as Client, service);
+  if (service.spec.internalTrafficPolicy !== 'Local' || !isManaged(service)) return undefined;
+  const pods = yield* podsOf(service, world);
   // A node whose pod is starting will be served; tainted nodes are left out on purpose.
   const served = new Set(pods.map(({ spec }) => spec.nodeName));
   const unserved = (yield* readable(world, 'Node'))

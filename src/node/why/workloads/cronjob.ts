@@ -39,7 +39,7 @@ function* findCause(cronJob: CronJob, world: World): Steps<Finding> {
     return { severity: 'warning', reason: 'NeverScheduled', cause, remedies };
   }
   const created = (job: Job) => job.metadata.creationTimestamp ?? '';
-  const jobs = ownedOf(world, 'Job', cronJob).toSorted((a, b) =>
+  const jobs = (yield* ownedOf(world, 'Job', cronJob)).toSorted((a, b) =>
     created(b).localeCompare(created(a)),
   );
   const endOf = (job: Job) => conditionOf(job, 'Complete') ?? conditionOf(job, 'Failed');

@@ -4,7 +4,7 @@ import { findCurrent } from '../../../../agents/cluster/deployment/decide-deploy
 import { revisionOf } from '../../../../agents/cluster/deployment/metadata.ts';
 import type { Remedy } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
-import type { Deployment, ReplicaSet } from '../../../resources/generated/kinds.ts';
+import type { Deployment, Pod, ReplicaSet } from '../../../resources/generated/kinds.ts';
 import { kubectl } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import { fine } from '../common/diagnosis.ts';
@@ -29,11 +29,13 @@ export const deploymentExplainer: Explainer<Deployment> = {
 function* findCause(deployment: Deployment, world: World): Steps<Finding> {
   const { spec, status = {} } = deployment;
   const title = titleOf(deployment);
-  const replicaSets = ownedOf(world, 'ReplicaSet', deployment);
+  const replicaSets = yield* ownedOf(world, 'ReplicaSet', deployment);
   const current = findCurrent(deployment, replicaSets);
   const old = replicaSets.filter((one) => one !== current);
   // The pods of the new template come first: only a limited number is examined.
-  const pods = [current ?? [], old].flat().flatMap((one) => ownedOf(world, 'Pod', one));
+  let pods: Pod[] = [];
+  for (const one of [current ?? [], old].flat())
+    pods = pods.concat(yield* ownedOf(world, 'Pod', one));
   const { replicas: wanted = 1, template, paused } = spec;
   const workload = {
     object: deployment,

@@ -37,7 +37,7 @@ function* findCause(job: Job, world: World): Steps<Finding> {
   const failure = conditionOf(job, 'Failed') ?? conditionOf(job, 'FailureTarget');
   if (failure) return yield* explainFailure(job, failure, world);
   if (suspend) return suspended(job);
-  const pods = ownedOf(world, 'Pod', job);
+  const pods = yield* ownedOf(world, 'Pod', job);
   const wanted = Math.min(parallelism, (completions ?? Infinity) - succeeded);
   const found = yield* explainPods(
     { object: job, spec: template.spec, pods, wanted, ready },
@@ -91,7 +91,9 @@ function* explainFailure(
   return { cause: effect, ...found, severity: 'error', reason, remedies, culprit };
 }
 
-function failedPods(job: Job, effect: string, world: World): Steps<Finding | undefined> {
-  const pods = ownedOf(world, 'Pod', job).filter(({ status }) => status?.phase === 'Failed');
-  return commonestCause(pods, effect, world);
+function* failedPods(job: Job, effect: string, world: World): Steps<Finding | undefined> {
+  const pods = (yield* ownedOf(world, 'Pod', job)).filter(
+    ({ status }) => status?.phase === 'Failed',
+  );
+  return yield* commonestCause(pods, effect, world);
 }

@@ -26,7 +26,7 @@ export const replicaSetExplainer: Omit<
   // A Deployment reports for its ReplicaSets.
   mayHaveProblem: (object) => controllerOf(object)?.kind !== 'Deployment' && lacksReplicas(object),
   *explain(object, world) {
-    const workload = workloadOf(object, world);
+    const workload = yield* workloadOf(object, world);
     return diagnoseWorkload(
       object,
       (yield* explainPods(workload, world)) ?? progressOf(workload),
@@ -38,7 +38,7 @@ export const replicaSetExplainer: Omit<
 export const statefulSetExplainer: Explainer<StatefulSet> = {
   mayHaveProblem: lacksReplicas,
   *explain(object, world) {
-    const workload = workloadOf(object, world);
+    const workload = yield* workloadOf(object, world);
     const found = yield* explainPods(workload, world);
     const finding = found
       ? withStuckUpdate(object, workload, found)
@@ -59,9 +59,9 @@ function lacksReplicas({ spec, status }: Replicated): boolean {
   return (status?.readyReplicas ?? 0) < (spec.replicas ?? 1);
 }
 
-function workloadOf(object: Replicated, world: World): Workload {
+function* workloadOf(object: Replicated, world: World): Steps<Workload> {
   const { replicas: wanted = 1, template } = object.spec;
-  const pods = ownedOf(world, 'Pod', object);
+  const pods = yield* ownedOf(world, 'Pod', object);
   return { object, spec: template?.spec, pods, wanted, ready: object.status?.readyReplicas ?? 0 };
 }
 
@@ -104,7 +104,7 @@ function* explainDaemons(object: DaemonSet, world: World): Steps<Finding> {
     numberReady: ready = 0,
     updatedNumberScheduled: updated = 0,
   } = object.status ?? {};
-  const pods = ownedOf(world, 'Pod', object);
+  const pods = yield* ownedOf(world, 'Pod', object);
   const workload = { object, spec: object.spec.template.spec, pods, wanted, ready };
   const found = yield* explainPods(workload, world);
   if (found) {

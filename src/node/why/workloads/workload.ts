@@ -2,7 +2,7 @@
 
 import { addOwnerIndex, ownedBy } from '../../../../agents/cluster/common/owner-index.ts';
 import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
-import { endsStep, type Steps } from '../../../lib/slices.ts';
+import { collect, endsStep, type Steps } from '../../../lib/slices.ts';
 import type { KindMap, Pod, PodSpec } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import {
@@ -41,10 +41,10 @@ export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job'>(
   world: World,
   kind: K,
   owner: KubeObject,
-): readonly KindMap[K][] {
+): Steps<KindMap[K][]> {
   const informer = world.client.informer(kind);
   addOwnerIndex(informer);
-  return ownedBy(informer, owner);
+  return collect(ownedBy(informer, owner));
 }
 
 /** The condition of that type, if it has that status. */

@@ -1,5 +1,6 @@
 /** The usage of a ResourceQuota: admission of one write against it, and its full recomputation. */
 
+import type { Steps } from '../../../lib/slices.ts';
 import {
   type Amounts,
   addAmounts,
@@ -37,7 +38,7 @@ export type Charge =
   | { readonly kind: 'refused'; readonly why: string };
 
 /** All objects of one kind in the quota's namespace. */
-export type Stock = { readonly measured: Measured; readonly objects: () => readonly KubeObject[] };
+export type Stock = { readonly measured: Measured; readonly objects: () => Iterable<KubeObject> };
 
 /** Charges one quota for a write. */
 export function chargeQuota(quota: ResourceQuota, write: ChargedWrite): Charge {
@@ -103,17 +104,18 @@ function textOf(amounts: Amounts, name: string): string {
 }
 
 /** The quota's up-to-date status: `hard`, and `used` for each of its resources. */
-export function countQuota(
+export function* countQuota(
   quota: ResourceQuota,
   stocks: readonly Stock[],
   nowMs: number,
-): ResourceQuotaStatus {
+): Steps<ResourceQuotaStatus> {
   const hard = quota.spec.hard ?? {};
   const names = Object.keys(hard);
   let total: Amounts = NO_AMOUNTS;
   for (const { measured, objects } of stocks) {
     if (namesFor(measured, names).length === 0) continue;
     for (const object of objects()) {
+      yield;
       if (!isInScope(quota.spec, measured, object)) continue;
       total = addAmounts(total, usageOf(measured, object, nowMs));
     }

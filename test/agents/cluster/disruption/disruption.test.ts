@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { PodDisruptionBudget } from '../../../../agents/cluster/common/kinds.ts';
 import { decideBudget } from '../../../../agents/cluster/disruption/decide-disruption.ts';
+import { atOnce } from '../../../../src/lib/slices.ts';
 import { replicaSet } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 
@@ -10,9 +11,11 @@ const ready = (name: string) => ({
   status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
 });
 
-function allowed(spec: PodDisruptionBudget['spec'], expected: number | undefined, count = 4) {
+function allowed(spec: PodDisruptionBudget['spec'], replicas: number | undefined, count = 4) {
   const pods = Array.from({ length: count }, (_, index) => ready(`p${index}`));
-  return decideBudget({ metadata: { name: 'b' }, spec }, { pods, expected, nowMs: NOW }).status;
+  const scaledAbove = () => (replicas === undefined ? undefined : { uid: 'u', replicas });
+  const budget = { metadata: { name: 'b' }, spec: { ...spec, selector: {} } };
+  return atOnce(decideBudget(budget, { pods, scaledAbove, nowMs: NOW })).status;
 }
 
 t.test('disruption: disruptionsAllowed follows from minAvailable or maxUnavailable', async (t) => {
@@ -31,9 +34,10 @@ t.test('disruption: disruptionsAllowed follows from minAvailable or maxUnavailab
 
 t.test('disruption: an eviction without a deletion expires', async (t) => {
   const status = { disruptedPods: { p0: '2026-01-01T11:59:00Z', gone: '2026-01-01T11:59:00Z' } };
-  const budget = { metadata: { name: 'b' }, spec: { minAvailable: 1 }, status };
+  const budget = { metadata: { name: 'b' }, spec: { minAvailable: 1, selector: {} }, status };
   const pods = [ready('p0'), ready('p1')];
-  const decide = (nowMs: number) => decideBudget(budget, { pods, expected: 2, nowMs });
+  const decide = (nowMs: number) =>
+    atOnce(decideBudget(budget, { pods, scaledAbove: () => ({ uid: 'u', replicas: 2 }), nowMs }));
   t.match(decide(NOW), { againMs: 60_000, status: { disruptionsAllowed: 0, currentHealthy: 1 } });
   t.match(decide(NOW + 60_000).status, { disruptionsAllowed: 1, disruptedPods: undefined });
 });

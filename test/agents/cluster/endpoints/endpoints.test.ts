@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import type { EndpointSlice, Pod, Service } from '../../../../agents/cluster/common/kinds.ts';
 import { decideSlices } from '../../../../agents/cluster/endpoint-slices/decide-endpoint-slices.ts';
 import { decideEndpoints } from '../../../../agents/cluster/endpoints/decide-endpoints.ts';
+import { atOnce } from '../../../../src/lib/slices.ts';
 import { deployment, service } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 
@@ -33,10 +34,12 @@ const PODS = [
   backend('elsewhere', '10.0.0.4', { port: 9090 }),
 ];
 
+const endpointsOf = (wanted: Service, pods: readonly Pod[]) =>
+  atOnce(decideEndpoints(wanted, pods));
 const ips = (addresses: readonly { ip: string }[] | undefined) => addresses?.map(({ ip }) => ip);
 
 t.test('endpoints: ready and not ready addresses, grouped by ports', async (t) => {
-  const { subsets = [] } = decideEndpoints(service('web', 'web'), PODS);
+  const { subsets = [] } = endpointsOf(service('web', 'web'), PODS);
   t.equal(subsets.length, 2);
   t.same(ips(subsets[0]?.addresses), ['10.0.0.2']);
   t.same(ips(subsets[0]?.notReadyAddresses), ['10.0.0.1']);
@@ -48,20 +51,22 @@ t.test('endpoints: ready and not ready addresses, grouped by ports', async (t) =
 
 t.test('endpoints: publishNotReadyAddresses publishes all', async (t) => {
   const published = service('web', 'web', { publishNotReadyAddresses: true });
-  const { subsets = [] } = decideEndpoints(published, PODS.slice(0, 3));
+  const { subsets = [] } = endpointsOf(published, PODS.slice(0, 3));
   t.same(ips(subsets[0]?.addresses), ['10.0.0.1', '10.0.0.2', '10.0.0.3']);
 });
 
 t.test('endpoints: a headless Service needs no ports', async (t) => {
   const headless = service('web', 'web', { clusterIP: 'None', ports: [] });
-  const made = decideEndpoints(headless, PODS.slice(0, 1));
+  const made = endpointsOf(headless, PODS.slice(0, 1));
   t.same(ips(made.subsets?.[0]?.addresses), ['10.0.0.2']);
   t.equal(made.subsets?.[0]?.ports, undefined);
   t.match(made.metadata.labels, { 'service.kubernetes.io/headless': '' });
 });
 
 function slicesOf(wanted: Service, pods: readonly Pod[], present: readonly EndpointSlice[] = []) {
-  return decideSlices({ service: wanted, pods, present, zoneOf: () => 'z1', nodes: () => [] });
+  return atOnce(
+    decideSlices({ service: wanted, pods, present, zoneOf: () => 'z1', nodes: () => [] }),
+  );
 }
 
 t.test('endpoint slices: the conditions ready, serving and terminating', async (t) => {
@@ -220,7 +225,7 @@ t.test('endpoint slices: one per family; Endpoints have the primary one', async 
     create.map((slice) => `${slice.addressType} ${slice.endpoints?.map((one) => one.addresses)}`),
     ['IPv6 fd00::1', 'IPv4 10.0.0.1,10.0.0.2'],
   );
-  t.same(ips(decideEndpoints(dual, pods).subsets?.[0]?.addresses), ['fd00::1']);
+  t.same(ips(endpointsOf(dual, pods).subsets?.[0]?.addresses), ['fd00::1']);
   const single = service('web', 'web', { ipFamilies: ['IPv6'] });
   t.same(slicesOf(single, pods, create).delete, [create[1]]);
 });

@@ -3,6 +3,7 @@ import type { Pod } from '../../../../agents/cluster/common/kinds.ts';
 import { slowStartBatches } from '../../../../agents/cluster/common/pod-keeper.ts';
 import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
 import { rankForDeletion } from '../../../../agents/cluster/replicaset/decide-replicaset.ts';
+import { atOnce } from '../../../../src/lib/slices.ts';
 import { replicaSet } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 
@@ -48,7 +49,7 @@ t.test('replicaset: the least useful pods are deleted first', async (t) => {
     ['a', 1],
     ['b', 3],
   ]);
-  const order = rankForDeletion(pods, perNode, NOW).map(({ metadata }) => metadata.name);
+  const order = atOnce(rankForDeletion(pods, perNode, NOW)).map(({ metadata }) => metadata.name);
   t.same(order, [
     'unassigned',
     'pending',

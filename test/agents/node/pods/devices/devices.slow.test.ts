@@ -272,7 +272,8 @@ t.test("DRA: only a lost driver's slices of this node are deleted", async (t) =>
     node.client
       .informer('ResourceSlice')
       .keys()
-      .map(({ name }) => name);
+      .map(({ name }) => name)
+      .toArray();
   await until('two are deleted', WAIT_MS, async () => names().length <= 2);
   t.strictSame(names().sort(), ['lost.other', `updated.${NODE}`]);
 });

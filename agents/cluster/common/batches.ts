@@ -1,0 +1,17 @@
+/** Bounds the writes that a controller starts at once. */
+
+const BATCH_MAX = 32;
+
+/** Calls `write` for each item, a batch at a time. Rejects with the first failure. */
+export async function inBatches<T>(
+  items: Iterable<T>,
+  write: (item: T) => Promise<unknown>,
+): Promise<void> {
+  let batch: Promise<unknown>[] = [];
+  for (const item of items) {
+    if (batch.push(write(item)) < BATCH_MAX) continue;
+    await Promise.all(batch);
+    batch = [];
+  }
+  await Promise.all(batch);
+}

@@ -1,0 +1,115 @@
+/** Controllers whose object selects thousands of pods parse few of them in each turn of the event loop. */
+
+import t from 'tap';
+import { encodeObject } from '../../../src/api/objects/encode.ts';
+import { allKinds } from '../../../src/resources/registry.ts';
+import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
+import { forgetParsed, StoredVersion } from '../../../src/store/stored-version.ts';
+import { replicaSet, service } from './objects.ts';
+import { pod, TestCluster } from './support.ts';
+
+const PODS = 5000;
+/** The virtual time that parsing a pod takes. */
+const PARSE_MS = 0.025;
+const PARSED_PER_TURN_MAX = 1000;
+const POD_KIND = allKinds.find(({ kind }) => kind === 'Pod') as ResourceKind;
+const SELECTOR = { matchLabels: { app: 'web' } };
+const metadata = { name: 'web', namespace: 'default' };
+
+const cluster = await TestCluster.start({ agents: { usage: async () => [] } });
+const { client, clock } = cluster;
+t.teardown(() => cluster.stop());
+
+const owner = await client.create('ReplicaSet', replicaSet('web', PODS));
+const target = { apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'web' };
+const operations = Array.from({ length: PODS }, (_, n) => {
+  const containers = [{ name: 'main', ports: [{ name: 'http', containerPort: 80 }] }];
+  const made = pod(`web-${n}`, { containers }, SELECTOR.matchLabels);
+  made.metadata.ownerReferences = [{ ...target, controller: true, uid: owner.metadata.uid ?? '' }];
+  const conditions = [{ type: 'Ready', status: 'True' }];
+  made.status = { phase: 'Running', podIP: `10.244.${n >> 8}.${n & 255}`, conditions };
+  return {
+    op: 'put',
+    key: `/core/pods/default/web-${n}`,
+    ...encodeObject(POD_KIND, made),
+  } as const;
+});
+await cluster.store.transact({ checks: [], operations });
+
+let [inAll, inTurn, inLongestTurn] = [0, 0, 0];
+const { glance } = StoredVersion.prototype;
+const virtualMs = clock.monotonicMs.bind(clock);
+clock.monotonicMs = () => virtualMs() + inAll * PARSE_MS;
+StoredVersion.prototype.glance = function (this: StoredVersion) {
+  if (this.key.startsWith('/core/pods/')) {
+    if (inTurn === 0) setImmediate(() => (inTurn = 0));
+    inAll++;
+    inLongestTurn = Math.max(inLongestTurn, ++inTurn);
+  }
+  return glance.call(this);
+};
+t.teardown(() => {
+  StoredVersion.prototype.glance = glance;
+});
+
+/** Does `act`, starts a controller, and waits until `isDone`. */
+function check(controller: string, act: () => Promise<unknown>, isDone: () => boolean): void {
+  t.test(`many pods: ${controller}`, async (t) => {
+    forgetParsed();
+    inLongestTurn = 0;
+    const before = inAll;
+    await act();
+    await cluster.lead(controller);
+    await cluster.until(`the work of ${controller}`, isDone);
+    t.ok(inAll - before >= PODS, 'all were read');
+    t.ok(inLongestTurn <= PARSED_PER_TURN_MAX, `${inLongestTurn} in one turn`);
+  });
+}
+
+const create = (kind: string, spec: object) => () =>
+  cluster.apply([{ kind, metadata, spec } as KubeObject]);
+
+check(
+  'quota',
+  create('ResourceQuota', { hard: { pods: '10000' } }),
+  () => cluster.list('ResourceQuota')[0]?.status?.used?.['pods'] === '5k',
+);
+
+check(
+  'endpoints',
+  () => cluster.apply([service('web', 'web')]),
+  () => cluster.list('Endpoints')[0]?.subsets?.[0]?.addresses?.length === 1000,
+);
+
+check(
+  'endpoint-slices',
+  async () => {},
+  () => cluster.list('EndpointSlice').flatMap(({ endpoints }) => endpoints).length === PODS,
+);
+
+check(
+  'disruption',
+  create('PodDisruptionBudget', { selector: SELECTOR, maxUnavailable: '10%' }),
+  () => cluster.list('PodDisruptionBudget')[0]?.status?.disruptionsAllowed === PODS / 10,
+);
+
+t.test('many pods: a budget follows the size of their owner', async (t) => {
+  inLongestTurn = 0;
+  const body = { spec: { replicas: PODS - 10 } };
+  await client.patch('ReplicaSet', metadata, { type: 'merge', body });
+  const expected = () => cluster.list('PodDisruptionBudget')[0]?.status?.expectedPods;
+  await cluster.until('the new size', () => expected() === PODS - 10);
+  t.ok(inLongestTurn <= PARSED_PER_TURN_MAX, `${inLongestTurn} in one turn`);
+});
+
+check(
+  'autoscaler',
+  create('HorizontalPodAutoscaler', { scaleTargetRef: target, maxReplicas: 2 * PODS }),
+  () => cluster.list('HorizontalPodAutoscaler')[0]?.status?.conditions !== undefined,
+);
+
+check(
+  'replicaset',
+  async () => {},
+  () => cluster.list('ReplicaSet')[0]?.status?.readyReplicas === PODS - 10,
+);
