@@ -1,6 +1,7 @@
 /** Bounds the writes that a controller starts at once. */
 
-const BATCH_MAX = 32;
+/** Their steps run in the same turns of the event loop. */
+export const BATCH_MAX = 32;
 
 /** Calls `write` for each item, a batch at a time. Rejects with the first failure. */
 export async function inBatches<T>(

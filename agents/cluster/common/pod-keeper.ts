@@ -6,6 +6,7 @@
 import { isNamespaceTerminating } from '../../../src/client/errors.ts';
 import { formatKey } from '../../../src/client/keys.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { BATCH_MAX } from './batches.ts';
 import type { ControllerContext } from './controller.ts';
 import { PodExpectations } from './expectations.ts';
 import type { Pod } from './kinds.ts';
@@ -87,10 +88,10 @@ export class PodKeeper {
   }
 }
 
-/** Sizes of the batches in which `count` pods are created: 1, 2, 4, ... */
+/** Sizes of the batches in which `count` pods are created: 1, 2, 4, ..., BATCH_MAX. */
 export function slowStartBatches(count: number): number[] {
   const batches: number[] = [];
-  for (let left = count, size = 1; left > 0; left -= size, size *= 2) {
+  for (let left = count, size = 1; left > 0; left -= size, size = Math.min(2 * size, BATCH_MAX)) {
     batches.push(Math.min(size, left));
   }
   return batches;

@@ -8,8 +8,10 @@
 import type { AggregatedClient, Aggregator } from '../../../src/client/aggregated-client.ts';
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer, KindName, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import type { Steps } from '../../../src/lib/slices.ts';
 import type { KubeObject, OwnerReference, ResourceKind } from '../../../src/resources/types.ts';
 import {
   KindsInUse,
@@ -222,7 +224,7 @@ class GarbageCollector {
     if (duty !== 'nothing' && this.#aggregated?.isSyncing) {
       return { kind: 'again', afterMs: SYNCING_MS };
     }
-    const dependents = this.#dependentsOf(item.object);
+    const dependents = await inSharedSlices(this.#context, this.#dependentsOf(item.object));
     await this.#settleOwner(item, dependents);
     await this.#settleOwned(item, dependents);
     return { kind: 'done' };
@@ -335,14 +337,17 @@ class GarbageCollector {
     return owner?.metadata.uid === uid ? { kind: kind.kind, object: owner } : undefined;
   }
 
-  #dependentsOf({ metadata }: KubeObject): readonly Item[] {
+  *#dependentsOf({ metadata }: KubeObject): Steps<Item[]> {
     const { uid = '' } = metadata;
-    return this.#dependents.of(uid).flatMap((key) => {
+    const dependents: Item[] = [];
+    for (const key of this.#dependents.of(uid)) {
       const item = this.#itemOf(key);
-      // Within a turn, the cache is ahead of the index.
+      // The cache may be ahead of these keys.
       const owners = item?.object.metadata.ownerReferences ?? [];
-      return item && owners.some((owner) => owner.uid === uid) ? [item] : [];
-    });
+      if (item && owners.some((owner) => owner.uid === uid)) dependents.push(item);
+      yield;
+    }
+    return dependents;
   }
 
   #itemOf(key: string): Item | undefined {

@@ -4,9 +4,7 @@ import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import type { ClientDeleteOptions } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-
-/** Maximum of concurrent deletions. */
-const PARALLEL_MAX = 32;
+import { BATCH_MAX } from '../common/batches.ts';
 
 /** Calls `remove` for each object that is not terminating yet; returns the errors. */
 export async function deleteAll(
@@ -15,9 +13,9 @@ export async function deleteAll(
 ): Promise<string[]> {
   const waiting = objects.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const failures: string[] = [];
-  for (let at = 0; at < waiting.length; at += PARALLEL_MAX) {
+  for (let at = 0; at < waiting.length; at += BATCH_MAX) {
     const outcomes = await Promise.allSettled(
-      waiting.slice(at, at + PARALLEL_MAX).map(({ metadata }) => {
+      waiting.slice(at, at + BATCH_MAX).map(({ metadata }) => {
         const preconditions = metadata.uid === undefined ? {} : { uid: metadata.uid };
         return remove(metadata.name, { preconditions, propagationPolicy: 'Background' });
       }),

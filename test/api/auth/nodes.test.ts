@@ -92,6 +92,11 @@ t.test('nodes: may read what their pods refer to, and nothing else', async (t) =
   t.equal(await code(`${API}/persistentvolumeclaims/of-n2`), 403);
   await server.ask(`${API}/pods/on-n1?gracePeriodSeconds=0`, { method: 'DELETE' });
   t.equal(await code(`${API}/secrets/of-n1`), 403, 'until the pod is gone');
+  const metadata = { name: 'late', labels: { nodeName: 'n1' } };
+  await server.create(`${API}/pods`, { metadata, spec: uses('of-n2', 'of-n2') });
+  t.equal(await code(`${API}/secrets/of-n2`), 403, 'a label binds no pod');
+  await server.create(`${API}/pods/late/binding`, { metadata, target: { name: 'n1' } });
+  t.equal(await code(`${API}/secrets/of-n2`), 200, 'a binding does');
 });
 
 t.test('nodes: may write their own Node and the status of their pods', async (t) => {

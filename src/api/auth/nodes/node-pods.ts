@@ -1,5 +1,6 @@
 /**
- * Index of pods by node. Follows the local replica from the first use: few servers ever need it.
+ * Index of pods by node, which follows the local replica from its first use. That use cannot pause,
+ * so the index is built from the pods' text, in a tenth of the time that parsing takes.
  */
 
 import type { Pod } from '../../../resources/generated/kinds.ts';
@@ -7,10 +8,14 @@ import { resourcePrefix } from '../../../store/keys.ts';
 import type { Key, StoredObject, StoreReader } from '../../../store/types.ts';
 
 const PREFIX = resourcePrefix('', 'pods');
+/** Without the opening quote, which is too frequent to search for. */
+const FIELD = Buffer.from('odeName":"');
+const QUOTE = 0x22;
 
 /** The keys of pods by the name of their node. */
 export class NodePods {
   readonly #store: Pick<StoreReader, 'get' | 'view' | 'watch'>;
+  /** Also has pods that name a node elsewhere, in a label for instance. */
   #byNode: Map<string, Set<Key>> | undefined;
 
   constructor(store: Pick<StoreReader, 'get' | 'view' | 'watch'>) {
@@ -21,41 +26,51 @@ export class NodePods {
   *of(node: string): Generator<Pod> {
     this.#byNode ??= this.#follow();
     for (const key of this.#byNode.get(node) ?? []) {
-      const pod = this.#store.get(key)?.object as Pod | undefined;
-      if (pod !== undefined) yield pod;
+      const pod = this.#get(key);
+      if (pod?.spec.nodeName === node) yield pod;
     }
   }
 
   /** True if the pod at `key` is bound to `node`. */
   has(node: string, key: Key): boolean {
-    this.#byNode ??= this.#follow();
-    return this.#byNode.get(node)?.has(key) === true;
+    return this.#get(key)?.spec.nodeName === node;
+  }
+
+  #get(key: Key): Pod | undefined {
+    return this.#store.get(key)?.object as Pod | undefined;
   }
 
   #follow(): Map<string, Set<Key>> {
     const byNode = new Map<string, Set<Key>>();
-    const add = ({ key, object }: Pick<StoredObject, 'key' | 'object'>) => {
-      const { nodeName = '' } = (object as Pod).spec;
-      if (nodeName === '') return;
-      const keys = byNode.get(nodeName);
-      if (keys === undefined) byNode.set(nodeName, new Set([key]));
-      else keys.add(key);
+    const add = (pod: StoredObject) => {
+      for (const node of nodesNamedIn(pod)) {
+        byNode.set(node, (byNode.get(node) ?? new Set<Key>()).add(pod.key));
+      }
     };
-    for (const object of this.#store.view(PREFIX).values()) {
-      add({ key: object.key, object: object.glance() });
-    }
+    const remove = (pod: StoredObject) => {
+      for (const node of nodesNamedIn(pod)) {
+        const keys = byNode.get(node);
+        keys?.delete(pod.key);
+        if (keys?.size === 0) byNode.delete(node);
+      }
+    };
+    for (const pod of this.#store.view(PREFIX).values()) add(pod);
     this.#store.watch(PREFIX, undefined, (events) => {
-      for (const { type, object } of events) {
-        if (type === 'put') {
-          add(object);
-          continue;
-        }
-        const { nodeName = '' } = (object.object as Pod).spec;
-        const keys = byNode.get(nodeName);
-        keys?.delete(object.key);
-        if (keys?.size === 0) byNode.delete(nodeName);
+      for (const { type, object, previous } of events) {
+        if (previous !== undefined) remove(previous);
+        if (type === 'put') add(object);
       }
     });
     return byNode;
   }
+}
+
+/** The values of all fields `nodeName`. Stored JSON has no spaces, and a node's name no escapes. */
+function nodesNamedIn({ bytes }: StoredObject): string[] {
+  const names: string[] = [];
+  for (let at = bytes.indexOf(FIELD); at >= 0; at = bytes.indexOf(FIELD, at + 1)) {
+    const start = at + FIELD.length;
+    names.push(bytes.toString('latin1', start, bytes.indexOf(QUOTE, start)));
+  }
+  return names;
 }

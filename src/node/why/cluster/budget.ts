@@ -2,12 +2,13 @@
 
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/slices.ts';
-import type { PodDisruptionBudget as Budget } from '../../../resources/generated/kinds.ts';
+import type { PodDisruptionBudget as Budget, Pod } from '../../../resources/generated/kinds.ts';
 import { kubectlPatch } from '../common/commands.ts';
 import { causedBy, conditionEvidence, diagnose, type Finding, fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
-import { readable, selectedPods } from '../common/lookups.ts';
+import { readable } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
+import { groupPods } from '../common/selected-pods.ts';
 
 export const budgetExplainer: Explainer<Budget> = {
   mayHaveProblem: ({ status }) => !status?.disruptionsAllowed,
@@ -31,15 +32,17 @@ function* judge(budget: Budget, world: World): Steps<Finding> {
       'DisruptionsAllowed',
       `${title} allows ${countOf(disruptionsAllowed, 'eviction')}: ${state}`,
     );
-  const selected = yield* selectedPods(world, budget.metadata.namespace, budget.spec?.selector);
-  const pods = selected.filter((pod) => isPodActive(pod) && world.mayRead(refOf(pod)));
-  const nodes = (yield* readable(world, 'Node')).filter(({ spec }) => spec?.unschedulable);
-  const drained = nodes.find((node) =>
-    pods.some(({ spec }) => spec.nodeName === node.metadata.name),
+  const counts = (pod: Pod) => isPodActive(pod) && world.mayRead(refOf(pod));
+  const { active, unready } = yield* groupPods(
+    world,
+    { namespace: budget.metadata.namespace, selector: budget.spec?.selector },
+    { active: counts, unready: (pod) => !isPodReady(pod) && counts(pod) },
   );
+  const nodes = (yield* readable(world, 'Node')).filter(({ spec }) => spec?.unschedulable);
+  const drained = nodes.find(({ metadata }) => active.nodes.has(metadata.name));
   const effect = `${title} ${drained ? `blocks the drain of node ${drained.metadata.name}` : 'allows no eviction'}`;
-  const unready = pods.find((pod) => !isPodReady(pod));
-  const root = unready && (yield* world.explain(refOf(unready)));
+  const [first] = unready.sample;
+  const root = first && (yield* world.explain(refOf(first)));
   if (root && root.severity !== 'ok') return causedBy(root, effect);
   if (currentHealthy < expectedPods) return fine('WaitingForPods', `${effect} for now: ${state}`);
   const command = kubectlPatch(refOf(budget), { spec: { minAvailable: null, maxUnavailable: 1 } });

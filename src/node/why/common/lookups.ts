@@ -1,16 +1,10 @@
 /** Reads the replica on behalf of a user: objects, their Events, and pods by label and node. */
 
-import {
-  addLabelIndex,
-  addNodeIndex,
-  candidatePods,
-} from '../../../../agents/cluster/common/pod-index.ts';
+import { addLabelIndex, addNodeIndex } from '../../../../agents/cluster/common/pod-index.ts';
 import type { KindMap, KindName, ObjectKey } from '../../../client/types.ts';
 import type { Evidence } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { collect } from '../../../lib/slices.ts';
-import { matchesLabelSelector } from '../../../resources/common/labels.ts';
-import type { LabelSelector, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { WhyContext } from './explainer.ts';
 import { refOf, refTo } from './refs.ts';
@@ -46,16 +40,6 @@ export function readable<K extends KindName>(
 ): Steps<KindMap[K][]> {
   const objects = world.client.informer(kind).scan(namespace);
   return collect(objects, (object) => world.mayRead(refOf(object as KubeObject)));
-}
-
-/** The pods of `namespace` that `selector` matches, whether or not the user may get them. */
-export function selectedPods(
-  world: WhyContext,
-  namespace: string | undefined,
-  selector: LabelSelector | undefined,
-): Steps<Pod[]> {
-  const pods = candidatePods(world.client.informer('Pod'), namespace ?? '', selector?.matchLabels);
-  return collect(pods, ({ metadata }) => matchesLabelSelector(selector, metadata.labels));
 }
 
 /** As `readable`, but only the names, for which no object is parsed. */

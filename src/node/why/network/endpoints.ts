@@ -14,12 +14,10 @@ import type { Pod, Service, ServicePort } from '../../../resources/generated/kin
 import { kubectl, kubectlPatch, shell } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { mayReadAll, readable, selectedPods } from '../common/lookups.ts';
+import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
+import { groupPods, type PodGroup, type Selection } from '../common/selected-pods.ts';
 import { judgeSelector } from './selector.ts';
-
-/** Pods of one Service that are looked at closely. */
-const SAMPLE_MAX = 5;
 
 /** The reason is `Serving` if ready pods can be reached. */
 export function* judgeEndpoints(service: Service, world: World): Steps<Finding> {
@@ -32,20 +30,22 @@ export function* judgeEndpoints(service: Service, world: World): Steps<Finding> 
   if (!isManaged(service)) return judgeSlices(service, world);
   if (!mayReadAll(world, 'Pod', service.metadata.namespace))
     return fine('PodsHidden', `You may not read the pods behind ${title}`);
-  const pods = (yield* podsOf(service, world)).filter(isPodActive);
-  if (pods.length === 0) return yield* judgeSelector(service, world);
-  const ready = pods.filter(
-    (pod) => isPodReady(pod) || (publishNotReadyAddresses && pod.status?.podIP),
-  );
-  if (ready.length === 0) return yield* judgeUnready(service, pods, world);
-  const sample = ready.slice(0, SAMPLE_MAX);
+  const { active, ready } = yield* groupPods(world, selectionOf(service), {
+    active: isPodActive,
+    ready: (pod) =>
+      isPodActive(pod) &&
+      (isPodReady(pod) || Boolean(publishNotReadyAddresses && pod.status?.podIP)),
+  });
+  if (active.count === 0) return yield* judgeSelector(service, world);
+  if (ready.count === 0) return yield* judgeUnready(service, active, world);
+  const { sample } = ready;
   const fault =
     (yield* judgeTargetPorts(service, sample)) ?? (yield* judgePolicies(service, sample, world));
   const text = 'If a client gets no answer, ask about its connection';
   const target = `${service.metadata.name}.${service.metadata.namespace}:${service.spec.ports?.[0]?.port ?? 80}`;
   return (
     fault ?? {
-      ...fine('Serving', `${title} sends to ${ready.length} of ${countOf(pods.length, 'pod')}`),
+      ...fine('Serving', `${title} sends to ${ready.count} of ${countOf(active.count, 'pod')}`),
       evidence: sample.map((pod) => ({
         text: `${titleOf(pod)} is an endpoint`,
         object: refOf(pod),
@@ -55,9 +55,9 @@ export function* judgeEndpoints(service: Service, world: World): Steps<Finding> 
   );
 }
 
-/** The pods that a Service with a selector selects. */
-export function podsOf({ metadata, spec }: Service, world: World): Steps<Pod[]> {
-  return selectedPods(world, metadata.namespace, { matchLabels: spec.selector ?? {} });
+/** The pods of a Service that has a selector. */
+export function selectionOf({ metadata, spec }: Service): Selection {
+  return { namespace: metadata.namespace, selector: { matchLabels: spec.selector ?? {} } };
 }
 
 function judgeSlices(service: Service, world: World): Finding {
@@ -81,13 +81,13 @@ function judgeSlices(service: Service, world: World): Finding {
   };
 }
 
-function* judgeUnready(service: Service, pods: readonly Pod[], world: World): Steps<Finding> {
+function* judgeUnready(service: Service, pods: PodGroup, world: World): Steps<Finding> {
   const effect = `${titleOf(service)} has no ready pod`;
-  for (const pod of pods.slice(0, SAMPLE_MAX)) {
+  for (const pod of pods.sample) {
     const root = yield* world.explain(refOf(pod));
     if (root && root.severity !== 'ok') return causedBy(root, effect);
   }
-  return fine('PodsStarting', `${effect} yet: ${countOf(pods.length, 'pod')} starting`);
+  return fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
 }
 
 function* judgeTargetPorts(service: Service, pods: readonly Pod[]): Steps<Finding | undefined> {

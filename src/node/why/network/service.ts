@@ -11,7 +11,8 @@ import { conditionEvidence, diagnose, type Finding, isNew } from '../common/diag
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
-import { judgeEndpoints, podsOf } from './endpoints.ts';
+import { groupPods } from '../common/selected-pods.ts';
+import { judgeEndpoints, selectionOf } from './endpoints.ts';
 
 export const serviceExplainer: Explainer<Service> = {
   mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
@@ -69,13 +70,13 @@ function judgeAddress(service: Service, world: World): Finding | undefined {
 
 function* judgeLocal(service: Service, world: World): Steps<Finding | undefined> {
   if (service.spec.internalTrafficPolicy !== 'Local' || !isManaged(service)) return undefined;
-  const pods = yield* podsOf(service, world);
+  const tests = { all: () => true, ready: isPodReady };
+  const { all, ready } = yield* groupPods(world, selectionOf(service), tests);
   // A node whose pod is starting will be served; tainted nodes are left out on purpose.
-  const served = new Set(pods.map(({ spec }) => spec.nodeName));
   const unserved = (yield* readable(world, 'Node'))
-    .filter(({ metadata, spec }) => !served.has(metadata.name) && !spec?.taints?.length)
+    .filter(({ metadata, spec }) => !all.nodes.has(metadata.name) && !spec?.taints?.length)
     .map(keyOf);
-  if (unserved.length === 0 || !pods.some(isPodReady)) return undefined;
+  if (unserved.length === 0 || ready.count === 0) return undefined;
   const command = kubectlPatch(refOf(service), { spec: { internalTrafficPolicy: 'Cluster' } });
   return {
     severity: 'warning',
