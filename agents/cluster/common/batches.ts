@@ -1,6 +1,8 @@
 /** Bounds the writes that a controller starts at once. */
 
-/** Their steps run in the same turns of the event loop. */
+/** Pods that one reconcile asks for; the rest follows. */
+export const BURST_MAX = 500;
+/** Concurrent writes. Their steps run in the same turns of the event loop. */
 export const BATCH_MAX = 32;
 
 /** Calls `write` for each item, a batch at a time. Rejects with the first failure. */

@@ -6,7 +6,7 @@
 import { isNamespaceTerminating } from '../../../src/client/errors.ts';
 import { formatKey } from '../../../src/client/keys.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { BATCH_MAX } from './batches.ts';
+import { BATCH_MAX, inBatches } from './batches.ts';
 import type { ControllerContext } from './controller.ts';
 import { PodExpectations } from './expectations.ts';
 import type { Pod } from './kinds.ts';
@@ -72,7 +72,7 @@ export class PodKeeper {
     return undefined;
   }
 
-  /** Deletes pods concurrently; a missing one counts as deleted. */
+  /** Deletes pods in batches; a missing one counts as deleted. */
   async delete(owner: PodOwner, pods: readonly Pod[]): Promise<PodFailure | undefined> {
     const { client, events } = this.#context;
     const deleteOne = async (pod: Pod) => {
@@ -80,7 +80,11 @@ export class PodKeeper {
       this.#expectations.deleted(formatKey(owner.metadata), pod);
       events.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${pod.metadata.name}`);
     };
-    const error = firstFailure(await Promise.allSettled(pods.map(deleteOne)));
+    let error: unknown;
+    const noteFailure = (failure: unknown) => {
+      error ??= failure;
+    };
+    await inBatches(pods, (pod) => deleteOne(pod).catch(noteFailure));
     if (error === undefined) return undefined;
     const message = messageOf(error);
     events.event(owner, 'Warning', 'FailedDelete', `Error deleting: ${message}`);

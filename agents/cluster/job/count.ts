@@ -4,7 +4,7 @@
  * that resumes at any point in between does not count it again. Pure.
  */
 
-import { formatIndexes, indexesOf } from '../../../src/resources/batch/job-indexes.ts';
+import { IndexSet } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod, PodFailurePolicyRule } from '../common/kinds.ts';
 import { earlierFailures, indexOf, isOver, isTracked } from './job-pod.ts';
 
@@ -14,8 +14,8 @@ export type Count = {
   readonly failed: number;
   /** uncountedTerminatedPods: uids. */
   readonly uncounted: { readonly succeeded: readonly string[]; readonly failed: readonly string[] };
-  readonly completedIndexes: ReadonlySet<number>;
-  readonly failedIndexes: ReadonlySet<number>;
+  readonly completedIndexes: IndexSet;
+  readonly failedIndexes: IndexSet;
   /** Pods whose finalizer is removed after the status is written. */
   readonly release: readonly Pod[];
   /** Why the whole Job fails, if podFailurePolicy says so for one of the pods. */
@@ -40,8 +40,8 @@ export function countPods(job: Job, pods: readonly Pod[]): Count {
     succeeded: (noted.succeeded?.length ?? 0) - succeeded.length,
     failed: (noted.failed?.length ?? 0) - failed.length,
   };
-  const completedIndexes = indexesOf(status?.completedIndexes, completions);
-  const failedIndexes = indexesOf(status?.failedIndexes, completions);
+  const completedIndexes = new IndexSet(status?.completedIndexes, completions);
+  const failedIndexes = new IndexSet(status?.failedIndexes, completions);
   const known = new Set([...succeeded, ...failed]);
   const release: Pod[] = [];
   let failure: string | undefined;
@@ -80,10 +80,8 @@ export function countedStatus({ spec }: Job, count: Count) {
   return {
     ...(succeeded === 0 ? {} : { succeeded }),
     ...(failed === 0 ? {} : { failed }),
-    ...(completedIndexes.size === 0 ? {} : { completedIndexes: formatIndexes(completedIndexes) }),
-    ...(spec.backoffLimitPerIndex === undefined
-      ? {}
-      : { failedIndexes: formatIndexes(failedIndexes) }),
+    ...(completedIndexes.size === 0 ? {} : { completedIndexes: String(completedIndexes) }),
+    ...(spec.backoffLimitPerIndex === undefined ? {} : { failedIndexes: String(failedIndexes) }),
     uncountedTerminatedPods: {
       ...(uncounted.succeeded.length === 0 ? {} : { succeeded: [...uncounted.succeeded] }),
       ...(uncounted.failed.length === 0 ? {} : { failed: [...uncounted.failed] }),

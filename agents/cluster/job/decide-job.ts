@@ -4,6 +4,7 @@
  * once none of its pods runs and all are counted. Pure.
  */
 
+import { BURST_MAX } from '../common/batches.ts';
 import type { Job, JobCondition, JobStatus, Pod } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
 import { isoSeconds, pastMs, sinceMs } from '../common/times.ts';
@@ -26,8 +27,6 @@ export type JobDecision = {
 /** Backoff after the first failure; it doubles with each further one in a row. */
 const RETRY_MS = 10_000;
 const RETRY_MS_MAX = 600_000;
-/** Maximum of pods created at once; the rest follows. */
-const BURST_MAX = 500;
 
 /** Compares the Job's pods with its spec. */
 export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDecision {
@@ -56,10 +55,11 @@ export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDec
     ? { create: [], delete: active, waitMs: undefined }
     : manage(job, count, { pods, alive, active, nowMs });
   const left = stops ? 0 : active.length - work.delete.length;
+  const deleted = new Set(work.delete);
   const status: JobStatus = {
     ...countedStatus(job, count),
     ...(left === 0 ? {} : { active: left }),
-    ready: stops ? 0 : active.filter((pod) => !work.delete.includes(pod) && isPodReady(pod)).length,
+    ready: stops ? 0 : active.filter((pod) => !deleted.has(pod) && isPodReady(pod)).length,
     terminating: terminating + work.delete.length,
     ...(conditions.length === 0 ? {} : { conditions }),
     ...startOf(job, suspended, nowMs),
@@ -160,25 +160,30 @@ function manage(
   if (missing <= 0) return { create: [], delete: [], waitMs: undefined };
   const waitMs = retryDelay(pods, nowMs);
   if (waitMs > 0) return { create: [], delete: [], waitMs };
+  const failed = Map.groupBy(
+    pods.filter(({ status }) => status?.phase === 'Failed'),
+    indexOf,
+  );
   const create = indexed
     ? freeIndexes(job, count, present)
-        .slice(0, missing)
-        .map((index) => jobPod(job, index, failuresOf(pods, index)))
+        .take(missing)
+        .map((index) => jobPod(job, index, failuresOf(failed.get(index))))
+        .toArray()
     : Array.from({ length: missing }, () => jobPod(job, undefined, 0));
   return { create, delete: [], waitMs: undefined };
 }
 
-function freeIndexes({ spec }: Job, count: Count, present: readonly Pod[]): number[] {
+function* freeIndexes({ spec }: Job, count: Count, present: readonly Pod[]): Generator<number> {
   const taken = new Set(present.map(indexOf));
-  const all = Array.from({ length: spec.completions ?? 0 }, (_, index) => index);
-  return all.filter(
-    (index) =>
-      !taken.has(index) && !count.completedIndexes.has(index) && !count.failedIndexes.has(index),
-  );
+  for (let index = 0; index < (spec.completions ?? 0); ) {
+    const open = count.failedIndexes.nextAbsent(count.completedIndexes.nextAbsent(index));
+    if (open === index && !taken.has(index)) yield index;
+    index = Math.max(open, index + 1);
+  }
 }
 
-function failuresOf(pods: readonly Pod[], index: number): number {
-  const failed = pods.filter((pod) => pod.status?.phase === 'Failed' && indexOf(pod) === index);
+/** The failures of an index, from its failed pods. */
+function failuresOf(failed: readonly Pod[] = []): number {
   return Math.max(0, ...failed.map((pod) => earlierFailures(pod) + 1));
 }
 

@@ -1,6 +1,6 @@
 /** Decides whether a Job has finished, and how. Pure. */
 
-import { indexesOf } from '../../../src/resources/batch/job-indexes.ts';
+import { IndexSet } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../common/kinds.ts';
 import { sinceMs } from '../common/times.ts';
 import type { Count } from './count.ts';
@@ -72,8 +72,8 @@ function indexedOutcome({ spec }: Job, count: Count): Outcome {
   }
   const enough = (successPolicy?.rules ?? []).findIndex(({ succeededCount, succeededIndexes }) => {
     const named =
-      succeededIndexes === undefined ? undefined : indexesOf(succeededIndexes, completions);
-    const done = [...completedIndexes].filter((index) => named?.has(index) ?? true).length;
+      succeededIndexes === undefined ? undefined : new IndexSet(succeededIndexes, completions);
+    const done = named?.countCommon(completedIndexes) ?? completedIndexes.size;
     return done >= (succeededCount ?? named?.size ?? completions);
   });
   if (enough >= 0) {

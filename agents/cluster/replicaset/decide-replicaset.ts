@@ -4,6 +4,7 @@
  */
 
 import { collect, type Steps } from '../../../src/lib/slices.ts';
+import { BURST_MAX } from '../common/batches.ts';
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../common/kinds.ts';
 import { isPodReady, msUntilAvailable, podCondition } from '../common/pods.ts';
 import { isoSeconds } from '../common/times.ts';
@@ -12,9 +13,6 @@ export type ReplicaDecision =
   | { readonly kind: 'enough' }
   | { readonly kind: 'create'; readonly count: number }
   | { readonly kind: 'delete'; readonly pods: readonly Pod[] };
-
-/** Maximum of pods created or deleted at once; the rest follows. */
-const BURST_MAX = 500;
 
 export type ReplicaInputs = {
   readonly replicas: number;

@@ -5,6 +5,7 @@
  */
 
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
+import { BURST_MAX } from '../common/batches.ts';
 import type { Pod, StatefulSet, StatefulSetStatus } from '../common/kinds.ts';
 import { hasBeenReady, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
@@ -33,24 +34,22 @@ export function decideSteps(inputs: StatefulInputs): StatefulSteps {
   const { set, pods } = inputs;
   const ordered = set.spec.podManagementPolicy !== 'Parallel';
   const places = placesOf(inputs);
-  const over = places.flatMap(({ pod }) =>
-    pod && isPodFinished(pod) && !isLeaving(pod) ? [pod] : [],
-  );
-  const missing = places.filter(({ pod }) => pod === undefined);
+  const isOver = (pod: Pod) => isPodFinished(pod) && !isLeaving(pod);
+  const missing = places.filter(({ pod }) => pod === undefined).slice(0, BURST_MAX);
   const create = missing.map(({ ordinal }) => ({
     ordinal,
     revision: revisionFor(inputs, ordinal),
   }));
   if (!ordered) {
     const extra = excess(set, pods).filter((pod) => !isLeaving(pod));
-    if (create.length + over.length + extra.length > 0)
-      return { create, delete: [...over, ...extra] };
+    const doomed = [...new Set([...pods.filter(isOver), ...extra])];
+    if (create.length + doomed.length > 0) return { create, delete: doomed };
     return decideUpdate(inputs, places);
   }
   for (const { ordinal, pod } of places) {
     if (pod === undefined)
       return { create: create.filter((one) => one.ordinal === ordinal), delete: [] };
-    if (over.includes(pod)) return { create: [], delete: [pod] };
+    if (isOver(pod)) return { create: [], delete: [pod] };
     if (isWell(inputs, pod)) continue;
     // A pod of an old template that never became ready must not block the template that fixes it.
     const mendable =
@@ -103,10 +102,11 @@ export function describeSet(inputs: StatefulInputs): {
 
 type Place = { readonly ordinal: number; readonly pod: Pod | undefined };
 
+/** The ordinals with their pods: all of them, or enough for a burst of missing ones. */
 function placesOf({ set, pods }: StatefulInputs): Place[] {
   const { replicas = 1, ordinals } = set.spec;
   const byName = new Map(pods.map((pod) => [pod.metadata.name, pod]));
-  return Array.from({ length: replicas }, (_, index) => {
+  return Array.from({ length: Math.min(replicas, pods.length + BURST_MAX) }, (_, index) => {
     const ordinal = (ordinals?.start ?? 0) + index;
     return { ordinal, pod: byName.get(`${set.metadata.name}-${ordinal}`) };
   });

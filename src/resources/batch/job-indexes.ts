@@ -41,32 +41,72 @@ export function parseIndexes(text: string, completions: number): readonly IndexR
   return ranges;
 }
 
-/** Formats a set of indexes; consecutive ones become a range. */
-export function formatIndexes(indexes: Iterable<number>): string {
-  const sorted = [...new Set(indexes)].sort((a, b) => a - b);
-  const ranges: [number, number][] = [];
-  for (const index of sorted) {
-    const latest = ranges.at(-1);
-    if (latest !== undefined && latest[1] === index - 1) latest[1] = index;
-    else ranges.push([index, index]);
-  }
-  return ranges
-    .map(([first, last]) => {
-      if (first === last) return String(first);
-      return last === first + 1 ? `${first},${last}` : `${first}-${last}`;
-    })
-    .join(',');
-}
+/** A set of indexes, held as ranges: a short text may name two billion. */
+export class IndexSet {
+  /** Ascending; no two touch. */
+  readonly #ranges: [first: number, last: number][] = [];
 
-/** The single indexes of a text; empty if it is malformed. */
-export function indexesOf(text: string | undefined, completions: number): Set<number> {
-  const ranges = parseIndexes(text ?? '', completions);
-  const indexes = new Set<number>();
-  if (typeof ranges === 'string') return indexes;
-  for (const [first, last] of ranges) {
-    for (let index = first; index <= last; index++) indexes.add(index);
+  /** Empty if `text` is malformed. */
+  constructor(text: string | undefined, completions: number) {
+    const ranges = parseIndexes(text ?? '', completions);
+    if (typeof ranges === 'string') return;
+    for (const [first, last] of ranges) {
+      const latest = this.#ranges.at(-1);
+      if (latest?.[1] === first - 1) latest[1] = last;
+      else this.#ranges.push([first, last]);
+    }
   }
-  return indexes;
+
+  get size(): number {
+    return this.#ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+  }
+
+  /** The lowest index from `from` on that is not in the set. */
+  nextAbsent(from: number): number {
+    const range = this.#ranges[this.#positionOf(from)];
+    return range !== undefined && range[0] <= from ? range[1] + 1 : from;
+  }
+
+  add(index: number): void {
+    if (this.nextAbsent(index) !== index) return;
+    const at = this.#positionOf(index);
+    const [before, after] = [this.#ranges[at - 1], this.#ranges[at]];
+    const first = before?.[1] === index - 1 ? before[0] : index;
+    const last = after?.[0] === index + 1 ? after[1] : index;
+    const [joinsBefore, joinsAfter] = [Number(first < index), Number(last > index)];
+    this.#ranges.splice(at - joinsBefore, joinsBefore + joinsAfter, [first, last]);
+  }
+
+  /** How many indexes are in both sets. */
+  countCommon(other: IndexSet): number {
+    let count = 0;
+    for (const [first, last] of this.#ranges) {
+      for (let at = other.#positionOf(first); ; at++) {
+        const range = other.#ranges[at];
+        if (range === undefined || range[0] > last) break;
+        count += Math.min(last, range[1]) - Math.max(first, range[0]) + 1;
+      }
+    }
+    return count;
+  }
+
+  /** Three or more consecutive indexes become a range. */
+  toString(): string {
+    const textOf = ([first, last]: IndexRange) =>
+      first === last ? `${first}` : `${first}${last === first + 1 ? ',' : '-'}${last}`;
+    return this.#ranges.map(textOf).join(',');
+  }
+
+  /** The position of the first range that does not end before `index`. */
+  #positionOf(index: number): number {
+    let [low, high] = [0, this.#ranges.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#ranges[middle]?.[1] ?? index) < index) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
 }
 
 function wholeNumber(text: string): number {

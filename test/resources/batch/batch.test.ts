@@ -1,6 +1,7 @@
 /** Jobs, CronJobs, budgets and autoscalers: defaults, words and older versions. */
+import fc from 'fast-check';
 import t from 'tap';
-import { formatIndexes, parseIndexes } from '../../../src/resources/batch/job-indexes.ts';
+import { IndexSet, parseIndexes } from '../../../src/resources/batch/job-indexes.ts';
 import { parseSchedule } from '../../../src/resources/batch/schedule.ts';
 import type {
   HorizontalPodAutoscaler,
@@ -171,7 +172,7 @@ t.test(
 );
 
 t.test('job: index ranges are formatted and parsed', async (t) => {
-  t.equal(formatIndexes([7, 3, 4, 5, 1, 0]), '0,1,3-5,7');
+  t.equal(String(new IndexSet('0,1,3,4-5,7', 8)), '0,1,3-5,7');
   t.same(parseIndexes('0,1,3-5,7', 8), [
     [0, 0],
     [1, 1],
@@ -341,4 +342,27 @@ t.test('autoscaler: every field of v2 survives conversion to older versions', as
     t.same(Object.keys(meta.annotations ?? {}), [], 'no annotation is left behind');
     t.equal(shown.apiVersion, `autoscaling/${version}`);
   }
+});
+
+t.test('job: an IndexSet agrees with a set of single indexes', async (t) => {
+  const indexes = fc.array(fc.nat(20));
+  const setOf = (some: readonly number[]) => {
+    const set = new IndexSet('', 21);
+    for (const index of some) set.add(index);
+    return set;
+  };
+  const property = fc.property(indexes, indexes, fc.nat(20), (one, other, from) => {
+    const [set, single] = [setOf(one), new Set(one)];
+    let absent = from;
+    while (single.has(absent)) absent++;
+    const text = [...single].sort((a, b) => a - b).join();
+    return (
+      set.size === single.size &&
+      set.nextAbsent(from) === absent &&
+      set.countCommon(setOf(other)) ===
+        [...single].filter((index) => other.includes(index)).length &&
+      String(set) === String(new IndexSet(text, 21))
+    );
+  });
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }));
 });

@@ -66,6 +66,7 @@ t.test('replicaset: creates pods in growing batches', async (t) => {
   t.same(slowStartBatches(0), []);
   t.same(slowStartBatches(1), [1]);
   t.same(slowStartBatches(10), [1, 2, 4, 3]);
+  t.same(slowStartBatches(100), [1, 2, 4, 8, 16, 32, 32, 5]);
 });
 
 async function start(t: Test) {
