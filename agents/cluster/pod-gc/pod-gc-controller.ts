@@ -6,7 +6,10 @@
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/slices.ts';
+import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
 import { deleteIfPresent } from '../common/writes.ts';
@@ -43,14 +46,14 @@ export function createPodGcController(deps: ControllerDeps, options: PodGcOption
 }
 
 async function reconcile(
-  { client, clock, logger }: ControllerContext,
+  context: ControllerContext,
   missing: Map<string, number>,
   quarantineMs: number,
   node: string,
 ): Promise<ReconcileResult> {
+  const { client, clock, logger } = context;
   const exists = client.informer('Node').get({ name: node }) !== undefined;
-  const pods = exists ? [] : client.informer('Pod').byIndex(NODE_INDEX, node);
-  if (pods.length === 0) {
+  if (exists || client.informer('Pod').countByIndex(NODE_INDEX, node) === 0) {
     missing.delete(node);
     return { kind: 'done' };
   }
@@ -59,6 +62,11 @@ async function reconcile(
   missing.set(node, sinceMs);
   const leftMs = sinceMs + quarantineMs - nowMs;
   if (leftMs > 0) return { kind: 'again', afterMs: leftMs };
+  // Read before the API is asked: later pods may be those of a node that has returned.
+  const pods = await inSharedSlices(
+    context,
+    collect(client.informer('Pod').scanIndex(NODE_INDEX, node)),
+  );
   try {
     await client.get('Node', { name: node });
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };
@@ -66,9 +74,7 @@ async function reconcile(
     if (!isNotFound(error)) throw error;
   }
   logger.info({ node, pods: pods.length }, 'removing pods of a node that does not exist');
-  await Promise.all(
-    pods.map((pod) => deleteIfPresent(client, 'Pod', pod, { gracePeriodSeconds: 0 })),
-  );
+  await inBatches(pods, (pod) => deleteIfPresent(client, 'Pod', pod, { gracePeriodSeconds: 0 }));
   return { kind: 'done' };
 }
 

@@ -1,6 +1,6 @@
 /**
  * The next step of a StatefulSet. With OrderedReady, one pod is created, replaced or deleted at a
- * time, and only while its predecessors are ready; with Parallel, sizes are reached at once.
+ * time, and only while its predecessors are ready; with Parallel, sizes are reached in bursts.
  * Updates go from the highest ordinal down in either case. Pure.
  */
 
