@@ -1,7 +1,7 @@
 /**
- * The quota controller: recounts the usage of a ResourceQuota when the quota is new or changed, and
+ * The quota controller: recounts the usage of a ResourceQuota when its limits are new or changed, and
  * when an object is deleted or shrinks. Increases are charged by admission, together with the write
- * itself.
+ * itself, and verified a little later.
  *
  * Nothing is missed between the two. A count is written on condition that the quota is unchanged,
  * and every create in its namespace is conditional on the quota, too. Only creates decided before
@@ -34,6 +34,8 @@ export type QuotaOptions = {
 const NAME = 'quota';
 /** Deletions come in bursts; one count covers all within this time. */
 const GATHER_MS = 50;
+/** Each create changes `used`: a count for each would make their cost grow with the namespace. */
+const VERIFY_MS = 5000;
 
 /** Kinds whose usage may decrease with an update. */
 const SHRINKING: ReadonlySet<string> = new Set(['Service', 'PersistentVolumeClaim']);
@@ -52,7 +54,13 @@ async function run(context: ControllerContext, builtIn: readonly SweptKind[]): P
   const reconciler = runReconciler({
     ...context,
     name: NAME,
-    watches: [{ kind: 'ResourceQuota', keys: ({ metadata }) => [metadata.namespace ?? ''] }],
+    watches: [
+      {
+        kind: 'ResourceQuota',
+        keys: ({ metadata }) => [metadata.namespace ?? ''],
+        filter: changesLimits,
+      },
+    ],
     reconcile: (namespace) => reconcile(context, kinds.all(), namespace),
   });
   const kinds = new KindsInUse(client, builtIn, (kind) => watchReturns(context, kind, reconciler));
@@ -61,6 +69,15 @@ async function run(context: ControllerContext, builtIn: readonly SweptKind[]): P
   } finally {
     kinds.stop();
   }
+}
+
+function changesLimits(event: InformerEvent<ResourceQuota>): boolean {
+  const limitsOf = ({ metadata, spec, status }: ResourceQuota) => [
+    metadata.uid,
+    spec,
+    status?.hard,
+  ];
+  return event.type !== 'modified' || !sameStatus(limitsOf(event.object), limitsOf(event.previous));
 }
 
 function watchReturns(
@@ -75,6 +92,7 @@ function watchReturns(
     // Most namespaces have no quota: their objects need not be parsed.
     if (event.type === 'added' || quotas.list(namespace).length === 0) return;
     if (mayReleaseQuota(kind, event)) reconciler.addAfter(namespace, GATHER_MS);
+    else if (kind === 'ResourceQuota') reconciler.addAfter(namespace, VERIFY_MS);
   };
   return metadataInformer(client, kind).subscribe(listener, undefined, { changesOnly: true });
 }

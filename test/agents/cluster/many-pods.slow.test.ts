@@ -75,6 +75,27 @@ check(
   () => cluster.list('ResourceQuota')[0]?.status?.used?.['pods'] === '5k',
 );
 
+t.test(
+  'many pods: creates cause no count of the quota, but a wrong usage is corrected',
+  async (t) => {
+    const used = () => cluster.list('ResourceQuota')[0]?.status?.used?.['pods'];
+    await cluster.pass(1000);
+    const before = inAll;
+    await client.create('Pod', pod('one-more'));
+    await cluster.pass(1000);
+    t.equal(used(), '5001');
+    t.ok(inAll - before < 10, `${inAll - before} pods were read`);
+    const body = { status: { used: { pods: '1' } } };
+    await client.patch(
+      'ResourceQuota',
+      metadata,
+      { type: 'merge', body },
+      { subresource: 'status' },
+    );
+    await cluster.until('the right usage', () => used() === '5001');
+  },
+);
+
 check(
   'endpoints',
   () => cluster.apply([service('web', 'web')]),
