@@ -37,12 +37,12 @@ export function createDisruptionController(deps: ControllerDeps) {
       addOwnerIndex(client.informer('ReplicaSet'));
       const keysOfPod = (pod: Pod) => selecting(budgets, pod).map(keyOf);
       const keysOfOwner = (owner: Sized): string[] => {
-        const all = budgets.keys(owner.metadata.namespace).map(formatKey).toArray();
+        const { namespace } = owner.metadata;
+        if (budgets.keys(namespace).next().done) return [];
         // A listener cannot pause, so it reads few pods.
-        const pods = ownedBy(client.informer('Pod'), owner)
-          .take(all.length > 0 ? READ_MAX : 0)
-          .toArray();
-        return pods.length < READ_MAX ? pods.flatMap(keysOfPod) : all;
+        const pods = ownedBy(client.informer('Pod'), owner).take(READ_MAX).toArray();
+        if (pods.length < READ_MAX) return pods.flatMap(keysOfPod);
+        return budgets.keys(namespace).map(formatKey).toArray();
       };
       return runReconciler({
         ...context,

@@ -1,7 +1,7 @@
 /** Finds test files, runs them side by side and reads their TAP: failures are shown, successes counted. */
 
 import { readdir, readFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { Parser } from 'tap-parser';
 import { inStartOrder } from './schedule.ts';
 import { TestProcess } from './test-process.ts';
@@ -89,12 +89,17 @@ async function runFile(file: string, host: TestProcess): Promise<FileOutcome> {
   const parsed = new Promise<boolean>((resolve) => parser.on('complete', ({ ok }) => resolve(ok)));
   parser.end(stdout);
   const whole = await parsed;
+  const isUnreported = tally.failed === 0;
   // A file that dies, breaks off or claims nothing has failed whatever it printed before.
   if ((code !== 0 || !whole) && tally.failed === 0) tally.failed++;
   if (tally.passed + tally.failed + tally.skipped === 0) tally.failed++;
   if (tally.failed === 0) return { ...tally, seconds, report: '' };
   await host.stop();
   const parts = [failuresOf(stdout), failuresOf(stderr), `    (exit: ${code})`];
+  if (isUnreported) {
+    const [why = `exit code ${code}`] = /^\w*Error.*/m.exec(stderr) ?? [];
+    parts.unshift(`    not ok - ${basename(file)} failed outside its tests: ${why}`);
+  }
   return { ...tally, seconds, report: parts.filter((part) => part !== '').join('\n') };
 }
 

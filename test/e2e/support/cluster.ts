@@ -9,11 +9,12 @@ import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { buildImages } from '../../../scripts/lib/images.ts';
-import { longStalls } from '../../../src/lab/access.ts';
+import { LOOP_CPU_MS_MAX, longStalls } from '../../../src/lab/access.ts';
 import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import * as lab from '../../../src/lab/index.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
+import { slowness } from '../../support/slowness.ts';
 import { claimLab } from './claim.ts';
 import { SKEIN } from './program.ts';
 
@@ -60,7 +61,7 @@ export class TestCluster extends LabCluster {
     const end = () => lab.labDown(name, quiet);
     await end();
     t.teardown(async () => {
-      const stalls = await longStalls(name);
+      const stalls = await longStalls(name, LOOP_CPU_MS_MAX * slowness());
       await end();
       if (stalls.length === 0) return;
       throw new Error(`a node held its event loop for too long:\n${stalls.join('\n')}`);
