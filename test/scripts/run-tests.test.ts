@@ -61,6 +61,12 @@ t.test('run-tests: a failure is shown with its diagnostics; what passed is not',
   t.notMatch(text, /ok 1 - fine/);
 });
 
+t.test('run-tests: an error after the last test is reported as a failing point', async (t) => {
+  const said = tap('TAP version 14', 'ok 1 - fine', '1..1');
+  const { text } = await run(t, `${said}\nthrow new Error('in the teardown');`);
+  t.match(text, /not ok - one\.test\.mjs failed outside its tests: Error: in the teardown/);
+});
+
 t.test('run-tests: what claims nothing has failed', async (t) => {
   for (const text of ['', tap('TAP version 14', '1..0'), "console.log('hello')"]) {
     t.ok((await run(t, text)).tally.failed > 0, text);
