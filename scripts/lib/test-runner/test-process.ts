@@ -106,7 +106,7 @@ export class TestProcess {
         env: {
           // Stripping types and compiling take half the time that a module needs to load.
           NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/tests'),
-          // With these, kubectl takes 40 % less CPU time. Docker's programs inherit them, too.
+          // With these, kubectl takes a quarter less CPU time. Docker's programs inherit them, too.
           GOGC: '400',
           GOMAXPROCS: '1',
           ...process.env,

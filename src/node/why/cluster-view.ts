@@ -3,6 +3,7 @@
 import { podEndpoint } from '../../../agents/node/policy/endpoint.ts';
 import type { Client, KindMap, KindName } from '../../client/types.ts';
 import { canonicalIp } from '../../lib/ip.ts';
+import { collect, type Steps } from '../../lib/slices.ts';
 import type { EndpointSlice, Node, Pod, Service } from '../../resources/generated/kinds.ts';
 
 export type ClusterView = {
@@ -37,18 +38,8 @@ export function* readClusterView(client: Client): Generator<void, ClusterView> {
 }
 
 /** All objects of a kind; yields after each. */
-export function* readAll<K extends KindName>(
-  client: Client,
-  kind: K,
-): Generator<void, KindMap[K][]> {
-  const informer = client.informer(kind);
-  const objects: KindMap[K][] = [];
-  for (const key of informer.keys()) {
-    const object = informer.get(key);
-    if (object) objects.push(object);
-    yield;
-  }
-  return objects;
+export function readAll<K extends KindName>(client: Client, kind: K): Steps<KindMap[K][]> {
+  return collect(client.informer(kind).scan());
 }
 
 /** The IPs of a node. */

@@ -60,12 +60,8 @@ function* findSuspects(kind: string, world: World): Steps<ObjectRef[]> {
 }
 
 /** Parses each object when its turn comes. */
-function* objectsOf(kind: string, { client }: World): Generator<KubeObject> {
-  const informer = client.informer(kind as KindName);
-  for (const key of informer.keys()) {
-    const object = informer.get(key);
-    if (object) yield object as KubeObject;
-  }
+function objectsOf(kind: string, { client }: World): Iterable<KubeObject> {
+  return client.informer(kind as KindName).scan() as Iterable<KubeObject>;
 }
 
 function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: World): void {

@@ -9,7 +9,7 @@ import type { Key, StoredObject, StoreReader } from '../../../store/types.ts';
 
 const PREFIX = resourcePrefix('', 'pods');
 /** Without the opening quote, which is too frequent to search for. */
-const FIELD = Buffer.from('odeName":"');
+const FIELD = Buffer.from('nodeName":"');
 const QUOTE = 0x22;
 
 /** The keys of pods by the name of their node. */

@@ -1,0 +1,24 @@
+import { X509Certificate } from 'node:crypto';
+import type { TLSSocket } from 'node:tls';
+import t from 'tap';
+import { ClientCertificates } from '../../../src/api/auth/client-certificate.ts';
+import { createAuthority, issueClient } from '../../../src/api/auth/pki.ts';
+import { VirtualClock } from '../../../src/lib/clock.ts';
+
+t.test('client certificates: each is verified once, and only until it expires', async (t) => {
+  const [ours, foreign] = [await createAuthority(), await createAuthority()];
+  const subject = { name: 'jane', groups: ['admins'] };
+  const [valid, forged] = [await issueClient(ours, subject), await issueClient(foreign, subject)];
+  const clock = new VirtualClock(Date.now());
+  const certificates = new ClientCertificates([ours.certificatePem], clock);
+  const connect = ({ certificatePem }: typeof valid) => {
+    const getPeerX509Certificate = () => new X509Certificate(certificatePem);
+    return certificates.userOf({ getPeerX509Certificate } as TLSSocket);
+  };
+  const user = connect(valid);
+  t.match(user, { name: 'jane' });
+  t.equal(connect(valid), user, 'the next connection gets the same verdict');
+  t.equal(connect(forged), 'rejected', 'the same subject from another CA does not');
+  clock.advance(Date.parse(new X509Certificate(valid.certificatePem).validTo) - clock.nowMs());
+  t.equal(connect(valid), 'rejected');
+});
