@@ -33,6 +33,8 @@ export type PodStart = {
   readonly onTerminated: () => void;
   /** Called when nothing of the pod is left on the node; the actor then stops. */
   readonly onCleanedUp: () => void;
+  /** Called when a finished pod has nothing left to do but be deleted. If true, the actor stops. */
+  readonly retire: () => boolean;
 };
 
 /** Timers overflow on delays of weeks, so a longer wait is split. */
@@ -174,6 +176,8 @@ class PodWorker {
       for (const evictor of this.#evictors.splice(0)) evictor.tell('ended');
     }
     if (kind !== 'gone') this.#status.changed(record);
+    const isIdle = kind === 'finished' && this.#status.isWritten(record);
+    if (isIdle && this.#start.retire()) this.#context.stop();
     return record;
   }
 

@@ -88,6 +88,7 @@ class Agent implements PodsAgent {
     this.streams = createStreams({
       runtime: this.#deps.runtime,
       dialer: deps.dialer ?? tcpDialer,
+      pod: (uid) => this.#supervisor?.pod(uid),
       describe: (uid) => {
         const child = this.#supervisor?.child(uid);
         return child?.ask((replyTo) => ({ kind: 'describe', replyTo }), {
@@ -165,6 +166,7 @@ class Agent implements PodsAgent {
       {
         services,
         pods: () => this.#supervisor?.pods(),
+        podOf: (uid) => this.#supervisor?.pod(uid),
         actorOf: (uid) => this.#supervisor?.child(uid),
         pidsMax: facts.pidsMax,
         details: this.#deps.details,
@@ -199,7 +201,7 @@ class Agent implements PodsAgent {
     const { client, clock, log, random = entropyRandom() } = this.#deps;
     const { nodeName } = this.#options;
     const { signal } = this.#stopping;
-    const source = apiPodSource(client, objects, nodeName);
+    const source = apiPodSource({ client, objects }, nodeName, signal);
     const mirrors = runMirrorReconciler({
       ...{ client, clock, log, random, nodeName, signal },
       stateOf: (key) => this.#supervisor?.staticState(key) ?? { kind: 'unsettled' },
@@ -275,10 +277,12 @@ class Agent implements PodsAgent {
         },
         recordEvent: (event) => recorderOn(events).record(nodeSubject(nodeName), event),
         removeOldContainers: async (signal) => {
-          const pods = this.#supervisor?.pods();
-          if (pods === undefined || !Number.isFinite(deadContainerMsMax)) return;
+          if (!Number.isFinite(deadContainerMsMax)) return;
           const endedByMs = clock.nowMs() - deadContainerMsMax;
-          await removeDeadContainers(deps, pods, { signal, endedByMs });
+          await removeDeadContainers(deps, (uid) => this.#supervisor?.pod(uid), {
+            signal,
+            endedByMs,
+          });
         },
       },
       imageCollection,

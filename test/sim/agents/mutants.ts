@@ -115,7 +115,7 @@ export const clusterMutants: readonly Mutant[] = [
   ]),
   agent('the pod agent does not remove pods that were deleted', [
     'node/pods/supervisor/supervisor.ts',
-    'if (!this.#children.has(uid)) return;\n    this.#context.pipe(',
+    'if (!this.#actors.byUid.has(uid)) return;\n    this.#context.pipe(',
     'if (uid !== "") return;\n    this.#context.pipe(',
   ]),
   mutant('a Service does not reserve its address', [

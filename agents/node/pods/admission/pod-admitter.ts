@@ -77,6 +77,11 @@ export class PodAdmitter {
     };
   }
 
+  /** True while a pod has resources of the node. */
+  holds(uid: string): boolean {
+    return this.#admitted.has(uid);
+  }
+
   /** Takes a new version of a pod, allocates its resize if that fits, and calls `deliver`. */
   changed(pod: Pod): void {
     if (this.#allocate(pod)) this.retryResizes();

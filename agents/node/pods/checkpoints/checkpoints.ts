@@ -25,6 +25,8 @@ export type SavedPod = {
 };
 
 const MODE = 0o600;
+/** Concurrent reads share libuv's threads with the write-ahead log. */
+const READS_MAX = 8;
 const POD_FILE = 'pod.sealed';
 /** The unencrypted checkpoint of earlier versions. */
 const PLAIN_POD_FILE = 'pod.json';
@@ -77,9 +79,13 @@ export class Checkpoints {
 
   /** Every saved pod. Unreadable ones are reported and left out. */
   async load(): Promise<SavedPod[]> {
-    const uids = await readdir(join(this.#root, 'pods')).catch((): string[] => []);
-    const found = await Promise.all(uids.map((uid) => this.#readPod(uid)));
-    return found.filter((saved) => saved !== undefined);
+    const uids = await this.uids();
+    const found: SavedPod[] = [];
+    while (uids.length > 0) {
+      const batch = await Promise.all(uids.splice(0, READS_MAX).map((uid) => this.#readPod(uid)));
+      found.push(...batch.filter((saved) => saved !== undefined));
+    }
+    return found;
   }
 
   /** The uids of all pod directories, with or without a checkpoint. */

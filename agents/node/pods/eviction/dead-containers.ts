@@ -3,8 +3,9 @@
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import { Slices } from '../../../../src/lib/slices.ts';
 import { withTimeout } from '../common/deadlines.ts';
-import { nodeFilter, ownedBy } from '../common/labels.ts';
+import { groupByUid, nodeFilter, ownedBy } from '../common/labels.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 
@@ -67,17 +68,24 @@ export type DeadContainerDeps = {
   readonly log: Logger;
 };
 
-/** Removes the dead containers of `pods`; one that cannot be removed stays. Rejects when they cannot be listed. */
+/** Removes the dead containers of known pods; one that cannot be removed stays. Rejects when they cannot be listed. */
 export async function removeDeadContainers(
   { runtime, clock, nodeName, log }: DeadContainerDeps,
-  pods: readonly Pod[],
+  podOf: (uid: string) => Pod | undefined,
   { signal, endedByMs }: { readonly signal: AbortSignal; readonly endedByMs?: number },
 ): Promise<void> {
   const call = { clock, signal };
   const found = await withTimeout('list', call, (inner) =>
     runtime.list(nodeFilter(nodeName), inner),
   );
-  for (const id of deadContainers(found, pods, endedByMs)) {
+  const dead: string[] = [];
+  const slices = new Slices(clock);
+  for (const [uid, containers] of groupByUid(found)) {
+    const pod = podOf(uid);
+    if (pod) dead.push(...deadContainers(containers, [pod], endedByMs));
+    if (slices.isOver) await slices.rest();
+  }
+  for (const id of dead) {
     try {
       await withTimeout('remove', call, (inner) => runtime.remove(id, inner));
     } catch (error) {

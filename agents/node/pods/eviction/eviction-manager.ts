@@ -24,8 +24,10 @@ import { isCriticalPod, podUses } from './rank.ts';
 
 export type EvictionManagerComponents = {
   readonly services: PodServices;
-  /** The node's pods, from the API or checkpoints; undefined while they are not known. */
+  /** The node's pods that have an actor; undefined while they are not known. */
   readonly pods: () => readonly Pod[] | undefined;
+  /** Finds finished pods as well. */
+  readonly podOf: (uid: string) => Pod | undefined;
   readonly actorOf: (uid: string) => ActorRef<PodMessage> | undefined;
   /** The node's limit of processes and threads. */
   readonly pidsMax: number;
@@ -68,7 +70,8 @@ export class EvictionManager {
     return evictionBehaviour(this.#ports(components), options);
   }
 
-  #ports({ services, pods, actorOf, pidsMax, details }: EvictionManagerComponents): EvictionPorts {
+  #ports(components: EvictionManagerComponents): EvictionPorts {
+    const { services, pods, podOf, actorOf, pidsMax, details } = components;
     const { runtime, groups, clock, events, settings } = services;
     const { nodeName, root } = settings;
     // Cached: `docker info` costs more than the rest of a sync.
@@ -89,7 +92,7 @@ export class EvictionManager {
       },
       use: async () => podUses(await details()),
       sharedDisk: async (signal) => onSameFileSystem(root, await imageRoot(signal)),
-      reclaimDisk: (signal) => reclaimDisk(services, pods() ?? [], signal),
+      reclaimDisk: (signal) => reclaimDisk(services, podOf, signal),
       onPressure: (pressures) => {
         const before = this.#pressures;
         this.#pressures = pressures;
@@ -128,11 +131,11 @@ export class EvictionManager {
 /** Dead containers first: they keep their images in use. */
 async function reclaimDisk(
   services: PodServices,
-  pods: readonly Pod[],
+  podOf: EvictionManagerComponents['podOf'],
   signal: AbortSignal,
 ): Promise<void> {
   const { settings, collectImages } = services;
-  await removeDeadContainers({ ...services, nodeName: settings.nodeName }, pods, { signal });
+  await removeDeadContainers({ ...services, nodeName: settings.nodeName }, podOf, { signal });
   await collectImages(signal);
 }
 

@@ -1,5 +1,7 @@
 /** Resolves container names to runtime ids for logs, exec, attach and port-forward. Pure. */
 
+import { containersOf } from '../common/pod-spec.ts';
+import type { Pod } from '../kinds.ts';
 import type { ContainerRecord } from '../state/containers.ts';
 import type { ContainerDescription, PodDescription } from '../state/protocol.ts';
 import type { PodRecord } from '../state/record.ts';
@@ -17,6 +19,22 @@ export function describePod(record: PodRecord, hostIPs: readonly string[]): PodD
   }
   const sandboxId = sandbox.kind === 'ready' ? sandbox.id : undefined;
   return { pod, podIPs: pod.spec.hostNetwork ? hostIPs : own, sandboxId, containers: described };
+}
+
+/** The same for a finished pod, which has no record: from its status. */
+export function describeFinishedPod(pod: Pod): PodDescription {
+  const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses } = pod.status ?? {};
+  const statuses = [containerStatuses, initContainerStatuses, ephemeralContainerStatuses].flat();
+  const byName = new Map(statuses.map((status) => [status?.name, status]));
+  const idOf = (containerID: string | undefined) => containerID?.split('://')[1] || undefined;
+  const containers: Record<string, ContainerDescription> = {};
+  for (const { spec } of containersOf(pod)) {
+    const { state, lastState } = byName.get(spec.name) ?? {};
+    const previousId = idOf(lastState?.terminated?.containerID);
+    const id = idOf(state?.terminated?.containerID) ?? previousId;
+    containers[spec.name] = { id, previousId, running: false, waiting: state?.waiting?.reason };
+  }
+  return { pod, podIPs: [], sandboxId: undefined, containers };
 }
 
 function describeContainer(

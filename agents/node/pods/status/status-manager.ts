@@ -83,6 +83,13 @@ export class StatusManager {
     this.#context.startTimer('status', delayMs, { kind: 'write-status' });
   }
 
+  /** True if `changed` has found that the API has the record's status. */
+  isWritten(record: PodRecord): boolean {
+    const known = this.#upToDate;
+    if (record.frozen) return true;
+    return !this.#writing && known?.record === record && known.current === this.#current;
+  }
+
   /** Patches the status now. */
   write(record: PodRecord): void {
     if (this.#writing || record.frozen) return;

@@ -3,14 +3,19 @@
 import type { AskResult } from '../../../../src/actors/types.ts';
 import type { ContainerStreams, ContainerTarget } from '../../../../src/lib/container-streams.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../kinds.ts';
 import type { ContainerRuntime, Dialer } from '../ports.ts';
 import type { ContainerDescription, PodDescription } from '../state/protocol.ts';
+import { terminalPhase } from '../state/record.ts';
+import { describeFinishedPod } from '../status/describe.ts';
 import { forwardPort } from './forward-port.ts';
 
 export type StreamsDeps = {
   readonly runtime: ContainerRuntime;
   readonly dialer: Dialer;
-  /** Asks the pod's actor; undefined when this node has no such pod. */
+  /** A pod of this node. */
+  readonly pod: (podUid: string) => Pod | undefined;
+  /** Asks the pod's actor; undefined if it has none. */
   readonly describe: (podUid: string) => Promise<AskResult<PodDescription>> | undefined;
 };
 
@@ -39,9 +44,11 @@ type PodTarget = Omit<ContainerTarget, 'container'>;
 
 async function podOf(deps: StreamsDeps, target: PodTarget): Promise<PodDescription> {
   const asked = await deps.describe(target.podUid);
+  if (asked?.kind === 'answered') return asked.value;
+  const pod = deps.pod(target.podUid);
+  if (pod && terminalPhase(pod)) return describeFinishedPod(pod);
   if (asked === undefined) throw failed(`pod ${target.pod} is not on this node (any more)`);
-  if (asked.kind === 'failed') throw failed(`pod ${target.pod} does not answer: ${asked.reason}`);
-  return asked.value;
+  throw failed(`pod ${target.pod} does not answer: ${asked.reason}`);
 }
 
 async function containerOf(

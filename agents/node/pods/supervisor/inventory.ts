@@ -4,7 +4,8 @@ import type { ActorContext } from '../../../../src/actors/types.ts';
 import { sleep } from '../../../../src/lib/async.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';
-import { nodeFilter, type Owned } from '../common/labels.ts';
+import { LABEL, nodeFilter, type Owned } from '../common/labels.ts';
+import { uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
 import { removePodResources } from '../lifecycle/lifecycle-effects.ts';
@@ -94,12 +95,13 @@ export class Relister {
   }
 }
 
-/** All of this node's containers in the runtime, in any state. */
+/** All of this node's containers in the runtime, in any state, or those of one pod. */
 export function listContainers(
   { runtime, clock, settings }: PodServices,
   signal: AbortSignal,
+  podUid?: string,
 ): Promise<readonly ContainerSummary[]> {
-  const filter = nodeFilter(settings.nodeName);
+  const filter = podUid ? `${LABEL.podUid}=${podUid}` : nodeFilter(settings.nodeName);
   return withTimeout('list', { clock, signal }, (inner) => runtime.list(filter, inner));
 }
 
@@ -111,14 +113,21 @@ export function orphanedPod({ podUid, podName, podNamespace }: Owned): Pod {
   };
 }
 
-/** Removes the directories, mounts and cgroups of pods that have no actor. */
+/** A stand-in for a finished pod that was deleted; its phase keeps it from starting. */
+export function deletedPod(pod: Pod): Pod {
+  const { name, namespace = 'default' } = pod.metadata;
+  const metadata = { uid: uidOf(pod), name, namespace };
+  return { metadata, spec: { containers: [] }, status: { phase: 'Failed' } };
+}
+
+/** Removes the directories, mounts and cgroups of pods that are finished or unknown. */
 export async function cleanUpOrphanedPodDirs(
   services: PodServices,
-  hasActor: (uid: string) => boolean,
+  isInUse: (uid: string) => boolean,
 ): Promise<void> {
   const { checkpoints, volumes, log } = services;
   for (const uid of new Set([...(await checkpoints.uids()), ...(await volumes.uids())])) {
-    if (hasActor(uid)) continue;
+    if (isInUse(uid)) continue;
     await removePodResources(services, uid).catch((error: unknown) => {
       log.warn({ uid, error: messageOf(error) }, 'failed to remove orphaned pod directory');
     });

@@ -1,7 +1,7 @@
 /**
- * The parent of a node's pod actors, one per pod uid: the kubelet's sync loop. It reconciles them
- * with the API, the static pod manifests, the checkpoints and the runtime, and routes events to
- * them.
+ * The parent of a node's pod actors, one for each pod that is not finished: the kubelet's sync loop.
+ * It reconciles them with the API, the static pod manifests, the checkpoints and the runtime, and
+ * routes events to them.
  */
 
 import type {
@@ -11,8 +11,7 @@ import type {
   OverflowPolicy,
 } from '../../../../src/actors/types.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
-import { sameResources, withResourcesOf } from '../../../../src/resources/core/pod/resize.ts';
-import { PodAdmitter } from '../admission/pod-admitter.ts';
+import { withResourcesOf } from '../../../../src/resources/core/pod/resize.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject } from '../checkpoints/object-source.ts';
 import { groupByUid, ownedBy } from '../common/labels.ts';
@@ -27,18 +26,19 @@ import {
 } from '../common/static-pods.ts';
 import type { PodServices } from '../deps.ts';
 import type { Pod } from '../kinds.ts';
-import { podBehaviour } from '../pod-actor.ts';
 import type { ContainerSummary } from '../ports.ts';
-import type { EvictionOrder } from '../state/pod.ts';
 import type { PodMessage } from '../state/protocol.ts';
+import { terminalPhase } from '../state/record.ts';
+import { createdAtMs } from './bound-pods.ts';
 import {
   cleanUpOrphanedPodDirs,
-  listContainers,
+  deletedPod,
   orphanedPod,
   Relister,
   type RuntimeListener,
   takeInventory,
 } from './inventory.ts';
+import { PodActors } from './pod-actors.ts';
 import {
   type Inventory,
   lookUpPod,
@@ -64,20 +64,14 @@ type Starting = {
 type State =
   | Starting
   /** The informers have not synced: pods run from checkpoints, and none counts as orphaned. */
-  | { readonly kind: 'offline' }
+  | { readonly kind: 'offline'; readonly containers: ContainersByUid }
   /** The API decides which pods run here. */
   | { readonly kind: 'online'; readonly unsubscribe: () => void };
 
-type Child = { readonly ref: ActorRef<PodMessage>; pod: Pod };
+type ContainersByUid = ReadonlyMap<string, readonly ContainerSummary[]>;
 
 const CONFIRM_RETRY_MS = 5_000;
-/** Uids of cleaned-up pods are remembered, so that a stale informer event restarts none. */
-const TOMBSTONES_MAX = 2_000;
 const RESPAWN_MS = 10_000;
-/** The wait for a preempted pod, on top of its grace period. */
-const EVICT_TIMEOUT_MS = 30_000;
-/** A pod actor that keeps crashing, say while the runtime is down, must not escalate. */
-const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY };
 
 const REFERENCE = {
   ConfigMap: 'configMaps',
@@ -115,10 +109,8 @@ export class Supervisor {
   readonly #services: PodServices;
   readonly #start: SupervisorStart;
   readonly #context: ActorContext<SupervisorMessage>;
-  readonly #children = new Map<string, Child>();
-  readonly #tombstones = new Set<string>();
+  readonly #actors: PodActors;
   readonly #relister: Relister;
-  readonly #admitter: PodAdmitter;
   #state: State = { kind: 'starting', inventory: undefined, manifestsRead: false, synced: false };
   /** The static pods of the last successful read of the manifests. */
   #static: readonly Pod[] | undefined;
@@ -132,16 +124,7 @@ export class Supervisor {
     this.#start = start;
     this.#context = context;
     this.#relister = new Relister(services, context, start.onRuntime);
-    this.#admitter = new PodAdmitter({
-      ...services,
-      evict: (pod, order, signal) => this.#evict(pod, order, signal),
-      deliver: (pod, resizePending) => {
-        const child = this.#children.get(uidOf(pod));
-        if (child === undefined) return;
-        child.pod = pod;
-        child.ref.tell({ kind: 'pod-changed', pod, resizePending });
-      },
-    });
+    this.#actors = new PodActors({ services, context, bound: start.bound });
   }
 
   /** Takes the inventory and waits for the informers. */
@@ -163,8 +146,8 @@ export class Supervisor {
 
   /** The actor of a pod, by its uid or its mirror pod's. */
   child(uid: string): ActorRef<PodMessage> | undefined {
-    const mirror = this.#start.mirrorsNow().find((pod) => uidOf(pod) === uid);
-    return this.#children.get((mirror && mirroredUid(mirror)) ?? uid)?.ref;
+    const mirror = this.#start.bound.mirrors.get(uid);
+    return this.#actors.byUid.get((mirror && mirroredUid(mirror)) ?? uid)?.ref;
   }
 
   /** The state of a static pod by `namespace/name`, for the mirror pod reconciler. */
@@ -176,7 +159,12 @@ export class Supervisor {
     );
   }
 
-  /** The pods of this node; undefined while starting. */
+  /** A pod of this node, with or without an actor. */
+  pod(uid: string): Pod | undefined {
+    return this.#actors.byUid.get(uid)?.pod ?? this.#start.bound.get(uid);
+  }
+
+  /** The pods that have an actor; undefined while starting. */
   pods(): readonly Pod[] | undefined {
     return this.#state.kind === 'starting' ? undefined : this.#pods();
   }
@@ -193,7 +181,7 @@ export class Supervisor {
         break;
       case 'mirror-changed': {
         const { mirror, gone } = message;
-        const child = this.#children.get(mirroredUid(mirror) ?? '');
+        const child = this.#actors.byUid.get(mirroredUid(mirror) ?? '');
         child?.ref.tell({ kind: 'mirror-seen', mirror: gone ? undefined : mirror });
         break;
       }
@@ -208,7 +196,7 @@ export class Supervisor {
         this.#spawn(message.pod, undefined);
         break;
       case 'pod-missing':
-        this.#confirmDeletion(message.pod);
+        this.#onPodMissing(message.pod);
         break;
       case 'pod-looked-up':
         this.#onLookedUp(message.uid, message.presence);
@@ -219,7 +207,7 @@ export class Supervisor {
       case 'container-event': {
         const { event } = message;
         const uid = ownedBy(event.labels)?.podUid;
-        if (uid) this.#children.get(uid)?.ref.tell({ kind: 'container-event', event });
+        if (uid) this.#actors.tell(uid, { kind: 'container-event', event });
         break;
       }
       case 'relist':
@@ -232,8 +220,7 @@ export class Supervisor {
       case 'list-failed':
         this.#relister.onFailed(message.message);
         break;
-      case 'cleaned-up':
-        this.#addTombstone(message.uid);
+      case 'backlog-due':
         break;
       case 'child-stopped':
         this.#onChildStopped(message.uid);
@@ -241,6 +228,7 @@ export class Supervisor {
       default:
         unreachable(message);
     }
+    this.#actors.drain();
   }
 
   #advanceStartup(progress: Partial<Starting>): void {
@@ -249,17 +237,19 @@ export class Supervisor {
     const { inventory, manifestsRead, synced } = this.#state;
     if (inventory === undefined || !manifestsRead) return;
     const online = synced || inventory.synced;
+    const containers = groupByUid(inventory.containers);
     // The state is set first: admission of the restored pods depends on it.
-    this.#state = online ? this.#subscribe() : { kind: 'offline' };
+    this.#state = online ? this.#subscribe() : { kind: 'offline', containers };
     this.#relister.begin();
-    this.#restore(inventory);
-    if (online) this.#resync();
+    this.#restore(inventory, containers);
+    if (online) this.#resync(containers);
   }
 
-  /** Starts an actor for every pod in the manifests, the checkpoints and the informer. */
-  #restore(found: Inventory): void {
-    const byUid = groupByUid(found.containers);
-    const seen = new Map(this.#start.podsNow().map((pod) => [uidOf(pod), pod]));
+  /** Starts an actor for every pod in the manifests, and for those that were running. */
+  #restore(found: Inventory, byUid: ContainersByUid): void {
+    const latestOf = (uid: string) =>
+      this.#state.kind === 'online' ? this.#start.bound.get(uid) : undefined;
+    const running: Pod[] = [];
     const saved = new Map(found.saved.map(({ pod }) => [uidOf(pod), pod.status]));
     for (const pod of this.#static ?? []) {
       const uid = uidOf(pod);
@@ -268,14 +258,16 @@ export class Supervisor {
     for (const { pod } of found.saved) {
       const containers = byUid.get(uidOf(pod)) ?? [];
       if (!isStatic(pod)) {
+        if (terminalPhase(pod)) continue;
         // The checkpoint has the allocated resources; a pending resize must not fail admission.
-        seen.set(uidOf(pod), withResourcesOf(seen.get(uidOf(pod)) ?? pod, pod));
+        running.push(withResourcesOf(latestOf(uidOf(pod)) ?? pod, pod));
       } else if (this.#static === undefined || containers.length > 0) {
         // Without its manifest, a static pod needs an actor only if it has containers to stop.
         this.#spawn({ ...pod, status: undefined }, containers);
       }
     }
-    for (const pod of byAge(seen.values())) this.#spawn(pod, byUid.get(uidOf(pod)) ?? []);
+    running.sort((a, b) => createdAtMs(a) - createdAtMs(b));
+    for (const pod of running) this.#spawn(pod, byUid.get(uidOf(pod)) ?? []);
     this.#reconcileStaticPods();
   }
 
@@ -284,27 +276,30 @@ export class Supervisor {
     if (this.#static === undefined) return;
     const { start, end } = compareStatic(this.#static, this.#pods());
     for (const pod of end) {
-      this.#children.get(uidOf(pod))?.ref.tell({ kind: 'manifest-removed' });
+      this.#actors.tell(uidOf(pod), { kind: 'manifest-removed' });
       this.#start.onStatic(nameKey(pod));
     }
     for (const pod of start) {
       // A restored manifest has the same uid.
-      this.#tombstones.delete(uidOf(pod));
+      this.#actors.revive(uidOf(pod));
       this.#spawn(pod, undefined);
     }
     for (const pod of this.#static) this.#start.onStatic(nameKey(pod));
-    for (const mirror of this.#start.mirrorsNow()) {
-      this.#children.get(mirroredUid(mirror) ?? '')?.ref.tell({ kind: 'mirror-seen', mirror });
+    if (this.#state.kind !== 'online') return;
+    for (const mirror of this.#start.bound.mirrors.values()) {
+      this.#actors.tell(mirroredUid(mirror) ?? '', { kind: 'mirror-seen', mirror });
     }
   }
 
   #pods(): readonly Pod[] {
-    return [...this.#children.values()].map(({ pod }) => pod);
+    return [...this.#actors.byUid.values()].map(({ pod }) => pod);
   }
 
   #goOnline(): void {
-    if (this.#state.kind !== 'online') this.#state = this.#subscribe();
-    this.#resync();
+    if (this.#state.kind !== 'offline') return;
+    const { containers } = this.#state;
+    this.#state = this.#subscribe();
+    this.#resync(containers);
   }
 
   #subscribe(): State {
@@ -313,74 +308,62 @@ export class Supervisor {
   }
 
   /** Catches up on everything that changed before the informers synced. */
-  #resync(): void {
-    for (const { ref } of this.#children.values()) ref.tell({ kind: 'objects-changed' });
-    for (const pod of this.#start.podsNow()) {
-      const child = this.#children.get(uidOf(pod));
-      if (child && !sameResources(child.pod.spec, pod.spec)) this.#admitter.changed(pod);
+  #resync(byUid: ContainersByUid): void {
+    for (const [uid, { ref }] of this.#actors.byUid) {
+      ref.tell({ kind: 'objects-changed' });
+      const pod = this.#start.bound.get(uid);
+      if (pod) this.#actors.admitter.changed(pod);
     }
-    this.#reconcilePods();
+    this.#reconcilePods(byUid);
     this.#relister.relist();
   }
 
   /** Level-triggered: starts missing actors and checks pods that the informer no longer has. */
-  #reconcilePods(): void {
-    const seen = new Set<string>();
-    for (const pod of byAge(this.#start.podsNow())) {
-      seen.add(uidOf(pod));
-      this.#spawn(pod, []);
+  #reconcilePods(byUid: ContainersByUid): void {
+    const { bound } = this.#start;
+    for (const { uid, key, stage } of bound.unfinished()) {
+      if (this.#actors.byUid.has(uid)) continue;
+      const containers = byUid.get(uid) ?? [];
+      // A pod that has run must not lose its resources to a new one.
+      const started = stage === 'active' && containers.length > 0 ? bound.get(uid) : undefined;
+      if (started) this.#spawn(started, containers);
+      else this.#actors.enqueue({ uid, namespace: key.namespace ?? 'default', containers });
     }
-    for (const [uid, { pod }] of this.#children) {
-      if (!seen.has(uid) && !isStatic(pod)) this.#confirmDeletion(pod);
+    for (const [uid, { pod }] of this.#actors.byUid) {
+      if (bound.stageOf(uid) === undefined && !isStatic(pod)) this.#confirmDeletion(pod);
     }
     this.#reconcileStaticPods();
   }
 
   #onPodSeen(pod: Pod): void {
-    if (this.#children.has(uidOf(pod))) this.#admitter.changed(pod);
-    else this.#spawn(pod, []);
+    const { uid = '', namespace = 'default' } = pod.metadata;
+    const stage = this.#start.bound.stageOf(uid);
+    if (this.#actors.byUid.has(uid)) this.#actors.admitter.changed(pod);
+    else if (stage === 'active' || stage === 'deleting') {
+      this.#actors.enqueue({ uid, namespace, containers: [] });
+    }
   }
 
-  /** Starts a pod's actor; without `containers`, the actor lists the runtime itself. */
+  #onPodMissing(pod: Pod): void {
+    if (this.#actors.byUid.has(uidOf(pod))) this.#confirmDeletion(pod);
+    else if (terminalPhase(pod)) this.#removeFinished(pod);
+  }
+
+  #removeFinished(pod: Pod): void {
+    const { uid = '', namespace = 'default' } = pod.metadata;
+    this.#actors.enqueue({ uid, namespace, containers: [], standIn: deletedPod(pod) });
+  }
+
+  /** While offline, a checkpointed pod counts as already admitted. */
   #spawn(pod: Pod, containers: readonly ContainerSummary[] | undefined): void {
-    const uid = uidOf(pod);
     if (this.#state.kind === 'starting') return;
-    if (uid === '' || this.#children.has(uid) || this.#tombstones.has(uid)) return;
-    // Only the first start uses the given list; a restarted actor lists again.
-    let cached = containers;
-    const latest = () => this.#children.get(uid)?.pod ?? pod;
-    const behaviour = podBehaviour(this.#services, {
-      pod: latest,
-      containers: async (signal) => {
-        const first = cached;
-        cached = undefined;
-        return first ?? groupByUid(await listContainers(this.#services, signal)).get(uid) ?? [];
-      },
-      // While offline, a checkpointed pod counts as already admitted.
-      admission: this.#admitter.admit(pod, {
-        kept: this.#state.kind === 'offline' && !isStatic(pod),
-      }),
-      onTerminated: () => this.#admitter.release(uid),
-      onCleanedUp: () => this.#context.self.tell({ kind: 'cleaned-up', uid }),
-    });
-    const ref = this.#context.spawn(behaviour, { name: uid, supervision: SUPERVISION });
-    this.#children.set(uid, { ref, pod });
-    this.#context.watch(ref, { kind: 'child-stopped', uid });
-    void this.#services.checkpoints.save(pod, this.#services.objects);
-  }
-
-  /** Evicts a preempted pod and waits for its termination. */
-  async #evict(pod: Pod, order: EvictionOrder, signal: AbortSignal): Promise<void> {
-    const deadlineMs = EVICT_TIMEOUT_MS + order.graceSeconds * 1000;
-    await this.#children
-      .get(uidOf(pod))
-      ?.ref.ask<'ended'>((replyTo) => ({ kind: 'evict', order, replyTo }), { deadlineMs, signal });
+    this.#actors.spawn(pod, containers, this.#state.kind === 'offline' && !isStatic(pod));
   }
 
   /** The informer may be stale, so only a live GET proves a deletion. */
   #confirmDeletion(pod: Pod): void {
     const uid = uidOf(pod);
-    if (!this.#children.has(uid)) return;
+    if (!this.#actors.byUid.has(uid)) return;
     this.#context.pipe(
       (signal) => lookUpPod(this.#services, pod, signal),
       (presence) => ({ kind: 'pod-looked-up', uid, presence }),
@@ -389,7 +372,7 @@ export class Supervisor {
   }
 
   #onLookedUp(uid: string, presence: Presence): void {
-    const child = this.#children.get(uid);
+    const child = this.#actors.byUid.get(uid);
     if (child === undefined || presence === 'present') return;
     if (presence === 'gone') child.ref.tell({ kind: 'pod-vanished' });
     else {
@@ -399,7 +382,7 @@ export class Supervisor {
   }
 
   #onObjectChanged({ kind, namespace, name }: ChangedObject): void {
-    for (const { ref, pod } of this.#children.values()) {
+    for (const { ref, pod } of this.#actors.byUid.values()) {
       if ((pod.metadata.namespace ?? 'default') !== namespace) continue;
       if (!referencesOf(pod)[REFERENCE[kind]].has(name)) continue;
       ref.tell({ kind: 'objects-changed' });
@@ -410,48 +393,42 @@ export class Supervisor {
   #onListed(containers: readonly ContainerSummary[]): void {
     const { reconnected } = this.#relister.onListed();
     const byUid = groupByUid(containers);
-    for (const [uid, { ref }] of this.#children) {
+    for (const [uid, { ref }] of this.#actors.byUid) {
       ref.tell({ kind: 'relisted', containers: byUid.get(uid) ?? [], reconnected });
     }
     if (this.#state.kind !== 'online') return;
-    this.#admitter.retryResizes();
-    this.#reconcilePods();
+    this.#actors.admitter.retryResizes();
+    this.#reconcilePods(byUid);
     for (const [uid, list] of byUid) {
       const owner = list[0] && ownedBy(list[0].labels);
-      if (this.#children.has(uid) || owner === undefined) continue;
-      // Orphaned containers get an actor that tears them down.
-      this.#tombstones.delete(uid);
-      this.#spawn(orphanedPod(owner), list);
-      this.#children.get(uid)?.ref.tell({ kind: 'pod-vanished' });
+      if (this.#actors.byUid.has(uid) || owner === undefined) continue;
+      const waiting = { uid, namespace: owner.podNamespace, containers: list };
+      if (this.#actors.revive(uid) || this.#start.bound.stageOf(uid) === undefined) {
+        // Orphaned containers get an actor that tears them down.
+        this.#actors.enqueue({ ...waiting, standIn: orphanedPod(owner) });
+      } else if (list.some(({ state }) => state === 'running')) this.#actors.enqueue(waiting);
     }
-    void cleanUpOrphanedPodDirs(this.#services, (uid) => this.#children.has(uid));
-  }
-
-  #addTombstone(uid: string): void {
-    const [oldest] = this.#tombstones;
-    if (this.#tombstones.size >= TOMBSTONES_MAX && oldest !== undefined) {
-      this.#tombstones.delete(oldest);
-    }
-    this.#tombstones.add(uid);
+    const isInUse = (uid: string) =>
+      this.#actors.byUid.has(uid) || this.#start.bound.stageOf(uid) === 'active';
+    void cleanUpOrphanedPodDirs(this.#services, isInUse);
   }
 
   #onChildStopped(uid: string): void {
-    const child = this.#children.get(uid);
-    this.#children.delete(uid);
-    this.#admitter.release(uid);
-    if (child && isStatic(child.pod)) {
+    const child = this.#actors.remove(uid);
+    if (child === undefined) return;
+    if (isStatic(child.pod)) {
       this.#start.onStatic(nameKey(child.pod));
-      if (this.#tombstones.has(uid)) this.#reconcileStaticPods();
+      if (child.end === 'cleaned-up') this.#reconcileStaticPods();
     }
-    if (child === undefined || this.#tombstones.has(uid)) return;
-    this.#context.log.error({ uid }, 'pod actor stopped before its cleanup');
-    const pod = this.#start.podsNow().find((other) => uidOf(other) === uid) ?? child.pod;
-    this.#context.startTimer(`respawn/${uid}`, RESPAWN_MS, { kind: 'respawn', pod });
+    if (child.end === 'cleaned-up') return;
+    const latest = this.#start.bound.get(uid);
+    if (child.end === undefined) {
+      this.#context.log.error({ uid }, 'pod actor stopped before its cleanup');
+      const pod = latest ?? child.pod;
+      this.#context.startTimer(`respawn/${uid}`, RESPAWN_MS, { kind: 'respawn', pod });
+    } else if (latest) {
+      // A deletion that came while the actor stopped was lost with its mailbox.
+      this.#onPodSeen(latest);
+    } else this.#removeFinished(child.pod);
   }
-}
-
-/** Sorts by creationTimestamp, so that older pods are admitted first. */
-function byAge(pods: Iterable<Pod>): Pod[] {
-  const ageOf = ({ metadata }: Pod) => Date.parse(metadata.creationTimestamp ?? '') || 0;
-  return [...pods].sort((a, b) => ageOf(a) - ageOf(b));
 }

@@ -2,7 +2,7 @@
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import type { PodsAgentDeps, PodsAgentOptions } from '../../../../../agents/node/pods/options.ts';
 import { createPodsAgent, type PodsAgent } from '../../../../../agents/node/pods/pods-agent.ts';
@@ -29,6 +29,7 @@ import { createLocalStore } from '../../../../../src/store/replicated-store.ts';
 import { until } from '../../../../support/dockerd.ts';
 
 export const NODE = 'node-a';
+export const VAULT = new Sealer(Buffer.alloc(32, 1), 'test');
 
 /** A fake pod network that allocates and tracks IPs. */
 export class FakePodNetwork implements PodNetwork {
@@ -171,6 +172,12 @@ export class TestNode {
     return last;
   }
 
+  /** The uids of the pods that have an actor. */
+  podActors(): string[] {
+    const supervisor = this.#system.tree().children.find(({ path }) => path.endsWith('/pods'));
+    return (supervisor?.children ?? []).map(({ path }) => basename(path));
+  }
+
   async events(name: string): Promise<KindMap['Event'][]> {
     const { items } = await this.client.list('Event', { namespace: 'default' });
     return items.filter(({ involvedObject }) => involvedObject.name === name);
@@ -214,7 +221,7 @@ export class TestNode {
             return { token: `token-${this.tokensIssued}`, expiresAtMs };
           },
         },
-        vault: new Sealer(Buffer.alloc(32, 1), 'test'),
+        vault: VAULT,
         details: () => details.details(),
         clock: this.clock,
         log: logger,

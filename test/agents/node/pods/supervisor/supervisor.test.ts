@@ -1,0 +1,108 @@
+/** Which pods have an actor: finished pods have none, and a flood gets a few at a time. */
+
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import t from 'tap';
+import { Checkpoints } from '../../../../../agents/node/pods/checkpoints/checkpoints.ts';
+import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { SLOTS } from '../../../../../agents/node/pods/supervisor/backlog.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { isReady, type TestNode, VAULT } from '../support/cluster.ts';
+import { CutClient } from '../support/cut-client.ts';
+import { logsOf, shell } from '../support/streams.ts';
+import { containersOf, remove, sleeper, world } from '../support/world.ts';
+
+const DEADLINE_MS = 20_000;
+
+// Timers of the clock do not keep the process alive, and here nothing else does.
+const alive = setInterval(() => {}, 1_000);
+t.teardown(() => clearInterval(alive));
+
+const hasSucceeded = (pod: Pod | undefined) => pod?.status?.phase === 'Succeeded';
+const untilNoActors = (node: TestNode) =>
+  until('no pod has an actor', DEADLINE_MS, async () => node.podActors().length === 0);
+
+t.test(
+  'supervisor: a finished pod keeps its logs without an actor, until it is deleted',
+  async (t) => {
+    const w = await world(t);
+    const { node } = w;
+    await node.run('done', { restartPolicy: 'Never', containers: [shell('echo result')] });
+    await node.podUntil('done', 'has succeeded', hasSucceeded);
+    await untilNoActors(node);
+    const { status } = (await node.pod('done')) ?? {};
+    t.match(status?.conditions, [{ type: 'PodReadyToStartContainers', status: 'False' }]);
+    t.equal(await logsOf(node, 'done'), 'result\n');
+    await t.rejects(logsOf(node, 'done', { previous: true }), /previous terminated .* not found/);
+
+    await node.restartAgent();
+    await until('its checkpoint is removed', DEADLINE_MS, async () => {
+      return (await readdir(join(node.root, 'pods'))).length === 0;
+    });
+    t.strictSame(node.podActors(), []);
+    t.equal(await logsOf(node, 'done'), 'result\n');
+    t.strictSame((await node.pod('done'))?.status, status);
+
+    await remove(node, 'done');
+    await until('its container is removed', DEADLINE_MS, async () => {
+      return (await containersOf(w, 'done')).length === 0;
+    });
+    await untilNoActors(node);
+  },
+);
+
+t.test(
+  'supervisor: a pod that finished during a partition is reported after a restart',
+  async (t) => {
+    const w = await world(t);
+    const { node } = w;
+    const cut = new CutClient(node.client);
+    await node.restartAgent({ client: cut.client });
+    await node.run('other', { containers: [sleeper] });
+    await node.run('job', { restartPolicy: 'Never', containers: [shell('sleep 1')] });
+    await node.podUntil('job', 'is ready', isReady);
+    cut.cut();
+    const checkpoints = new Checkpoints({ root: node.root, vault: VAULT, log: silentLogger });
+    await until('its end is checkpointed', DEADLINE_MS, async () => {
+      return (await checkpoints.load()).some(({ pod }) => hasSucceeded(pod));
+    });
+    const containers = await containersOf(w, 'job');
+    await node.restartAgent({ client: cut.client });
+    await until('the other pod is restored offline', DEADLINE_MS, async () => {
+      return node.podActors().length > 0;
+    });
+    cut.join();
+    await node.podUntil('job', 'has succeeded', hasSucceeded, DEADLINE_MS);
+    t.strictSame(await containersOf(w, 'job'), containers, 'it did not run again');
+  },
+);
+
+t.test('supervisor: a flood of rejected pods has few actors at a time', async (t) => {
+  const { node } = await world(t);
+  const flood = Array.from({ length: 10 * SLOTS }, (_, n) => `flood-${n}`);
+  const containers = [{ ...sleeper, resources: { requests: { cpu: '10000' } } }];
+  let most = 0;
+  const unsubscribe = node.client.informer('Pod').subscribe(() => {
+    most = Math.max(most, node.podActors().length);
+  });
+  t.teardown(unsubscribe);
+  await node.restartAgent({}, async () => {
+    for (const name of flood) await node.run(name, { containers });
+  });
+  await until('all are rejected', DEADLINE_MS, async () => {
+    const pods = node.client.informer('Pod').list();
+    return pods.filter(({ status }) => status?.reason === 'OutOfcpu').length === flood.length;
+  });
+  await untilNoActors(node);
+  t.ok(most > 0 && most <= SLOTS, `at most ${most} actors`);
+  await t.rejects(logsOf(node, 'flood-0'), /container "main" in pod "flood-0" is not available/);
+});
+
+t.test('supervisor: pods that are admitted wait for no slot', async (t) => {
+  const { node } = await world(t);
+  const names = Array.from({ length: 2 * SLOTS }, (_, n) => `runs-${n}`);
+  for (const name of names) await node.run(name, { containers: [sleeper] });
+  await until('each has an actor', 5_000, async () => node.podActors().length === names.length);
+  t.equal(node.podActors().length, names.length);
+});
