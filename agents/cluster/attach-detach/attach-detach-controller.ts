@@ -15,8 +15,7 @@ import {
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { isControlledBy } from '../common/owners.ts';
-import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
-import { isPodFinished } from '../common/pods.ts';
+import { addNodeIndex, podsOn } from '../common/pod-index.ts';
 import {
   addAttachmentIndex,
   addVolumeIndexes,
@@ -63,10 +62,9 @@ export function createAttachDetachController(deps: ControllerDeps) {
         {
           kind: 'Node',
           keys: ({ metadata }) =>
-            client
-              .informer('Pod')
-              .byIndex(NODE_INDEX, metadata.name)
-              .flatMap((pod) => keysOfPod(client, pod)),
+            [...podsOn(client.informer('Pod'), metadata.name)].flatMap((pod) =>
+              keysOfPod(client, pod),
+            ),
           filter: ({ type }) => type === 'added',
           since: 'now',
         },
@@ -172,7 +170,7 @@ function usersOfVolume(client: Client, volume: PersistentVolume): readonly User[
     isControlledBy(claim, pod) ||
     pod.spec.volumes?.some((one) => one.persistentVolumeClaim?.claimName === name);
   return usersOf(client.informer('Pod'), claim)
-    .filter((pod) => pod.spec.nodeName && !isPodFinished(pod) && mayUse(pod))
+    .filter((pod) => pod.spec.nodeName && mayUse(pod))
     .map((pod) => ({ pod, volume }));
 }
 

@@ -3,6 +3,7 @@
 import type { Informer } from '../../../src/client/types.ts';
 import type { Pod } from './kinds.ts';
 import { rarest } from './owner-index.ts';
+import { isPodFinished } from './pods.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -34,14 +35,35 @@ function labelIndex({ metadata: { namespace = '', labels = {} } }: Pod): readonl
 const labelled = (namespace: string, [key, value]: readonly [string, string]) =>
   `${namespace}/${key}=${value}`;
 
-/** Index of pods by spec.nodeName. */
-export const NODE_INDEX = 'cluster/node-name';
+/** Index of pods by spec.nodeName; finished ones, which may be thousands, apart. */
+const NODE_INDEX = 'cluster/node-name';
 
 /** Registers the index. Idempotent. */
 export function addNodeIndex(pods: Informer<Pod>): void {
   pods.addIndex(NODE_INDEX, nodeIndex);
 }
 
-function nodeIndex(pod: Pod): readonly string[] {
-  return pod.spec.nodeName ? [pod.spec.nodeName] : [];
+/** The pods of a node that are not finished, parsed lazily. */
+export function podsOn(pods: Informer<Pod>, node: string): IteratorObject<Pod> {
+  return pods.scanIndex(NODE_INDEX, node);
 }
+
+/** Those, and then the finished ones. */
+export function* allPodsOn(pods: Informer<Pod>, node: string): Generator<Pod> {
+  // Both are looked up at once: a pod that finishes during the scan is in only one.
+  for (const some of [podsOn(pods, node), pods.scanIndex(NODE_INDEX, finishedOn(node))])
+    yield* some;
+}
+
+/** True if any pod is bound to the node. */
+export function hasPodsOn(pods: Informer<Pod>, node: string): boolean {
+  return [node, finishedOn(node)].some((value) => pods.countByIndex(NODE_INDEX, value) > 0);
+}
+
+function nodeIndex(pod: Pod): readonly string[] {
+  const { nodeName } = pod.spec;
+  if (!nodeName) return [];
+  return [isPodFinished(pod) ? finishedOn(nodeName) : nodeName];
+}
+
+const finishedOn = (node: string) => `finished on ${node}`;

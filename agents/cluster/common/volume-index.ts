@@ -10,6 +10,7 @@ import {
 } from '../../../src/resources/core/volumes/storage.ts';
 import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from './kinds.ts';
+import { isPodFinished } from './pods.ts';
 
 const VOLUMES = 'cluster/volumes';
 const OPEN_CLAIMS = 'cluster/open-claims';
@@ -20,7 +21,7 @@ const USERS = 'cluster/claims-of-pods';
 export function addVolumeIndexes(client: Pick<Client, 'informer'>): void {
   client.informer('PersistentVolume').addIndex(VOLUMES, volumeIndex);
   client.informer('PersistentVolumeClaim').addIndex(OPEN_CLAIMS, claimIndex);
-  client.informer('Pod').addIndex(USERS, claimKeysOf);
+  client.informer('Pod').addIndex(USERS, userIndex);
 }
 
 /** `<namespace>/<name>` of every claim that a pod uses. */
@@ -28,9 +29,16 @@ export function claimKeysOf(pod: Pod): readonly string[] {
   return claimsOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
 }
 
-/** The pods that use a claim. */
+/** The pods that use a claim and are not finished. */
 export function usersOf(pods: Informer<Pod>, { metadata }: PersistentVolumeClaim): readonly Pod[] {
   return pods.byIndex(USERS, `${metadata.namespace}/${metadata.name}`);
+}
+
+/** Also the finished ones, which may be thousands; parsed lazily. */
+export function* allUsersOf(pods: Informer<Pod>, claim: PersistentVolumeClaim): Generator<Pod> {
+  const key = `${claim.metadata.namespace}/${claim.metadata.name}`;
+  yield* pods.scanIndex(USERS, key);
+  yield* pods.scanIndex(USERS, finishedWith(key));
 }
 
 /**
@@ -85,6 +93,10 @@ export function attachmentsOn(
   return attachments.byIndex(ATTACHMENTS, node);
 }
 
+function userIndex(pod: Pod): readonly string[] {
+  return isPodFinished(pod) ? claimKeysOf(pod).map(finishedWith) : claimKeysOf(pod);
+}
+
 function attachmentIndex({ spec }: VolumeAttachment): readonly string[] {
   return [spec.nodeName];
 }
@@ -107,6 +119,7 @@ function claimIndex(claim: PersistentVolumeClaim): readonly string[] {
 }
 
 const reserved = (namespace: string, name: string) => `reserved for ${namespace}/${name}`;
+const finishedWith = (claim: string) => `finished with ${claim}`;
 const free = (storageClass: string) => `free of ${storageClass}`;
 const ofClass = (storageClass: string) => `of ${storageClass}`;
 const onNode = (node: string) => `on ${node}`;

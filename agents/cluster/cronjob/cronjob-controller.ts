@@ -3,8 +3,10 @@
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { collect } from '../../../src/lib/slices.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { CronJob, CronJobStatus, Job } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
@@ -45,7 +47,8 @@ function keysOfJob(job: Job): readonly string[] {
 
 async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult> {
   const { client, clock } = context;
-  const jobs = [...ownedBy(client.informer('Job'), cronJob)].sort(byName);
+  const jobs = await inSharedSlices(context, collect(ownedBy(client.informer('Job'), cronJob)));
+  jobs.sort(byName);
   await tellMissing(context, cronJob, jobs);
   const decision = decideCron(cronJob, jobs, clock.nowMs());
   for (const job of decision.delete) {

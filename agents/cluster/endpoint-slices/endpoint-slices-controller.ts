@@ -15,7 +15,7 @@ import {
   serviceWatch,
 } from '../common/endpoint-pods.ts';
 import type { EndpointSlice, Node, Service } from '../common/kinds.ts';
-import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
+import { addNodeIndex, podsOn } from '../common/pod-index.ts';
 import { deleteIfPresent } from '../common/writes.ts';
 import {
   CONTROLLER,
@@ -72,7 +72,7 @@ function nodeWatches(client: Client): WatchOf<'Node'>[] {
   });
   return [
     watch(zoneOfNode, ({ metadata }) =>
-      pods.byIndex(NODE_INDEX, metadata.name).flatMap((pod) => servicesOf(client, pod)),
+      [...podsOn(pods, metadata.name)].flatMap((pod) => servicesOf(client, pod)),
     ),
     watch(capacityOf, () => services.byIndex(AUTO_INDEX, 'auto')),
   ];

@@ -2,7 +2,6 @@
 
 import { isHostUp, SKEIN_DOWN_MESSAGE } from '../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
-import { isPodReady } from '../common/pods.ts';
 import {
   TAINT_NOT_READY,
   TAINT_OUT_OF_SERVICE,
@@ -163,14 +162,6 @@ function wantedTaints(node: Node, conditions: readonly NodeCondition[]): Taint[]
     taints.push({ key: TAINT_UNSCHEDULABLE, effect: 'NoSchedule' });
   }
   return taints;
-}
-
-/** Pods of a host that is down or unfit must not receive requests, whatever they last reported. */
-export function podsToMarkNotReady(
-  conditions: readonly NodeCondition[],
-  pods: readonly Pod[],
-): readonly Pod[] {
-  return isHostUp({ status: { conditions: [...conditions] } }) ? [] : pods.filter(isPodReady);
 }
 
 export type Eviction =

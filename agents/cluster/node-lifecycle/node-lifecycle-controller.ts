@@ -8,9 +8,12 @@
 import type { Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
 import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
+import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { collect } from '../../../src/lib/slices.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
+import { inBatches } from '../common/batches.ts';
 import {
   actorController,
   type ControllerContext,
@@ -20,8 +23,8 @@ import {
 import { isHostUp } from '../common/host-state.ts';
 import { journalSubject } from '../common/journal.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
-import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
-import { podCondition } from '../common/pods.ts';
+import { addNodeIndex, allPodsOn, podsOn } from '../common/pod-index.ts';
+import { isPodReady, podCondition } from '../common/pods.ts';
 import { mustEndFirst } from '../common/single-writer.ts';
 import { isoSeconds } from '../common/times.ts';
 import { deleteIfPresent, sameStatus } from '../common/writes.ts';
@@ -30,7 +33,6 @@ import {
   decideEviction,
   decideTaints,
   type NodeView,
-  podsToMarkNotReady,
 } from './decide-node-lifecycle.ts';
 import { HostProbes, type ProbeHost } from './host-probes.ts';
 import type { NodeHeartbeat, NodeLifecycleMessage } from './protocol.ts';
@@ -178,11 +180,13 @@ class NodeLifecycle {
       return { kind: 'done' };
     }
     const conditions = await this.#writeConditions(node);
-    const pods = client.informer('Pod').byIndex(NODE_INDEX, name);
-    // Services must stop sending to the node's pods at once; that is more urgent than the taints.
-    await Promise.all(
-      podsToMarkNotReady(conditions, pods).map((pod) => this.#markNotReady(pod, name)),
-    );
+    if (!isHostUp({ status: { conditions: [...conditions] } })) {
+      // Services must stop sending to the node's pods at once, whatever these last reported; that is
+      // more urgent than the taints.
+      const pods = podsOn(client.informer('Pod'), name);
+      const ready = await inSharedSlices(this.#context, collect(pods, isPodReady));
+      await Promise.all(ready.map((pod) => this.#markNotReady(pod, name)));
+    }
     const taints = await this.#writeTaints(node, conditions);
     if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
     return this.#evict({ ...node, spec: { ...node.spec, taints: [...taints] } });
@@ -261,7 +265,9 @@ class NodeLifecycle {
     const { client, clock } = this.#context;
     const { taints = [] } = node.spec;
     if (taints.length === 0) return { kind: 'done' };
-    const pods = client.informer('Pod').byIndex(NODE_INDEX, node.metadata.name);
+    const isEvicting = taints.some(({ effect }) => effect === 'NoExecute');
+    const bound = isEvicting ? allPodsOn(client.informer('Pod'), node.metadata.name) : [];
+    const pods = await inSharedSlices(this.#context, collect(bound));
     const fencing = this.#revocations.decide(node, pods, clock.monotonicMs());
     // The node may still be connecting to the new leader: no forced deletion during the grace
     // period.
@@ -270,22 +276,25 @@ class NodeLifecycle {
     const defaultTolerationSeconds = this.#defaultTolerationSeconds;
     const nowMs = clock.nowMs();
     let nextMs: number | undefined;
-    const leaving: Promise<void>[] = [];
+    const leaving: (() => Promise<void>)[] = [];
     for (const pod of pods) {
       const step = fencing.get(pod);
       if (step !== undefined) {
         if (step.kind === 'wait') nextMs = Math.min(nextMs ?? step.inMs, step.inMs);
-        else leaving.push(this.#fence(pod, step));
+        else leaving.push(() => this.#fence(pod, step));
         continue;
       }
       const mustEnd = mustEndFirst(pod, (namespace, name) => claims.get({ namespace, name }));
       const eviction = decideEviction(pod, taints, { defaultTolerationSeconds, nowMs, mustEnd });
       if (eviction.kind === 'stays') continue;
       const inMs = eviction.force ? Math.max(eviction.inMs, graceMs) : eviction.inMs;
-      if (inMs === 0) leaving.push(this.#remove(pod, eviction.force));
+      if (inMs === 0) leaving.push(() => this.#remove(pod, eviction.force));
       else if (nextMs === undefined || inMs < nextMs) nextMs = inMs;
     }
-    await Promise.all(leaving);
+    // A pod that cannot be deleted must not keep the others.
+    const errors: unknown[] = [];
+    await inBatches(leaving, (leave) => leave().catch((error: unknown) => errors.push(error)));
+    if (errors.length > 0) throw errors[0];
     return nextMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: nextMs };
   }
 

@@ -11,7 +11,7 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { collect } from '../../../src/lib/slices.ts';
 import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { addNodeIndex, NODE_INDEX } from '../common/pod-index.ts';
+import { addNodeIndex, allPodsOn, hasPodsOn } from '../common/pod-index.ts';
 import { deleteIfPresent } from '../common/writes.ts';
 
 export type PodGcOptions = {
@@ -53,7 +53,7 @@ async function reconcile(
 ): Promise<ReconcileResult> {
   const { client, clock, logger } = context;
   const exists = client.informer('Node').get({ name: node }) !== undefined;
-  if (exists || client.informer('Pod').countByIndex(NODE_INDEX, node) === 0) {
+  if (exists || !hasPodsOn(client.informer('Pod'), node)) {
     missing.delete(node);
     return { kind: 'done' };
   }
@@ -63,10 +63,7 @@ async function reconcile(
   const leftMs = sinceMs + quarantineMs - nowMs;
   if (leftMs > 0) return { kind: 'again', afterMs: leftMs };
   // Read before the API is asked: later pods may be those of a node that has returned.
-  const pods = await inSharedSlices(
-    context,
-    collect(client.informer('Pod').scanIndex(NODE_INDEX, node)),
-  );
+  const pods = await inSharedSlices(context, collect(allPodsOn(client.informer('Pod'), node)));
   try {
     await client.get('Node', { name: node });
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };

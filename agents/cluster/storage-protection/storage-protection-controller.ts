@@ -20,7 +20,7 @@ import type {
   Pod,
   VolumeAttributesClass,
 } from '../common/kinds.ts';
-import { addVolumeIndexes, usersOf } from '../common/volume-index.ts';
+import { addVolumeIndexes, allUsersOf } from '../common/volume-index.ts';
 
 const NAME = 'storage-protection';
 /** Only few claims and volumes have a VolumeAttributesClass. */
@@ -116,7 +116,7 @@ function finalizersLeft(
       return finalizersOfVolume(object as PersistentVolume);
     case 'PersistentVolumeClaim': {
       const claim = object as PersistentVolumeClaim;
-      return finalizersOfClaim(claim, usersOf(client.informer('Pod'), claim));
+      return finalizersOfClaim(claim, allUsersOf(client.informer('Pod'), claim));
     }
     case 'VolumeAttributesClass': {
       const volumes = client.informer('PersistentVolume').list();
@@ -130,7 +130,7 @@ function finalizersLeft(
 /** The remaining finalizers of a deleted claim that no pod uses; undefined if nothing changes. */
 function finalizersOfClaim(
   claim: PersistentVolumeClaim,
-  pods: readonly Pod[],
+  pods: IteratorObject<Pod>,
 ): readonly string[] | undefined {
   const isUsed = pods.some((pod) => claimsHeldBy(pod).includes(claim.metadata.name));
   return isUsed ? undefined : without(claim, PROTECTION.PersistentVolumeClaim);

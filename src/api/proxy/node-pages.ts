@@ -8,8 +8,10 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { METRICS_TYPE } from '../../lib/instruments.ts';
 import type { NodeInside } from '../../lib/node-details.ts';
+import { collect, inSlices } from '../../lib/slices.ts';
 import type { ClusterUsage, NodeUsage } from '../../lib/usage.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
+import type { StoredObject } from '../../store/types.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
@@ -39,10 +41,14 @@ type Page = { readonly contentType: string; readonly text: string };
 type Sources = {
   readonly node: string;
   readonly inside: NodeInside;
+  /** Those that are not finished: only they have usage. */
   pods(): Promise<readonly Pod[]>;
+  allPods(): Promise<readonly StoredObject[]>;
   claims(): Promise<readonly PersistentVolumeClaim[]>;
   usage(): Promise<NodeUsage>;
 };
+
+const UNFINISHED = 'status.phase!=Succeeded,status.phase!=Failed';
 
 const PAGES: ReadonlyMap<string, (sources: Sources) => Promise<Page>> = new Map(
   Object.entries({
@@ -50,9 +56,11 @@ const PAGES: ReadonlyMap<string, (sources: Sources) => Promise<Page>> = new Map(
       await usage();
       return { contentType: 'text/plain; charset=utf-8', text: 'ok' };
     },
-    pods: async ({ pods, usage }: Sources) => {
+    pods: async ({ allPods, usage }: Sources): Promise<Page> => {
       await usage();
-      return json({ kind: 'PodList', apiVersion: 'v1', metadata: {}, items: await pods() });
+      const items = (await allPods()).map(({ bytes }) => bytes.toString()).join();
+      const text = `{"kind":"PodList","apiVersion":"v1","metadata":{},"items":[${items}]}`;
+      return { contentType: 'application/json', text };
     },
     runningpods: async ({ pods, usage }: Sources) => {
       const running = new Set(
@@ -122,26 +130,24 @@ export async function serveNodePage(
 }
 
 function sourcesOf(
-  { verbs, catalog, usage, inside = SILENT }: NodePagesComponents,
+  { verbs, catalog, clock, usage, inside = SILENT }: NodePagesComponents,
   exchange: Exchange,
   node: string,
 ): Sources {
+  const list = async (plural: string, fieldSelector = '') => {
+    const kind = catalog.find('', 'v1', plural)?.kind;
+    if (kind === undefined) return [];
+    return (await verbs.list(contextOf(exchange), { kind }, { fieldSelector })).items;
+  };
+  const parse = <T>(items: readonly StoredObject[]) =>
+    inSlices(collect(items.values().map(({ object }) => object as T)), clock);
+  const onNode = `spec.nodeName=${node}`;
   return {
     node,
     inside,
-    async pods() {
-      const kind = catalog.find('', 'v1', 'pods')?.kind;
-      if (kind === undefined) return [];
-      const selected = { fieldSelector: `spec.nodeName=${node}` };
-      const { items } = await verbs.list(contextOf(exchange), { kind }, selected);
-      return items.map(({ object }) => object as Pod);
-    },
-    async claims() {
-      const kind = catalog.find('', 'v1', 'persistentvolumeclaims')?.kind;
-      if (kind === undefined) return [];
-      const { items } = await verbs.list(contextOf(exchange), { kind }, {});
-      return items.map(({ object }) => object as PersistentVolumeClaim);
-    },
+    pods: async () => parse(await list('pods', `${onNode},${UNFINISHED}`)),
+    allPods: () => list('pods', onNode),
+    claims: async () => parse(await list('persistentvolumeclaims')),
     async usage() {
       const [measured] = (await usage?.(node)) ?? [];
       if (measured === undefined) throw new Error('it gives no figures');

@@ -2,11 +2,12 @@
 
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
+import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import { forgetParsed, StoredVersion } from '../../../src/store/stored-version.ts';
 import { replicaSet, service } from './objects.ts';
-import { pod, TestCluster } from './support.ts';
+import { node, pod, TestCluster } from './support.ts';
 
 const PODS = 5000;
 /** The virtual time that parsing a pod takes. */
@@ -22,19 +23,24 @@ t.teardown(() => cluster.stop());
 
 const owner = await client.create('ReplicaSet', replicaSet('web', PODS));
 const target = { apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'web' };
-const operations = Array.from({ length: PODS }, (_, n) => {
-  const containers = [{ name: 'main', ports: [{ name: 'http', containerPort: 80 }] }];
-  const made = pod(`web-${n}`, { containers }, SELECTOR.matchLabels);
+await store('web', (made, n) => {
+  made.metadata.labels = SELECTOR.matchLabels;
   made.metadata.ownerReferences = [{ ...target, controller: true, uid: owner.metadata.uid ?? '' }];
   const conditions = [{ type: 'Ready', status: 'True' }];
   made.status = { phase: 'Running', podIP: `10.244.${n >> 8}.${n & 255}`, conditions };
-  return {
-    op: 'put',
-    key: `/core/pods/default/web-${n}`,
-    ...encodeObject(POD_KIND, made),
-  } as const;
 });
-await cluster.store.transact({ checks: [], operations });
+
+/** Stores `PODS` pods, each after `adapt`. */
+async function store(prefix: string, adapt: (made: Pod, n: number) => void): Promise<void> {
+  const operations = Array.from({ length: PODS }, (_, n) => {
+    const containers = [{ name: 'main', ports: [{ name: 'http', containerPort: 80 }] }];
+    const made = pod(`${prefix}-${n}`, { containers });
+    adapt(made, n);
+    const key = `/core/pods/default/${prefix}-${n}`;
+    return { op: 'put', key, ...encodeObject(POD_KIND, made) } as const;
+  });
+  await cluster.store.transact({ checks: [], operations });
+}
 
 let [inAll, inTurn, inLongestTurn] = [0, 0, 0];
 const { glance } = StoredVersion.prototype;
@@ -48,6 +54,10 @@ StoredVersion.prototype.glance = function (this: StoredVersion) {
   }
   return glance.call(this);
 };
+// On a node each write takes a turn of the event loop; this store commits within one.
+cluster.store.watch('/core/pods/', undefined, () => {
+  inTurn = 0;
+});
 t.teardown(() => {
   StoredVersion.prototype.glance = glance;
 });
@@ -60,7 +70,7 @@ function check(controller: string, act: () => Promise<unknown>, isDone: () => bo
     const before = inAll;
     await act();
     await cluster.lead(controller);
-    await cluster.until(`the work of ${controller}`, isDone);
+    await cluster.until(`the work of ${controller}`, isDone, 120_000);
     t.ok(inAll - before > PODS / 2, 'they were read');
     t.ok(inLongestTurn <= PARSED_PER_TURN_MAX, `${inLongestTurn} in one turn`);
   });
@@ -139,4 +149,34 @@ check(
   'garbage-collector',
   () => client.delete('ReplicaSet', metadata, { propagationPolicy: 'Foreground' }),
   () => cluster.list('ReplicaSet').length === 0,
+);
+
+async function finishedOn(nodeName: string): Promise<void> {
+  await store(nodeName, (made) => {
+    made.spec.nodeName = nodeName;
+    made.status = { phase: 'Succeeded' };
+  });
+  // Informers have parsed the whole transaction in one turn; no client can write one so large.
+  await cluster.pass(10);
+  forgetParsed();
+  inLongestTurn = 0;
+}
+
+const hasPodsOn = (nodeName: string) =>
+  cluster.store.view(`/core/pods/default/${nodeName}-`).size > 0;
+
+check(
+  'node-lifecycle',
+  async () => {
+    await finishedOn('tainted');
+    const taints = [{ key: 'example.com/broken', effect: 'NoExecute' }];
+    await client.create('Node', { ...node('tainted'), spec: { taints } });
+  },
+  () => !hasPodsOn('tainted'),
+);
+
+check(
+  'pod-gc',
+  () => finishedOn('missing'),
+  () => !hasPodsOn('missing'),
 );

@@ -5,7 +5,6 @@ import {
   decideConditions,
   decideEviction,
   decideTaints,
-  podsToMarkNotReady,
 } from '../../../../agents/cluster/node-lifecycle/decide-node-lifecycle.ts';
 import { HeartbeatTracker } from '../../../../agents/cluster/node-lifecycle/tracker.ts';
 import { node, pod } from '../support.ts';
@@ -203,11 +202,4 @@ t.test('node lifecycle: which pods nothing may take the place of', async (t) => 
   t.ok(single.every((one) => mustEndFirst(one, claim)));
   const others = [pod('p'), ownedBy('ReplicaSet'), using('many'), using('both'), using('read')];
   t.notOk(others.some((one) => mustEndFirst(one, claim)));
-});
-
-t.test('node lifecycle: pods of a node that is not ready become not ready', async (t) => {
-  const ready = pod('p');
-  ready.status = { conditions: [{ type: 'Ready', status: 'True' }] };
-  t.equal(podsToMarkNotReady([{ type: 'Ready', status: 'Unknown' }], [ready, pod('q')]).length, 1);
-  t.equal(podsToMarkNotReady([{ type: 'Ready', status: 'True' }], [ready]).length, 0);
 });
