@@ -7,6 +7,7 @@ import { statusParts } from '../../resources/common/declare-kind.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
+import { requireFewListed } from '../objects/bulk.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
@@ -34,6 +35,7 @@ export function readConfiguration(target: Target, body: unknown): KubeObject {
   if ((metadata['managedFields'] ?? null) !== null) {
     throw badRequest('metadata.managedFields must be nil');
   }
+  if (kind.custom === undefined) requireFewListed(body);
   const faults: string[] = [];
   findFaults(mergeTypeOf(version), body, [], faults);
   if (faults.length > 0) {
@@ -71,9 +73,9 @@ function findFaults(
   path: readonly string[],
   faults: string[],
 ): void {
-  if (faults.length >= FAULTS_MAX) return;
   if (type.shape === 'object' && isRecord(value)) {
     for (const key of Object.keys(value)) {
+      if (faults.length >= FAULTS_MAX) return;
       const inner = type.field(key) ?? type.others;
       const place = [...path, fieldStep(key)];
       if (inner === undefined) faults.push(`${pathText(place)}: field not declared in schema`);
@@ -84,6 +86,7 @@ function findFaults(
   if ((type.shape !== 'keyed' && type.shape !== 'set') || !Array.isArray(value)) return;
   const seen = new Set<string>();
   for (const [at, item] of value.entries()) {
+    if (faults.length >= FAULTS_MAX) return;
     const step = type.shape === 'set' ? valueStep(item) : itemStep(type, item);
     if (step === undefined) {
       const keys = type.shape === 'keyed' ? type.keys.join(', ') : '';

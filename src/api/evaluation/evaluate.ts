@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { withinBudget } from '../../lib/work-budget.ts';
 import { isPreinstalling } from '../../resources/apiextensions/preinstalled.ts';
 import type { FieldError } from '../../resources/types.ts';
+import { isBulky } from '../objects/bulk.ts';
 import type { Target, UserInfo } from '../types.ts';
 import { COMPILERS, type CompilerName, runValidator, type Task, type Validation } from './tasks.ts';
 import { evaluationThread } from './thread.ts';
@@ -35,16 +36,19 @@ export function findErrors(
 ): readonly FieldError[] | Promise<readonly FieldError[]> {
   const work = () => runValidator(served?.validators ?? kind, validation);
   const { custom, plural } = kind;
-  if (custom === undefined && !COMPILING_GROUPS.includes(kind.group)) return work();
-  if (isPreinstalling(user, validation.object)) return [];
-  return attempt(work, () => {
+  const inThread = () => {
     const { group, version } = served ?? kind;
     const task: Task =
       custom === undefined
         ? { do: 'built-in', resource: { group, version, plural }, validation }
         : { do: 'custom', source: custom.origin(), validation };
-    return evaluationThread.run(user.name, task);
-  });
+    return evaluationThread.run<readonly FieldError[]>(user.name, task);
+  };
+  if (custom === undefined && !COMPILING_GROUPS.includes(kind.group)) {
+    return isBulky(validation.object) ? inThread() : work();
+  }
+  if (isPreinstalling(user, validation.object)) return [];
+  return attempt(work, inThread);
 }
 
 /**

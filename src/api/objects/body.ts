@@ -16,6 +16,7 @@ import { isPublishedKind, type TypeMeta } from '../../resources/common/schema.ts
 import type { CustomForm, KubeObject, ObjectMeta, OwnerReference } from '../../resources/types.ts';
 import { badRequest, invalid, packageOf, unknownKind } from '../status.ts';
 import type { RequestContext, Target } from '../types.ts';
+import { isBulky, requireFewListed, requireStorable } from './bulk.ts';
 import type { ApiRequest } from './context.ts';
 import { warnOnce } from './context.ts';
 import { apiVersionOf } from './encode.ts';
@@ -61,13 +62,10 @@ export function decodeAsWritten(
 
 /** The second half of `decodeObject`: applies defaults, and converts. Modifies `object`. */
 export function toStorageVersion({ kind, served }: Target, object: KubeObject): KubeObject {
-  if (served === undefined) {
-    kind.defaults?.(object);
-    return object;
-  }
-  served.defaults?.(object);
-  const stored = served.toStorage(object);
+  served?.defaults?.(object);
+  const stored = served === undefined ? object : served.toStorage(object);
   kind.defaults?.(stored);
+  if (kind.custom === undefined) requireStorable(stored);
   return stored;
 }
 
@@ -76,7 +74,8 @@ function dropRepeatedOwners(context: RequestContext, metadata: ObjectMeta): void
   const owners = metadata.ownerReferences ?? [];
   const kept: OwnerReference[] = [];
   const repeated: OwnerReference[] = [];
-  if (owners.length < 2) return;
+  // Comparing thousands would hold the event loop, and duplicates do no harm.
+  if (owners.length < 2 || isBulky(owners)) return;
   const isRepeated = repeats(owners.map(meaningOf));
   owners.forEach((owner, index) => void (isRepeated[index] ? repeated : kept).push(owner));
   if (repeated.length === 0) return;
@@ -107,6 +106,7 @@ export function decodeTyped(
   refuse = refusalOf(expected),
 ): KubeObject {
   const object = checkTypeMeta(body, expected, refuse);
+  if (expected.custom === undefined) requireFewListed(object);
   const problems = expected.custom?.decode(object) ?? checkStructure(object, expected.schema);
   const { fieldValidation = 'Warn', duplicates = [] } = context;
   if (problems.length === 0 && duplicates.length === 0) return object;

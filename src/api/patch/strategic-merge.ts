@@ -13,7 +13,7 @@ import { jsonType } from '../../resources/common/decode.ts';
 import { identityOf } from '../../resources/common/equality.ts';
 import { type FieldSchema, typeSchema } from '../../resources/common/schema.ts';
 import { cloneJson, isRecord } from '../objects/json.ts';
-import { badRequest } from '../status.ts';
+import { badRequest, failure } from '../status.ts';
 import { goText, idOf, orderElements, requireOrder } from './element-order.ts';
 import { setMember } from './merge-patch.ts';
 
@@ -24,10 +24,16 @@ const RETAIN_KEYS = '$retainKeys';
 const DELETE_FROM_LIST = '$deleteFromPrimitiveList/';
 const ELEMENT_ORDER = '$setElementOrder/';
 
+/** Items of all lists that one patch merges or orders; each costs about 3 µs in one turn. */
+const MERGED_MAX = 30_000;
+
+/** Of the running patch; being synchronous, there is one at a time. */
+let mergedLeft = 0;
+
 /** The type of a merged value: an object's schema, or that of a map's or list's values. */
 type Shape = { readonly ref?: string | undefined; readonly values?: FieldSchema | undefined };
 
-/** Applies the patch to `target`, which is modified, by the schema named `schema`. */
+/** Applies the patch to `target`, which is modified, by the schema named `schema`. Throws 400, 413. */
 export function applyStrategicMerge(schema: string, target: unknown, patch: unknown): unknown {
   if (patch === null) return target; // Go decodes it as an empty patch.
   if (!isRecord(patch)) {
@@ -35,6 +41,7 @@ export function applyStrategicMerge(schema: string, target: unknown, patch: unkn
       `json: cannot unmarshal ${jsonType(patch)} into Go value of type map[string]interface {}`,
     );
   }
+  mergedLeft = MERGED_MAX;
   return mergeObject({ ref: schema }, isRecord(target) ? target : {}, patch);
 }
 
@@ -102,6 +109,7 @@ function mergeList(
       items.filter((item) => !isReplace(item)),
     );
   }
+  countMerged(Math.max(items.length, order?.length ?? 0));
   const { mergeKey } = field;
   if (order !== undefined) requireOrder(items, order, { mergeKey });
   const merged =
@@ -109,6 +117,13 @@ function mergeList(
       ? mergeScalars(before, items)
       : mergeItems({ items: field.items, mergeKey }, before, items);
   return orderElements(merged, { wanted: order ?? items, before, mergeKey });
+}
+
+function countMerged(items: number): void {
+  mergedLeft -= items;
+  if (mergedLeft >= 0) return;
+  const text = `Request entity too large: a strategic merge patch may merge ${MERGED_MAX} list items; send several patches, or a merge patch`;
+  throw failure(413, 'RequestEntityTooLarge', text);
 }
 
 type Keyed = { readonly items: FieldSchema | undefined; readonly mergeKey: string };
@@ -172,6 +187,7 @@ function deleteFromList(target: Json, key: string, items: unknown): void {
   if (!Array.isArray(items)) throw badRequest(`${DELETE_FROM_LIST}${key} must be a list`);
   const present = target[key];
   if (!Array.isArray(present)) return;
+  countMerged(items.length);
   const deleted = new Set(items.map(identityOf));
   target[key] = present.filter((one) => !deleted.has(identityOf(one)));
 }
@@ -195,6 +211,7 @@ function orderList(shape: Shape, { target, patch, key }: Place): void {
   const wanted = orderOf(patch, key) ?? [];
   const before = target[key];
   if (!Array.isArray(before) || Array.isArray(patch[key])) return;
+  countMerged(wanted.length);
   const mergeKey = fieldOf(shape, key)?.mergeKey;
   target[key] = orderElements(before, { wanted, before, mergeKey });
 }

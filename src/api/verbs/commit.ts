@@ -10,13 +10,11 @@ import type {
   TransactionResult,
 } from '../../store/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
+import { OBJECT_BYTES_MAX } from '../objects/bulk.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { type Encoded, versionAt } from '../objects/encode.ts';
 import { barrier } from '../objects/freshness.ts';
 import { fenced, objectTooLarge } from '../status.ts';
-
-/** Maximum size of a stored object: etcd's limit for one request. */
-const OBJECT_BYTES_MAX = 1.5 * 1024 * 1024;
 
 export type Write = {
   readonly checks: readonly Check[];

@@ -207,3 +207,57 @@ t.test('largest inputs: refusals', async (t) => {
     if (code !== 422) t.match(text, wanted[1], what);
   }
 });
+
+t.test('largest inputs: bodies with the most values', async (t) => {
+  const server = await startServer(t);
+  await server.createNamespace();
+  const metadata = { name: 'a' };
+  const containers = [{ name: 'c', image: 'i' }];
+  const empty = (count: number) => many(count, () => ({}));
+  const post = (spec: object, path = PODS) => ({
+    path,
+    method: 'POST',
+    body: bytes({ metadata, spec }),
+  });
+  const patch = (type: string, rest: object) => ({
+    path: `${PODS}/a?fieldManager=m`,
+    method: 'PATCH',
+    headers: as(type),
+    body: bytes({ apiVersion: 'v1', kind: 'Pod', metadata, ...rest }),
+  });
+  const SERVICES = '/api/v1/namespaces/default/services';
+  const TOO_MANY = [413, /its lists have more than 100000 objects/] as const;
+  const asks = {
+    '200,000 containers': { ...post({ containers: empty(200_000) }), wanted: TOO_MANY },
+    '60,000 containers': {
+      ...post({ containers: empty(60_000) }),
+      wanted: [413, /takes \d+ bytes in the store/],
+    },
+    '99,000 faulty volumes': {
+      ...post({ volumes: empty(99_000), containers }),
+      wanted: [422, /is invalid/],
+    },
+    '60,000 faulty ports': {
+      ...post({ ports: empty(60_000) }, SERVICES),
+      wanted: [422, /is invalid/],
+    },
+    'an ordinary pod': { ...post({ containers }), wanted: [201, /Pod/] },
+    '200,000 containers applied': {
+      ...patch('apply-patch+yaml', { spec: { containers: empty(200_000) } }),
+      wanted: TOO_MANY,
+    },
+    '100,000 equal containers applied': {
+      ...patch('apply-patch+yaml', { spec: { containers: empty(100_000) } }),
+      wanted: [400, /duplicate entries for key/],
+    },
+    '200,000 finalizers merged': {
+      ...patch('strategic-merge-patch+json', { metadata: { finalizers: many(200_000, String) } }),
+      wanted: [413, /may merge 30000 list items/],
+    },
+  } as const;
+  for (const [what, { wanted, ...ask }] of Object.entries(asks)) {
+    const { code, text } = await askWithoutStall(t, server, { what, ...ask });
+    t.equal(code, wanted[0], what);
+    t.match(text, wanted[1], what);
+  }
+});

@@ -74,11 +74,11 @@ export const BAD_BODIES: readonly Case[] = [
     },
   },
   {
-    ...body('a hundred thousand faults', {}, 422, 'Invalid'),
+    ...body('tens of thousands of faults', {}, 422, 'Invalid'),
     path: '/api/v1/namespaces/default/pods',
     body: {
       metadata: { name: 'faults' },
-      spec: { containers: Array.from({ length: 100_000 }, () => ({})) },
+      spec: { containers: Array.from({ length: 15_000 }, () => ({})) },
     },
   },
   typed('cut YAML', 'application/yaml', 'a: [b'),
