@@ -7,9 +7,12 @@
 import { readdir } from 'node:fs/promises';
 import { getPriority, setPriority } from 'node:os';
 
-/** Ten times an ordinary thread's weight. */
-export const PROCESS_NICE = -10;
-/** Three times that weight again. */
+/**
+ * Three times an ordinary thread's weight. With ten times, a few busy nodes on one machine leave the
+ * administrator's `kubectl` almost nothing.
+ */
+export const PROCESS_NICE = -5;
+/** Ten times that weight. */
 const THREAD_NICE = -15;
 
 /**
