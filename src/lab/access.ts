@@ -12,10 +12,10 @@ import { planOf, readState } from './state.ts';
 
 /**
  * The most CPU time for which a node may block one of its event loops in a test. CPU time, because
- * labs share two busy cores, and waiting for a core is no fault of the code. The goal is 100 ms.
- * On a busy machine, garbage collection after a start has taken up to 260.
+ * labs share two busy cores, and waiting for a core is no fault of the code. The goal is 100 ms;
+ * the watchdog adds up to 50 of earlier turns, and garbage collection on a busy machine the rest.
  */
-export const LOOP_CPU_MS_MAX = 750;
+export const LOOP_CPU_MS_MAX = 300;
 
 /** Runs a command on a host with this terminal; returns its exit code, as a shell would. */
 export async function labExec(
