@@ -41,8 +41,8 @@ t.test('hostile bodies: each gets the right error, and none blocks the server', 
     'a ladder of additions',
   );
 
-  const faults = Array.from({ length: 100_000 }, () => ({}));
-  const pod = { metadata: { name: 'p' }, spec: { containers: faults } };
+  const faults = Array.from({ length: 99_000 }, () => ({}));
+  const pod = { metadata: { name: 'p' }, spec: { containers: [{ env: faults }] } };
   t.match(await send('POST', '/api/v1/namespaces/default/pods', pod), {
     code: 422,
     body: { reason: 'Invalid' },
