@@ -1,6 +1,7 @@
 /** The largest objects that may be written, and what is refused, hold the event loop no longer than others. */
 
 import t from 'tap';
+import { evaluationThread } from '../../../src/api/evaluation/thread.ts';
 import { type Harness, startServer } from '../http/harness.ts';
 import { LARGE_OBJECTS, type LargeObject, many } from './objects.ts';
 import { askWithoutStall } from './stalls.ts';
@@ -260,4 +261,35 @@ t.test('largest inputs: bodies with the most values', async (t) => {
     t.equal(code, wanted[0], what);
     t.match(text, wanted[1], what);
   }
+});
+
+t.test('largest inputs: only bulky objects are validated in the worker thread', async (t) => {
+  const server = await startServer(t);
+  await server.createNamespace();
+  const tasks = t.capture(evaluationThread, 'run', evaluationThread.run);
+  const post = (variables: number) => {
+    const env = [{ name: '' }, ...many(variables, (n) => ({ name: `V${n}` }))];
+    const body = {
+      metadata: { name: 'a' },
+      spec: { containers: [{ name: 'c', image: 'i', env }] },
+    };
+    return server.ask(PODS, { method: 'POST', body });
+  };
+  const small = await post(1);
+  t.equal(small.code, 422);
+  t.equal(tasks().length, 0);
+  t.strictSame((await post(15_000)).body, small.body, 'the same error');
+  t.equal(tasks().length, 1);
+});
+
+t.test('largest inputs: an apply names its first twenty faults', async (t) => {
+  const server = await startServer(t);
+  await server.createNamespace();
+  const spec = { containers: many(1_000, () => ({ name: 'c' })) };
+  const { body } = await server.ask(`${PODS}/a?fieldManager=m`, {
+    method: 'PATCH',
+    headers: as('apply-patch+yaml'),
+    body: bytes({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a' }, spec }),
+  });
+  t.equal(body.message.match(/duplicate entries/g).length, 20);
 });

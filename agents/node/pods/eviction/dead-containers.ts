@@ -4,6 +4,7 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { Slices } from '../../../../src/lib/slices.ts';
+import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { groupByUid, nodeFilter, ownedBy } from '../common/labels.ts';
 import type { Pod } from '../kinds.ts';
@@ -12,34 +13,29 @@ import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 type Latest = Pick<ContainerSummary, 'createdAtMs'> & { readonly restartCount: number };
 
 /**
- * Exited containers that are kept only for their logs: all of terminated pods, and otherwise all
- * but the latest attempt, which decides about restarts. With `endedByMs`, only those known to have
- * exited by then. Pure.
+ * Those of a pod's exited containers that are kept only for their logs: all of a terminated pod, and
+ * otherwise all but the latest attempt, which decides about restarts. With `endedByMs`, only those
+ * known to have exited by then. Pure.
  */
-export function deadContainers(
+function deadContainers(
   containers: readonly ContainerSummary[],
-  pods: readonly Pod[],
+  pod: Pod,
   endedByMs = Number.POSITIVE_INFINITY,
 ): readonly string[] {
-  const phases = new Map(pods.map(({ metadata, status }) => [metadata.uid ?? '', status?.phase]));
-  const ends = new Map(pods.flatMap(endsOf));
+  const phase = pod.status?.phase;
+  const over = phase === 'Succeeded' || phase === 'Failed';
+  const ends = new Map(endsOf(pod));
   const latest = new Map<string, Latest>();
-  const runOf = (labels: ContainerSummary['labels']) => {
-    const { podUid = '', container = '', restartCount = 0 } = ownedBy(labels) ?? {};
-    return { podUid, key: `${podUid}/${container}`, restartCount };
-  };
   for (const { labels, createdAtMs } of containers) {
-    const { key, restartCount } = runOf(labels);
-    if (restartCount >= (latest.get(key)?.restartCount ?? 0)) {
-      latest.set(key, { restartCount, createdAtMs });
+    const { container = '', restartCount = 0 } = ownedBy(labels) ?? {};
+    if (restartCount >= (latest.get(container)?.restartCount ?? 0)) {
+      latest.set(container, { restartCount, createdAtMs });
     }
   }
   const dead = containers.filter(({ id, labels, state }) => {
-    const { podUid, key, restartCount } = runOf(labels);
-    if (state !== 'exited' || !phases.has(podUid)) return false;
-    const phase = phases.get(podUid);
-    const over = phase === 'Succeeded' || phase === 'Failed';
-    const last = latest.get(key);
+    if (state !== 'exited') return false;
+    const { container = '', restartCount = 0 } = ownedBy(labels) ?? {};
+    const last = latest.get(container);
     // An attempt had exited when the latest one was created.
     const next = last !== undefined && restartCount < last.restartCount ? last : undefined;
     const endedAtMs = ends.get(id) ?? next?.createdAtMs ?? Number.POSITIVE_INFINITY;
@@ -49,14 +45,12 @@ export function deadContainers(
 }
 
 /** The finishedAt of each container in the pod's status. */
-function endsOf({ status }: Pod): [id: string, atMs: number][] {
-  const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses } = status ?? {};
-  const all = [containerStatuses, initContainerStatuses, ephemeralContainerStatuses].flat();
-  return all
-    .flatMap((one) => [one?.state?.terminated, one?.lastState?.terminated])
-    .flatMap((ended) => {
-      const id = ended?.containerID?.split('://')[1];
-      const atMs = Date.parse(`${ended?.finishedAt}`);
+function endsOf(pod: Pod): [id: string, atMs: number][] {
+  return containerStatusesOf(pod)
+    .flatMap(({ state, lastState }) => [state, lastState])
+    .flatMap((state) => {
+      const id = runtimeIdOf(state);
+      const atMs = Date.parse(`${state?.terminated?.finishedAt}`);
       return id === undefined || Number.isNaN(atMs) ? [] : [[id, atMs]];
     });
 }
@@ -82,7 +76,7 @@ export async function removeDeadContainers(
   const slices = new Slices(clock);
   for (const [uid, containers] of groupByUid(found)) {
     const pod = podOf(uid);
-    if (pod) dead.push(...deadContainers(containers, [pod], endedByMs));
+    if (pod) dead.push(...deadContainers(containers, pod, endedByMs));
     if (slices.isOver) await slices.rest();
   }
   for (const id of dead) {

@@ -1,5 +1,6 @@
 /** Resolves container names to runtime ids for logs, exec, attach and port-forward. Pure. */
 
+import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { containersOf } from '../common/pod-spec.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRecord } from '../state/containers.ts';
@@ -23,15 +24,12 @@ export function describePod(record: PodRecord, hostIPs: readonly string[]): PodD
 
 /** The same for a finished pod, which has no record: from its status. */
 export function describeFinishedPod(pod: Pod): PodDescription {
-  const { containerStatuses, initContainerStatuses, ephemeralContainerStatuses } = pod.status ?? {};
-  const statuses = [containerStatuses, initContainerStatuses, ephemeralContainerStatuses].flat();
-  const byName = new Map(statuses.map((status) => [status?.name, status]));
-  const idOf = (containerID: string | undefined) => containerID?.split('://')[1] || undefined;
+  const byName = new Map(containerStatusesOf(pod).map((status) => [status.name, status]));
   const containers: Record<string, ContainerDescription> = {};
   for (const { spec } of containersOf(pod)) {
     const { state, lastState } = byName.get(spec.name) ?? {};
-    const previousId = idOf(lastState?.terminated?.containerID);
-    const id = idOf(state?.terminated?.containerID) ?? previousId;
+    const previousId = runtimeIdOf(lastState);
+    const id = runtimeIdOf(state) ?? previousId;
     containers[spec.name] = { id, previousId, running: false, waiting: state?.waiting?.reason };
   }
   return { pod, podIPs: [], sandboxId: undefined, containers };

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { LABEL, TYPE_CONTAINER } from '../../../../../agents/node/pods/common/labels.ts';
-import { deadContainers } from '../../../../../agents/node/pods/eviction/dead-containers.ts';
+import { removeDeadContainers } from '../../../../../agents/node/pods/eviction/dead-containers.ts';
 import { pressureRefusal } from '../../../../../agents/node/pods/eviction/eviction-manager.ts';
 import {
   evictionMessage,
@@ -30,6 +30,8 @@ import {
 } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import type { ContainerSummary } from '../../../../../agents/node/pods/ports.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
@@ -284,6 +286,21 @@ const run = (
   ...more,
 });
 
+async function removedOf(
+  found: readonly ContainerSummary[],
+  pods: readonly Pod[],
+  endedByMs = Number.POSITIVE_INFINITY,
+): Promise<string[]> {
+  const removed: string[] = [];
+  const runtime = { list: async () => found, remove: async (id: string) => void removed.push(id) };
+  await removeDeadContainers(
+    { runtime, clock: systemClock, nodeName: 'node', log: silentLogger },
+    (uid) => pods.find(({ metadata }) => metadata.uid === uid),
+    { signal: new AbortController().signal, endedByMs },
+  );
+  return removed;
+}
+
 t.test('eviction: a full disk costs logs of what is over, never what tells of a run', async (t) => {
   const over = { ...pod('over'), status: { phase: 'Failed' } };
   const found = [
@@ -294,7 +311,7 @@ t.test('eviction: a full disk costs logs of what is over, never what tells of a 
     run('earlier', 'fresh', 0),
     run('foreign', 'elsewhere', 0),
   ];
-  t.same(deadContainers(found, [over, pod('busy'), pod('fresh')]), ['done', 'before', 'earlier']);
+  t.same(await removedOf(found, [over, pod('busy'), pod('fresh')]), ['done', 'before', 'earlier']);
 });
 
 t.test('eviction: logs of what is over go by their age, where the age is known', async (t) => {
@@ -315,8 +332,8 @@ t.test('eviction: logs of what is over go by their age, where the age is known',
   ];
   const unknown = { ...pod('unknown'), status: { phase: 'Failed' } };
   const pods = [ended('old', 'old', 5_000), ended('late', 'late', 6_000), unknown, pod('busy')];
-  t.same(deadContainers(found, pods, 5_000), ['old', 'first', 'second']);
-  t.same(deadContainers(found, pods, 4_000), []);
+  t.same(await removedOf(found, pods, 5_000), ['old', 'first', 'second']);
+  t.same(await removedOf(found, pods, 4_000), []);
 });
 
 t.test('eviction: the kernel says what is free', async (t) => {
