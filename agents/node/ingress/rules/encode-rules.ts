@@ -103,9 +103,12 @@ function encodeFilter(filter: Filter, source: string, context: RulesContext): Da
       return [{ ...filter, backend: encodeBackend(filter.backend, context) }];
     case 'rate-limit': {
       const { rates, connections } = filter;
-      // The second step sees the stick table entry that the first has asked for.
+      // The numbers of a bucket have no meaning at another rate.
+      const key = digest(JSON.stringify([source, rates]));
+      // The later steps see the stick table entry that the first has asked for.
       return [
-        { type: 'rate-limit', key: digest(source), rates, exempt: filter.exempt.map(spanOf) },
+        { type: 'rate-limit', key, rates, exempt: filter.exempt.map(spanOf) },
+        ...(rates.length === 0 ? [] : [{ type: 'rate-ticket' }]),
         ...(connections === undefined ? [] : [{ type: 'connection-limit', connections }]),
       ];
     }

@@ -73,10 +73,10 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
     ],
     frontend: [
       `http-request lua.rules_request if ${isSet('rules')}`,
-      // Lua cannot write to a stick table, so it pauses for these lines.
+      // Lua can neither create a stick table entry nor set its tags, so it pauses for these lines.
       `http-request track-sc1 var(txn.limit_key) table rules_limits if ${isSet('limit_key')}`,
-      `http-request sc-set-gpt(0,1) var(txn.bucket1) if ${isSet('bucket1')}`,
-      `http-request sc-set-gpt(1,1) var(txn.bucket2) if ${isSet('bucket2')}`,
+      `http-request sc-set-gpt(0,1) var(txn.origin1) if ${isSet('origin1')}`,
+      `http-request sc-set-gpt(1,1) var(txn.origin2) if ${isSet('origin2')}`,
       `http-request lua.rules_request if ${isSet('limit_key')}`,
       // HAProxy goes on after a script that failed or ran out of time.
       `http-request return status 500 if ${isSet('rules')} !${isSet('admitted')}`,
@@ -92,7 +92,8 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
     ],
     sections: [
       ...section('backend rules_limits', [
-        `stick-table type string len 64 size ${LIMITED_CLIENTS_MAX} expire 3h store gpt(2),conn_cur`,
+        // Binary keys are padded. Two threads of HAProxy 3.0 can create the same string key twice.
+        `stick-table type binary len 64 size ${LIMITED_CLIENTS_MAX} expire 3h store gpt(2),gpc(2),conn_cur`,
       ]),
       ...bodyBackend(paths),
       ...relayFrontend(paths),

@@ -16,6 +16,7 @@ local KINDS = {
   ["external-auth"] = require("external-auth"),
   ["mirror"] = require("mirror"),
   ["rate-limit"] = limits.rates,
+  ["rate-ticket"] = limits.tickets,
   ["request-headers"] = changes.request_headers,
   ["response-headers"] = changes.response_headers,
   ["rewrite-host"] = changes.host,

@@ -1,11 +1,11 @@
-/** The filters that admit or refuse a client. */
+/** The filters that admit or refuse a client by its address or credentials. */
 
 import { createHash } from 'node:crypto';
-import { Agent, type ServerResponse } from 'node:http';
+import { Agent } from 'node:http';
 import type { Test } from 'tap';
 import type { Filter } from '../../../../../agents/cluster/common/routing/model.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
-import { echoOf, type Fixture, type Question, type Site } from './fixture.ts';
+import { echoOf, type Fixture } from './fixture.ts';
 
 const PASSWORD = 'open sesame';
 const LONG_PASSWORD = 'a password that is longer than two digests: ü';
@@ -29,12 +29,6 @@ const COSTLY_HASH = '$2y$12$abcdefghijklmnopqrstuuq2uHH4t8IjTa8PV9VUUF1vssBH6WaR
 const as = (user: string, password: string) => ({
   headers: { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` },
 });
-
-async function statuses(site: Site, count: number, question: Question = {}): Promise<number[]> {
-  const found = [];
-  while (found.length < count) found.push(await site.status(question));
-  return found;
-}
 
 export function accessCases(t: Test, fixture: Fixture): void {
   t.test('sources: addresses of both families are allowed and denied', async (t) => {
@@ -101,7 +95,7 @@ export function accessCases(t: Test, fixture: Fixture): void {
     t.equal(await site.status({ ...as('user', PASSWORD), agent }), 200);
     const guess = { ...as('user', 'guess'), agent };
     await waitUntil('a refused guess', async () => (await site.status(guess)) === 503);
-    t.strictSame(await statuses(site, 3, { ...as('user', PASSWORD), agent }), [200, 200, 200]);
+    t.strictSame(await site.statuses(3, { ...as('user', PASSWORD), agent }), [200, 200, 200]);
   });
 
   t.test('external-auth: the service decides, and only it sets its headers', async (t) => {
@@ -170,46 +164,5 @@ export function accessCases(t: Test, fixture: Fixture): void {
     const { backend } = await fixture.service({ endpoints: 0 });
     const orphan = await fixture.filtered(service, { ...filter, backend });
     t.equal(await orphan.status(verdict(200)), 500, 'a service without endpoints admits nobody');
-  });
-
-  t.test('rate-limit: each client and route has a burst, on all threads together', async (t) => {
-    const rates = [
-      { requests: 1000, periodMs: 1000, burst: 1000 },
-      { requests: 1, periodMs: 600_000, burst: 3 },
-    ];
-    const limit = { type: 'rate-limit', rates, exempt: ['10.0.0.0/8'] } as const;
-    const site = await fixture.filtered(await fixture.service(), limit);
-    const burst = [200, 200, 200, 200, 503, 503];
-    t.strictSame(await statuses(site, 6), burst);
-    t.strictSame(await statuses(site, 6, { client: '2001:db8::1' }), burst);
-    t.notOk((await statuses(site, 6, { client: '10.0.0.1' })).includes(503));
-    const guarded = await fixture.site({
-      filters: [limit, { type: 'basic-auth', realm: '', users: [] }],
-    });
-    t.strictSame(await statuses(guarded, 5), [401, 401, 401, 401, 503], 'later refusals count');
-  });
-
-  t.test('rate-limit: the bucket leaks at its rate, and refusals do not fill it', async (t) => {
-    const rates = [{ requests: 10, periodMs: 1000, burst: 0 }];
-    const site = await fixture.site({ filters: [{ type: 'rate-limit', rates, exempt: [] }] });
-    const startedMs = performance.now();
-    for (let admitted = 0; admitted < 4; ) if ((await site.status()) === 200) admitted++;
-    t.ok(performance.now() - startedMs >= 290);
-  });
-
-  t.test('rate-limit: connections counts the requests under way', async (t) => {
-    const held: ServerResponse[] = [];
-    const service = await fixture.service({
-      handle: ({ url }, response) => (url === '/hold' ? held.push(response) : response.end()),
-    });
-    const limit = { type: 'rate-limit', rates: [], connections: 2, exempt: [] } as const;
-    const site = await fixture.filtered(service, limit);
-    const waiting = [site.status({ path: '/hold' }), site.status({ path: '/hold' })];
-    await waitUntil('two requests', async () => held.length === 2);
-    t.equal(await site.status(), 503);
-    t.equal(await site.status({ client: '192.0.2.1' }), 200);
-    for (const response of held) response.end();
-    t.strictSame(await Promise.all(waiting), [200, 200]);
-    await waitUntil('room again', async () => (await site.status()) === 200);
   });
 }

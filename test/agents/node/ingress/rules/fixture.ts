@@ -103,6 +103,13 @@ export class Site {
     return (await this.ask(question)).status;
   }
 
+  /** Asks `count` times, one after the other. */
+  async statuses(count: number, question: Question = {}): Promise<number[]> {
+    const found = [];
+    while (found.length < count) found.push(await this.status(question));
+    return found;
+  }
+
   /** Opens an HTTP/2 stream, which ends with `t`. The caller writes the body. */
   async openH2(t: Test, headers: http2.OutgoingHttpHeaders): Promise<http2.ClientHttp2Stream> {
     const session = http2.connect(`http://127.0.0.1:${PROXY_PORT}`);

@@ -8,12 +8,21 @@ import { bodyCases } from './body-cases.ts';
 import { changeCases } from './change-cases.ts';
 import { Fixture } from './fixture.ts';
 import { hostileCases } from './hostile-cases.ts';
+import { limitCases } from './limit-cases.ts';
 import { matchCases } from './match-cases.ts';
 
 enterNamespaces(import.meta.filename);
 t.setTimeout(0);
 const fixture = new Fixture(t, await createProxy(t));
 
-for (const cases of [matchCases, actionCases, changeCases, accessCases, bodyCases, hostileCases]) {
+for (const cases of [
+  matchCases,
+  actionCases,
+  changeCases,
+  accessCases,
+  limitCases,
+  bodyCases,
+  hostileCases,
+]) {
   cases(t, fixture);
 }
