@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { LogIndex } from '../../raft/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
+import { readProcessStat } from '../lib/process-stat.ts';
 import { LogReplay } from './log-replay.ts';
 import { SnapshotFiles } from './snapshot-files.ts';
 import type { Storage, StoredState } from './storage.ts';
@@ -93,7 +94,7 @@ function incomplete(directory: string, why: string): SkeinError {
  * taken over.
  */
 async function takeLock(path: string): Promise<void> {
-  const mine = `${process.pid} ${await startOf(process.pid)}\n`;
+  const mine = `${process.pid} ${(await readProcessStat(process.pid))?.startTime}\n`;
   for (let attempt = 0; attempt < 3; attempt++) {
     try {
       await writeFile(path, mine, { flag: 'wx', mode: 0o600 });
@@ -102,22 +103,12 @@ async function takeLock(path: string): Promise<void> {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
     const [pid = '', start] = (await readFile(path, 'utf8').catch(() => '')).trim().split(' ');
-    const holder = await startOf(pid);
-    if (holder !== undefined && holder === start && Number(pid) !== process.pid) {
+    const holder = await readProcessStat(Number(pid));
+    if (holder !== undefined && holder.startTime === start && holder.pid !== process.pid) {
       const text = `${path}: process ${pid} uses this data directory; stop it first`;
       throw new SkeinError('config-invalid', text);
     }
     await unlink(path).catch(() => {});
   }
   throw new SkeinError('config-invalid', `${path}: the lock could not be taken`);
-}
-
-/**
- * Returns when a live process started, in clock ticks since boot: distinguishes it from a later one
- * with the same pid. Undefined for a zombie, which holds no files any more.
- */
-async function startOf(pid: number | string): Promise<string | undefined> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-  const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields?.[0] === 'Z' || fields?.[0] === 'X' ? undefined : fields?.[19];
 }

@@ -3,26 +3,17 @@
  * reused pid is never mistaken for ours.
  */
 
-import { readFile } from 'node:fs/promises';
+import { readProcessStat } from '../lib/process-stat.ts';
 
 /** A process in the machine's pid namespace. `startTime` is field 22 of /proc/pid/stat. */
 export type ProcessId = { readonly pid: number; readonly startTime: string };
 
 const POLL_MS = 20;
 
-/** Returns the start time in the text of /proc/pid/stat; undefined for a zombie. Pure. */
-export function startTimeOf(stat: string): string | undefined {
-  // The second field is the program's name in parentheses and may contain anything: parse after its
-  // end.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields[0] === 'Z' ? undefined : fields[19];
-}
-
-/** Returns the identity of a running process, or undefined when it has exited or is a zombie. */
+/** Returns the identity of a running process, or undefined when its last thread has ended. */
 export async function identify(pid: number): Promise<ProcessId | undefined> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-  const startTime = stat === undefined ? undefined : startTimeOf(stat);
-  return startTime === undefined ? undefined : { pid, startTime };
+  const stat = await readProcessStat(pid);
+  return stat && { pid, startTime: stat.startTime };
 }
 
 /** True while exactly this process is alive. */

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry } from '../../raft/types.ts';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
 import { SEGMENT_HEADER_BYTES } from '../../src/consensus/wal-format.ts';
+import { dyingProcess } from '../support/dying-process.ts';
 
 const owner = { nodeId: 'node-a', clusterId: 'cluster-1' };
 const SEGMENT_BYTES = 16 * 1024;
@@ -235,6 +236,13 @@ t.test('wal: a directory in use by a living process is refused', async (t) => {
   await t.rejects(storage.open(), { code: 'config-invalid', message: /process 1 uses/ });
   await writeFile(join(directory, 'lock'), '1 12345\n');
   t.strictSame(await indexesIn(directory), [1], 'the lock of an earlier process is taken over');
+});
+
+t.test('wal: the lock of a killed process holds while one of its threads may write', async (t) => {
+  const directory = await scratch(t);
+  const { pid, startTime } = await dyingProcess(t);
+  await writeFile(join(directory, 'lock'), `${pid} ${startTime}\n`);
+  await t.rejects(indexesIn(directory), { code: 'config-invalid', message: `process ${pid} uses` });
 });
 
 t.test(

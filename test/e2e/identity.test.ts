@@ -28,11 +28,7 @@ const logOf = (host: string) => readFile(`${cluster.directory(host)}/skein.log`,
 async function refusal(host: string, flags: readonly string[] = []): Promise<string> {
   const before = (await logOf(host)).length;
   await cluster.startHost(host, flags).catch(() => {});
-  const pid = await cluster.pid(host);
-  await waitFor(`skein on ${host} to end`, async () => {
-    const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-    return stat === undefined || stat.includes(') Z ');
-  });
+  await cluster.ended(host);
   return (await logOf(host)).slice(before);
 }
 

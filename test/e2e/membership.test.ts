@@ -3,7 +3,6 @@
  * with their names.
  */
 
-import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import type { Node, Pod } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
@@ -33,15 +32,6 @@ async function voters(host: string, count: number): Promise<void> {
     const voting = (await members(host)).filter(({ role }) => role === 'voter');
     if (voting.length !== count) throw new Error(voting.map(({ node }) => node).join(' '));
     return voting.every(({ connected }) => connected);
-  });
-}
-
-/** Waits until the Skein process of a host has ended. */
-async function ended(host: string): Promise<void> {
-  const pid = await cluster.pid(host);
-  await waitFor(`skein on ${host} to end`, async () => {
-    const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-    return stat === undefined || stat.includes(') Z ');
   });
 }
 
@@ -123,7 +113,7 @@ t.test('membership: a node that is removed ends, and its pods are replaced at on
   const replacedMs = performance.now() - started;
   t.comment(`replaced after ${replacedMs.toFixed(0)} ms`);
   t.ok(replacedMs < REPLACED_MS_MAX);
-  await ended('node5');
+  await cluster.ended('node5');
   t.strictSame(await cluster.containers('node5'), [], 'its process has ended, and its containers');
   t.notMatch(await cluster.onHost('node5', ['nft', 'list', 'tables']), /skein/, 'and its rules');
   for (const host of ['node1', 'node4']) {
@@ -212,7 +202,7 @@ t.test('membership: a node removes whoever leads, and the group goes on', async 
   t.ok(next);
   await writes(t, other, 'without-the-leader');
   t.notOk((await namesAt(other)).includes(leader));
-  await ended(leader);
+  await cluster.ended(leader);
   gone = leader;
 });
 

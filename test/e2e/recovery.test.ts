@@ -42,15 +42,6 @@ async function succeeds(host: string, ...args: string[]): Promise<string> {
 
 const others = (host: string) => cluster.hosts.filter((candidate) => candidate !== host);
 
-/** Waits until the Skein process of a host has ended. */
-async function ended(host: string): Promise<void> {
-  const pid = await cluster.pid(host);
-  await waitFor(`skein on ${host} to end`, async () => {
-    const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-    return text === undefined || text.includes(') Z ');
-  });
-}
-
 /** Writes through `host` until the signal fires, and records the acknowledged writes. */
 async function load(host: string, prefix: string, signal: AbortSignal): Promise<void> {
   for (let n = 0; !signal.aborted; n++) await writes.write(host, `${prefix}-${n}`);
@@ -263,7 +254,7 @@ t.test('recover: old members that come back are refused, and told what to do', a
   // Both at once: together they were a majority of the old cluster.
   await Promise.all([dead, away].map((host) => cluster.startHost(host).catch(() => {})));
   for (const host of [dead, away]) {
-    await ended(host);
+    await cluster.ended(host);
     await t.rejects(
       cluster.startHost(host),
       /was left behind when its cluster was recovered elsewhere.*skein reset --yes --keep-pods/,

@@ -1,13 +1,7 @@
 import { spawn } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
 import t from 'tap';
-import {
-  identify,
-  isAlive,
-  signalProcess,
-  startTimeOf,
-  waitGone,
-} from '../../src/lab/processes.ts';
+import { identify, isAlive, signalProcess, waitGone } from '../../src/lab/processes.ts';
+import { dyingProcess } from '../support/dying-process.ts';
 
 t.test('lab: a process is known by pid and start time: a reused pid is another', async (t) => {
   const child = spawn('sleep', ['60'], { stdio: 'ignore' });
@@ -34,16 +28,9 @@ t.test('lab: an unused pid is no process', async (t) => {
   t.ok(await waitGone(undefined, 0));
 });
 
-t.test('lab: the start time is found behind a program name of any kind', async (t) => {
-  const stat = await readFile('/proc/self/stat', 'utf8');
-  const rest = stat.slice(stat.lastIndexOf(')') + 2);
-  const expected = rest.split(' ')[19];
-  t.equal(startTimeOf(stat), expected);
-  t.equal(startTimeOf(`123 (a) b (c) ${rest}`), expected);
-  t.equal(startTimeOf(`123 () 1 2) ${rest}`), expected);
-});
-
-t.test('lab: a zombie counts as ended', async (t) => {
-  const stat = await readFile('/proc/self/stat', 'utf8');
-  t.equal(startTimeOf(stat.replace(/\) \w /, ') Z ')), undefined);
+t.test('lab: a process is not gone while one of its threads runs', async (t) => {
+  const id = await dyingProcess(t);
+  t.notOk(await waitGone(id, 30));
+  t.ok(await signalProcess(id, 'SIGKILL'));
+  t.ok(await waitGone(id, 5000));
 });

@@ -10,6 +10,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { runCommand } from '../../../src/lib/command.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
+import { type ProcessStat, parseProcessStat } from '../../../src/lib/process-stat.ts';
 import { PROCESS_NICE } from '../../../src/lib/thread-priority.ts';
 
 export type DaemonCommand = {
@@ -126,9 +127,11 @@ export class Daemon {
 
   /** Compares the start time, since the process id may have been reused. */
   #process(file: 'supervisor' | 'program'): ProcessStat | undefined {
-    const recorded = parseStat(this.#read(file));
-    const current = recorded && parseStat(this.#read(`/proc/${recorded.pid}/stat`));
-    return current?.startTime === recorded?.startTime ? current : undefined;
+    const recorded = parseProcessStat(this.#read(file));
+    const current = recorded && parseProcessStat(this.#read(`/proc/${recorded.pid}/stat`));
+    // A signal for the group 0 or 1 would reach our own group, or every process.
+    if (current === undefined || !(current.group > 1)) return undefined;
+    return current.startTime === recorded?.startTime ? current : undefined;
   }
 
   #read(file: string): string {
@@ -162,16 +165,6 @@ export function findProgram(command: Pick<DaemonCommand, 'program' | 'package'>)
 }
 
 const searchPath = (): string => [process.env['PATH'], SYSTEM_PATH].filter(Boolean).join(':');
-
-type ProcessStat = { readonly pid: number; readonly group: number; readonly startTime: string };
-
-/** Parses /proc/PID/stat (proc(5)); undefined for a zombie or an incomplete text. */
-function parseStat(text: string): ProcessStat | undefined {
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const [state, group, startTime] = [fields[0], Number(fields[2]), fields[19]];
-  if (state === 'Z' || startTime === undefined || !(group > 1)) return undefined;
-  return { pid: Number.parseInt(text, 10), group, startTime };
-}
 
 function signal(pid: number, name: NodeJS.Signals): void {
   try {

@@ -4,7 +4,7 @@
  */
 
 import { spawn } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
@@ -14,6 +14,7 @@ import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import * as lab from '../../../src/lab/index.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
+import { readProcessStat } from '../../../src/lib/process-stat.ts';
 import { slowness } from '../../support/slowness.ts';
 import { claimLab } from './claim.ts';
 import { SKEIN } from './program.ts';
@@ -77,6 +78,12 @@ export class TestCluster extends LabCluster {
     return cluster;
   }
 
+  /** Waits until the Skein process of a host has ended. */
+  async ended(host: string): Promise<void> {
+    const pid = await this.pid(host);
+    await waitFor(`skein on ${host} to end`, async () => !(await readProcessStat(pid)));
+  }
+
   /**
    * Waits for a host's Skein process to end because the leader of `term` has detected its data
    * loss. False if there is another leader, which replicates to it instead, as the member has
@@ -85,8 +92,7 @@ export class TestCluster extends LabCluster {
   async refusedIn(term: number | undefined, host: string): Promise<boolean> {
     const pid = await this.pid(host);
     const outcome = await waitFor(`skein on ${host} to end, or another leader`, async () => {
-      const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-      if (stat === undefined || stat.includes(') Z ')) return 'refused';
+      if ((await readProcessStat(pid)) === undefined) return 'refused';
       return (await this.term()) !== term && 'another leader';
     });
     return outcome === 'refused';
