@@ -2,12 +2,16 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';
+import { withDeadline } from '../lib/async.ts';
+import { systemClock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { identify, isAlive, type ProcessId, pause } from './processes.ts';
 
 /** Deadline for the start of a program. */
 export const START_DEADLINE_MS = 20_000;
 const POLL_MS = 20;
+/** A probe without an answer is given up after this share of the deadline. */
+const PROBE_SHARE = 1 / 4;
 const LOG_LINES_QUOTED = 5;
 
 export type Launch = {
@@ -77,7 +81,8 @@ export type Waiting = {
 export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): Promise<void> {
   const { what, logFile, process, deadlineMs = START_DEADLINE_MS } = waiting;
   const deadline = performance.now() + deadlineMs;
-  while (!(await ready())) {
+  const probe = { what, clock: systemClock, deadlineMs: deadlineMs * PROBE_SHARE };
+  while (!(await withDeadline(ready, probe).catch(() => false))) {
     const alive = await isAlive(process);
     if (!alive || performance.now() > deadline) {
       const verb = alive ? `is not ready after ${deadlineMs / 1000} s` : 'ended';

@@ -1,6 +1,7 @@
 /** The programs on a lab host: a Docker daemon and a Skein process. */
 
 import { rm } from 'node:fs/promises';
+import { Agent } from 'node:http';
 import { dirname } from 'node:path';
 import { cgroupOf, enterHost, pathInHost } from './host.ts';
 import { childOf, launch, waitFor } from './launch.ts';
@@ -52,7 +53,9 @@ export async function waitForDockerd(
   { init, dockerd }: { readonly init: ProcessId; readonly dockerd: ProcessId },
 ): Promise<void> {
   const { dockerAt } = await import('../lib/docker-client.ts');
-  const client = dockerAt(pathInHost(init, '/run/docker.sock'));
+  // Its own, so that a ping without an answer does not keep this process alive.
+  const agent = new Agent();
+  const client = dockerAt(pathInHost(init, '/run/docker.sock'), { agent });
   const waiting = {
     what: `dockerd of ${host.name}`,
     logFile: `${host.dir}/dockerd.log`,
@@ -63,7 +66,7 @@ export async function waitForDockerd(
       () => true,
       () => false,
     ),
-  );
+  ).finally(() => agent.destroy());
 }
 
 export type SkeinStart = {
