@@ -1,4 +1,4 @@
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { waitFor } from '../../src/lab/launch.ts';
 import { identify } from '../../src/lab/processes.ts';
 import { invariant } from '../../src/lib/invariant.ts';
@@ -6,17 +6,26 @@ import { invariant } from '../../src/lib/invariant.ts';
 const own = await identify(process.pid);
 invariant(own !== undefined, 'this process runs');
 const waiting = { what: 'dockerd', logFile: '/dev/null', process: own };
-const never = () => new Promise<boolean>(() => {});
+
+/** Keeps the process alive until `t` ends, as the socket of a request without an answer does. */
+function silence(t: Test): Promise<boolean> {
+  const timer = setInterval(() => {}, 1000);
+  t.teardown(() => clearInterval(timer));
+  return new Promise(() => {});
+}
 
 t.test('lab: a readiness probe without an answer is repeated', async (t) => {
   let probes = 0;
-  await waitFor({ ...waiting, deadlineMs: 2000 }, async () => ++probes > 1 || never());
+  await waitFor({ ...waiting, deadlineMs: 2000 }, async () => ++probes > 1 || silence(t));
   t.equal(probes, 2);
 });
 
 t.test('lab: probes without an answer end at the deadline', async (t) => {
-  await t.rejects(waitFor({ ...waiting, deadlineMs: 100 }, never), {
-    code: 'command-failed',
-    message: 'dockerd is not ready after 0.1 s',
-  });
+  await t.rejects(
+    waitFor({ ...waiting, deadlineMs: 100 }, () => silence(t)),
+    {
+      code: 'command-failed',
+      message: 'dockerd is not ready after 0.1 s',
+    },
+  );
 });
