@@ -82,7 +82,7 @@ export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): 
   const { what, logFile, process, deadlineMs = START_DEADLINE_MS } = waiting;
   const deadline = performance.now() + deadlineMs;
   const probe = { what, clock: systemClock, deadlineMs: deadlineMs * PROBE_SHARE };
-  while (!(await withDeadline(ready, probe).catch(() => false))) {
+  while (!(await withDeadline(ready, probe).catch(falseAtDeadline))) {
     const alive = await isAlive(process);
     if (!alive || performance.now() > deadline) {
       const verb = alive ? `is not ready after ${deadlineMs / 1000} s` : 'ended';
@@ -90,6 +90,11 @@ export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): 
     }
     await pause(POLL_MS);
   }
+}
+
+function falseAtDeadline(error: unknown): false {
+  if (error instanceof SkeinError && error.code === 'deadline-exceeded') return false;
+  throw error;
 }
 
 /** The last lines of a log, to be appended to an error's message. */

@@ -29,3 +29,8 @@ t.test('lab: probes without an answer end at the deadline', async (t) => {
     },
   );
 });
+
+t.test('lab: the error of a readiness probe ends the wait', async (t) => {
+  const failing = () => Promise.reject(new Error('no such socket'));
+  await t.rejects(waitFor({ ...waiting, deadlineMs: 100 }, failing), { message: 'no such socket' });
+});
