@@ -1,14 +1,15 @@
 /** `skein up` and `skein join` with --service: systemd runs the node, and the command returns. */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseDocument } from 'yaml';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { dataPaths, writePrivateFile } from '../node/disk/data-dir.ts';
+import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
+import { dataPaths } from '../node/disk/data-dir.ts';
 import { nodeProcess } from '../node/machine/node-process.ts';
 import { type NodeConfig, SETTING_KEYS, variableOf } from '../node/settings/settings.ts';
 import { hasSystemd, JOIN_TOKEN_FILE, PROGRAM, serviceUnit } from './service-unit.ts';
@@ -136,7 +137,7 @@ async function startService(dataDir: string, token: string | undefined): Promise
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort();
   process.once('SIGINT', interrupt);
-  await rm(JOIN_TOKEN_FILE, { force: true });
+  await removePrivateFile(JOIN_TOKEN_FILE);
   if (token !== undefined) await writePrivateFile(JOIN_TOKEN_FILE, token);
   try {
     await systemctl('restart', UNIT);
@@ -144,12 +145,12 @@ async function startService(dataDir: string, token: string | undefined): Promise
   } catch (error) {
     // Before the token goes: the next attempt would make a cluster without it.
     await systemctl('stop', UNIT);
-    await rm(JOIN_TOKEN_FILE, { force: true });
+    await removePrivateFile(JOIN_TOKEN_FILE);
     throw error;
   } finally {
     process.off('SIGINT', interrupt);
   }
-  await rm(JOIN_TOKEN_FILE, { force: true });
+  await removePrivateFile(JOIN_TOKEN_FILE);
 }
 
 async function waitForNode(dataDir: string, signal: AbortSignal): Promise<void> {

@@ -8,6 +8,7 @@ import { access, mkdir, open, readFile, rename } from 'node:fs/promises';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
 import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { writePrivateFile } from '../lib/private-file.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 
 /**
@@ -133,12 +134,7 @@ export async function shimEnvironment(plan: LabPlan, host: HostPlan): Promise<st
     await mkdir(host.dir, { recursive: true, mode: 0o700 });
     const block = Buffer.alloc(BLOCK_BYTES);
     encodeFaults(NO_FAULTS).copy(block);
-    const file = await open(path, 'wx', 0o600);
-    try {
-      await file.writeFile(block);
-    } finally {
-      await file.close();
-    }
+    await writePrivateFile(path, block);
   }
   return [
     `LD_PRELOAD=${shimFile(plan)}`,

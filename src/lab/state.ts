@@ -3,9 +3,10 @@
  * host, the started processes.
  */
 
-import { mkdir, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile } from '../lib/file-lock.ts';
+import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { type ProcessId, pause } from './processes.ts';
 
@@ -117,15 +118,7 @@ export async function readState(name: string): Promise<LabState | undefined> {
 
 /** Replaces the state atomically and durably. */
 export async function writeState(name: string, state: LabState): Promise<void> {
-  const temporary = `${stateFile(name)}.new`;
-  const file = await open(temporary, 'w', 0o600);
-  try {
-    await file.writeFile(`${JSON.stringify(state, null, 2)}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporary, stateFile(name));
+  await writePrivateFile(stateFile(name), `${JSON.stringify(state, null, 2)}\n`);
 }
 
 /**
@@ -189,10 +182,11 @@ export async function removeLab(name: string): Promise<void> {
   await rm(directory, all);
 }
 
-/** Deletes the empty directory that remains if a removal is interrupted at its very end. */
+/** Deletes a lab without a state: its creation or its removal was interrupted. */
 export async function removeRemains(name: string): Promise<void> {
+  await removePrivateFile(stateFile(name));
   await rmdir(`${labRoot()}/${name}`).catch((error: NodeJS.ErrnoException) => {
-    // A directory with files in it is not deleted.
+    // A directory with other files in it is not deleted.
     if (error.code !== 'ENOENT' && error.code !== 'ENOTEMPTY') throw error;
   });
 }

@@ -4,11 +4,11 @@
  * verified like those from the network.
  */
 
-import { randomBytes } from 'node:crypto';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { temporaryOf } from '../lib/private-file.ts';
 import { type AddressRecord, isSigned, readAddresses, sealAddresses } from './address-record.ts';
 import type { Identity } from './identity.ts';
 import type { PeerId } from './types.ts';
@@ -151,7 +151,7 @@ export class AddressBook {
 
 /** No fsync: the records are hints, and losing the file in a power failure only costs a search. */
 async function replaceFile(path: string, content: string): Promise<void> {
-  const temporary = `${path}.${randomBytes(4).toString('hex')}`;
+  const temporary = temporaryOf(path);
   try {
     await writeFile(temporary, content, { mode: 0o600 });
     await rename(temporary, path);

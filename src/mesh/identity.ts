@@ -4,14 +4,13 @@
  * another machine.
  */
 
-import { randomBytes } from 'node:crypto';
-import { constants } from 'node:fs';
-import { mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { SkeinError } from '../lib/errors.ts';
+import { writePrivateFile } from '../lib/private-file.ts';
 import type { PeerId } from './types.ts';
 
 export type Identity = {
@@ -48,23 +47,7 @@ export async function loadIdentity(path: string): Promise<Identity> {
   if (existing !== undefined) return existing;
   const identity = await createIdentity();
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const temporary = `${path}.${randomBytes(6).toString('hex')}`;
-  const flags = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY;
-  const file = await open(temporary, flags, 0o600);
-  try {
-    await file.writeFile(identity.bytes);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  try {
-    await rename(temporary, path);
-  } catch (cause) {
-    await rm(temporary, { force: true });
-    throw cause;
-  }
-  const folder = await open(dirname(path), constants.O_RDONLY);
-  await folder.sync().finally(() => folder.close());
+  await writePrivateFile(path, identity.bytes);
   return identity;
 }
 

@@ -6,7 +6,7 @@ import { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { removeTree, unmountBelow } from '../lib/remove-tree.ts';
 import { cleanUpHost } from './cleanup.ts';
-import { dataPaths, RESET_RECORDS, readClusterFile, takeDataDir } from './disk/data-dir.ts';
+import { dataPaths, KEPT_WITH_PODS, readClusterFile, takeDataDir } from './disk/data-dir.ts';
 import { clearMachineRecord, readMachineRecord } from './disk/machine-record.ts';
 import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
 import { withRecordedSettings } from './machine/host-changes.ts';
@@ -23,16 +23,6 @@ export type ResetOptions = {
   /** After a failure, keep the data directory for another attempt. Default false. */
   readonly strict?: boolean;
 };
-
-/** Entries of the data directory that `keepPods` keeps. */
-const KEPT_WITH_PODS: readonly string[] = [
-  'pods',
-  'kubelet',
-  'manifests',
-  'network',
-  'volumes',
-  ...RESET_RECORDS,
-];
 
 /** The name of the node that has used the data directory; undefined if it is not a node's. */
 export async function installedNode(config: NodeConfig): Promise<string | undefined> {

@@ -1,6 +1,15 @@
 import t from 'tap';
 import { describeDisk, diskFaultsOf, parseDiskCondition } from '../../src/lab/disk-condition.ts';
-import { decodeFaults, encodeFaults, type HostFaults } from '../../src/lab/host-faults.ts';
+import {
+  decodeFaults,
+  encodeFaults,
+  type HostFaults,
+  readFaults,
+  shimEnvironment,
+} from '../../src/lab/host-faults.ts';
+import { hostOf, planLab } from '../../src/lab/plan.ts';
+import { scratch } from '../support/data-dir.ts';
+import { interruptionsOf } from '../support/interruptions.ts';
 
 /** A control block with these faults, as the shim maps it. */
 function pageOf(faults: HostFaults): Buffer {
@@ -58,4 +67,17 @@ t.test('lab: faults of a disk are described as text', async (t) => {
   t.equal(said('hung'), 'sync hangs');
   t.equal(said('full'), 'write of more bytes fails (ENOSPC)');
   t.equal(said('read-only'), 'write fails (EROFS), change fails (EROFS)');
+});
+
+t.test('lab: a control block whose creation was interrupted is created again', async (t) => {
+  const prepare = async (root: string) => {
+    const plan = planLab({ root, name: 'one', index: 0, nodes: 1 });
+    const host = hostOf(plan, 'node1');
+    await shimEnvironment(plan, host);
+    return readFaults(host);
+  };
+  const labs = await scratch(t);
+  for (const { after, root } of await interruptionsOf(t, labs, () => prepare(labs))) {
+    await t.resolveMatch(prepare(root), { clockOffsetMs: 0 }, `after ${after}`);
+  }
 });

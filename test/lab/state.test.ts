@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
+import { labDown } from '../../src/lab/lifecycle.ts';
 import {
   createState,
   labRoot,
@@ -13,6 +14,7 @@ import {
   withLock,
   writeState,
 } from '../../src/lab/state.ts';
+import { interruptionsOf } from '../support/interruptions.ts';
 
 const LOCK = new URL('../../src/lab/state.ts', import.meta.url).href;
 
@@ -51,6 +53,27 @@ t.test('lab: the state is read as it was written, and only by its owner', async 
   t.equal(planOf('one', state).hosts.length, 3);
   await removeLab('one');
   t.equal(await readState('one'), undefined);
+});
+
+t.test('lab: down removes what an interrupted creation or removal has left', async (t) => {
+  const left = await interruptionsOf(t, ownRoot(t), async () => {
+    await createState('one', { nodes: 1, flags: [] });
+    await removeLab('one');
+  });
+  for (const { after, root } of left) {
+    process.env['SKEIN_LAB_DIR'] = root;
+    // With a state, `down` would remove the network of a real lab that has the same index.
+    await ((await readState('one')) ? removeLab('one') : labDown('one', () => {}));
+    t.strictSame(await listLabs(), [], `after ${after}`);
+  }
+});
+
+t.test('lab: down keeps a directory that is not a lab', async (t) => {
+  const root = ownRoot(t);
+  await mkdir(`${root}/mine`);
+  await writeFile(`${root}/mine/notes`, '');
+  await labDown('mine', () => {});
+  t.strictSame(await readdir(`${root}/mine`), ['notes']);
 });
 
 t.test('lab: labs created concurrently have different indexes', async (t) => {

@@ -1,13 +1,12 @@
 /**
  * A node's data directory and its identity: the cluster and the keys that were generated or granted
- * at first start. Directories are 0700, files 0600; a file is replaced by rename after fsync, so
- * that a crash leaves the old one or the new one.
+ * at first start. Directories are 0700, files 0600.
  */
 
-import { chmod, mkdir, open, readFile, rename, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { chmod, mkdir, readFile } from 'node:fs/promises';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import { type FileLock, lockFile, shareLock } from '../../lib/file-lock.ts';
+import { writePrivateFile } from '../../lib/private-file.ts';
 import { ClusterKey } from '../../sealing/cluster-key.ts';
 
 /**
@@ -106,8 +105,16 @@ export type DataPaths = {
   readonly machine: string;
 };
 
-/** The file names of `hostChanges` and `mergedContexts`, which do not belong to one cluster. */
-export const RESET_RECORDS = ['host-changes.json', 'merged-contexts.json'];
+/** The entries that do not belong to one cluster: `skein reset --keep-pods` keeps them. */
+export const KEPT_WITH_PODS: readonly string[] = [
+  'pods',
+  'kubelet',
+  'manifests',
+  'network',
+  'volumes',
+  'host-changes.json',
+  'merged-contexts.json',
+];
 
 /** Returns the paths in the data directory. */
 export function dataPaths(root: string): DataPaths {
@@ -133,16 +140,6 @@ export function dataPaths(root: string): DataPaths {
 /** Returns the directory of the log and snapshots of the cluster in `file`. */
 export function logDirectory({ root }: DataPaths, file: Pick<ClusterFile, 'log'>): string {
   return `${root}/${file.log ?? 'consensus'}`;
-}
-
-/** Syncs a directory's entries. */
-export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
 }
 
 /**
@@ -232,24 +229,6 @@ function fileFailure(failure: unknown): NodeJS.ErrnoException | undefined {
   const { syscall } = failure as NodeJS.ErrnoException;
   if (syscall !== undefined) return FILE_CALLS.test(syscall) ? failure : undefined;
   return hasCode(failure, 'disk-failed') ? fileFailure(failure.cause) : undefined;
-}
-
-/** Replaces a file durably, readable by root only. */
-export async function writePrivateFile(path: string, content: string): Promise<void> {
-  const temporary = `${path}.new`;
-  await rm(temporary, { force: true });
-  const file = await open(temporary, 'wx', 0o600);
-  try {
-    await file.writeFile(content);
-    await file.sync();
-    await file.close();
-    await rename(temporary, path);
-  } catch (error) {
-    await file.close().catch(() => {});
-    await rm(temporary, { force: true });
-    throw error;
-  }
-  await syncDirectory(dirname(path));
 }
 
 /**

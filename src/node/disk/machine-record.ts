@@ -6,9 +6,9 @@
  * mounted: `/var/lib/skein-machine` for `/var/lib/skein`.
  */
 
-import { mkdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { writePrivateFile } from './data-dir.ts';
+import { removePrivateFile, writePrivateFile } from '../../lib/private-file.ts';
 
 export type MachineRecord = {
   readonly clusterId: string;
@@ -42,7 +42,7 @@ export async function writeMachineRecord(path: string, record: MachineRecord): P
 
 /** Deletes the record. */
 export async function clearMachineRecord(path: string): Promise<void> {
-  await rm(path, { force: true });
+  await removePrivateFile(path);
   // The directory may contain other files, or be a mount point.
   await rmdir(dirname(path)).catch(() => {});
 }

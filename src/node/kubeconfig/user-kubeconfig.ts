@@ -5,7 +5,8 @@ import { homedir, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../lib/errors.ts';
-import { dataPaths, writePrivateFile } from '../disk/data-dir.ts';
+import { writePrivateFile } from '../../lib/private-file.ts';
+import { dataPaths } from '../disk/data-dir.ts';
 import type { OwnContext } from './contexts.ts';
 import { addToKubeconfig, removeFromKubeconfig } from './kubeconfig-file.ts';
 

@@ -13,7 +13,8 @@ import {
   type Sysctls,
 } from '../../../agents/node/network/sysctls.ts';
 import { familyOf } from '../../lib/ip.ts';
-import { dataPaths, writePrivateFile } from '../disk/data-dir.ts';
+import { writePrivateFile } from '../../lib/private-file.ts';
+import { dataPaths } from '../disk/data-dir.ts';
 import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 

@@ -7,8 +7,8 @@ import { createReadStream } from 'node:fs';
 import { access, type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { SkeinError } from '../../lib/errors.ts';
+import { syncDirectory } from '../../lib/private-file.ts';
 import { type SnapshotSurvey, surveySnapshot } from '../../store/snapshot.ts';
-import { syncDirectory } from '../disk/data-dir.ts';
 import { type BackupHeader, BackupReader } from './backup-format.ts';
 
 export type BackupSummary = {

@@ -11,10 +11,10 @@ import { createFileStorage } from '../../consensus/file-storage.ts';
 import { bootstrapGroup } from '../../consensus/open-state.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { syncDirectory, writePrivateFile } from '../../lib/private-file.ts';
 import { type Command, encodeCommand, TRANSACTION_ITEMS_MAX } from '../../store/commands.ts';
 import type { StoreState } from '../../store/state.ts';
 import type { Operation } from '../../store/types.ts';
-import { syncDirectory, writePrivateFile } from '../disk/data-dir.ts';
 
 /**
  * Increment of a rebuilt state's revision. Clients may have seen revisions that it lacks, which

@@ -18,6 +18,7 @@ import { connect } from 'node:net';
 import { membersOf } from '../../../raft/config-change.ts';
 import { inspectStorage, newestConfState } from '../../consensus/inspect-storage.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { syncDirectory } from '../../lib/private-file.ts';
 import type { StoreState } from '../../store/state.ts';
 import type { Operation, Revision } from '../../store/types.ts';
 import {
@@ -26,7 +27,6 @@ import {
   logDirectory,
   type MemberRecord,
   shareDataDir,
-  syncDirectory,
   takeDataDir,
   writeClusterFile,
 } from '../disk/data-dir.ts';

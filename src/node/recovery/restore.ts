@@ -15,6 +15,7 @@ import { createAuthority } from '../../api/auth/pki.ts';
 import { createTokenKey } from '../../api/auth/service-account-tokens.ts';
 import { levelFault, OUR_LEVELS } from '../../consensus/versions.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { temporaryOf } from '../../lib/private-file.ts';
 import { VERSION } from '../../lib/version.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { ClusterKey } from '../../sealing/cluster-key.ts';
@@ -24,8 +25,8 @@ import {
   type ClusterFile,
   type DataPaths,
   dataPaths,
+  KEPT_WITH_PODS,
   type MemberRecord,
-  RESET_RECORDS,
   takeDataDir,
   writeClusterFile,
 } from '../disk/data-dir.ts';
@@ -91,18 +92,13 @@ export type Restored = {
 
 const PODS_PREFIX = '/core/pods/';
 const NODES_PREFIX = '/core/nodes/';
-/**
- * Files that an "empty" directory may contain: the lock, an unused key, and those kept by
- * `skein reset --keep-pods`.
- */
+/** What an "empty" directory may contain: remains of an interrupted restore, or of a reset. */
 const HARMLESS: readonly string[] = [
   'lock',
   'identity.key',
-  'pods',
-  'kubelet',
-  'network',
-  ...RESET_RECORDS,
   ATTEMPT,
+  ...['identity.key', ATTEMPT, 'cluster.json'].map(temporaryOf),
+  ...KEPT_WITH_PODS,
 ];
 
 /**

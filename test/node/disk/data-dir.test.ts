@@ -1,4 +1,4 @@
-import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import t from 'tap';
 import { loadConfig } from '../../../src/cli/settings-flags.ts';
@@ -10,7 +10,6 @@ import {
   takeDataDir,
   unusable,
   writeClusterFile,
-  writePrivateFile,
 } from '../../../src/node/disk/data-dir.ts';
 
 const CLUSTER: ClusterFile = {
@@ -81,28 +80,6 @@ t.test('data-dir: an unwritable directory is refused with the remedy', async (t)
   ];
   for (const other of others) t.equal(unusable('/data', other), other, 'another failure');
 });
-
-t.test(
-  'data-dir: a file is replaced whole, for root alone, and leaves nothing beside it',
-  async (t) => {
-    const dir = t.testdir({ 'a.json': 'old' });
-    await chmod(`${dir}/a.json`, 0o644);
-    await writeFile(`${dir}/a.json.new`, 'left by a crash');
-    await writePrivateFile(`${dir}/a.json`, 'new');
-    t.equal(await readFile(`${dir}/a.json`, 'utf8'), 'new');
-    t.equal(await modeOf(`${dir}/a.json`), 0o600);
-    t.strictSame(await readdir(dir), ['a.json']);
-  },
-);
-
-t.test(
-  'data-dir: a file that cannot be replaced stays, and nothing is left beside it',
-  async (t) => {
-    const dir = t.testdir({ 'a.json': {} });
-    await t.rejects(writePrivateFile(`${dir}/a.json`, 'new'));
-    t.strictSame(await readdir(dir), ['a.json']);
-  },
-);
 
 t.test('data-dir: the cluster file is read as it was written', async (t) => {
   const { cluster } = dataPaths(t.testdir());

@@ -13,6 +13,8 @@ import {
   identityFault,
   refusedError,
 } from '../../../src/node/joining/own-identity.ts';
+import { scratch } from '../../support/data-dir.ts';
+import { interruptionsOf } from '../../support/interruptions.ts';
 
 const FILE: ClusterFile = {
   clusterId: 'c1',
@@ -134,4 +136,14 @@ t.test('identity: the machine’s record is next to the data directory', async (
   await writeFile(`${root}/data-machine/else`, '');
   await clearMachineRecord(path);
   t.strictSame(await readdir(`${root}/data-machine`), ['else'], 'what is not ours stays');
+});
+
+t.test('identity: clearing the record of the machine removes an interrupted write', async (t) => {
+  const recordIn = (parent: string) => dataPaths(`${parent}/data`).machine;
+  const parent = await scratch(t);
+  const write = () => writeMachineRecord(recordIn(parent), MACHINE);
+  for (const { after, root } of await interruptionsOf(t, parent, write)) {
+    await clearMachineRecord(recordIn(root));
+    t.strictSame(await readdir(root), [], `after ${after}`);
+  }
 });

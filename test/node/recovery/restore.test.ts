@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import t from 'tap';
+import { silentLogger } from '../../../src/lib/logger.ts';
 import { dataPaths, logDirectory, readClusterFile } from '../../../src/node/disk/data-dir.ts';
 import { readMembers } from '../../../src/node/members/members.ts';
 import { openBackup } from '../../../src/node/recovery/backup-file.ts';
@@ -8,6 +9,8 @@ import { REVISION_JUMP } from '../../../src/node/recovery/group-files.ts';
 import { readOfflineNode } from '../../../src/node/recovery/offline-node.ts';
 import { restoreBackup } from '../../../src/node/recovery/restore.ts';
 import { verifyDataDir } from '../../../src/node/recovery/verify.ts';
+import { resetNode } from '../../../src/node/reset.ts';
+import type { NodeConfig } from '../../../src/node/settings/settings.ts';
 import { ClusterKey } from '../../../src/sealing/cluster-key.ts';
 import {
   backup,
@@ -124,8 +127,6 @@ t.test(
     const path = await backup(t, from);
     const secretsKey = from.clusterKey.toText();
     const root = `${await scratch(t)}/data`;
-    // Left by `skein reset --keep-pods`.
-    await mkdir(`${root}/kubelet`, { recursive: true, mode: 0o700 });
     await restoreBackup(path, { config: configOf(root), secretsKey });
     const before = await readFile(dataPaths(root).cluster);
     await t.rejects(restoreBackup(path, { config: configOf(root), secretsKey }), {
@@ -187,4 +188,21 @@ t.test('restore: the files of an interrupted attempt are deleted by the next', a
     /is not empty \(it holds consensus-/,
     'but never a log that was in use',
   );
+});
+
+t.test('restore: what a reset with --keep-pods keeps is accepted, and stays', async (t) => {
+  const from = source();
+  const path = await backup(t, from);
+  const config = configOf(`${await scratch(t)}/data`);
+  const options = { config, secretsKey: from.clusterKey.toText() };
+  await restoreBackup(path, options);
+  const { pods, network, manifests, volumes } = dataPaths(config.dataDir);
+  const kept = [pods, network, manifests, volumes, `${config.dataDir}/kubelet`];
+  for (const directory of kept) {
+    await mkdir(directory);
+    await writeFile(`${directory}/file`, directory);
+  }
+  await resetNode(config as NodeConfig, silentLogger, { keepPods: true });
+  await restoreBackup(path, options);
+  for (const directory of kept) t.equal(await readFile(`${directory}/file`, 'utf8'), directory);
 });

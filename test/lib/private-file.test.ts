@@ -1,0 +1,25 @@
+import { chmod, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import t from 'tap';
+import { writePrivateFile } from '../../src/lib/private-file.ts';
+
+t.test(
+  'private-file: a file is replaced whole, for its owner alone, and leaves nothing beside it',
+  async (t) => {
+    const dir = t.testdir({ 'a.json': 'old' });
+    await chmod(`${dir}/a.json`, 0o644);
+    await writeFile(`${dir}/a.json.new`, 'left by a crash');
+    await writePrivateFile(`${dir}/a.json`, 'new');
+    t.equal(await readFile(`${dir}/a.json`, 'utf8'), 'new');
+    t.equal((await stat(`${dir}/a.json`)).mode & 0o777, 0o600);
+    t.strictSame(await readdir(dir), ['a.json']);
+  },
+);
+
+t.test(
+  'private-file: a file that cannot be replaced stays, and nothing is left beside it',
+  async (t) => {
+    const dir = t.testdir({ 'a.json': {} });
+    await t.rejects(writePrivateFile(`${dir}/a.json`, 'new'));
+    t.strictSame(await readdir(dir), ['a.json']);
+  },
+);
