@@ -39,7 +39,10 @@ export async function interruptionsOf(
   let previous: Promise<unknown> = Promise.resolve();
   for (const name of CHANGES) {
     const original = fs.promises[name];
-    const observed = (path: string, ...args: unknown[]) => {
+    const observed = (path: string, ...args: unknown[]): unknown => {
+      // Node's own modules that are loaded meanwhile, such as that of `cp`, keep this function.
+      if (fs.promises[name] !== observed)
+        return Reflect.apply(original, undefined, [path, ...args]);
       const call = previous.then(async () => {
         const result: unknown = await Reflect.apply(original, undefined, [path, ...args]);
         copyIfChanged(`${name} ${String(path).replace(root, '.')}`);
