@@ -17,6 +17,7 @@ const outputFormat = oneOf('text', 'json');
  * Deadline for the first byte: the node waits for a leader, and derives a key from the passphrase.
  */
 const BEGIN_DEADLINE_MS = 30_000;
+const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Adds the commands to `program`. */
 export function addBackupCommands(program: Command): void {
@@ -68,20 +69,44 @@ function addBackup(program: Command): void {
       const aside = path === '-';
       if (!aside) await refuseExisting(path);
       const passphrase = passphraseFile && (await readSecret(passphraseFile));
-      const chunks = await streamControl(controlSocketPath(dataDir), {
-        method: 'POST',
-        path: '/backup',
-        body: { local, ...(passphrase ? { passphrase } : {}) },
-        deadlineMs: BEGIN_DEADLINE_MS,
-      });
+      const begin = (signal?: AbortSignal) =>
+        streamControl(controlSocketPath(dataDir), {
+          method: 'POST',
+          path: '/backup',
+          body: { local, ...(passphrase ? { passphrase } : {}) },
+          deadlineMs: BEGIN_DEADLINE_MS,
+          signal,
+        });
       const summary = aside
-        ? await passBackup(chunks, { write: toStandardOutput }, 'the backup')
-        : await writeBackupFile(chunks, path);
+        ? await passBackup(await begin(), { write: toStandardOutput }, 'the backup')
+        : await deferSignals(async (signal) => writeBackupFile(await begin(signal), path));
       const tell = aside ? sayAside : say;
       tell(
         flags.output === 'json' ? JSON.stringify(summary, null, 2) : describeBackup(path, summary),
       );
     });
+}
+
+/**
+ * Aborts `work` at a signal that would end the process, and ends the process by that signal once
+ * `work` has cleaned up. A second signal ends it at once.
+ */
+async function deferSignals<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const interrupted = new AbortController();
+  const restore = (): void => {
+    for (const name of ENDING_SIGNALS) process.off(name, interrupt);
+  };
+  const interrupt = (name: NodeJS.Signals): void => {
+    restore();
+    interrupted.abort(name);
+  };
+  for (const name of ENDING_SIGNALS) process.on(name, interrupt);
+  try {
+    return await work(interrupted.signal);
+  } finally {
+    restore();
+    if (interrupted.signal.aborted) process.kill(process.pid, interrupted.signal.reason);
+  }
 }
 
 type RestoreFlags = SettingFlags & {

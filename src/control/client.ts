@@ -52,16 +52,16 @@ function refusal(text: string): SkeinError {
 /**
  * Sends one request whose response is a stream of bytes. The stream ends with the response,
  * complete or not: the reader must check. Rejects like callControl; `deadlineMs` applies to the
- * start of the response.
+ * start of the response, `signal` to all of it.
  */
 export async function streamControl(
   socketPath: string,
-  options: ControlRequest,
+  options: ControlRequest & { readonly signal?: AbortSignal | undefined },
 ): Promise<AsyncIterable<Buffer>> {
-  const { method, path, body, deadlineMs = 10_000 } = options;
+  const { method, path, body, deadlineMs = 10_000, signal } = options;
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const headers = { 'content-type': 'application/json' };
-  const call = http.request({ socketPath, method, path, headers }, resolve);
+  const call = http.request({ socketPath, method, path, headers, signal }, resolve);
   const timer = setTimeout(() => call.destroy(late(deadlineMs, undefined)), deadlineMs);
   call.on('error', (cause) =>
     reject(cause instanceof SkeinError ? cause : unanswered(socketPath, cause)),

@@ -1,6 +1,9 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { watch } from 'node:fs';
 import { open, readdir, readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { PassThrough } from 'node:stream';
 import t from 'tap';
 import { ControlStream, serveControl } from '../../src/control/server.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
@@ -136,3 +139,21 @@ t.test(
     t.match(String(restored.out), /^fresh is the first node of the new cluster [0-9a-f-]{36}/m);
   },
 );
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+  t.test(`cli: a backup that is ended by ${signal} leaves no file`, async (t) => {
+    const [dataDir, target] = [await scratch(t), await scratch(t)];
+    const stalled = new PassThrough();
+    stalled.write('S');
+    const routes = { 'POST /backup': () => new ControlStream(stalled) };
+    const server = await serveControl(`${dataDir}/skein.sock`, routes, silentLogger);
+    t.teardown(() => server.close());
+    const args = ['backup', `${target}/b`, '--without-keys', '--data-dir', dataDir];
+    const watcher = watch(target);
+    const child = spawn(process.execPath, [MAIN, ...args], { stdio: 'ignore' });
+    watcher.once('change', () => child.kill(signal));
+    t.strictSame(await once(child, 'exit'), [null, signal], 'the shell sees the signal');
+    watcher.close();
+    t.strictSame(await readdir(target), []);
+  });
+}

@@ -47,7 +47,7 @@ export async function passBackup(
 
 /**
  * Writes a backup to `path`, readable by its owner only. The file appears only when it is complete
- * and durable: an interrupted backup leaves nothing. Rejects with config-invalid when the file
+ * and durable: a failed backup leaves nothing. Rejects with config-invalid when the file
  * exists.
  */
 export async function writeBackupFile(
