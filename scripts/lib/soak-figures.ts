@@ -33,7 +33,8 @@ const COUNT = `
 echo "containers: $(docker ps -aq | wc -l)"
 echo "volumes of Docker: $(docker volume ls -q | wc -l)"
 echo "layers and directories of Docker: $(ls /var/lib/docker/containers /var/lib/docker/overlay2 | wc -l)"
-echo "processes: $(ls -d /proc/[0-9]* | wc -l)"
+# Without a pipeline, whose own processes might or might not have started.
+echo "processes: $(set -- /proc/[0-9]*; echo $#)"
 echo "interfaces: $(ip -o link | wc -l)"
 echo "routes: $(ip route show table all | grep -vc ' table local ')"
 echo "firewall lines: $(nft list ruleset | wc -l)"
