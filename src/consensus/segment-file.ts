@@ -7,6 +7,7 @@ import { type FileHandle, open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
+import { syncDirectory } from '../lib/private-file.ts';
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from './wal-format.ts';
 
 /** Zeros written at a time while a spare segment is prepared, between pauses. */
@@ -26,16 +27,6 @@ export function segmentName(segment: number): string {
 export function segmentNumber(name: string): number | undefined {
   const match = SEGMENT_NAME.exec(name);
   return match === null ? undefined : Number(match[1]);
-}
-
-/** Syncs a directory: a file whose directory entry is not durable is lost in a power failure. */
-export async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 /** A segment open for appending. Positions are byte offsets in the file. */

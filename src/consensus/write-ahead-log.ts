@@ -10,14 +10,9 @@ import { join } from 'node:path';
 import type { HardState, LogIndex } from '../../raft/types.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { syncDirectory } from '../lib/private-file.ts';
 import type { LogReplay } from './log-replay.ts';
-import {
-  SegmentFile,
-  SPARE_NAME,
-  segmentName,
-  segmentNumber,
-  syncDirectory,
-} from './segment-file.ts';
+import { SegmentFile, SPARE_NAME, segmentName, segmentNumber } from './segment-file.ts';
 import type { LogBatch } from './storage.ts';
 import type { StoredEntries } from './stored-entries.ts';
 import {

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';
 import { withDeadline } from '../lib/async.ts';
 import { systemClock } from '../lib/clock.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { hasCode, SkeinError } from '../lib/errors.ts';
 import { identify, isAlive, type ProcessId, pause } from './processes.ts';
 
 /** Deadline for the start of a program. */
@@ -93,7 +93,7 @@ export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): 
 }
 
 function falseAtDeadline(error: unknown): false {
-  if (error instanceof SkeinError && error.code === 'deadline-exceeded') return false;
+  if (hasCode(error, 'deadline-exceeded')) return false;
   throw error;
 }
 

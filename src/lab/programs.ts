@@ -1,8 +1,8 @@
 /** The programs on a lab host: a Docker daemon and a Skein process. */
 
 import { rm } from 'node:fs/promises';
-import { Agent } from 'node:http';
 import { dirname } from 'node:path';
+import { http } from '../lib/node-http.ts';
 import { cgroupOf, enterHost, pathInHost } from './host.ts';
 import { childOf, launch, waitFor } from './launch.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
@@ -54,7 +54,7 @@ export async function waitForDockerd(
 ): Promise<void> {
   const { dockerAt } = await import('../lib/docker-client.ts');
   // Its own, so that a ping without an answer does not keep this process alive.
-  const agent = new Agent();
+  const agent = new http.Agent();
   const client = dockerAt(pathInHost(init, '/run/docker.sock'), { agent });
   const waiting = {
     what: `dockerd of ${host.name}`,

@@ -33,7 +33,7 @@ export async function removePrivateFile(path: string): Promise<void> {
   await rm(path, { force: true });
 }
 
-/** Syncs a directory's entries. */
+/** Syncs a directory: a file whose directory entry is not durable is lost in a power failure. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {

@@ -76,6 +76,7 @@ const SHIMS: readonly {
   readonly by: string;
 }[] = [
   { of: 'node:fs/promises', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
+  { of: 'node:fs/promises', under: 'src/lib/private-file.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:fs/promises', under: 'src/lib/process-stat.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/sealing/', by: '../machine/crypto-shim.ts' },
