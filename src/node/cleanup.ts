@@ -10,6 +10,7 @@ import { openNftables } from '../../agents/node/common/nftables/libnftables.ts';
 import { createCniRunner } from '../../agents/node/network/cni-runner.ts';
 import { removeNetwork } from '../../agents/node/network/links.ts';
 import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
+import { removeServiceRoutes } from '../../agents/node/network/service-routes.ts';
 import { removeControlGroups } from '../../agents/node/pods/cgroups/groups.ts';
 import { nodeFilter, ownedBy } from '../../agents/node/pods/common/labels.ts';
 import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
@@ -93,6 +94,7 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
   await attempt('WireGuard', () => removeNodeEncryption(dataDir));
   await attempt('the control groups of the service', removeServiceGroups);
   await attempt('routes and tunnel', () => removeNetwork());
+  await attempt('the rule for the route to Services', removeServiceRoutes);
   const nftables = openNftables();
   // Before the rules that protect 127.0.0.1 are removed.
   await attempt('the way out of 127.0.0.1', () => routeLocalhost(false));

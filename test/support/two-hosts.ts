@@ -56,8 +56,7 @@ export class TwoHosts {
     for (const host of ['a', 'b'] as const) await this.namespaces.add(host);
     await this.namespaces.cable('a', 'b', ['10.78.0.1/24', '10.78.0.2/24']);
     for (const host of ['a', 'b'] as const) {
-      // A default route, as on real hosts: without a route no packet to a service address is
-      // created.
+      // As on most hosts. Without it they could not send to external IPs.
       await this.namespaces.ip(host, 'route add default dev eth0');
       if (families.includes('IPv6')) {
         await this.namespaces.ip(host, `addr add ${HOSTS[host].address6}/64 dev eth0 nodad`);

@@ -1,5 +1,5 @@
 /**
- * Reports the loss of links, addresses, routes or forwarding. Node.js cannot wait on a netlink
+ * Reports the loss of links, addresses, routes, rules or forwarding. Node.js cannot wait on a netlink
  * socket, so this reads `ip monitor`, which costs nothing while idle.
  */
 
@@ -54,7 +54,7 @@ export function monitorLinks(
     try {
       program = startProgram(
         'setpriv',
-        [...WITH_PARENT, 'ip', 'monitor', 'link', 'address', 'route', 'netconf'],
+        [...WITH_PARENT, 'ip', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'],
         {
           endsWithOutput: true,
         },

@@ -155,12 +155,16 @@ async function readRoutes(filter: readonly string[]): Promise<readonly RoutePlan
   return routes.filter(({ table = 'main' }) => table === 'main');
 }
 
-async function show<T>(program: 'ip' | 'bridge', args: readonly string[]): Promise<readonly T[]> {
+/** Runs a listing command, and returns its JSON. Rejects with command-failed. */
+export async function show<T>(
+  program: 'ip' | 'bridge',
+  args: readonly string[],
+): Promise<readonly T[]> {
   return JSON.parse((await runCommand(program, ['-j', ...args])) || '[]') as T[];
 }
 
 /** Runs every line, so that one bad route does not hold up the others; rejects if any failed. */
-async function batch(program: 'ip' | 'bridge', lines: readonly string[]): Promise<void> {
+export async function batch(program: 'ip' | 'bridge', lines: readonly string[]): Promise<void> {
   if (lines.length === 0) return;
   await runCommand(program, ['-force', '-batch', '-'], { input: `${lines.join('\n')}\n` });
 }

@@ -32,6 +32,7 @@ import {
   planNetwork,
   vxlanMtu,
 } from './plan.ts';
+import { applyServiceRoutes } from './service-routes.ts';
 import { enableForwarding } from './sysctls.ts';
 
 /** Our routes, our device, our settings, or a link that may have had routes of ours. */
@@ -57,6 +58,7 @@ export type NetworkOptions = {
   readonly nodeAddresses: readonly string[];
   /** One per family, primary first. podCIDRs of another family are ignored. */
   readonly clusterCidrs: readonly string[];
+  readonly serviceCidrs: readonly string[];
   readonly mode: PodNetworkMode;
   /** Administrator's CNI configurations. Default /etc/cni/net.d. */
   readonly confDir: string;
@@ -176,9 +178,13 @@ class NodeRoutes implements NetworkAgent {
     const { nodes, interfaces, uplinkMtu, synced } = view;
     const { mode } = this.#options;
     const plan = planNetwork(self, nodes, { mode, linkCidrs: linkCidrsOf(interfaces), uplinkMtu });
-    if (this.#encryption) return this.#encryption.apply(view, plan);
-    // Keep the previous process's routes until the informer has synced.
-    await applyNetwork(plan, interfaces, { keepUnknown: !synced });
+    try {
+      if (this.#encryption) await this.#encryption.apply(view, plan);
+      // Keep the previous process's routes until the informer has synced.
+      else await applyNetwork(plan, interfaces, { keepUnknown: !synced });
+    } finally {
+      await applyServiceRoutes(this.#options.serviceCidrs);
+    }
   }
 
   /** Blocks plaintext, if required, before a pod's first packet. Returns the MTU for pods. */

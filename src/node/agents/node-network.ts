@@ -67,7 +67,7 @@ export function createNodeNetwork(
     {
       nodeName,
       nodeAddresses,
-      clusterCidrs: cidrsOf(cluster).clusterCidrs,
+      ...cidrsOf(cluster),
       mode: config.podNetwork,
       confDir: config.cniConfDir,
       stateDir,

@@ -70,16 +70,19 @@ t.test('network: IPv6 alone', async (t) => {
   const state = async () => {
     const routes = await hosts.shell(
       'n2',
-      'ip -6 route; cat /proc/sys/net/ipv6/conf/all/forwarding',
+      'ip -6 route; ip -6 route get fd00:10:96::1 2>&1 | sed s/metric.*//; cat /proc/sys/net/ipv6/conf/all/forwarding',
     );
     return routes.split('\n').sort().join('\n');
   };
+  await hosts.ip('n2', 'route del ::/0');
   const whole = await state();
+  t.match(whole, /^fd00:10:96::1 .*dev skein.vxlan/m, 'Services need no default route');
   for (const damage of [
     `ip route del ${ips[0]}`,
     `ip addr flush dev ${link}; ip neigh flush dev ${link}`,
     `ip link set ${link} down`,
     'ip link del skein.vxlan',
+    'ip -6 rule del priority 32767',
     'echo 0 > /proc/sys/net/ipv6/conf/all/forwarding',
   ]) {
     await hosts.shell('n2', damage);

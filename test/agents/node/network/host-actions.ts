@@ -15,6 +15,7 @@ import type { NodeNetwork, PodNetworkMode } from '../../../../agents/node/networ
 import { planNetwork } from '../../../../agents/node/network/plan.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
+import { applyServiceRoutes } from '../../../../agents/node/network/service-routes.ts';
 import { enableForwarding } from '../../../../agents/node/network/sysctls.ts';
 import { kernelConntrack } from '../../../../agents/node/proxy/conntrack.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/host-ports.ts';
@@ -68,6 +69,7 @@ export type HostAction =
 const [cidrs = '', stateDir = ''] = process.argv.slice(2);
 const podCidrs = cidrs.split(',');
 const isOfHost = (cidr: string) => podCidrs.map(familyOf).includes(familyOf(cidr));
+const serviceCidrs = ['10.96.0.0/16', 'fd00:10:96::/112'].filter(isOfHost);
 const informers = new FakeInformers();
 let outOfReach: ReadonlySet<string> = new Set();
 let proxy: ServiceProxy | undefined;
@@ -84,13 +86,14 @@ async function perform(action: HostAction): Promise<unknown> {
   switch (action.do) {
     case 'network':
       await enableForwarding(podCidrs.map(familyOf));
-      return applyNetwork(
+      await applyNetwork(
         planNetwork(action.self, action.others, { ...action, uplinkMtu: 1500 }),
         await readInterfaces(),
         {
           keepUnknown: action.keepUnknown ?? false,
         },
       );
+      return applyServiceRoutes(serviceCidrs);
     case 'attach':
     case 'detach': {
       const { containerId, netnsPath } = action;
@@ -122,6 +125,7 @@ async function perform(action: HostAction): Promise<unknown> {
         nodeName: 'a',
         nodeAddresses: [],
         clusterCidrs: podCidrs,
+        serviceCidrs,
         mode: 'vxlan',
         confDir: '',
         stateDir,
@@ -152,7 +156,7 @@ async function perform(action: HostAction): Promise<unknown> {
         {
           nodeName: action.nodeName,
           clusterCidrs: ['10.244.0.0/16', 'fd00:10:244::/56'].filter(isOfHost),
-          serviceCidrs: ['10.96.0.0/16', 'fd00:10:96::/112'].filter(isOfHost),
+          serviceCidrs,
           verifyMs: action.verifyMs ?? 30_000,
         },
       );

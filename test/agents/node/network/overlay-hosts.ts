@@ -27,6 +27,7 @@ type Host = {
 
 const PROCESS = new URL('./overlay-process.ts', import.meta.url).pathname;
 const CLUSTER_CIDRS = { IPv4: '10.244.0.0/16', IPv6: 'fd00::/56' } as const;
+const SERVICE_CIDRS = { IPv4: '10.96.0.0/16', IPv6: 'fd00:10:96::/112' } as const;
 const INIT = `mkdir "$0" && mount --rbind /run/netns "$0" && mount -t tmpfs tmpfs /run &&
   mkdir /run/netns && mount --rbind "$0" /run/netns && echo up && read _`;
 
@@ -104,6 +105,7 @@ export class OverlayHosts {
       nodeName: name,
       nodeAddresses: host.addresses,
       clusterCidrs: this.#families.map((family) => CLUSTER_CIDRS[family]),
+      serviceCidrs: this.#families.map((family) => SERVICE_CIDRS[family]),
       mode: 'vxlan',
       confDir: '',
       stateDir: this.stateDir(name),

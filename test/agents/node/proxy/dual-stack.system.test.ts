@@ -73,3 +73,37 @@ t.test(
       t.equal(await hosts.ask('b', to, API_PORT), 'a', `the node keeps its port at ${to}`);
   },
 );
+
+t.test('proxy: a host without a default route reaches cluster IPs of both families', async (t) => {
+  const hosts = new TwoHosts();
+  t.teardown(() => hosts.end());
+  await hosts.start('vxlan', ['IPv4', 'IPv6']);
+  await hosts.act('a', { do: 'proxy', nodeName: 'a' });
+  const near = await hosts.addPodIps('a', 'near');
+  const far = await hosts.addPodIps('b', 'far');
+  for (const label of ['near', 'far', 'a', 'b']) await hosts.serve(label, 8080);
+  for (const [index, addressType, prefix] of [
+    [0, 'IPv4', '10.96.0.'],
+    [1, 'IPv6', 'fd00:10:96::'],
+  ] as const) {
+    const ip = `-${addressType.slice(-1)}`;
+    t.match(await hosts.namespaces.ip('a', `${ip} route get ${prefix}1`), 'dev eth0', 'as ever');
+    for (const host of ['a', 'b']) await hosts.namespaces.ip(host, `${ip} route del default`);
+    const own = index === 0 ? 'address' : 'address6';
+    const backends = [
+      { label: 'near', node: 'a', ip: near[index] ?? '' },
+      { label: 'far', node: 'b', ip: far[index] ?? '' },
+      { label: 'a', node: 'a', ip: HOSTS.a[own] },
+      { label: 'b', node: 'b', ip: HOSTS.b[own] },
+    ];
+    await hosts.act('a', {
+      do: 'cluster',
+      services: backends.map(({ label }, at) => service(label, `${prefix}${at + 1}`, { port: 80 })),
+      slices: backends.map((backend) => ({ ...slice(backend.label, [backend]), addressType })),
+    });
+    for (const [at, { label }] of backends.entries())
+      t.equal(await hosts.ask('a', `${prefix}${at + 1}`, 80), label, `${addressType}: ${label}`);
+    for (const from of ['a', 'near'])
+      await t.rejects(hosts.ask(from, `${prefix}9`, 80), /refused/, `${from}: no such Service`);
+  }
+});
