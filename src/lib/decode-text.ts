@@ -1,12 +1,62 @@
-/** Decodes a user's file as kubectl does: UTF-8, or UTF-16 after a byte order mark. */
+/**
+ * The decoder of every text that users write and Skein parses: files, and values of Secrets and
+ * ConfigMaps. It takes what editors save: UTF-8 or UTF-16, with or without a byte order mark, with
+ * LF, CRLF or CR as line end. What is only passed on, such as a volume's files, is not decoded.
+ */
 
-/** The text without its byte order mark. Throws an Error for any other encoding. */
-export function decodeText(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2);
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8';
+import { readFile } from 'node:fs/promises';
+
+/**
+ * Stands for bytes that are no character. Unlike U+FFFD, this lone surrogate occurs in no valid
+ * text; it is written as U+FFFD.
+ */
+const UNDECODED = '\udfff';
+/** Files that were joined with `cat` have a mark at the start of each part. */
+const BYTE_ORDER_MARKS = /(?<![^\n])\ufeff+/g;
+
+/**
+ * The text, with LF as line end and without byte order marks. Never throws, since a comment in a
+ * legacy encoding does no harm: check with `isDecoded` the parts that matter.
+ */
+export function decodeText(content: Uint8Array | string): string {
+  const text = typeof content === 'string' ? content : decodeCharacters(content);
+  return text.replace(/\r\n?/g, '\n').replace(BYTE_ORDER_MARKS, '');
+}
+
+/** As decodeText, but line ends stay: for a file that is written back. */
+export function decodeCharacters(bytes: Uint8Array): string {
+  const encoding = encodingOf(bytes);
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch (cause) {
-    throw new Error('the encoding is unknown; save the file as UTF-8', { cause });
+  } catch {
+    return new TextDecoder(encoding).decode(bytes).replaceAll('\ufffd', UNDECODED);
   }
+}
+
+/** False for a part of a decoded text that was binary, or in another encoding. */
+export const isDecoded = (text: string): boolean => text.isWellFormed() && !text.includes('\0');
+
+/** Throws an Error that names the first line that `isDecoded` rejects. */
+export function refuseUndecoded(text: string, firstLine = 1): void {
+  if (isDecoded(text)) return;
+  const line = firstLine + text.split('\n').findIndex((one) => !isDecoded(one));
+  throw new Error(`line ${line}: the encoding is unknown; save the file as UTF-8`);
+}
+
+/** Reads and decodes a file. Rejects as `readFile` does. */
+export async function readTextFile(path: string): Promise<string> {
+  return decodeText(await readFile(path));
+}
+
+/** Decodes a value of a Secret's `data` or a ConfigMap's `binaryData`; a missing one is empty. */
+export function decodeBase64Text(base64 = ''): string {
+  return decodeText(Buffer.from(base64, 'base64'));
+}
+
+/** Without a mark, UTF-16 shows by the zero byte of a first character in ASCII (YAML 1.2, 5.2). */
+function encodingOf([first, second]: Uint8Array): string {
+  if (second === undefined) return 'utf-8';
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
+  return 'utf-8';
 }

@@ -3,9 +3,9 @@
  * Pure.
  */
 
-import { parse } from 'yaml';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
+import { didYouMean } from '../../lib/near-miss.ts';
+import { readYaml } from '../../lib/read-yaml.ts';
 
 /** Audit levels; each includes the previous ones. */
 const LEVELS = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
@@ -77,9 +77,9 @@ export function readAuditPolicy(text: string): AuditPolicy {
 
 function parsePolicyText(text: string): unknown {
   try {
-    return parse(text, { schema: KUBERNETES_YAML });
+    return readYaml(text);
   } catch (error) {
-    throw new SkeinError('config-invalid', `the audit policy is no YAML: ${messageOf(error)}`);
+    throw new SkeinError('config-invalid', `the audit policy is invalid: ${messageOf(error)}`);
   }
 }
 
@@ -151,7 +151,8 @@ function fieldsOf(value: unknown, known: readonly string[], at: string, problems
     return {};
   }
   for (const name of Object.keys(value)) {
-    if (!known.includes(name)) problems.push(`${placeOf(at, name)}: unknown field`);
+    if (!known.includes(name))
+      problems.push(`${placeOf(at, name)}: unknown field${didYouMean(name, known)}`);
   }
   return value as Json;
 }

@@ -1,10 +1,9 @@
 /** The audit webhook's server, from a kubeconfig. */
 
-import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { parse } from 'yaml';
+import { decodeBase64Text, readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
+import { booleanOf, readYaml } from '../../lib/read-yaml.ts';
 
 export type WebhookServer = {
   readonly url: URL;
@@ -28,7 +27,7 @@ type Fields = Readonly<Record<string, unknown>>;
  */
 export async function readWebhookServer(path: string): Promise<WebhookServer> {
   try {
-    const fields = parse(await readFile(path, 'utf8'), { schema: KUBERNETES_YAML }) as Fields;
+    const fields = readYaml(await readTextFile(path), { scalars: 'text' }) as Fields;
     return await serverOf(fields, dirname(path));
   } catch (cause) {
     throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });
@@ -45,9 +44,9 @@ async function serverOf(config: Fields, directory: string): Promise<WebhookServe
   }
   const pem = async (from: Fields, name: string) => {
     const data = from[`${name}-data`];
-    if (data) return Buffer.from(String(data), 'base64').toString('utf8');
+    if (data) return decodeBase64Text(String(data));
     const file = from[name];
-    return file ? readFile(resolve(directory, String(file)), 'utf8') : undefined;
+    return file ? readTextFile(resolve(directory, String(file))) : undefined;
   };
   const [ca, cert, key] = await Promise.all([
     pem(cluster, 'certificate-authority'),
@@ -63,7 +62,7 @@ async function serverOf(config: Fields, directory: string): Promise<WebhookServe
       ...(cert && { cert }),
       ...(key && { key }),
       ...(servername ? { servername: String(servername) } : {}),
-      ...(insecure === true ? { rejectUnauthorized: false } : {}),
+      ...(booleanOf(insecure) ? { rejectUnauthorized: false } : {}),
     },
     ...(authorization && { authorization }),
   };
@@ -73,7 +72,7 @@ async function authorizationOf(user: Fields, directory: string): Promise<string 
   const { token, tokenFile, username, password = '' } = user;
   if (token) return `Bearer ${token}`;
   if (tokenFile) {
-    const text = await readFile(resolve(directory, String(tokenFile)), 'utf8');
+    const text = await readTextFile(resolve(directory, String(tokenFile)));
     return `Bearer ${text.trim()}`;
   }
   if (!username) return undefined;

@@ -2,18 +2,11 @@
  * YAML parser and writer. Pure, so that it runs in the main thread or in a worker (yaml-thread.ts).
  */
 
-import {
-  type Document,
-  isScalar,
-  LineCounter,
-  parseDocument,
-  stringify,
-  visit,
-  type YAMLParseError,
-} from 'yaml';
+import { stringify, type YAMLParseError } from 'yaml';
 import { messageOf } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
+import { parseYamlDocument } from '../../lib/yaml-documents.ts';
 import { DUPLICATES_MAX } from './duplicate-keys.ts';
 
 export type YamlOutcome =
@@ -46,19 +39,18 @@ export const YAML_STYLE = {
 
 /** Parses the single document in `text`. Never throws. */
 export function parseYaml(text: string): YamlOutcome {
-  const lines = new LineCounter();
   try {
-    // The library's own check for duplicates is quadratic.
-    const document = parseDocument(text, {
-      schema: KUBERNETES_YAML,
-      uniqueKeys: false,
-      lineCounter: lines,
-      logLevel: 'silent',
-    });
+    const { document, duplicates, lineAt } = parseYamlDocument(text);
     const [error] = document.errors;
-    if (error !== undefined) return { kind: 'failed', why: faultText(error, lines) };
+    if (error !== undefined) return { kind: 'failed', why: faultText(error, lineAt(error.pos[0])) };
     const value: unknown = document.toJS({ maxAliasCount: YAML_ALIASES_MAX });
-    return { kind: 'value', value, duplicates: duplicateYamlKeys(document, lines) };
+    const reports = duplicates
+      .slice(0, DUPLICATES_MAX)
+      .map(
+        ({ key, offset }) =>
+          `line ${lineAt(offset)}: key ${JSON.stringify(key)} already set in map`,
+      );
+    return { kind: 'value', value, duplicates: reports };
   } catch (error) {
     return { kind: 'failed', why: messageOf(error) };
   }
@@ -71,26 +63,7 @@ export const writeYaml = (json: string): string => stringify(parseJson(json), YA
 export const duplicatesText = (duplicates: readonly string[]): string =>
   `yaml: unmarshal errors:\n  ${duplicates.join('\n  ')}`;
 
-function faultText({ code, message, pos }: YAMLParseError, lines: LineCounter): string {
-  const { line } = lines.linePos(pos[0]);
+function faultText({ code, message }: YAMLParseError, line: number): string {
   const [first = ''] = message.split(/ at line \d+|\n/);
   return `yaml: ${line > 1 ? `line ${line}: ` : ''}${FAULTS[code] ?? first}`;
-}
-
-function duplicateYamlKeys(document: Document, lines: LineCounter): readonly string[] {
-  const found: string[] = [];
-  visit(document, {
-    Map(_, { items }) {
-      const seen = new Set<unknown>();
-      for (const { key } of items) {
-        if (!isScalar(key)) continue;
-        if (seen.has(key.value) && found.length < DUPLICATES_MAX) {
-          const { line } = lines.linePos(key.range?.[0] ?? 0);
-          found.push(`line ${line}: key ${JSON.stringify(key.value)} already set in map`);
-        }
-        seen.add(key.value);
-      }
-    },
-  });
-  return found;
 }

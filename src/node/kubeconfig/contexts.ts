@@ -1,8 +1,9 @@
 /** Edits the text of a kubeconfig; other entries, comments and line endings stay. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { Document, isSeq, parseDocument } from 'yaml';
+import { Document, isSeq } from 'yaml';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
+import { readYaml, readYamlFile, type YamlFile } from '../../lib/read-yaml.ts';
 
 /** A context that Skein has added; `authority` is its `certificate-authority-data`. */
 export type OwnContext = { readonly name: string; readonly authority: string };
@@ -78,14 +79,14 @@ function isOwn(file: KubeconfigText, { name, authority }: OwnContext): boolean {
 /** Applies each edit to the plain value and to the YAML document, which has the comments. */
 class KubeconfigText {
   readonly value: Kubeconfig;
-  readonly #document: Document;
+  readonly #file: YamlFile;
   readonly #original: string;
 
   constructor(text: string) {
     this.#original = text;
-    const isBlank = read(text).toJS() === null;
-    this.#document = read(isBlank ? `${text.match(/#.*/g)?.join('\n') ?? ''}\n${EMPTY}` : text);
-    this.value = this.#document.toJS();
+    const isBlank = readYaml(text) === null;
+    this.#file = readYamlFile(isBlank ? `${text.match(/#.*/g)?.join('\n') ?? ''}\n${EMPTY}` : text);
+    this.value = this.#file.document.toJS();
     const { kind = 'Config' } = this.value;
     const lists = PARTS.map((part) => this.value[`${part}s`]);
     const isKnown = [this.value['kind'], ...lists].some((field) => field !== undefined);
@@ -111,7 +112,7 @@ class KubeconfigText {
 
   setCurrent(name: string): void {
     this.value[CURRENT] = name;
-    this.#document.set(CURRENT, name);
+    this.#file.document.set(CURRENT, name);
   }
 
   toString(): string {
@@ -123,8 +124,9 @@ class KubeconfigText {
   #toYaml(): string {
     const style = { lineWidth: 0, indentSeq: /^clusters:\s*\n +-/m.test(this.#original) };
     try {
-      const text = this.#document.toString(style);
-      if (isDeepStrictEqual(read(text).toJS(), this.value)) return text;
+      const { before, document, after } = this.#file;
+      const text = before + document.toString(style) + after;
+      if (isDeepStrictEqual(readYaml(text), this.value)) return text;
     } catch {
       // An alias has lost its anchor. The values matter more than the comments.
     }
@@ -137,18 +139,10 @@ class KubeconfigText {
     const found = before.findIndex((one) => one.name === name);
     const index = found < 0 ? before.length : found;
     this.value[key] = before.toSpliced(index, 1, ...entries);
-    const document = this.#document;
+    const { document } = this.#file;
     const list = document.get(key);
     if (isSeq(list) && before.length > 0) {
       list.items.splice(index, 1, ...entries.map((entry) => document.createNode(entry)));
     } else document.set(key, document.createNode(this.value[key]));
   }
-}
-
-function read(text: string): Document {
-  const document = parseDocument(text, { schema: KUBERNETES_YAML, logLevel: 'error' });
-  const [error] = document.errors;
-  // The message's further lines quote the file, which has secrets.
-  if (error !== undefined) throw new Error(error.message.replace(/:?\n.*/s, ''));
-  return document;
 }

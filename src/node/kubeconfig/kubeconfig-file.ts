@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeCharacters, refuseUndecoded } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { type AddedContext, addContext, type OwnContext, removeContext } from './contexts.ts';
 
@@ -52,7 +52,10 @@ async function change<T extends { readonly text: string }>(
 async function readWritable(file: string): Promise<string> {
   if (!existsSync(file)) return '';
   if (!(await fs.stat(file)).isFile()) throw new Error('it is no regular file');
-  return decodeText(await fs.readFile(file, { flag: 'r+' }));
+  const text = decodeCharacters(await fs.readFile(file, { flag: 'r+' }));
+  // Also in comments: they are written back.
+  refuseUndecoded(text);
+  return text;
 }
 
 async function lock(path: string): Promise<() => Promise<void>> {

@@ -3,9 +3,10 @@
 import { decodePatch } from '../../api/http/decode-patch.ts';
 import { isRecord } from '../../api/objects/json.ts';
 import { isTransient } from '../../client/errors.ts';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeText, refuseUndecoded } from '../../lib/decode-text.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Slices } from '../../lib/slices.ts';
+import { splitDocuments } from '../../lib/yaml-documents.ts';
 
 export type ManifestObject = {
   readonly apiVersion: string;
@@ -26,14 +27,14 @@ const FIRST = ['Namespace', 'CustomResourceDefinition', 'ServiceAccount'];
  * Rejects with an Error that names the line, or with ApiError 429 while the parser is busy.
  */
 export async function parseManifest(bytes: Buffer, slices: Slices): Promise<ManifestObject[]> {
-  const text = decodeText(bytes).replace(/\r\n?/g, '\n');
+  const text = decodeText(bytes);
+  refuseUndecoded(text);
   // A failed download or a full disk leaves such a file.
   if (text.trim() === '') {
     throw new Error('the file is empty; to delete its objects, leave a comment in it');
   }
   const objects: ManifestObject[] = [];
-  let line = 1;
-  for (const document of text.split(/^(?=---(?:\s|$))/m)) {
+  for (const { text: document, line } of splitDocuments(text)) {
     if (slices.isOver) await slices.rest();
     try {
       for (const object of await parseDocument(document)) objects.push(object);
@@ -44,7 +45,6 @@ export async function parseManifest(bytes: Buffer, slices: Slices): Promise<Mani
       throw new Error(why.startsWith('line ') ? placed : `line ${line}: ${why}`, { cause: error });
     }
     if (objects.length > OBJECTS_MAX) throw new Error(`more than ${OBJECTS_MAX} objects; split it`);
-    line += document.split('\n').length - 1;
   }
   // A webhook whose server does not run yet would refuse the objects after it.
   const rank = ({ kind }: ManifestObject) =>
@@ -55,8 +55,6 @@ export async function parseManifest(bytes: Buffer, slices: Slices): Promise<Mani
 }
 
 async function parseDocument(text: string): Promise<ManifestObject[]> {
-  // Only comments, or a directive before the first separator.
-  if (!/^[ \t]*[^\s#%]/m.test(text)) return [];
   const value = await decodePatch(Buffer.from(text), 'apply', {
     fieldValidation: 'Strict',
     warnings: [],

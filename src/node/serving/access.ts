@@ -3,13 +3,13 @@
  * start.
  */
 
-import { readFile } from 'node:fs/promises';
 import { readPolicyFile } from '../../api/auth/abac.ts';
 import type { TokenLookup } from '../../api/auth/authenticator.ts';
 import { createPermissions, type Permissions } from '../../api/auth/authorization-modes.ts';
 import { type OpenIdOptions, openIdTokens } from '../../api/auth/openid.ts';
 import { bootstrapTokens, readTokenFile } from '../../api/auth/static-tokens.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -79,7 +79,7 @@ async function contentOf(
 ): Promise<string | undefined> {
   const path = config[key];
   if (path === '') return undefined;
-  return readFile(path, 'utf8').catch((cause: unknown) => {
+  return readTextFile(path).catch((cause: unknown) => {
     throw new SkeinError('config-invalid', `${flagOf(key)}: ${messageOf(cause)}`, { cause });
   });
 }

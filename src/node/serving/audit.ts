@@ -1,12 +1,12 @@
 /** The audit log of this node's API, from its settings. Files are read once, at the start. */
 
-import { readFile } from 'node:fs/promises';
 import { AuditLog, type AuditSink } from '../../api/audit/audit-log.ts';
 import { openLogFile } from '../../api/audit/log-file.ts';
 import { readAuditPolicy } from '../../api/audit/policy.ts';
 import { createWebhookSink } from '../../api/audit/webhook.ts';
 import { readWebhookServer } from '../../api/audit/webhook-config.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Counter, type Registry } from '../../lib/metrics.ts';
@@ -37,7 +37,7 @@ export async function auditLogOf(
     throw new SkeinError('config-invalid', why);
   }
   const policy = await named('auditPolicyFile', async () =>
-    readAuditPolicy(await readFile(policyFile, 'utf8')),
+    readAuditPolicy(await readTextFile(policyFile)),
   );
   return new AuditLog({ ...components, sinks: await sinksOf(components, config) }, policy);
 }

@@ -2,9 +2,9 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import type { ObjectRef } from '../../lib/insight.ts';
+import { nearMiss } from '../../lib/near-miss.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { WhyContext } from './common/explainer.ts';
-import { nearMiss } from './common/near-miss.ts';
 
 type NamedKind = {
   readonly group: string;

@@ -91,7 +91,7 @@ t.test('audit policy: all invalid fields are named', async (t) => {
       return (error as Error).message;
     }
   };
-  t.match(told('{'), /is no YAML/);
+  t.match(told('{'), /line 1: invalid YAML/);
   t.match(told('kind: Pod'), /expected a Policy of apiVersion audit\.k8s\.io\/v1; rules: at least/);
   const message = told(`${HEAD}
 omitStages: [Later]

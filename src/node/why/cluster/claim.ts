@@ -8,6 +8,7 @@ import {
   whyMismatched,
 } from '../../../../agents/cluster/common/volume-matching.ts';
 import { keyOf } from '../../../client/keys.ts';
+import { didYouMean } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { SELECTED_NODE, storageClassOf } from '../../../resources/core/volumes/storage.ts';
 import type {
@@ -19,7 +20,6 @@ import { kubectl, shell } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf, lookUp, mayReadAll, readable, warningsOf } from '../common/lookups.ts';
-import { didYouMean } from '../common/near-miss.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 
 const VOLUMES_MAX = 5;

@@ -1,11 +1,11 @@
 /** Follows a reference to a Service, as Ingresses, routes, webhooks and APIServices make it. */
 
+import { didYouMean } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { lookUp, readableNames } from '../common/lookups.ts';
-import { didYouMean } from '../common/near-miss.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
 import { judgeEndpoints } from './endpoints.ts';
 

@@ -1,13 +1,13 @@
 /** Explains a Service whose selector matches no pod: a workload without pods, or a typo. */
 
 import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
+import { nearMiss } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Pod, Service } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
-import { nearMiss } from '../common/near-miss.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 
 type Label = readonly [key: string, value: string];

@@ -2,13 +2,13 @@
 
 import type { KindName } from '../../../client/types.ts';
 import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
+import { nearMiss } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Container, Volume } from '../../../resources/generated/kinds.ts';
 import { kubectlPatch } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { readableNames } from '../common/lookups.ts';
-import { nearMiss } from '../common/near-miss.ts';
 import { listOf, refTo } from '../common/refs.ts';
 import type { ContainerCase, PodCase } from './pod-case.ts';
 import { changeContainer, changeSpec, kubectlIn } from './remedies.ts';

@@ -3,10 +3,10 @@
 import { taggedName } from '../../../../agents/node/pods/images/names.ts';
 import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/docker-errors.ts';
 import type { Remedy } from '../../../lib/insight.ts';
+import { nearMiss } from '../../../lib/near-miss.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import { lookUp } from '../common/lookups.ts';
-import { nearMiss } from '../common/near-miss.ts';
 import { type ContainerCase, excerpt, lastEvent } from './pod-case.ts';
 import { changeContainer, changeSpec, kubectlIn } from './remedies.ts';
 

@@ -1,12 +1,12 @@
 /** Words refusals that are due to the node itself: its cordon, taints, labels and volumes. */
 
 import { firstUntolerated } from '../../../../agents/cluster/common/taints.ts';
+import { nearMiss } from '../../../lib/near-miss.ts';
 import { formatLabels } from '../../../resources/common/labels.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import { nodeOfLocalVolume } from '../../../resources/core/volumes/storage.ts';
 import { shell } from '../common/commands.ts';
 import { lookUp } from '../common/lookups.ts';
-import { nearMiss } from '../common/near-miss.ts';
 import { listOf } from '../common/refs.ts';
 import { nodesThat, type Obstacle, type Refused } from './refused.ts';
 import { changeSpec } from './remedies.ts';

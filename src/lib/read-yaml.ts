@@ -1,0 +1,103 @@
+/**
+ * The reader of users' YAML and JSON files that hold one value. Its messages name the line and the
+ * remedy, and quote no value: the files hold passwords, and messages reach logs and events. Pure.
+ */
+
+import { type Document, type ErrorCode, isScalar, visit } from 'yaml';
+import { decodeText, refuseUndecoded } from './decode-text.ts';
+import { type DocumentText, parseYamlDocument, splitDocuments } from './yaml-documents.ts';
+
+export type YamlOptions = {
+  /**
+   * `kubernetes` (default): as in manifests, where `yes` is true and `0400` is 256. `text`: every
+   * scalar but null stays as written, so that the password `007` is not the number 7.
+   */
+  readonly scalars?: 'kubernetes' | 'text';
+};
+
+/** A file that is to be edited; its text is `before`, the document, then `after`. */
+export type YamlFile = {
+  readonly document: Document;
+  readonly before: string;
+  readonly after: string;
+};
+
+const QUOTE = 'put the value in quotes';
+const INDENT = 'check the indentation, and that each key is followed by a colon and a space';
+const PLAIN_SPACES = 'it has a no-break space; use plain spaces';
+const REMEDIES: Partial<Record<ErrorCode, string>> = {
+  BAD_DQ_ESCAPE: 'a backslash in double quotes begins an escape; use single quotes',
+  BAD_SCALAR_START: `a value begins with a special character; ${QUOTE}`,
+  BLOCK_AS_IMPLICIT_KEY: `check the indentation of the next line; if a value has a colon, ${QUOTE}`,
+  MISSING_CHAR: `a quote, bracket, comma or colon is missing; ${INDENT}`,
+  TAB_AS_INDENT: 'it is indented with a tab; use spaces',
+  TAG_RESOLVE_FAILED: `a value that begins with ! is a tag; ${QUOTE}`,
+};
+const ALIAS = `a value that begins with * is an alias, and this one has no anchor; ${QUOTE}`;
+/** What web pages and word processors put in place of a space. */
+const NO_BREAK_SPACE = /[\u00a0\u2007\u202f]/;
+
+/**
+ * The value of the only document that is not empty; null without one. Throws an Error whose message
+ * begins with the line.
+ */
+export function readYaml(content: Uint8Array | string, options: YamlOptions = {}): unknown {
+  return readYamlFile(content, options).document.toJS();
+}
+
+/** As readYaml, but with comments and styles. A file without a value gets an empty document. */
+export function readYamlFile(content: Uint8Array | string, options: YamlOptions = {}): YamlFile {
+  const text = decodeText(content);
+  const [first, second] = splitDocuments(text);
+  if (first === undefined) {
+    const before = text.replace(/(?<=[^\n])$/, '\n');
+    return { document: parseYamlDocument('').document, before, after: '' };
+  }
+  const document = checkedDocument(first, options);
+  if (second !== undefined) {
+    throw new Error(`line ${second.line}: a second YAML document begins; the file may hold one`);
+  }
+  const end = first.offset + first.text.length;
+  return { document, before: text.slice(0, first.offset), after: text.slice(end) };
+}
+
+/** What a scalar that stayed text means as a switch: true, yes, on, or their opposites. */
+export function booleanOf(value: unknown): boolean | undefined {
+  if (/^(?:true|yes|y|on)$/i.test(String(value))) return true;
+  return /^(?:false|no|n|off)$/i.test(String(value)) ? false : undefined;
+}
+
+function checkedDocument({ text, line }: DocumentText, { scalars }: YamlOptions): Document {
+  const { document, duplicates, lineAt } = parseYamlDocument(text);
+  const refuse = (offset: number, remedy: string): never => {
+    // What is missing at the end of the text is missing in its last line.
+    const at = lineAt(Math.min(offset, text.trimEnd().length));
+    const source = text.split('\n')[at - 1] ?? '';
+    refuseUndecoded(source, line + at - 1);
+    const why = NO_BREAK_SPACE.test(source) ? PLAIN_SPACES : remedy;
+    throw new Error(`line ${line + at - 1}: invalid YAML: ${why}`);
+  };
+  // Kubernetes drops an unknown tag; of the password `!secret` that would leave nothing.
+  const [fault] = [...document.errors, ...(scalars === 'text' ? document.warnings : [])];
+  if (fault?.code === 'BAD_ALIAS') refuse(fault.pos[0], ALIAS);
+  if (fault !== undefined) refuse(fault.pos[0], REMEDIES[fault.code] ?? INDENT);
+  const [duplicate] = duplicates;
+  if (duplicate !== undefined) refuse(duplicate.offset, 'the key is set twice; remove one');
+  const anchors = new Set<string | undefined>();
+  visit(document, {
+    Alias(_, { source, range }) {
+      if (!anchors.has(source)) refuse(range?.[0] ?? 0, ALIAS);
+    },
+    Value(role, node) {
+      anchors.add(node.anchor);
+      if (!isScalar(node)) return;
+      const [start = 0, end] = node.range ?? [];
+      const source = text.slice(start, end);
+      refuseUndecoded(source, line + lineAt(start) - 1);
+      if (role === 'key' && NO_BREAK_SPACE.test(source.charAt(0))) refuse(start, PLAIN_SPACES);
+      const isTyped = ['boolean', 'number', 'bigint', 'object'].includes(typeof node.value);
+      if (scalars === 'text' && isTyped && node.value !== null) node.value = node.source;
+    },
+  });
+  return document;
+}
