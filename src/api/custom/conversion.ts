@@ -46,20 +46,11 @@ export async function convertAhead(
 }
 
 /**
- * Converts an object of the kind's version to the storage version. May return the same object,
- * modified. Rejects with ApiError.
+ * Converts an object to the storage version: one of the request's version, or, for a delete, of the
+ * version that it was stored in. May return the same object, modified. Rejects with ApiError.
  */
-export async function toStoredForm(request: ApiRequest, object: KubeObject): Promise<KubeObject> {
-  const { kind } = request.target;
-  const { custom } = kind;
-  if (custom?.conversion === undefined || custom.storedAs === apiVersionOf(kind)) {
-    object.apiVersion = storedApiVersion(kind);
-    return object;
-  }
-  const asked = { objects: [object], wanted: custom.storedAs };
-  const [stored = object] = await convert(request, asked);
-  return stored;
-}
+export const toStoredForm = (request: ApiRequest, object: KubeObject): Promise<KubeObject> =>
+  toVersion(request, object, storedApiVersion(request.target.kind));
 
 /**
  * A custom resource in another of its versions, not pruned. May return the same object, modified.

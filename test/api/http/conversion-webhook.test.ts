@@ -36,9 +36,10 @@ async function startWebhook(t: Test) {
       const review = JSON.parse(Buffer.concat(chunks).toString());
       const { uid, desiredAPIVersion: wanted, objects } = review.request;
       calls.push({ objects: objects.length, wanted });
-      const result = state.broken
-        ? { status: 'Failed', message: 'out of order' }
-        : { status: 'Success' };
+      // As controller-runtime, which most operators are built on.
+      const isSame = objects.some((one: Host) => one.apiVersion === wanted);
+      const message = state.broken ? 'out of order' : isSame && 'conversion is not allowed';
+      const result = message ? { status: 'Failed', message } : { status: 'Success' };
       const convertedObjects = objects.map((one: Host) => convert(one, wanted));
       response.end(JSON.stringify({ ...review, response: { uid, result, convertedObjects } }));
     },
@@ -111,6 +112,31 @@ t.test('conversion webhook: a list of mixed versions is one call', async (t) => 
   const chunks: Buffer[] = [];
   for await (const chunk of watch) chunks.push(chunk as Buffer);
   t.match(Buffer.concat(chunks).toString(), '"hostPort":"c:1"', 'watches are converted as well');
+});
+
+t.test('conversion webhook: a delete through any version keeps the fields', async (t) => {
+  const server = await startServer(t);
+  const webhook = await startWebhook(t);
+  await server.createNamespace();
+  await server.create(CRDS, definition(webhook.clientConfig, 'v1'));
+  const finalizers = ['example.com/hold'];
+  for (const name of ['a', 'b', 'c', 'd']) {
+    await server.create(V1, { metadata: { name, finalizers }, hostPort: `${name}:1` });
+  }
+  await server.create(V1, { metadata: { name: 'free' }, hostPort: 'free:1' });
+  const remove = async (path: string) => (await server.ask(path, { method: 'DELETE' })).code;
+  t.equal(await remove(`${V2}/free`), 200);
+  t.equal((await server.ask(`${V1}/free`)).code, 404);
+  t.strictSame([await remove(`${V1}/a`), await remove(`${V2}/b`)], [200, 200]);
+  const { versions } = definition(webhook.clientConfig, 'v2').spec;
+  const change = { method: 'PATCH', headers: MERGE, body: { spec: { versions } } };
+  await server.ask(`${CRDS}/hosts.example.com`, change);
+  t.strictSame([await remove(`${V1}/c`), await remove(`${V2}/d`)], [200, 200]);
+  t.match(
+    (await server.ask(V2)).body.items,
+    ['a', 'b', 'c', 'd'].map((host) => ({ host, metadata: { deletionTimestamp: String } })),
+    'also of objects that were stored before the storage version changed',
+  );
 });
 
 t.test('conversion webhook: selectors apply to the requested version', async (t) => {
