@@ -52,8 +52,10 @@ export async function callWebhook(
   { body, timeoutMs, signal }: WebhookCall,
 ): Promise<unknown> {
   const place = placeOf(components, address);
+  // Webhooks take their own deadline from this parameter.
+  place.url.searchParams.set('timeout', `${Math.ceil(timeoutMs / 1_000)}s`);
   const ended = new AbortController();
-  const expired = new SkeinError('deadline-exceeded', `no answer within ${timeoutMs} ms`);
+  const expired = new SkeinError('deadline-exceeded', 'context deadline exceeded');
   const timer = components.clock.after(timeoutMs, () => ended.abort(expired));
   const signals = signal === undefined ? [ended.signal] : [ended.signal, signal];
   try {

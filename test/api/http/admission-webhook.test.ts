@@ -34,7 +34,10 @@ async function startWebhooks(
     const review = JSON.parse(Buffer.concat(chunks).toString());
     asked.push(review.request);
     const { uid } = review.request;
-    const response = await handlers[(incoming.url ?? '').slice(1)]?.(review.request);
+    const { pathname, search } = new URL(incoming.url ?? '', 'https://webhook');
+    const response = /^\?timeout=\d+s$/.test(search)
+      ? await handlers[pathname.slice(1)]?.(review.request)
+      : { allowed: false, status: { message: `no timeout in ${incoming.url}` } };
     outgoing.end(JSON.stringify({ ...review, response: { uid, allowed: true, ...response } }));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -258,6 +261,7 @@ t.test('webhooks: an unreachable one follows its failurePolicy', async (t) => {
   const slow = await attempt({ timeoutSeconds: 1 });
   t.equal(slow.code, 500);
   t.match(slow.body.message, /failed calling webhook "slow.example.com": failed to call webhook: /);
+  t.match(slow.body.message, /\/slow\?timeout=1s": context deadline exceeded$/);
   t.equal((await attempt({ timeoutSeconds: 1, failurePolicy: 'Ignore' })).code, 201);
   t.equal((await attempt({ timeoutSeconds: 30 })).code, 201, 'it has the time it asks for');
   const clientConfig = { url: 'https://127.0.0.1:1/' };

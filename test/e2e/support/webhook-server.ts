@@ -28,7 +28,10 @@ const ANSWERS: Readonly<Record<string, (request: Request) => object>> = {
     return { allowed: true, patchType: 'JSONPatch', patch: Buffer.from(patch).toString('base64') };
   },
   '/convert': ({ objects = [], desiredAPIVersion = '' }) => ({
-    result: { status: 'Success' },
+    // As controller-runtime, which refuses a conversion to the same version.
+    result: objects.some(({ apiVersion }) => apiVersion === desiredAPIVersion)
+      ? { status: 'Failed', message: 'the object has that version already' }
+      : { status: 'Success' },
     convertedObjects: objects.map((paint) => convert(paint, desiredAPIVersion)),
   }),
 };
@@ -47,7 +50,7 @@ createServer(pair, async (incoming, outgoing) => {
   const chunks: Buffer[] = [];
   for await (const chunk of incoming) chunks.push(chunk as Buffer);
   const review = JSON.parse(Buffer.concat(chunks).toString()) as { request: Request };
-  const answer = ANSWERS[incoming.url ?? '']?.(review.request);
+  const answer = ANSWERS[new URL(incoming.url ?? '', 'https://webhook').pathname]?.(review.request);
   const response = { uid: review.request.uid, ...answer };
   outgoing.end(JSON.stringify({ ...review, response }));
 }).listen(PORT);
