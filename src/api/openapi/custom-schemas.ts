@@ -10,17 +10,14 @@ export type Dialect = 'v2' | 'v3';
 
 export type JsonSchema = { [key: string]: unknown };
 
-const API_VERSION =
-  'APIVersion defines the versioned schema of this representation of an object, such as apps/v1.';
-const KIND = 'Kind is the name of the REST resource that this object represents, in CamelCase.';
 /** Features that version 2 lacks. */
 const ONLY_V3 = ['nullable', 'allOf', 'anyOf', 'oneOf', 'not', 'x-kubernetes-validations'];
 
-/** The schema of whole objects. `metadata` refers to ObjectMeta. */
+/** The schema of whole objects. `common` has those of `apiVersion`, `kind` and `metadata`. */
 export function customSchema(
   source: JSONSchemaProps,
   dialect: Dialect,
-  metadata: JsonSchema,
+  common: JsonSchema,
 ): JsonSchema {
   // Old clients refuse every field but those that are named, so none may be.
   if (dialect === 'v2' && source['x-kubernetes-preserve-unknown-fields'] === true) {
@@ -28,15 +25,7 @@ export function customSchema(
   }
   const schema = schemaOf(source, dialect);
   const properties = (schema['properties'] ?? {}) as JsonSchema;
-  return { ...schema, type: 'object', properties: { ...properties, ...typeMeta(metadata) } };
-}
-
-function typeMeta(metadata: JsonSchema): JsonSchema {
-  return {
-    apiVersion: { type: 'string', description: API_VERSION },
-    kind: { type: 'string', description: KIND },
-    metadata,
-  };
+  return { ...schema, type: 'object', properties: { ...properties, ...common } };
 }
 
 function schemaOf(source: JSONSchemaProps, dialect: Dialect): JsonSchema {

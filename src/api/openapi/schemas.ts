@@ -96,8 +96,8 @@ export class SchemaCollector {
     const { group, version } = served ?? kind;
     const name = (served ?? kind).schema;
     if (kind.custom !== undefined && !this.#schemas.has(name)) {
-      const metadata = this.#field({ type: 'object', ref: `${META}.ObjectMeta` }, '');
-      this.#schemas.set(name, customSchema(kind.custom.source(), this.#dialect, metadata));
+      const common = this.#commonFields('ObjectMeta');
+      this.#schemas.set(name, customSchema(kind.custom.source(), this.#dialect, common));
       this.#custom.push(name, `${name}List`);
     }
     const object = this.ref(name);
@@ -204,12 +204,18 @@ export class SchemaCollector {
       description: `${kind}List is a list of ${kind} objects.`,
       type: 'object',
       required: ['items'],
-      properties: {
-        apiVersion: { type: 'string' },
-        items: { type: 'array', items: item },
-        kind: { type: 'string' },
-        metadata: this.#field({ type: 'object', ref: `${META}.ListMeta` }, ''),
-      },
+      properties: { ...this.#commonFields('ListMeta'), items: { type: 'array', items: item } },
+    };
+  }
+
+  /** `apiVersion`, `kind` and `metadata`, described as they are for the built-in kinds. */
+  #commonFields(metadata: 'ObjectMeta' | 'ListMeta'): JsonSchema {
+    const model = metadata === 'ObjectMeta' ? 'io.k8s.api.core.v1.ConfigMap' : `${META}.Status`;
+    const field = (name: string, schema: FieldSchema) => this.#field(schema, describe(model, name));
+    return {
+      apiVersion: field('apiVersion', { type: 'string' }),
+      kind: field('kind', { type: 'string' }),
+      metadata: field('metadata', { type: 'object', ref: `${META}.${metadata}` }),
     };
   }
 

@@ -90,6 +90,8 @@ t.test('custom OpenAPI: kubectl validates and explains by the schema', async (t)
   const spec = { type: 'object', description: 'Specification of Foo', properties: { bars } };
   const schema = { type: 'object', description: 'Foo CRD for Testing', properties: { spec } };
   const { apply, explain } = await withKubectl(t, { kind: 'Foo', schema });
+  const described = /DESCRIPTION:.*Standard object's metadata.*FIELDS:.*creationTimestamp/s;
+  t.match(await explain('foos.metadata'), described);
   t.equal((await apply({ spec: { bars: [{ name: 'test-bar' }] } })).code, 0);
   const unknown = await apply({ spec: { bars: [{ name: 'b', what: 1 }] } });
   t.match(unknown, { code: 1, stderr: /unknown field "spec.bars\[0\].what"/ });
