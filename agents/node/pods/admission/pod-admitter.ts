@@ -1,8 +1,10 @@
 /**
  * Kubelet admission. Each pod is checked against those already admitted, and again, oldest first,
- * when the agent restarts. A critical pod that lacks only resources preempts others.
+ * when the agent restarts. A critical pod that lacks only resources preempts others. A pod that
+ * needs what a deleted pod still holds waits for it.
  */
 
+import { abortableWait } from '../../../../src/lib/async.ts';
 import { quantityOf } from '../../../../src/resources/common/quantity.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { sameResources, withResourcesOf } from '../../../../src/resources/core/pod/resize.ts';
@@ -47,6 +49,8 @@ export class PodAdmitter {
   readonly #admitted = new Map<string, PodInfo>();
   /** The uids of admitted pods that the API no longer shows. */
   readonly #missing = new Set<string>();
+  /** Resolves when a missing pod has ended or is back. */
+  #missingChanged = Promise.withResolvers<void>();
   /** The desired versions of pods whose resize is pending, by uid, the oldest first. */
   readonly #resizes = new Map<string, Pod>();
 
@@ -67,7 +71,8 @@ export class PodAdmitter {
     const failures = skipChecks ? [] : this.#failures(podInfo, this.#nodeInfo(node));
     if (failures.length === 0) {
       this.#admitted.set(uidOf(pod), podInfo);
-      return ADMITTED;
+      const mayWait = !skipChecks && this.#missing.size > 0;
+      return mayWait ? (signal) => this.#awaitPredecessors(podInfo, signal) : ADMITTED;
     }
     let admission: Promise<Rejection | undefined> | undefined;
     return (signal) => {
@@ -86,13 +91,13 @@ export class PodAdmitter {
 
   /** Takes a new version of a pod, allocates its resize if that fits, and calls `deliver`. */
   changed(pod: Pod): void {
-    this.#missing.delete(uidOf(pod));
+    this.#notMissing(uidOf(pod));
     if (this.#allocate(pod)) this.retryResizes();
   }
 
   /**
    * Stops counting a pod that the API no longer shows, until `changed` shows it again. The scheduler
-   * gives its resources away at once, and a successor must not fail while its containers stop.
+   * gives its resources away at once, so a successor waits for them and does not fail.
    */
   missing(uid: string): void {
     if (this.#admitted.has(uid)) this.#missing.add(uid);
@@ -112,8 +117,28 @@ export class PodAdmitter {
    */
   release(uid: string): void {
     this.#resizes.delete(uid);
-    this.#missing.delete(uid);
+    this.#notMissing(uid);
     if (this.#admitted.delete(uid)) this.retryResizes();
+  }
+
+  #notMissing(uid: string): void {
+    if (!this.#missing.delete(uid)) return;
+    this.#missingChanged.resolve();
+    this.#missingChanged = Promise.withResolvers();
+  }
+
+  /** Resolves once the pod also fits beside the missing pods, whose containers are stopping. */
+  async #awaitPredecessors(podInfo: PodInfo, signal: AbortSignal): Promise<undefined> {
+    const { objects, settings } = this.#ports;
+    const uid = uidOf(podInfo.pod);
+    while ([...this.#missing].some((other) => other !== uid)) {
+      const all = [...this.#admitted].flatMap(([other, info]) => (other === uid ? [] : info));
+      const nodeInfo = this.#nodeInfo(objects.node(settings.nodeName));
+      const lacks = ({ kind, name }: PredicateFailure) =>
+        kind === 'resource' || name === 'NodePorts';
+      if (!failedPredicates(podInfo, all, nodeInfo).some(lacks)) break;
+      await abortableWait(this.#missingChanged.promise, signal);
+    }
   }
 
   /** Returns true if the pod's allocation has changed. */
@@ -159,7 +184,7 @@ export class PodAdmitter {
     if (victims === undefined) return preemptionFailure(shortages);
     this.#admitted.set(uidOf(pod), podInfo);
     await Promise.all(victims.map((one) => this.#preempt(one.pod, signal)));
-    return undefined;
+    return this.#awaitPredecessors(podInfo, signal);
   }
 
   #preempt(pod: Pod, signal: AbortSignal): Promise<void> {

@@ -22,6 +22,7 @@ const STATUS_DELAY_MS = 10;
 const alive = setInterval(() => {}, 1_000);
 t.teardown(() => clearInterval(alive));
 
+const slowToStop = { ...sleeper, lifecycle: { preStop: { sleep: { seconds: 1 } } } };
 const hasSucceeded = (pod: Pod | undefined) => pod?.status?.phase === 'Succeeded';
 const untilNoActors = (node: TestNode) =>
   until('no pod has an actor', DEADLINE_MS, async () => node.podActors().length === 0);
@@ -112,21 +113,33 @@ t.test('supervisor: a flood of rejected pods has few actors at a time', async (t
   await t.rejects(logsOf(node, 'flood-0'), /container "main" in pod "flood-0" is not available/);
 });
 
-t.test('supervisor: a pod that is deleted at once leaves its resources to the next', async (t) => {
-  const { node } = await world(t);
-  const containers = [{ ...sleeper, ports: [{ containerPort: 80, hostPort: 8080 }] }];
-  const outcomeOf = async (name: string) => {
-    await node.run(name, { containers, terminationGracePeriodSeconds: 30 });
-    const isDecided = (pod: Pod | undefined) => isReady(pod) || pod?.status?.phase === 'Failed';
-    const pod = await node.podUntil(name, 'runs or is rejected', isDecided);
-    return pod?.status?.reason ?? pod?.status?.phase;
-  };
-  t.equal(await outcomeOf('victim'), 'Running');
-  t.equal(await outcomeOf('early'), 'NodePorts');
-  const key = { namespace: 'default', name: 'victim' };
-  await node.client.delete('Pod', key, { gracePeriodSeconds: 0 });
-  t.equal(await outcomeOf('successor'), 'Running');
-});
+const CONTESTED = {
+  NodePorts: { ports: [{ containerPort: 80, hostPort: 8080 }] },
+  OutOfcpu: { resources: { requests: { cpu: '1500m' } } },
+};
+
+for (const [reason, needs] of Object.entries(CONTESTED)) {
+  t.test(`supervisor: the successor of a pod deleted at once waits, not ${reason}`, async (t) => {
+    const w = await world(t);
+    const { node } = w;
+    const outcomeOf = async (name: string) => {
+      await node.run(name, {
+        containers: [{ ...slowToStop, ...needs }],
+        terminationGracePeriodSeconds: 30,
+      });
+      const isDecided = (pod: Pod | undefined) => isReady(pod) || pod?.status?.phase === 'Failed';
+      const pod = await node.podUntil(name, 'runs or is rejected', isDecided);
+      return pod?.status?.reason ?? pod?.status?.phase;
+    };
+    t.equal(await outcomeOf('victim'), 'Running');
+    t.equal(await outcomeOf('early'), reason);
+    const key = { namespace: 'default', name: 'victim' };
+    await node.client.delete('Pod', key, { gracePeriodSeconds: 0 });
+    t.equal(await outcomeOf('successor'), 'Running');
+    const running = (await containersOf(w, 'victim')).filter(({ state }) => state === 'running');
+    t.strictSame(running, [], 'it has started only after the end of its predecessor');
+  });
+}
 
 t.test('supervisor: pods that are admitted wait for no slot', async (t) => {
   const { node } = await world(t);
