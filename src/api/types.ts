@@ -44,11 +44,13 @@ export type RequestContext = {
   readonly requireCreate?: () => void | Promise<void>;
   /** Default Warn, as upstream's servers do. */
   readonly fieldValidation?: FieldValidation;
-  /**
-   * Duplicate fields of a request with strict validation; refused together with unknown fields.
-   * Default none.
-   */
+  /** Messages about duplicate fields, which are reported with unknown ones. Default none. */
   readonly duplicates?: readonly string[];
+  /**
+   * For a JSON body that is the whole object: the messages about its duplicate fields and those at
+   * the paths `unknown`, in the body's order.
+   */
+  readonly inBodyOrder?: (unknown: readonly string[]) => readonly string[];
   /** Set if the request is timed. */
   readonly waits?: WaitTracker | undefined;
 };

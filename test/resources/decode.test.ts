@@ -1,10 +1,5 @@
 import t from 'tap';
-import {
-  checkStructure,
-  decodeFailure,
-  strictFailure,
-  unknownFieldWarnings,
-} from '../../src/resources/common/decode.ts';
+import { checkStructure, decodeFailure } from '../../src/resources/common/decode.ts';
 import { MINIMAL_DEPLOYMENT, MINIMAL_POD, withAt } from './support.ts';
 
 const POD = 'io.k8s.api.core.v1.Pod';
@@ -87,8 +82,10 @@ t.test('decode: unknown fields are found by path and dropped unless kept', async
   const object = withAt(withAt(MINIMAL_POD, 'spec.foo', 1), 'spec.containers.0.imagee', 'x');
   const problems = checkStructure(object, POD);
   const sentences = ['unknown field "spec.containers[0].imagee"', 'unknown field "spec.foo"'];
-  t.same(unknownFieldWarnings(problems), sentences);
-  t.equal(strictFailure(problems), `strict decoding error: ${sentences.join(', ')}`);
+  t.same(
+    problems.map(({ message }) => message),
+    sentences,
+  );
   t.same(object, MINIMAL_POD, 'what nobody knows is gone');
 });
 

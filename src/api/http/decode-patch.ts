@@ -11,7 +11,7 @@ import { jsonType } from '../../resources/common/decode.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type { PatchType } from '../types.ts';
-import { checkDecoded, type DecodeOptions, duplicatesIn } from './decode.ts';
+import { badFieldsIn, checkDecoded, type DecodeOptions } from './decode.ts';
 import { duplicateKeys } from './duplicate-keys.ts';
 import { duplicatesText } from './yaml.ts';
 import { parseYamlAside } from './yaml-thread.ts';
@@ -52,7 +52,7 @@ async function decodeText(
   // Upstream does not check the keys of JSON patch operations.
   if (type !== 'json' && fieldValidation !== 'Ignore') {
     if (slices.isOver) await slices.rest();
-    (fieldValidation === 'Strict' ? duplicates : warnings).push(...duplicatesIn(text));
+    (fieldValidation === 'Strict' ? duplicates : warnings).push(...badFieldsIn(text));
   }
   return value;
 }

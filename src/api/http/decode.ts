@@ -13,7 +13,7 @@ import { NESTING_MAX, requireShallow, wellFormed } from '../objects/json.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
 import { type ApiError, badRequest } from '../status.ts';
 import type { FieldValidation } from '../types.ts';
-import { duplicateKeys } from './duplicate-keys.ts';
+import { badFields } from './duplicate-keys.ts';
 import type { Format } from './negotiate.ts';
 import { duplicatesText } from './yaml.ts';
 import { parseYamlAside } from './yaml-thread.ts';
@@ -25,8 +25,8 @@ export type DecodeOptions = {
   /** Receives a text per duplicate field under Warn. */
   readonly warnings: string[];
   /**
-   * Receives duplicate fields under Strict, from a caller that refuses them together with unknown
-   * fields. Absent: they are refused here.
+   * Receives duplicate fields under Strict and Warn, for a caller that reports them together with
+   * unknown fields. Absent: they are reported here.
    */
   readonly duplicates?: string[];
 };
@@ -67,9 +67,9 @@ export function checkDecoded(bytes: Buffer, value: unknown): unknown {
     : value;
 }
 
-/** The message about duplicate keys in a JSON text. */
-export const duplicatesIn = (text: string): readonly string[] =>
-  duplicateKeys(text).map((path) => `duplicate field "${path}"`);
+/** The messages about the duplicate fields of a JSON text and its `unknown` ones, in its order. */
+export const badFieldsIn = (text: string, unknown: readonly string[] = []): readonly string[] =>
+  badFields(text, unknown).map(({ kind, path }) => `${kind} field ${JSON.stringify(path)}`);
 
 async function decode(
   bytes: Buffer,
@@ -90,7 +90,7 @@ async function decode(
   }
   if (options.fieldValidation === 'Ignore') return value;
   if (slices.isOver) await slices.rest();
-  report(duplicatesIn(text), options);
+  report(badFieldsIn(text), options);
   return value;
 }
 
@@ -119,8 +119,8 @@ async function decodeYaml(text: string, options: DecodeOptions): Promise<unknown
 function report(texts: readonly string[], options: DecodeOptions): void {
   if (texts.length === 0) return;
   const { fieldValidation, warnings, duplicates } = options;
-  if (fieldValidation !== 'Strict') warnings.push(...texts);
-  else if (duplicates !== undefined) duplicates.push(...texts);
+  if (duplicates !== undefined) duplicates.push(...texts);
+  else if (fieldValidation !== 'Strict') warnings.push(...texts);
   else throw badRequest(`strict decoding error: ${texts.join(', ')}`);
 }
 

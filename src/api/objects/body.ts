@@ -4,15 +4,11 @@
  * version. Validation follows after admission.
  */
 
-import {
-  checkStructure,
-  decodeFailure,
-  strictFailure,
-  unknownFieldWarnings,
-} from '../../resources/common/decode.ts';
+import { checkStructure, decodeFailure } from '../../resources/common/decode.ts';
 import { meaningOf, repeats } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import { isPublishedKind, type TypeMeta } from '../../resources/common/schema.ts';
+import type { StructureProblem } from '../../resources/schema-types.ts';
 import type { CustomForm, KubeObject, ObjectMeta, OwnerReference } from '../../resources/types.ts';
 import { badRequest, invalid, packageOf, unknownKind } from '../status.ts';
 import type { RequestContext, Target } from '../types.ts';
@@ -112,11 +108,31 @@ export function decodeTyped(
   if (problems.length === 0 && duplicates.length === 0) return object;
   const failure = decodeFailure(problems);
   if (failure !== undefined) throw refuse(failure);
-  if (fieldValidation === 'Strict') throw refuse(strictFailure(problems, duplicates));
-  if (fieldValidation === 'Warn') {
-    for (const text of unknownFieldWarnings(problems)) warnOnce(context, text);
-  }
+  if (fieldValidation === 'Ignore') return object;
+  const texts = badFieldMessages(context, expected, problems);
+  if (fieldValidation === 'Strict') throw refuse(`strict decoding error: ${texts.join(', ')}`);
+  for (const text of texts) warnOnce(context, text);
   return object;
+}
+
+/**
+ * The messages about unknown and duplicate fields, in upstream's order. It decodes a built-in kind
+ * straight from JSON, and so keeps the body's order. All else passes through a map, after the
+ * duplicates were found; of a custom resource, metadata is decoded first.
+ */
+function badFieldMessages(
+  { duplicates = [], inBodyOrder }: RequestContext,
+  { custom }: Expected,
+  unknown: readonly StructureProblem[],
+): readonly string[] {
+  const messagesOf = (problems: readonly StructureProblem[]) => problems.map((one) => one.message);
+  if (custom === undefined && inBodyOrder !== undefined) {
+    if (duplicates.length === 0) return messagesOf(unknown);
+    return inBodyOrder(unknown.map(({ path }) => path));
+  }
+  const isFirst = ({ path }: StructureProblem) => custom && path.startsWith('metadata.');
+  const groups = [unknown.filter(isFirst), unknown.filter((one) => !isFirst(one))];
+  return [...duplicates, ...groups.flatMap((group) => messagesOf(group).sort())];
 }
 
 const refusalOf =

@@ -8,7 +8,7 @@ import type { StoreReader } from '../../store/types.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import { Answers } from '../http/answers.ts';
 import { readBody } from '../http/body.ts';
-import { decodeBody } from '../http/decode.ts';
+import { badFieldsIn, decodeBody } from '../http/decode.ts';
 import { decodePatch } from '../http/decode-patch.ts';
 import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
@@ -199,14 +199,17 @@ export class ResourceEndpoints {
     const format = bodyFormatOf(request.headers['content-type']);
     const duplicates: string[] = [];
     const { force: _none, ...context } = this.#writing(exchange, { duplicates });
-    const body = await decodeBody(await readBody(request), format, {
+    const bytes = await readBody(request);
+    const body = await decodeBody(bytes, format, {
       expected: target.kind.kind,
       fieldValidation: context.fieldValidation,
       warnings,
       // Duplicate fields are only checked for main resources.
       ...(target.subresource === undefined ? { duplicates } : {}),
     });
-    return { body, context };
+    if (format !== 'json') return { body, context };
+    const inBodyOrder = (unknown: readonly string[]) => badFieldsIn(bytes.toString(), unknown);
+    return { body, context: { ...context, inBodyOrder } };
   }
 
   /** An apply must name its manager; other writes default to the program's name. */

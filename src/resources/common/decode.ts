@@ -92,22 +92,6 @@ export function decodeFailure(problems: readonly StructureProblem[]): string | u
   return problems.find(({ kind }) => kind === 'type')?.message;
 }
 
-/**
- * The message with which strict field validation refuses an object with unknown or duplicate
- * fields.
- */
-export function strictFailure(
-  problems: readonly StructureProblem[],
-  duplicates: readonly string[] = [],
-): string {
-  return `strict decoding error: ${[...duplicates, ...unknownFieldWarnings(problems)].join(', ')}`;
-}
-
-/** Texts for Warning headers, one for each unknown field. */
-export function unknownFieldWarnings(problems: readonly StructureProblem[]): readonly string[] {
-  return problems.filter(({ kind }) => kind === 'unknown').map(({ message }) => message);
-}
-
 type Place = { readonly owner: Compiled; readonly path: string };
 type Holder = Record<string, unknown> | unknown[];
 

@@ -20,7 +20,7 @@ t.test('field validation: unknown and duplicate fields of a Deployment are refus
   t.equal(both.code, 400);
   t.match(
     both.body.message,
-    'strict decoding error: duplicate field "spec.replicas", unknown field "spec.unknownField"',
+    'strict decoding error: unknown field "spec.unknownField", duplicate field "spec.replicas"',
   );
   const metadata = await post(',"unknownMeta":"foo"', '');
   t.match(metadata.body.message, 'strict decoding error: unknown field "metadata.unknownMeta"');

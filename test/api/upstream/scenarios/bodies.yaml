@@ -160,3 +160,28 @@ names:
   - "POST /api/v1/namespaces/none/configmaps": { metadata: { name: a } }
   - "GET configmaps/A"
   - "GET configmaps/a%20b"
+the order of unknown and duplicate fields:
+  - "POST configmaps?dryRun=All&fieldValidation=Strict": '{"metadata":{"name":"a"},"odd":1,"immutable":true,"immutable":false}'
+  - "POST configmaps?dryRun=All&fieldValidation=Strict": '{"metadata":{"name":"a","name":"a"},"z":1,"data":{"a":"1","a":"2","a":"3"},"7":1}'
+  - "POST configmaps?dryRun=All": '{"z":1,"metadata":{"name":"a","name":"a"},"b":1}'
+  - "POST configmaps?dryRun=All&fieldValidation=Strict": '{"metadata":{"name":"a"},"odd":{"a":1,"a":2},"odd":2}'
+  - "POST configmaps?dryRun=All&fieldValidation=Strict content-type=application/yaml": "z: 1\nmetadata: {name: a}\nimmutable: true\nimmutable: false\nb: 1\n"
+  - "POST configmaps?dryRun=All content-type=application/yaml": "z: 1\nmetadata: {name: a}\nimmutable: true\nimmutable: false\nb: 1\n"
+  - "POST configmaps": { metadata: { name: a } }
+  - "PUT configmaps/a?fieldValidation=Strict": '{"metadata":{"name":"a"},"odd":1,"immutable":true,"immutable":false}'
+  - "merge configmaps/a?fieldValidation=Strict": '{"z":1,"immutable":false,"immutable":false,"b":1}'
+  - "strategic configmaps/a?dryRun=All": '{"z":1,"immutable":false,"immutable":false,"b":1}'
+  - "DELETE configmaps/a"
+a given update strategy of a StatefulSet:
+  - "POST apps/v1/statefulsets?dryRun=All":
+      metadata: { name: a }
+      spec:
+        updateStrategy: { type: RollingUpdate }
+        selector: { matchLabels: { a: b } }
+        template:
+          metadata: { labels: { a: b } }
+          spec:
+            imagePullSecrets: []
+            securityContext: { sysctls: [] }
+            containers:
+              [{ name: x, image: i, args: [], securityContext: { capabilities: { add: [] } } }]

@@ -43,6 +43,7 @@ custom resources:
                       properties: { replicas: { type: integer }, phase: { type: string } },
                     }
   - "AWAIT scenario.example.com/v1/things"
+  - "POST scenario.example.com/v1/things?fieldValidation=Strict": '{"apiVersion":"scenario.example.com/v1","kind":"Thing","z":1,"spec":{"y":1,"size":1,"size":2,"b":1},"metadata":{"name":"a","x":1,"c":1},"b":1}'
   - "POST scenario.example.com/v1/things":
       {
         apiVersion: scenario.example.com/v1,
