@@ -61,10 +61,11 @@ export function isManaged(service: Service): boolean {
   return ips.length === 0 || message.startsWith(describeAddresses(ips));
 }
 
-/** The addresses that a Service has from pools. */
+/** The addresses that a Service has from pools, alone or shared. */
 export function poolAddressesOf(service: Service): readonly string[] {
-  const isFromPool = isManaged(service) && balancerCondition(service)?.reason === 'PoolAddresses';
-  return isFromPool ? ingressIps(service) : [];
+  const reason = balancerCondition(service)?.reason;
+  const isFromPool = reason === 'PoolAddresses' || reason === 'SharedAddresses';
+  return isFromPool && isManaged(service) ? ingressIps(service) : [];
 }
 
 /** True if the node has upstream's label that keeps it out of load balancers. */

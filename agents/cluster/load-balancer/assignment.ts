@@ -18,6 +18,9 @@ import {
   poolAddressesOf,
   portKey,
 } from '../common/load-balancers.ts';
+import { sharingKeyOf } from './aliases.ts';
+
+export type Port = { readonly protocol: string; readonly port: number };
 
 /** The cluster, as seen for one Service. */
 export type View = {
@@ -27,6 +30,8 @@ export type View = {
   readonly cluster: ClusterAddresses;
   /** True if another Service has this claim. */
   isClaimed(claim: string): boolean;
+  /** The other Services that have this claim. */
+  claimantsOf(claim: string): readonly Service[];
   /** The scheduled, unfinished pods with this host port (`portKey`). */
   podsWithHostPort(port: string): readonly Pod[];
 };
@@ -36,6 +41,7 @@ export type Assignment = {
   readonly reason:
     | 'NodeAddresses'
     | 'PoolAddresses'
+    | 'SharedAddresses'
     | 'WaitingForNodes'
     | 'PortConflict'
     | 'AllocationFailed';
@@ -48,6 +54,8 @@ export type Assignment = {
 export const CLAIM = {
   address: (ip: string) => `address ${ip}`,
   router: (ip: string) => `router ${familyOf(ip)} ${routerSlot(ip)}`,
+  /** Excludes nobody: by this claim a Service finds the addresses that it may share. */
+  sharingKey: (key: string) => `sharing ${key}`,
   externalPort: (ip: string, port: string) => `external ${ip} ${port}`,
   nodePort: (port: string) => `node-port ${port}`,
   /** A port at the nodes' addresses. It is claimed on all nodes, also on those that are down. */
@@ -69,8 +77,11 @@ function listClaims(service: Service): string[] {
   const foreign = isManaged(service) ? [] : ingressIps(service);
   const external = [...externalIPs, ...foreign].map(canonicalIp);
   const isWaiting = isManaged(service) && balancerCondition(service)?.reason === 'WaitingForNodes';
+  const fromPools = poolAddressesOf(service);
+  const sharingKey = fromPools.length > 0 ? sharingKeyOf(service) : undefined;
   return [
-    ...poolAddressesOf(service).flatMap((ip) => [CLAIM.address(ip), CLAIM.router(ip)]),
+    ...fromPools.flatMap((ip) => [CLAIM.address(ip), CLAIM.router(ip)]),
+    ...(sharingKey === undefined ? [] : [CLAIM.sharingKey(sharingKey)]),
     ...external.map(CLAIM.address),
     ...external.flatMap((ip) => ports.map((port) => CLAIM.externalPort(ip, portKey(port)))),
     ...ports.flatMap(({ protocol, nodePort }) =>
@@ -82,9 +93,15 @@ function listClaims(service: Service): string[] {
 
 /** The ports that the Service was granted at this address of a node, or at any. */
 export function heldPorts(service: Service, address?: string): ReadonlySet<string> {
-  const ingress = isManaged(service) ? (service.status?.loadBalancer?.ingress ?? []) : [];
+  const isAtNodes = isManaged(service) && poolAddressesOf(service).length === 0;
+  const ingress = isAtNodes ? (service.status?.loadBalancer?.ingress ?? []) : [];
   const entries = ingress.filter(({ ip }) => address === undefined || ip === address);
   return new Set(entries.flatMap(({ ports = [] }) => ports.map(portKey)));
+}
+
+/** `spec.ports`, as a status lists them. */
+export function portsOf({ spec }: Service): Port[] {
+  return (spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({ protocol, port }));
 }
 
 /** `spec.ipFamilies`. */

@@ -10,6 +10,7 @@ import {
   PORTS_ANNOTATION,
 } from '../common/load-balancers.ts';
 import { isoSeconds } from '../common/times.ts';
+import { aliasesOf, withAliasesResolved } from './aliases.ts';
 import {
   type Assignment,
   addressesOfNode,
@@ -27,6 +28,20 @@ const WAITING_LOCAL = ', with a ready endpoint as externalTrafficPolicy Local re
 export function decideAssignment(service: Service, view: View): Assignment | undefined {
   const isOn = view.nodes.some(({ metadata }) => metadata.annotations?.[PORTS_ANNOTATION]);
   if (!isOn || !isManaged(service)) return undefined;
+  const asked = assign(withAliasesResolved(service), view);
+  const aliases = aliasesOf(service);
+  if (asked.reason !== 'AllocationFailed' || aliases.length === 0) return asked;
+  const readings = aliases.map(({ own, alias }) => `${alias} is read as ${own}.`);
+  const problem = [...readings, asked.problem].join(' ');
+  // A leftover annotation takes no address away, and keeps no Service pending without any pool.
+  const before = balancerCondition(service)?.reason ?? 'AllocationFailed';
+  if (view.pools.length > 0 && before === 'AllocationFailed') return { ...asked, problem };
+  const fallback = assign(service, view);
+  const problems = [problem, 'Until then it is ignored.', fallback.problem ?? []];
+  return { ...fallback, problem: problems.flat().join(' ') };
+}
+
+function assign(service: Service, view: View): Assignment {
   const wanted = wantedAddresses(service);
   if (wanted === undefined) {
     const problem = `spec.loadBalancerIP and the annotation ${ADDRESSES_ANNOTATION} take at most one IP address per family of the Service (${familiesOf(service).join(', ')}).`;

@@ -1,8 +1,14 @@
 /** Gives LoadBalancer Services their addresses. The reconciler is loaded with the first of them. */
 
 import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
-import { type Controller, type ControllerDeps, controller } from '../common/controller.ts';
+import {
+  type Controller,
+  type ControllerContext,
+  type ControllerDeps,
+  controller,
+} from '../common/controller.ts';
 import { untilBalancerNeeded } from '../common/load-balancers.ts';
+import { reportUnservedClasses } from './unserved-classes.ts';
 
 export type LoadBalancerOptions = {
   /** The addresses and ports that are reserved for the cluster. Default: none. */
@@ -15,14 +21,17 @@ export function createLoadBalancerController(
   options: LoadBalancerOptions = {},
 ): Controller {
   const { clusterAddresses = () => ({ nodes: [], ranges: [] }) } = options;
+  const balanceOnceNeeded = async (context: ControllerContext): Promise<void> => {
+    await untilBalancerNeeded(context.client, context.signal);
+    if (context.signal.aborted) return;
+    const { reconcileServices } = await import('./reconcile-services.ts');
+    await reconcileServices(context, clusterAddresses);
+  };
   return controller(
     deps,
     { name: 'load-balancer', component: 'service-controller' },
     async (context) => {
-      await untilBalancerNeeded(context.client, context.signal);
-      if (context.signal.aborted) return;
-      const { reconcileServices } = await import('./reconcile-services.ts');
-      await reconcileServices(context, clusterAddresses);
+      await Promise.all([balanceOnceNeeded(context), reportUnservedClasses(context)]);
     },
   );
 }

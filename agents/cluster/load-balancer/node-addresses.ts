@@ -2,6 +2,7 @@
 
 import { whyNoServiceAddress, whyNoServicePort } from '../../../src/lib/cluster-addresses.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
+import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { LoadBalancerIngress, Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../common/host-state.ts';
 import {
@@ -18,10 +19,11 @@ import {
   CLAIM,
   familiesOf,
   heldPorts,
+  type Port,
+  portsOf,
   type View,
 } from './assignment.ts';
 
-type Port = { readonly protocol: string; readonly port: number };
 type Candidate = { readonly name: string; readonly ip: string; readonly free: FreePorts };
 
 /** If any node has this label with the value `true`, only such nodes are used. */
@@ -37,10 +39,7 @@ export function assignNodeAddresses(
   wanted: readonly string[],
   view: View,
 ): Assignment {
-  const ports = (service.spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({
-    protocol,
-    port,
-  }));
+  const ports = portsOf(service);
   const isIndependent = service.metadata.annotations?.[INDEPENDENT_PORTS_ANNOTATION] === 'true';
   const conflicts: string[] = [];
   /** The ports without a conflict; unless they are independent, all or none. */
@@ -111,8 +110,7 @@ function userOnNode(
 }
 
 function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candidate[] {
-  const selected = nodes.filter(({ metadata }) => metadata.labels?.[SELECT_LABEL] === 'true');
-  const usable = (selected.length > 0 ? selected : nodes)
+  const usable = selectedNodes(service, nodes)
     .filter((node) => isHostUp(node) && !isExcluded(node))
     .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
   const isLocal = service.spec.externalTrafficPolicy === 'Local';
@@ -126,6 +124,19 @@ function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candi
       return whyNoServiceAddress(cluster, ip) === undefined ? [{ name, ip, free }] : [];
     });
   });
+}
+
+/** As in k3s, the labels of ServiceLB's groups count only while some nodes are selected. */
+function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
+  const choiceOf = ({ metadata: { labels = {} } }: Node) =>
+    labels[SELECT_LABEL] ?? labels[SERVICELB_LABELS.select];
+  const selected = nodes.filter((node) => choiceOf(node) === 'true');
+  if (selected.length === 0)
+    return nodes.filter(({ metadata }) => metadata.labels?.[SERVICELB_LABELS.select] !== 'false');
+  const group = service.metadata.labels?.[SERVICELB_LABELS.group];
+  return selected.filter(
+    ({ metadata }) => !group || metadata.labels?.[SERVICELB_LABELS.group] === group,
+  );
 }
 
 function freePortsOf({ metadata }: Node): FreePorts | undefined {

@@ -9,7 +9,7 @@ import {
   spanContains,
 } from '../../../src/lib/address-span.ts';
 import { type ClusterAddresses, whyNoServiceAddress } from '../../../src/lib/cluster-addresses.ts';
-import { cidrAddress, formatIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
+import { cidrAddress, familyOf, formatIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
 import {
   type AddressPool,
@@ -19,9 +19,12 @@ import {
   spansOf,
 } from '../common/address-pools.ts';
 import { poolAddressesOf } from '../common/load-balancers.ts';
+import { sharingKeyOf } from './aliases.ts';
 import { type Assignment, addressesOfNode, CLAIM, familiesOf, type View } from './assignment.ts';
+import { join, type Refusal, type Share, sharersOf, stay } from './sharing.ts';
 
-type Outcome = { readonly ip?: string; readonly problem?: string };
+/** Undefined if no pool applies to the family. */
+type Outcome = Share | Refusal | undefined;
 type Request = {
   readonly service: Service;
   readonly wanted: readonly string[];
@@ -48,20 +51,26 @@ export function assignPoolAddresses(
   const outcomes = familiesOf(service).map((family) =>
     allocate(family, { service, wanted, allowed, offered }, view),
   );
-  const ingress = outcomes.flatMap(({ ip }) => (ip === undefined ? [] : [{ ip, ipMode: 'VIP' }]));
-  const problems = outcomes.flatMap(({ problem }) => problem ?? []);
+  const shares = outcomes.filter((outcome) => outcome?.ip !== undefined);
+  const ingress = shares.map(({ ip, ports }) => ({
+    ip,
+    ipMode: 'VIP',
+    ...(ports && { ports: [...ports] }),
+  }));
+  const problems = outcomes.flatMap((outcome) => outcome?.problem ?? []);
   if (ingress.length === 0 && problems.length === 0) {
     if (named === undefined) return undefined;
     problems.push(
       `The annotation ${POOL_ANNOTATION} names no AddressPool for this namespace and IP family. Create the pool, or remove the annotation.`,
     );
   } else if (
-    ingress.length + problems.length === 1 &&
+    outcomes.filter(Boolean).length === 1 &&
     service.spec.ipFamilyPolicy === 'RequireDualStack'
   ) {
     problems.push('The pools have addresses of one IP family only. Add some of the other.');
   }
-  const reason = ingress.length > 0 ? 'PoolAddresses' : 'AllocationFailed';
+  const granted = shares.some(({ isGuest }) => isGuest) ? 'SharedAddresses' : 'PoolAddresses';
+  const reason = ingress.length > 0 ? granted : 'AllocationFailed';
   return { reason, ingress, problem: problems.join(' ') || undefined };
 }
 
@@ -97,19 +106,28 @@ function allocate(family: IpFamily, request: Request, view: View): Outcome {
     whyNoServiceAddress(view.cluster, ip) === undefined;
   const wanted = ofFamily(request.wanted, family);
   const held = ofFamily(poolAddressesOf(service), family);
-  if (held !== undefined && (wanted ?? held) === held && isAllowed(held)) return { ip: held };
+  if (held !== undefined && (wanted ?? held) === held && isAllowed(held)) {
+    const kept = stay(service, held, sharersOf(held, view));
+    if (kept.ip !== undefined || wanted !== undefined) return kept;
+  }
   if (wanted !== undefined) {
     if (!isAllowed(wanted)) {
       return {
         problem: `Address ${wanted} is in no AddressPool that this Service may use. Add it to one, or choose another.`,
       };
     }
-    return isFree(wanted)
-      ? { ip: wanted }
-      : { problem: `Address ${wanted} is not available. Choose another.` };
+    if (isFree(wanted)) return { ip: wanted };
+    const sharers = sharersOf(wanted, view);
+    if (sharers.length > 0) return join(service, wanted, sharers);
+    return { problem: `Address ${wanted} is not available. Choose another.` };
   }
   const pools = offered.filter((pool) => spansOf(pool).some((span) => span.family === family));
-  if (pools.length === 0) return {};
+  if (pools.length === 0) return undefined;
+  for (const ip of addressesWithKeyOf(service, view)) {
+    if (familyOf(ip) !== family || !pools.some((pool) => poolContains(pool, ip))) continue;
+    const share = join(service, ip, sharersOf(ip, view));
+    if (share.ip !== undefined) return share;
+  }
   for (const span of pools.flatMap(spansOf)) {
     if (span.family !== family || whyUnusable(span, view.cluster) !== undefined) continue;
     for (const ip of addressesOf(span, keyOf(service))) if (isFree(ip)) return { ip };
@@ -118,6 +136,13 @@ function allocate(family: IpFamily, request: Request, view: View): Outcome {
   const ignored = pools.flatMap((pool) => poolProblems(pool, view.cluster)).slice(0, 1);
   const exhausted = `No ${family} address is free in AddressPool ${names}. Add addresses, or delete a Service.`;
   return { problem: [exhausted, ...ignored].join(' ') };
+}
+
+/** The addresses of the other Services that have this one's sharing key. */
+function addressesWithKeyOf(service: Service, view: View): string[] {
+  const key = sharingKeyOf(service);
+  const others = key === undefined ? [] : view.claimantsOf(CLAIM.sharingKey(key));
+  return [...new Set(others.flatMap(poolAddressesOf))].sort();
 }
 
 /**

@@ -13,22 +13,27 @@ import {
   addBalancerIndexes,
   BALANCER_TEXTS,
   balancerCondition,
+  describeAddresses,
+  ingressIps,
   isManaged,
   managedServices,
   PORTS_ANNOTATION,
+  poolAddressesOf,
   portKey,
   serviceKeysOf,
   slicesOf,
 } from '../common/load-balancers.ts';
 import { sameStatus } from '../common/writes.ts';
-import { addressesOfNode, claimsOf, type View } from './assignment.ts';
+import { addressesOfNode, CLAIM, claimsOf, type View } from './assignment.ts';
 import { decideAssignment, statusWith } from './decide-load-balancer.ts';
 import { poolProblems } from './pool-addresses.ts';
+import { sharingFacts } from './sharing.ts';
 
 const CLAIMS = 'load-balancer-claims';
 const HOST_PORTS = 'load-balancer-host-ports';
-/** Keys that are no Service's: enqueue all Services; report the pools' problems. */
+/** Keys that are no Service's: enqueue all Services, or those that lack something; report the pools' problems. */
 const ALL = 'all';
+const PENDING = 'pending';
 const POOLS = 'pools';
 
 /** Reconciles until the context's signal fires. */
@@ -47,10 +52,13 @@ export function reconcileServices(
     name: 'load-balancer',
     // One at a time: each allocation must see the previous one.
     concurrency: 1,
-    watches: watches(),
+    watches: watches(client),
     async reconcile(key) {
       if (key === ALL)
         for (const service of managedServices(client)) reconciler.add(keyOf(service));
+      else if (key === PENDING)
+        for (const service of managedServices(client).filter(hasProblem))
+          reconciler.add(keyOf(service));
       else if (key === POOLS) reportPools(context, cluster());
       else await reconcileService(context, key, cluster());
       return { kind: 'done' };
@@ -59,12 +67,24 @@ export function reconcileServices(
   return reconciler.stopped;
 }
 
-function watches(): ReconcilerWatch[] {
+function watches(client: Client): ReconcilerWatch[] {
   const all = { since: 'now', keys: () => [ALL] } as const;
   return [
     { kind: 'Service', keys: OWN_KEY, prefilter: BALANCER_TEXTS },
     { kind: 'EndpointSlice', since: 'now', keys: serviceKeysOf },
     { kind: 'Service', ...all, filter: releases(claimsOf) },
+    {
+      kind: 'Service',
+      since: 'now',
+      prefilter: BALANCER_TEXTS,
+      filter: changes(sharingFacts),
+      keys: (service) => [
+        PENDING,
+        ...poolAddressesOf(service)
+          .flatMap((ip) => client.informer('Service').byIndex(CLAIMS, CLAIM.address(ip)))
+          .map(keyOf),
+      ],
+    },
     { kind: 'Pod', ...all, prefilter: ['hostPort'], filter: changes(activeHostPorts) },
     { kind: 'Node', ...all, filter: changes(nodeFacts) },
     { kind: POOL_KIND, keys: () => [ALL, POOLS] } as ReconcilerWatch,
@@ -95,13 +115,14 @@ async function reconcileService(
 
 function viewOf(client: Client, service: Service, cluster: ClusterAddresses): View {
   const [services, pods] = [client.informer('Service'), client.informer('Pod')];
+  const isOther = ({ metadata }: Service) => metadata.uid !== service.metadata.uid;
   return {
     nodes: client.informer('Node').list(),
     pools: listPools(client),
     slices: service.spec.externalTrafficPolicy === 'Local' ? slicesOf(client, service) : [],
     cluster,
-    isClaimed: (claim) =>
-      services.byIndex(CLAIMS, claim).some(({ metadata }) => metadata.uid !== service.metadata.uid),
+    isClaimed: (claim) => services.byIndex(CLAIMS, claim).some(isOther),
+    claimantsOf: (claim) => services.byIndex(CLAIMS, claim).filter(isOther),
     podsWithHostPort: (port) => pods.byIndex(HOST_PORTS, port),
   };
 }
@@ -112,6 +133,10 @@ function reportPools({ client, events }: ControllerContext, cluster: ClusterAddr
       events.event(pool, 'Warning', 'AddressesIgnored', problem);
     }
   }
+}
+
+function hasProblem(service: Service): boolean {
+  return balancerCondition(service)?.message !== describeAddresses(ingressIps(service));
 }
 
 function activeHostPorts({ spec, status }: Pod): string[] {

@@ -134,10 +134,7 @@ async function announce(
   const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };
   const warn = (text: string) => events.event(subject, 'Warning', 'AnnouncementFailed', text);
   try {
-    const problems = await routers.sync([
-      ...services.flatMap((service) => announcementsOf(service, view)),
-      ...api,
-    ]);
+    const problems = await routers.sync([...announcementsOf(services, view), ...api]);
     for (const problem of problems) warn(problem);
   } catch (error) {
     warn(messageOf(error));

@@ -8,12 +8,13 @@ import {
   isExcluded,
   nodesWithEndpoints,
   poolAddressesOf,
+  portKey,
 } from '../../cluster/common/load-balancers.ts';
 
 /** An address that this node may own. */
 export type Announcement = {
   readonly address: string;
-  /** The Service's ports; all others are closed at the address. */
+  /** The ports of its Services; all others are closed at the address. */
   readonly ports: readonly { readonly protocol: string; readonly port: number }[];
   /** VRRP priority: the highest takes over an address without an owner. */
   readonly priority: number;
@@ -42,27 +43,42 @@ const API_PRIORITIES = 61;
 /** Device names that need no quoting in keepalived's configuration or in names of chains. */
 const PLAIN_NAME = /^[\w.-]+$/;
 
-/** The Service's addresses that this node may own. An address outside all pools is never announced. */
-export function announcementsOf(service: Service, view: PlanView): Announcement[] {
+/** The Services' addresses that this node may own. An address outside all pools is never announced. */
+export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
   const { node, pools } = view;
   const { name, labels = {} } = node.metadata;
   if (isExcluded(node)) return [];
   const selectsNode = ({ spec }: AddressPool) =>
     Object.entries(spec?.nodeSelector ?? {}).every(([key, value]) => labels[key] === value);
-  const isLocal = service.spec.externalTrafficPolicy === 'Local';
-  const ports = (service.spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({
-    protocol,
-    port,
-  }));
-  return poolAddressesOf(service)
-    .filter((ip) => pools.some((pool) => poolContains(pool, ip) && selectsNode(pool)))
-    .filter((ip) => !isLocal || nodesWithEndpoints(view.slicesOf(service), familyOf(ip)).has(name))
-    .map(canonicalIp)
-    .map((address) => ({
+  const uses = services.flatMap((service) =>
+    poolAddressesOf(service).map((ip) => ({ ip, service })),
+  );
+  return [...Map.groupBy(uses, ({ ip }) => canonicalIp(ip))].flatMap(([address, group]) => {
+    const sharers = group.map(({ service }) => service);
+    if (!pools.some((pool) => poolContains(pool, address) && selectsNode(pool))) return [];
+    if (!canServe(sharers, address, view)) return [];
+    const ports = sharers.flatMap(({ spec }) =>
+      (spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({ protocol, port })),
+    );
+    return {
       address,
-      ports,
+      ports: [...new Map(ports.map((port) => [portKey(port), port])).values()],
       priority: 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
-    }));
+    };
+  });
+}
+
+/**
+ * True if the node has an endpoint of each Service with the policy Local. One that has no endpoint
+ * anywhere does not take the address from those that share it.
+ */
+function canServe(sharers: readonly Service[], address: string, view: PlanView): boolean {
+  const local = sharers.filter(({ spec }) => spec.externalTrafficPolicy === 'Local');
+  const serving = local
+    .map((service) => nodesWithEndpoints(view.slicesOf(service), familyOf(address)))
+    .filter((nodes) => nodes.size > 0);
+  if (serving.length === 0) return local.length < sharers.length;
+  return serving.every((nodes) => nodes.has(view.node.metadata.name));
 }
 
 /** The API's address. Its priorities are high, since VRRP's delay of a takeover falls with them. */

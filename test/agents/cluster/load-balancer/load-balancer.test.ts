@@ -1,102 +1,14 @@
-/** The controller and the announcers of two nodes against the API in memory. */
-
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { POOL_KIND } from '../../../../agents/cluster/common/address-pools.ts';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/cluster/common/host-state.ts';
-import {
-  balancerCondition,
-  INDEPENDENT_PORTS_ANNOTATION,
-  ingressIps,
-} from '../../../../agents/cluster/common/load-balancers.ts';
+import { INDEPENDENT_PORTS_ANNOTATION } from '../../../../agents/cluster/common/load-balancers.ts';
 import { claimsOf } from '../../../../agents/cluster/load-balancer/assignment.ts';
 import { decideAssignment } from '../../../../agents/cluster/load-balancer/decide-load-balancer.ts';
 import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
-import { runAnnouncer } from '../../../../agents/node/announcer/announcer.ts';
-import { type Announcement, deviceFor } from '../../../../agents/node/announcer/plan.ts';
-import type { KindName } from '../../../../src/client/types.ts';
-import { silentLogger as logger } from '../../../../src/lib/logger.ts';
-import type { Service } from '../../../../src/resources/generated/kinds.ts';
+import { deviceFor } from '../../../../agents/node/announcer/plan.ts';
 import { until } from '../../../support/until.ts';
-import { node, pod, TestCluster } from '../support.ts';
-// Loaded ahead: virtual time does not wait for an import.
-import '../../../../agents/cluster/load-balancer/reconcile-services.ts';
-
-const [A, B] = ['192.0.2.1', '192.0.2.2'];
-const RESERVED = {
-  nodes: [
-    { name: 'a', addresses: [A], ports: [{ protocol: 'TCP' as const, port: 6443, use: 'API' }] },
-  ],
-  ranges: [{ cidr: '10.244.0.0/16', of: 'pods' }],
-};
-const key = (name: string) => ({ namespace: 'default', name });
-const internal = (...ips: string[]) => ips.map((address) => ({ type: 'InternalIP', address }));
-
-async function start(t: Test) {
-  const cluster = await TestCluster.start({
-    agents: { loadBalancer: { clusterAddresses: () => RESERVED } },
-  });
-  const { client, clock, random } = cluster;
-  const announced: Record<string, string[]> = {};
-  const stops = new Map<string, AbortController>();
-  const kill = (name: string) => stops.get(name)?.abort();
-  const run = (nodeName: string, enabled = true) => {
-    kill(nodeName);
-    const stop = new AbortController();
-    stops.set(nodeName, stop);
-    const sync = async (list: readonly Announcement[]) => {
-      announced[nodeName] = list.map(({ address }) => address);
-      return [];
-    };
-    const listeningPorts = async () => new Set(nodeName === 'b' ? ['TCP/25'] : []);
-    const deps = {
-      client,
-      clock,
-      random,
-      logger,
-      events: { event() {} },
-      routers: { sync },
-      listeningPorts,
-    };
-    void runAnnouncer(deps, { nodeName, enabled, signal: stop.signal });
-  };
-  t.teardown(() => {
-    for (const stop of stops.values()) stop.abort();
-    return cluster.stop();
-  });
-  const settle = async (write?: Promise<unknown>) => {
-    await write;
-    await cluster.pass(200);
-  };
-  const patch = (kind: KindName, name: string, body: object) =>
-    settle(
-      client.patch(
-        kind,
-        key(name),
-        { type: 'merge', body },
-        'status' in body ? { subresource: 'status' } : {},
-      ),
-    );
-  for (const [name, ip] of Object.entries({ a: A, b: B })) {
-    await client.create('Node', node(name));
-    await patch('Node', name, { status: { ...node(name).status, addresses: internal(ip) } });
-    run(name);
-  }
-  await cluster.lead('load-balancer');
-  const get = (name: string) => client.informer('Service').get(key(name)) as Service;
-  const ips = (name: string) => ingressIps(get(name));
-  const why = (name: string) => balancerCondition(get(name))?.message;
-  const add = async (name: string, port: number, more: Service['spec'] = {}) => {
-    const spec = { type: 'LoadBalancer', ports: [{ port }], ...more };
-    await settle(client.create('Service', { metadata: key(name), spec }));
-    return ips(name);
-  };
-  const addEndpoint = (name: string, nodeName: string) => {
-    const metadata = { ...key(name), labels: { 'kubernetes.io/service-name': name } };
-    const endpoints = [{ addresses: ['10.244.0.5'], nodeName }];
-    return settle(client.create('EndpointSlice', { metadata, addressType: 'IPv4', endpoints }));
-  };
-  return { cluster, client, announced, run, kill, settle, patch, get, ips, why, add, addEndpoint };
-}
+import { node, pod } from '../support.ts';
+import { A, B, internal, key, RESERVED, start } from './two-nodes.ts';
 
 t.test('load balancer: a port of the nodes has one user', async (t) => {
   const { cluster, client, add, ips, why, patch, settle, get } = await start(t);
@@ -274,6 +186,7 @@ t.test(
         slices: [],
         cluster: RESERVED,
         isClaimed: () => false,
+        claimantsOf: () => [],
         podsWithHostPort: () => [],
       };
       return decideAssignment({ metadata, spec }, view)?.ingress.map(({ ip }) => ip);
@@ -320,6 +233,7 @@ t.test('load balancer: the status is not read again for each port', async (t) =>
     };
     const unclaimed = {
       isClaimed: (claim: string) => claimsOf(service).includes(claim),
+      claimantsOf: () => [],
       podsWithHostPort: () => [],
     };
     decideAssignment(service, { nodes, pools: [], slices: [], cluster: RESERVED, ...unclaimed });

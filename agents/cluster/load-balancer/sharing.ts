@@ -1,0 +1,130 @@
+/** Decides which Services may share a pool address, and which ports each has there. Pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Service } from '../../../src/resources/generated/kinds.ts';
+import { SHARING_ANNOTATION } from '../common/address-pools.ts';
+import { balancerCondition, poolAddressesOf, portKey } from '../common/load-balancers.ts';
+import { sharingKeyOf, withAliasesResolved } from './aliases.ts';
+import { CLAIM, type Port, portsOf, type View, wantedAddresses } from './assignment.ts';
+
+/** A Service's part of an address. */
+export type Share = {
+  readonly ip: string;
+  /** Absent if no other Service has the address. */
+  readonly ports?: readonly Port[];
+  /** The address is another Service's. */
+  readonly isGuest?: boolean;
+  /** Why it lacks some of its ports. */
+  readonly problem?: string | undefined;
+};
+
+export type Refusal = { readonly ip?: undefined; readonly problem: string };
+
+/** On a Service: the other namespaces with whose Services it may share, separated by commas. */
+const CONSENT_ANNOTATION = 'skein.io/share-address-with';
+
+/** Whatever the decisions on other Services of the same address depend on. */
+export function sharingFacts(service: Service): unknown[] {
+  if (poolAddressesOf(service).length === 0) return [];
+  const { metadata, spec, status } = service;
+  return [
+    [status?.loadBalancer, isOwner(service)],
+    [sharingKeyOf(service), metadata.annotations?.[CONSENT_ANNOTATION], asksFor(service)],
+    [portsOf(service), spec.externalTrafficPolicy, spec.selector],
+  ];
+}
+
+/** The other Services that have this pool address. */
+export function sharersOf(ip: string, view: View): readonly Service[] {
+  return view.claimantsOf(CLAIM.address(ip)).filter((one) => poolAddressesOf(one).includes(ip));
+}
+
+/** Lets a Service join the `others` at their address, with all its ports or not at all. */
+export function join(service: Service, ip: string, others: readonly Service[]): Share | Refusal {
+  const { ports, taken } = dividePorts(service, ip, others);
+  const why =
+    firstReason(others, (other) => whyNoConsent(service, other, ip)) ??
+    firstReason(others, (other) => whyApart(service, other)) ??
+    (taken && `${taken}. Choose another port or address.`);
+  return why === undefined ? { ip, ports, isGuest: true } : refusal(ip, why);
+}
+
+/**
+ * Keeps a Service at the address that it has. Its owner stays whatever the others do, and a guest
+ * while it agrees with the owner. When the owner has gone, the first guest to be decided inherits.
+ */
+export function stay(service: Service, ip: string, others: readonly Service[]): Share | Refusal {
+  if (others.length === 0) return { ip };
+  const owners = others.filter(isOwner);
+  const isGuest = owners.length > 0 && !isOwner(service);
+  const why = isGuest
+    ? (firstReason(owners, (owner) => whyNoConsent(service, owner, ip)) ??
+      firstReason(others, (other) => whyApart(service, other)))
+    : undefined;
+  if (why !== undefined) return refusal(ip, why);
+  const { ports, taken } = dividePorts(service, ip, others);
+  if (ports.length === 0) return refusal(ip, `${taken}. Choose another port or address.`);
+  return { ip, ports, isGuest, problem: taken && `At ${ip} ${taken}. Choose another port.` };
+}
+
+function refusal(ip: string, why: string): Refusal {
+  return { problem: `Address ${ip} is not available: ${why}` };
+}
+
+function isOwner(service: Service): boolean {
+  return balancerCondition(service)?.reason === 'PoolAddresses';
+}
+
+function asksFor(service: Service): readonly string[] {
+  return wantedAddresses(withAliasesResolved(service)) ?? [];
+}
+
+function firstReason(
+  others: readonly Service[],
+  reasonOf: (other: Service) => string | undefined,
+): string | undefined {
+  return others.values().map(reasonOf).find(Boolean);
+}
+
+/** The message does not name the other Service or its namespace: it may be another tenant's. */
+function whyNoConsent(service: Service, other: Service, ip: string): string | undefined {
+  if (!admits(service, other) || !admits(other, service))
+    return `a Service of another namespace has it. Choose another, or let both name each other's namespace in the annotation ${CONSENT_ANNOTATION}.`;
+  const key = sharingKeyOf(service);
+  if (key !== undefined && key === sharingKeyOf(other)) return undefined;
+  if (asksFor(service).includes(ip) && asksFor(other).includes(ip)) return undefined;
+  return `another Service has it. Choose another, or give both the same annotation ${SHARING_ANNOTATION}.`;
+}
+
+function admits({ metadata }: Service, { metadata: { namespace } }: Service): boolean {
+  if (metadata.namespace === namespace) return true;
+  const named = metadata.annotations?.[CONSENT_ANNOTATION]?.split(',') ?? [];
+  return named.some((name) => name.trim() === namespace);
+}
+
+/** One node has the address, and it needs an endpoint of each Service with the policy Local. */
+function whyApart(one: Service, other: Service): string | undefined {
+  if ([one, other].some(({ spec }) => spec.externalTrafficPolicy !== 'Local')) return undefined;
+  const haveSamePods =
+    one.metadata.namespace === other.metadata.namespace &&
+    Object.keys(one.spec.selector ?? {}).length > 0 &&
+    isDeepStrictEqual({ ...one.spec.selector }, { ...other.spec.selector });
+  return haveSamePods
+    ? undefined
+    : 'another Service with externalTrafficPolicy Local has it. Select the same pods, or use the policy Cluster.';
+}
+
+/** A port stays with the Service whose status lists it. One that was alone lists none, and has all. */
+function dividePorts(service: Service, ip: string, others: readonly Service[]) {
+  const listed = ({ status }: Service) =>
+    status?.loadBalancer?.ingress?.find((entry) => entry.ip === ip)?.ports;
+  const own = new Set(listed(service)?.map(portKey));
+  const theirs = new Set(others.flatMap((one) => (listed(one) ?? portsOf(one)).map(portKey)));
+  const isTaken = (port: Port) => theirs.has(portKey(port)) && !own.has(portKey(port));
+  const all = portsOf(service);
+  const first = all.find(isTaken);
+  return {
+    ports: all.filter((port) => !isTaken(port)),
+    taken: first && `another Service has port ${portKey(first)}`,
+  };
+}
