@@ -113,7 +113,8 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   stops.add('announcer', () => announcer.stop());
   const dns = await startNodeDns({ client, ruleHealth, cluster, clock, log, stops }, config);
   health.watchAgent('dns', dns.problem);
-  health.watchAgent('ingress', startNodeIngress({ ...shared, client, store, mesh, stops }, config));
+  const ingress = startNodeIngress({ ...shared, client, store, cluster, mesh, stops }, config);
+  health.watchAgent('ingress', ingress);
   await begin('pods');
   startNodeVolumes({ actors, clock, random, log, paths, client }, config);
   const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);

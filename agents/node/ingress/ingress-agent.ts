@@ -18,6 +18,7 @@ import { Translator } from '../../cluster/common/routing/translator.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { BackendEndpoints } from './backend-endpoints.ts';
 import { deadRanges } from './dead-hosts.ts';
+import { ExternalEndpoints, type HostNetwork } from './external-endpoints.ts';
 import type { IngressProxy, Listener, SyncResult } from './proxy-state.ts';
 import { IDLE } from './report.ts';
 
@@ -28,6 +29,7 @@ export type IngressAgentDeps = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly host: HostNetwork;
   /** Calls the listener with the names and addresses of unreachable nodes, at each change. */
   readonly followReach: (listener: (outOfReach: ReadonlySet<string>) => void) => () => void;
   /** See dead-hosts.ts. */
@@ -47,6 +49,9 @@ export class IngressAgent {
   readonly #deps: IngressAgentDeps;
   readonly #nodeName: string;
   readonly #endpoints: BackendEndpoints;
+  readonly #external: ExternalEndpoints;
+  /** Asks for a sync, while `run` runs. */
+  #requestSync = () => {};
   #outOfReach: ReadonlySet<string> = new Set();
   /** Undefined while it is outdated. */
   #listeners: Promise<readonly Listener[] | undefined> | undefined;
@@ -63,6 +68,7 @@ export class IngressAgent {
       zone: this.#node()?.metadata.labels?.[ZONE_LABEL],
       outOfReach: this.#outOfReach,
     }));
+    this.#external = new ExternalEndpoints(deps, () => this.#requestSync());
   }
 
   /** Why the last sync failed; undefined if it succeeded. */
@@ -87,6 +93,7 @@ export class IngressAgent {
       reconcile: () => this.#reconcile(translator),
     });
     const sync = () => reconciler.add(KEY);
+    this.#requestSync = sync;
     const retranslate = () => {
       this.#listeners = undefined;
       sync();
@@ -94,6 +101,7 @@ export class IngressAgent {
     const translator = new Translator(client, clock, retranslate);
     const ends = [
       () => translator.close(),
+      () => this.#external.clear(),
       this.#endpoints.watch(sync),
       this.#watch('ConfigMap', formatKey(PORTS_RECORD), retranslate),
       this.#watch('Node', this.#nodeName, () => {
@@ -148,15 +156,19 @@ export class IngressAgent {
     if (listeners.length === 0) {
       await proxy.remove();
       this.#endpoints.clear();
+      this.#external.clear();
       report(IDLE);
       return false;
     }
     const { ports, refused } = await proxy.sync({
       addresses,
       listeners,
-      endpointsOf: (backend) => this.#endpoints.of(backend),
+      endpointsOf: (backend) =>
+        backend.external
+          ? this.#external.of(backend, backend.external)
+          : this.#endpoints.of(backend),
     });
-    this.#warnOfRefusals(refused);
+    this.#warnOfRefusals([...refused, ...this.#external.endRound()]);
     report({ addresses, ports: ports.toSorted((a, b) => a - b) });
     await this.#leaveDeadHosts();
     return true;

@@ -17,8 +17,11 @@ export type ProxyState = {
   readonly addresses: readonly string[];
   /** The same array as in the last sync if only endpoints have changed. */
   readonly listeners: readonly Listener[];
-  /** The endpoints for new requests; the same array while they are unchanged. Others drain. */
-  endpointsOf(backend: Backend): readonly Endpoint[];
+  /**
+   * The endpoints for new requests, best the same array while they are unchanged. Others drain.
+   * Undefined if they are not known yet: the backend keeps those that it has.
+   */
+  endpointsOf(backend: Backend): readonly Endpoint[] | undefined;
 };
 
 export type SyncResult = {

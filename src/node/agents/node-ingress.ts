@@ -19,12 +19,14 @@ import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { readMembers } from '../members/members.ts';
 import { followReach, placesOf } from '../members/reach.ts';
+import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 export type NodeIngressComponents = {
   readonly client: Client;
   readonly store: StoreReader;
+  readonly cluster: CidrSettings;
   readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -113,6 +115,11 @@ class NodeIngress {
     const { Haproxy } = await import('../../../agents/node/ingress/haproxy/haproxy.ts');
     const { IngressAgent } = await import('../../../agents/node/ingress/ingress-agent.ts');
     const { resetConnections } = await import('../../../agents/node/ingress/dead-hosts.ts');
+    const { hostAddresses, lookUpOnNode } = await import(
+      '../../../agents/node/ingress/host-network.ts'
+    );
+    const { clusterCidrs, serviceCidrs } = cidrsOf(this.#components.cluster);
+    const clusterRanges = [...clusterCidrs, ...serviceCidrs];
     const accessLog =
       ingressAccessLog === 'off'
         ? undefined
@@ -136,6 +143,7 @@ class NodeIngress {
         clock,
         random,
         logger: log,
+        host: { lookUp: lookUpOnNode, addresses: hostAddresses, clusterRanges },
         report,
         resetConnections,
         followReach: (listener) => followReach({ mesh, clock }, (lost) => listener(namesOf(lost))),

@@ -69,13 +69,16 @@ export const RULE_CASES: readonly IngressCase[] = [
     },
   },
   {
-    claim: "a port's appProtocol selects HTTP/2, and an ExternalName answers 503",
+    claim:
+      "a port's appProtocol selects HTTP/2, and an ExternalName leads to the Service that it names",
     name: 'services',
     rules: ['/ a:h2c', '/far far'],
     objects: [
-      coreObject('Service', 'far', { spec: { type: 'ExternalName', externalName: 'far.test' } }),
+      coreObject('Service', 'far', {
+        spec: { type: 'ExternalName', externalName: 'b.ingress.svc' },
+      }),
     ],
-    answers: { '/far': '503' },
+    answers: { '/far': 'b' },
     async check(t, { get }) {
       t.equal((await get('/')).echo?.version, '2.0');
     },

@@ -129,6 +129,8 @@ export type Backend = {
   readonly service: string;
   /** The `port` of the Service's port. */
   readonly port: number;
+  /** Of an ExternalName: the DNS name or IP address outside the cluster, and the port there. */
+  readonly external?: { readonly name: string; readonly port: number };
   /** h2 without `tls` is HTTP/2 by prior knowledge. Default http1; ignored for streams. */
   readonly protocol?: 'http1' | 'h2';
   readonly tls?: BackendTls;

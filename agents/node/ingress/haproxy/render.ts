@@ -180,7 +180,7 @@ function* filledSlots(compiled: Compiled, options: RenderOptions): Steps<Slot[]>
   for (const slot of compiled.layout.slots) {
     const [old, backend] = [earlier.get(slot.name), compiled.backends.get(slot.name)];
     let addresses = old?.addresses ?? [];
-    if (backend !== undefined) addresses = addressesOf(options.endpointsOf(backend));
+    if (backend !== undefined) addresses = addressesOf(options.endpointsOf(backend)) ?? addresses;
     else if (addresses.length > 0 && !options.grace.keeps(slot.name, GRACE_MS)) addresses = [];
     const isSame = old?.owner === slot.owner && isDeepStrictEqual(old?.addresses, addresses);
     slots.push(isSame && old ? old : { ...slot, addresses });
@@ -191,7 +191,8 @@ function* filledSlots(compiled: Compiled, options: RenderOptions): Steps<Slot[]>
 
 const knownAddresses = new WeakMap<readonly Endpoint[], readonly string[]>();
 
-function addressesOf(endpoints: readonly Endpoint[]): readonly string[] {
+function addressesOf(endpoints: readonly Endpoint[] | undefined): readonly string[] | undefined {
+  if (endpoints === undefined) return undefined;
   const known = knownAddresses.get(endpoints);
   if (known !== undefined) return known;
   const valid = endpoints.filter(({ ip, port }) => isIP(ip) && !ip.includes('%') && port > 0);

@@ -154,7 +154,7 @@ function placementOf(backend: Backend, mode: Mode): Placement {
 }
 
 function ownerOf(backend: Backend, mode: Mode, profile: string): Owner {
-  const { namespace, service, port, tls } = backend;
+  const { namespace, service, port, tls, external } = backend;
   const isH2 = mode === 'http' && backend.protocol === 'h2';
   const trusted = tls?.authorities;
   const file = typeof trusted === 'object' ? authoritiesFileOf(trusted.pem) : undefined;
@@ -169,6 +169,7 @@ function ownerOf(backend: Backend, mode: Mode, profile: string): Owner {
     .join('');
   // A resumed TLS session is not verified again, so server names do not share a slot.
   const facts = [namespace, service, port, tls?.serverName, profile, serverOptions];
-  const key = digest(JSON.stringify(facts));
+  // A slot keeps its endpoints until DNS answers, which must not be those of another name.
+  const key = digest(JSON.stringify(external ? [...facts, external] : facts));
   return { namespace, service, port, key, serverOptions, ...(file && { authorities: file }) };
 }

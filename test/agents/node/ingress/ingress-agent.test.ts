@@ -4,6 +4,7 @@ import type { ProxyReport } from '../../../../agents/cluster/common/routing/entr
 import { untilProxyNeeded } from '../../../../agents/cluster/common/routing/needed.ts';
 import { PORTS_RECORD } from '../../../../agents/cluster/common/routing/proxy-ports.ts';
 import { IngressAgent } from '../../../../agents/node/ingress/ingress-agent.ts';
+import type { NameAnswer } from '../../../../agents/node/ingress/name-cache.ts';
 import type {
   IngressProxy,
   ProxyState,
@@ -15,7 +16,6 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { node, TestCluster } from '../../cluster/support.ts';
 
 const web = { namespace: 'default', name: 'web' };
-const backend = { namespace: 'default', service: 'web', port: 80 };
 const INGRESS = {
   metadata: web,
   spec: {
@@ -27,7 +27,7 @@ const INGRESS = {
 
 class MemoryProxy implements IngressProxy {
   state: ProxyState | undefined;
-  /** The endpoints of `backend` at the last sync. */
+  /** The endpoints of the first rule at the last sync. */
   endpoints = '';
   failure: Error | undefined;
   refused: SyncResult['refused'] = [];
@@ -39,8 +39,10 @@ class MemoryProxy implements IngressProxy {
   async sync(state: ProxyState): Promise<SyncResult> {
     if (this.failure !== undefined) throw this.failure;
     this.state = state;
-    this.endpoints = state
-      .endpointsOf(backend)
+    const socket = state.listeners[0]?.socket;
+    const action = socket?.protocol === 'HTTP' ? socket.hosts[0]?.rules[0]?.action : undefined;
+    const backend = action?.type === 'forward' ? action.targets[0]?.backend : undefined;
+    this.endpoints = ((backend && state.endpointsOf(backend)) ?? [])
       .map(({ ip, port }) => `${ip}:${port}`)
       .join();
     return { ports: state.listeners.map(({ port }) => port), refused: this.refused };
@@ -82,6 +84,8 @@ async function setUp(t: Test, proxy = new MemoryProxy()) {
     resets: [] as string[],
     report: undefined as ProxyReport | undefined,
     reach: (_: Set<string>) => {},
+    answer: { kind: 'failed', reason: 'ETIMEOUT' } as NameAnswer,
+    lookups: 0,
   };
   const event: EventRecorder['event'] = ({ kind }, _type, reason, message) =>
     void seen.events.push(`${kind} ${reason} ${message}`);
@@ -93,6 +97,14 @@ async function setUp(t: Test, proxy = new MemoryProxy()) {
       proxy,
       logger: silentLogger,
       events: { event },
+      host: {
+        async lookUp() {
+          seen.lookups++;
+          return seen.answer;
+        },
+        addresses: () => ['172.17.0.1'],
+        clusterRanges: ['10.244.0.0/16', '10.96.0.0/12'],
+      },
       resetConnections: async (cidr) => void seen.resets.push(cidr),
       followReach(listener) {
         seen.reach = listener;
@@ -219,4 +231,73 @@ t.test('ingress agent: is not needed before the first Ingress', async (t) => {
   t.notOk(isNeeded);
   await cluster.client.create('Ingress', INGRESS);
   await cluster.until('the need', () => isNeeded);
+});
+
+/** Makes `web` an ExternalName, whose addresses are those of `seen.answer`. */
+async function setUpExternalName(t: Test, addresses: string[]) {
+  const world = await setUp(t);
+  const { client, seen, until } = world;
+  seen.answer = { kind: 'answered', addresses, ttlMs: 20_000 };
+  await client.delete('Service', web);
+  const spec = {
+    type: 'ExternalName',
+    externalName: 'far.test',
+    ports: [{ name: 'http', port: 80 }],
+  };
+  await client.create('Service', { metadata: web, spec });
+  await until('the lookup', () => seen.lookups === 1);
+  await world.cluster.pass(100);
+  return world;
+}
+
+t.test(
+  'ingress agent: follows an ExternalName by its TTL, and only while it is used',
+  async (t) => {
+    const { cluster, client, proxy, seen } = await setUpExternalName(t, [
+      '2001:db8::1',
+      '192.0.2.1',
+    ]);
+    t.equal(proxy.endpoints, '192.0.2.1:80');
+    seen.answer = { kind: 'answered', addresses: ['2001:db8::2'], ttlMs: 0 };
+    await cluster.pass(19_000);
+    t.equal(seen.lookups, 1);
+    await cluster.pass(1500);
+    t.equal(proxy.endpoints, '2001:db8::2:80');
+    seen.answer = { kind: 'failed', reason: 'ETIMEOUT' };
+    await cluster.pass(20_000);
+    t.same([proxy.endpoints, seen.events], ['2001:db8::2:80', []], 'a failure keeps the addresses');
+    await client.patch('Service', web, {
+      type: 'merge',
+      body: { spec: { externalName: '192.0.2.9' } },
+    });
+    await cluster.pass(100);
+    const { lookups } = seen;
+    await cluster.pass(60_000);
+    t.same([proxy.endpoints, seen.lookups], ['192.0.2.9:80', lookups]);
+  },
+);
+
+t.test('ingress agent: an ExternalName leads to no pod, Service or node', async (t) => {
+  const inside = ['10.244.2.5', '10.96.0.7', '::ffff:10.244.2.5', '172.17.0.1'];
+  const local = ['127.0.0.2', '::1', '::ffff:127.0.0.1', '0.0.0.0', '::', '169.254.7.7', 'fe80::7'];
+  const later = ['192.0.2.1', '192.0.2.2', '192.0.2.3'];
+  const { client, proxy, seen, until } = await setUpExternalName(t, [
+    ...inside,
+    ...local,
+    ...later,
+  ]);
+  t.equal(proxy.endpoints, '192.0.2.1:80,192.0.2.2:80,192.0.2.3:80');
+  t.match(seen.events, [/^Service NotServed .* the externalName far.test leads to .* no request/]);
+
+  const status = { addresses: [{ type: 'ExternalIP', address: '192.0.2.1' }] };
+  await client.create('Node', { ...node('node2'), status });
+  await until("a node's address", () => proxy.endpoints === '192.0.2.2:80,192.0.2.3:80');
+  for (const [name, ip, port] of [
+    ['same', '192.0.2.2', 80],
+    ['other', '192.0.2.3', 81],
+  ] as const) {
+    const spec = { externalIPs: [ip], ports: [{ port }] };
+    await client.create('Service', { metadata: { namespace: 'kube-system', name }, spec });
+  }
+  await until("a Service's address", () => proxy.endpoints === '192.0.2.3:80');
 });

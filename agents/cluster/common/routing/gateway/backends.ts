@@ -1,6 +1,8 @@
 /** Resolves the backend references of one route, and keeps what its status has to say of them. */
 
+import { keyOf } from '../../../../../src/client/keys.ts';
 import type { Service } from '../../../../../src/resources/generated/kinds.ts';
+import { backendOf, type Destination, followExternalNames } from '../external-names.ts';
 import type { Backend } from '../model.ts';
 import type { Policies, Policy } from './backend-tls.ts';
 import { Problem } from './conditions.ts';
@@ -15,7 +17,8 @@ export const BACKEND_REF = struct({ name: text }, BACKEND_FIELDS);
 type BackendRef = Shaped<typeof BACKEND_REF>;
 type Found = {
   readonly service: Service;
-  readonly port: NonNullable<Service['spec']['ports']>[number];
+  /** An ExternalName need not list its ports. */
+  readonly port: NonNullable<Service['spec']['ports']>[number] | undefined;
   readonly backend: Backend;
 };
 
@@ -43,7 +46,7 @@ export class Backends {
     const found = this.#find(ref);
     const backend = found && this.#withTls(found);
     if (found === undefined || backend === undefined) return undefined;
-    const appProtocol = found.port.appProtocol?.toLowerCase() ?? '';
+    const appProtocol = found.port?.appProtocol?.toLowerCase() ?? '';
     if (ENCRYPTED.has(appProtocol) && backend.tls === undefined) {
       const message = `${describe(backend)} has the appProtocol ${appProtocol}. Create a BackendTLSPolicy for it.`;
       return this.fail(new Problem('UnsupportedProtocol', message));
@@ -79,20 +82,36 @@ export class Backends {
       this.fail(new Problem(reason, `Service ${namespace}/${name} ${why}.`));
     const service = this.#objects.view.get('Service', { namespace, name });
     if (service === undefined) return fail('BackendNotFound', 'does not exist');
-    // It could name a Service of another namespace, or a node (CVE-2021-25740).
-    if (service.spec.type === 'ExternalName')
-      return fail('InvalidKind', 'is of type ExternalName. Use one with EndpointSlices');
     if (ref.port === undefined) return fail('BackendNotFound', 'is named without a port');
-    const transport = this.#route.kind === 'UDPRoute' ? 'UDP' : 'TCP';
-    const port = service.spec.ports?.find(
-      ({ port, protocol = 'TCP' }) => port === ref.port && protocol === transport,
+    const found = followExternalNames(this.#objects.view, { service, port: ref.port }, (target) =>
+      this.#objects.whyNotPermitted(this.#route, { kind, ...target }),
     );
-    if (port === undefined) return fail('BackendNotFound', `has no ${transport} port ${ref.port}`);
-    return { service, port, backend: { namespace, service: name, port: ref.port } };
+    if (found instanceof Problem) return this.fail(found);
+    if ('problem' in found)
+      return this.fail(new Problem('BackendNotFound', `Backend ${name}: ${found.problem}.`));
+    return this.#findPort(found);
+  }
+
+  #findPort({ service, port: wanted, outside }: Destination): Found | undefined {
+    const fail = (reason: string, why: string) =>
+      this.fail(new Problem(reason, `Service ${keyOf(service)} ${why}.`));
+    const transport = this.#route.kind === 'UDPRoute' ? 'UDP' : 'TCP';
+    // Datagrams pass no proxy, which would resolve the name.
+    if (outside !== undefined && transport === 'UDP')
+      return fail(
+        'InvalidKind',
+        'is of type ExternalName. Give a UDPRoute one with EndpointSlices',
+      );
+    const port = service.spec.ports?.find(
+      ({ port, protocol = 'TCP' }) => port === wanted && protocol === transport,
+    );
+    const backend = outside ?? (port && backendOf(service, port.port));
+    if (backend === undefined) return fail('BackendNotFound', `has no ${transport} port ${wanted}`);
+    return { service, port, backend };
   }
 
   #withTls({ service, port, backend }: Found): Backend | undefined {
-    const policies = this.#policies.of(service, port.name);
+    const policies = this.#policies.of(service, port?.name);
     for (const policy of policies) this.policies.add(policy);
     const tls = policies[0]?.tls;
     if (tls === undefined) return backend;

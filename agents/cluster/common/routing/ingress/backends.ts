@@ -1,7 +1,9 @@
 /** Resolves the backends of Ingresses to ports of Services, and says how to talk to them. */
 
+import { formatKey, keyOf } from '../../../../../src/client/keys.ts';
 import type { IngressBackend, ServicePort } from '../../../../../src/resources/generated/kinds.ts';
 import type { Settings } from '../../../../../src/resources/networking/ingress-annotations.ts';
+import { backendOf, followExternalNames } from '../external-names.ts';
 import { type Backend, type BackendTls, RETRY_STATUSES, type Retry } from '../model.ts';
 import type { Unfit } from '../references.ts';
 import type { RoutingView } from '../translation.ts';
@@ -19,20 +21,21 @@ export function findPort(
 ): Backend | Unfit {
   if (reference === undefined)
     return { problem: 'resource backends are not supported: name a Service' };
-  const { name, port: wanted } = reference;
-  const unfit = (why: string) => ({ problem: `Service ${namespace}/${name} ${why}` });
-  const service = view.get('Service', { namespace, name });
-  if (service === undefined) return unfit('does not exist');
-  if (service.spec.type === 'ExternalName')
-    return unfit(
-      'is of type ExternalName, which is not supported: use a Service with an EndpointSlice',
-    );
+  const { name, port: given } = reference;
+  const named = view.get('Service', { namespace, name });
+  if (named === undefined) return { problem: `Service ${namespace}/${name} does not exist` };
+  const start = { service: named, port: given?.name || given?.number };
+  const found = followExternalNames(view, start, (target) => ({
+    problem: `Service ${formatKey(target)} is in another namespace`,
+  }));
+  if ('problem' in found) return found;
+  const { service, port: wanted, outside } = found;
   const ports = (service.spec.ports ?? []).filter(({ protocol = 'TCP' }) => protocol === 'TCP');
-  const port = choosePort(ports, wanted?.name || wanted?.number);
-  if (port === undefined)
-    return unfit(`has no TCP port ${wanted?.name || wanted?.number || 'at all'}`);
-  const isH2 = port.appProtocol === 'kubernetes.io/h2c';
-  return { namespace, service: name, port: port.port, ...(isH2 && { protocol: 'h2' }) };
+  const port = choosePort(ports, wanted);
+  const backend = outside ?? (port && backendOf(service, port.port));
+  if (backend === undefined)
+    return { problem: `Service ${keyOf(service)} has no TCP port ${wanted || 'at all'}` };
+  return port?.appProtocol === 'kubernetes.io/h2c' ? { ...backend, protocol: 'h2' } : backend;
 }
 
 /** As `findPort` in the Ingress's namespace; undefined after a warning. */
@@ -83,7 +86,11 @@ export function balanceOf({ 'load-balance': method }: Settings): Pick<Backend, '
 }
 
 /** Reads Endpoints, which have the Service's key: a list of EndpointSlices would depend on all. */
-export function mayBeReady(view: RoutingView, { namespace, service: name }: Backend): boolean {
+export function mayBeReady(
+  view: RoutingView,
+  { namespace, service: name, external }: Backend,
+): boolean {
+  if (external !== undefined) return true;
   const endpoints = view.get('Endpoints', { namespace, name });
   return endpoints === undefined || (endpoints.subsets ?? []).some((one) => one.addresses?.length);
 }
@@ -97,7 +104,10 @@ function choosePort(ports: readonly ServicePort[], wanted: string | number | und
   );
 }
 
-function tlsOf({ service, namespace }: Backend, owner: ServedIngress): BackendTls | Unfit {
+function tlsOf(
+  { service, namespace, external }: Backend,
+  owner: ServedIngress,
+): BackendTls | Unfit {
   const { settings } = owner;
   const key = referenceOf(owner, 'proxy-ssl-secret');
   const bundle = key === undefined || 'problem' in key ? key : findAuthorities(owner.view, key);
@@ -107,7 +117,8 @@ function tlsOf({ service, namespace }: Backend, owner: ServedIngress): BackendTl
       'UnsupportedAnnotation',
       'proxy-ssl-secret: only ca.crt is used; backends get no client certificate',
     );
-  const serverName = settings['proxy-ssl-name']?.toLowerCase() ?? `${service}.${namespace}.svc`;
+  const serverName =
+    settings['proxy-ssl-name']?.toLowerCase() ?? external?.name ?? `${service}.${namespace}.svc`;
   if (settings['proxy-ssl-verify'])
     return { serverName, authorities: bundle === undefined ? 'system' : { pem: bundle.pem } };
   return settings['proxy-ssl-server-name'] ? { serverName } : {};

@@ -20,6 +20,7 @@ import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/command.ts';
 import { ask, connect } from '../../../../e2e/ingress/clients.ts';
+import { externalNameCases } from './external-name-cases.ts';
 import {
   AUTHORITY,
   certificateFor,
@@ -382,3 +383,5 @@ t.test('haproxy: a configuration that fails does not replace the last good one',
   await proxy.sync(stateOf([toB]));
   t.equal(await backendOf('any'), 'b');
 });
+
+externalNameCases(t);

@@ -190,9 +190,8 @@ t.test(
   },
 );
 
-t.test('routes: ExternalName Services, and TLS ports without a policy, are refused', async (t) => {
+t.test('routes: TLS ports without a policy, and ports of UDP, are refused', async (t) => {
   const table: [object, string][] = [
-    [{ type: 'ExternalName', ports: [{ port: 80 }] }, 'InvalidKind'],
     [{ ports: [{ port: 80, appProtocol: 'HTTPS' }] }, 'UnsupportedProtocol'],
     [{ ports: [{ port: 80, protocol: 'UDP' }] }, 'BackendNotFound'],
   ];

@@ -77,23 +77,16 @@ t.test('ingress: a backend that cannot be used answers 503 and says why', async 
     { path: '/', pathType: 'Prefix', backend: { resource: { kind: 'Bucket', name: 'b' } } },
   ];
   const world = translate(
-    service('far', { type: 'ExternalName' }),
-    ingress('web', ['x.test/ a', 'x.test/1 none', 'x.test/2 a:53', 'x.test/3 far']),
+    ingress('web', ['x.test/ a', 'x.test/1 none', 'x.test/2 a:53']),
     ingress('bucket', [], {}, { rules: [{ host: 'y.test', http: { paths } }] }),
   );
   expectAnswers(t, world, {
     'x.test/': 'a',
     'x.test/1': '503',
     'x.test/2': '503',
-    'x.test/3': '503',
     'y.test/': '503',
   });
-  t.match(world.warnings, [
-    /none does not exist/,
-    /no TCP port 53/,
-    /ExternalName/,
-    /resource backends/,
-  ]);
+  t.match(world.warnings, [/none does not exist/, /no TCP port 53/, /resource backends/]);
 });
 
 t.test('ingress: certificates go by host, and the oldest usable one wins', async (t) => {

@@ -1,0 +1,141 @@
+/**
+ * The endpoints of ExternalName backends. Whoever owns the name chooses its addresses, and the
+ * proxy connects as the node. So every address is checked, and HAProxy resolves no name itself.
+ */
+
+import { isIP } from 'node:net';
+import type { Client } from '../../../src/client/types.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
+import { cidrContains, familyOf, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
+import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
+import { localKindOf } from '../../cluster/common/routing/external-names.ts';
+import type { Backend } from '../../cluster/common/routing/model.ts';
+import { type LookUp, type NameAnswer, NameCache } from './name-cache.ts';
+import type { Endpoint, SyncResult } from './proxy-state.ts';
+
+export type HostNetwork = {
+  readonly lookUp: LookUp;
+  /** The addresses of the host's interfaces. */
+  readonly addresses: () => readonly string[];
+  /** The ranges of pods and of Services. A name's addresses of the first one's family are preferred. */
+  readonly clusterRanges: readonly string[];
+};
+
+type Components = { readonly client: Client; readonly clock: Clock; readonly host: HostNetwork };
+type External = NonNullable<Backend['external']>;
+
+const ADDRESSES_MAX = 16;
+const BY_ADDRESS = 'ingress-address';
+const REMEDY =
+  'write name.namespace.svc for a Service, and give a server on a node a Service with an EndpointSlice';
+
+/** Costs nothing until a backend has an ExternalName. */
+export class ExternalEndpoints {
+  readonly #components: Components;
+  readonly #onChange: () => void;
+  readonly #names: NameCache;
+  /** By source, since the last `endRound`. */
+  readonly #problems = new Map<string, string>();
+  #hostAddresses: readonly string[] | undefined;
+  #unsubscribes: (() => void)[] = [];
+  #isIndexed = false;
+
+  /** `onChange` is called when an earlier answer of `of` may be outdated. */
+  constructor(components: Components, onChange: () => void) {
+    this.#components = components;
+    this.#onChange = onChange;
+    this.#names = new NameCache(components.host.lookUp, components.clock, onChange);
+  }
+
+  /** Of one family. Undefined while DNS has never answered. */
+  of({ namespace, service }: Backend, { name, port }: External): readonly Endpoint[] | undefined {
+    this.#watch();
+    const complain = (why: string) =>
+      void this.#problems.set(`Service/${namespace}/${service}`, `the externalName ${name} ${why}`);
+    const answer: NameAnswer | undefined = isIP(name)
+      ? { kind: 'answered', addresses: [name], ttlMs: 0 }
+      : this.#names.get(name);
+    if (answer === undefined || !this.#isIndexed) return undefined;
+    if (answer.kind === 'failed')
+      return complain(`gets no answer from DNS (${answer.reason}): check the node's name servers`);
+    if (answer.addresses.length === 0)
+      complain('has no address in DNS: write the whole name, for a Service name.namespace.svc');
+    const allowed: Endpoint[] = [];
+    for (const ip of answer.addresses
+      .map(unmappedIp)
+      .sort()
+      .slice(0, 4 * ADDRESSES_MAX)) {
+      const kind = this.#forbiddenKindOf({ ip, port });
+      if (kind === undefined) allowed.push({ ip, port });
+      else complain(`leads to ${ip}, ${kind}, which gets no request: ${REMEDY}`);
+    }
+    const family = familyOf(this.#components.host.clusterRanges[0] ?? '');
+    const preferred = allowed.filter(({ ip }) => familyOf(ip) === family);
+    return (preferred.length > 0 ? preferred : allowed).slice(0, ADDRESSES_MAX);
+  }
+
+  /** To be called after `of` for all backends: forgets the other names, and returns the problems. */
+  endRound(): SyncResult['refused'] {
+    const problems = [...this.#problems].map(([source, message]) => ({ source, message }));
+    this.#problems.clear();
+    this.#hostAddresses = undefined;
+    this.#names.sweep();
+    return problems;
+  }
+
+  /** Ends all lookups and watches, until the next `of`. */
+  clear(): void {
+    this.#names.clear();
+    for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
+  }
+
+  /** Node ports, host ports and load balancers would all lead to pods of any namespace. */
+  #forbiddenKindOf({ ip, port }: Endpoint): string | undefined {
+    const { client, host } = this.#components;
+    const local = localKindOf(ip);
+    if (local !== undefined) return local;
+    if (host.clusterRanges.some((cidr) => cidrContains(cidr, ip)))
+      return 'an address of pods or Services';
+    this.#hostAddresses ??= host.addresses();
+    const isHeld = (kind: 'Node' | 'Service', value: string) =>
+      client.informer(kind).byIndex(BY_ADDRESS, value).length > 0;
+    if (this.#hostAddresses.includes(ip) || isHeld('Node', ip)) return 'an address of a node';
+    return isHeld('Service', joinHostPort(ip, port)) ? 'an address of a Service' : undefined;
+  }
+
+  #watch(): void {
+    if (this.#unsubscribes.length > 0) return;
+    const { client } = this.#components;
+    client.informer('Node').addIndex(BY_ADDRESS, nodeAddressesOf);
+    client.informer('Service').addIndex(BY_ADDRESS, servicePortsOf);
+    void Promise.all(
+      [client.informer('Node'), client.informer('Service')].map((one) => one.whenIndexed()),
+    ).then(() => {
+      this.#isIndexed = true;
+      this.#onChange();
+    });
+    const follow = <T>(valuesOf: (object: T) => readonly string[]) => {
+      return ({ object, previous }: { readonly object: T; readonly previous?: T }): void => {
+        if (`${valuesOf(object)}` !== `${previous ? valuesOf(previous) : ''}`) this.#onChange();
+      };
+    };
+    const options = { changesOnly: true };
+    this.#unsubscribes = [
+      client.informer('Node').subscribe(follow(nodeAddressesOf), undefined, options),
+      client.informer('Service').subscribe(follow(servicePortsOf), undefined, options),
+    ];
+  }
+}
+
+const nodeAddressesOf = ({ status }: Node): string[] =>
+  validIps((status?.addresses ?? []).map(({ address }) => address));
+
+/** Each `ip:port` that the nodes translate to the Service's pods. */
+function servicePortsOf({ spec, status }: Service): string[] {
+  const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip = '' }) => ip);
+  const ips = validIps([...(spec.clusterIPs ?? []), ...(spec.externalIPs ?? []), ...balancers]);
+  return ips.flatMap((ip) => (spec.ports ?? []).map(({ port }) => joinHostPort(ip, port)));
+}
+
+const validIps = (texts: readonly string[]): string[] =>
+  texts.filter((text) => isIP(text) !== 0).map(unmappedIp);
