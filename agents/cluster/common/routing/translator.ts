@@ -77,7 +77,8 @@ export class Translator {
   }
 }
 
-function* translateAll(view: RoutingView): Steps<Translation> {
+/** One translation, for a reader that watches nothing. */
+export function* translateAll(view: RoutingView): Steps<Translation> {
   const gateways = yield* translateGateways(view);
   const ingresses = yield* translateIngresses(view);
   return yield* mergeTranslations(gateways, ingresses);
