@@ -2,7 +2,14 @@
 
 import type { KindMap } from '../../../client/types.ts';
 import { kubectl } from '../common/commands.ts';
-import { conditionEvidence, diagnose, fine, isNew, reasonOf } from '../common/diagnosis.ts';
+import {
+  conditionEvidence,
+  diagnose,
+  type Finding,
+  fine,
+  isNew,
+  reasonOf,
+} from '../common/diagnosis.ts';
 import type { Explainer } from '../common/explainer.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import { judgeBackend } from '../network/backend.ts';
@@ -22,7 +29,7 @@ export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
     const backend = name
       ? yield* judgeBackend({ namespace, name, port }, effect, world)
       : undefined;
-    const finding = backend ?? {
+    const finding = (backend?.severity === 'ok' ? undefined : backend) ?? {
       severity: isNew(world, api) ? 'ok' : 'error',
       reason: reasonOf(available),
       cause: `${effect}: ${available.message}`,
@@ -46,6 +53,7 @@ export const webhookExplainer: Explainer<Webhooks> = {
     const isIgnored = ({ failurePolicy }: { failurePolicy?: string | undefined }) =>
       failurePolicy === 'Ignore';
     const webhooks = [...(configuration.webhooks ?? [])];
+    let starting: Finding | undefined;
     for (const webhook of webhooks.sort((a, b) => Number(isIgnored(a)) - Number(isIgnored(b)))) {
       const { service } = webhook.clientConfig;
       if (!service) continue;
@@ -56,7 +64,8 @@ export const webhookExplainer: Explainer<Webhooks> = {
         effect,
         world,
       );
-      if (!finding) continue;
+      if (finding?.severity === 'ok') starting ??= finding;
+      if (!finding || finding.severity === 'ok') continue;
       const removal = {
         text: 'If its server was uninstalled, delete the configuration; its checks end with it',
         command: kubectl('delete', refOf(configuration)),
@@ -68,6 +77,6 @@ export const webhookExplainer: Explainer<Webhooks> = {
       });
     }
     const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
-    return diagnose(configuration, fine('NoProblemFound', cause));
+    return diagnose(configuration, starting ?? fine('NoProblemFound', cause));
   },
 };

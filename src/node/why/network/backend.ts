@@ -16,7 +16,13 @@ export type Backend = {
   readonly port: number | string | undefined;
 };
 
-/** Why nothing answers at a backend, after `effect`; undefined if nothing is known to be wrong. */
+/** Reasons of a Service that has no problem, and yet no endpoint. */
+const NOT_YET = ['PodsStarting', 'NoPods', 'SelectorMatchesNothing', 'NoEndpoints'];
+
+/**
+ * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods start.
+ * Undefined if nothing is known to be wrong.
+ */
 export function* judgeBackend(
   backend: Backend,
   effect: string,
@@ -55,5 +61,6 @@ export function* judgeBackend(
   // A Service may rest, but not while something sends requests to it.
   if (finding.reason === 'ScaledToZero')
     return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
-  return finding.severity === 'ok' ? undefined : causedBy(diagnose(service, finding), effect);
+  const isSound = finding.severity === 'ok' && !NOT_YET.includes(finding.reason);
+  return isSound ? undefined : causedBy(diagnose(service, finding), effect);
 }

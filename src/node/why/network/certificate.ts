@@ -13,6 +13,7 @@ import { causedBy, diagnose, type Finding, fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
+import { genericExplainer } from '../generic.ts';
 
 export type Listener = {
   readonly name: string;
@@ -30,8 +31,10 @@ export const secretExplainer: Explainer<Secret> = {
     client.informer('Secret').addIndex(TLS_INDEX, tlsIndex, [TLS]);
     return client.informer('Secret').byIndex(TLS_INDEX, TLS);
   },
-  mayHaveProblem: (secret, world) => judgeValidity(secret, world).severity !== 'ok',
+  mayHaveProblem: (secret, world) =>
+    !!secret.data?.['tls.crt'] && judgeValidity(secret, world).severity !== 'ok',
   *explain(secret, world) {
+    if (!secret.data?.['tls.crt']) return yield* genericExplainer.explain(secret, world);
     const finding = judgeValidity(secret, world);
     if (finding.severity === 'ok') return diagnose(secret, finding);
     const users = (yield* findUsers(secret, world)).slice(0, USERS_MAX);
@@ -87,10 +90,13 @@ export function judgeCertificate(
 
 function judgeValidity(secret: Secret, { nowMs }: World): Finding {
   const leaf = leafOf(secret);
-  if (!leaf) return fine('NoCertificate', `${titleOf(secret)} holds no certificate to check`);
+  const failing = { severity: 'error', remedies: [replacement(secret.metadata)] } as const;
+  if (!leaf) {
+    const cause = `${titleOf(secret)} has a tls.crt that is no certificate`;
+    return { ...failing, reason: 'InvalidCertificate', cause };
+  }
   const subject = `The certificate in ${titleOf(secret)}`;
   const [from, to] = [leaf.validFromDate, leaf.validToDate];
-  const failing = { severity: 'error', remedies: [replacement(secret.metadata)] } as const;
   if (nowMs > to.getTime())
     return {
       ...failing,

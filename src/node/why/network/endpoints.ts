@@ -3,6 +3,7 @@
 import { isManaged, targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { addBalancerIndexes, slicesOf } from '../../../../agents/cluster/common/load-balancers.ts';
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { isEntrance } from '../../../../agents/cluster/ingress/entrance-service.ts';
 import { podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import { type Policy, parsePolicy } from '../../../../agents/node/policy/policy.ts';
 import { decideConnection } from '../../../../agents/node/policy/verdict.ts';
@@ -71,8 +72,14 @@ function judgeSlices(service: Service, world: World): Finding {
     .filter(({ conditions }) => conditions?.ready !== false);
   if (ready.length > 0)
     return fine('HasEndpoints', `${title} sends to ${countOf(ready.length, 'endpoint')}`);
+  const severity = isNew(world, service) ? 'ok' : 'warning';
+  if (isEntrance(service)) {
+    const cause = `No node's proxy listens behind ${title}, the entrance of Ingresses or Gateways`;
+    const remedies = [{ text: 'On the nodes, see the check "ingress"', command: 'skein status' }];
+    return { severity, reason: 'NoEndpoints', cause, remedies };
+  }
   return {
-    severity: isNew(world, service) ? 'ok' : 'warning',
+    severity,
     reason: 'NoEndpoints',
     cause: `${title} has no selector, and no EndpointSlice gives it a ready endpoint`,
     remedies: [

@@ -1,8 +1,9 @@
 /**
- * Explains Gateways and routes. Their controller reports most faults in conditions; it is silent
- * about a missing class or parent, expired certificates and Services without pods.
+ * Explains Gateways and routes. Conditions report most faults; they are silent about a missing class
+ * or parent, certificates, rules that others hide, Services without pods and proxies that are down.
  */
 
+import { patternOf } from '../../../../agents/cluster/common/routing/gateway/hostnames.ts';
 import {
   GATEWAY_GROUP,
   GATEWAY_KINDS,
@@ -23,64 +24,71 @@ import {
   isNew,
   reasonOf,
 } from '../common/diagnosis.ts';
-import type { Explainer, World } from '../common/explainer.ts';
+import type { Diagnosis, Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import { judgeBackend } from './backend.ts';
 import { judgeCertificate, type Listener, secretsOf } from './certificate.ts';
-
-type Reference = {
-  kind?: string;
-  namespace?: string;
-  name: string;
-  port?: number;
-  weight?: number;
-};
+import { backendsOf, isPlaced, judgeRules, type Reference, type Route } from './route-rules.ts';
+import {
+  correct,
+  gravest,
+  judgeEntrance,
+  judgeHandshake,
+  judgeWarnings,
+  type Served,
+  servedOf,
+  warningEvidence,
+} from './served.ts';
 
 type Gateway = KubeObject & {
   spec?: {
     gatewayClassName?: string;
-    listeners?: Listener[];
+    listeners?: (Listener & { hostname?: string; port?: number })[];
   };
-  status?: { listeners?: { name: string }[] };
 };
 
-type Route = KubeObject & {
-  spec?: { parentRefs?: Reference[]; rules?: { backendRefs?: Reference[] }[] };
-  status?: { parents?: { parentRef?: Reference }[] };
-};
+type Status = { listeners?: { name: string }[]; parents?: { parentRef?: Reference }[] };
 
 /** The conditions of the object, or of a listener or parent, which `part` then names. */
 type Report = { readonly part: string; readonly conditions: readonly Condition[] };
 
-/** In the order of cause and effect. */
-const MUST_HOLD = ['ResolvedRefs', 'Accepted', 'Programmed'];
+/** Conditions with their good status, in the order of cause and effect. */
+const MUST_BE = [
+  ['ResolvedRefs', 'True'],
+  ['Accepted', 'True'],
+  ['Programmed', 'True'],
+  ['PartiallyInvalid', 'False'],
+] as const;
 /** Reasons that a new Gateway has on its way to being programmed. */
 const PASSING = ['Pending', 'AddressNotAssigned', 'NoResources'];
 
 const gatewayExplainer: Explainer<Gateway> = {
   mayHaveProblem: () => true,
   *explain(gateway, world) {
-    const listeners = gateway.status?.listeners ?? [];
-    const reports = [
-      ...listeners.map((one) => ({
-        part: ` (listener ${one.name})`,
-        conditions: conditionsIn(one),
-      })),
-      { part: '', conditions: conditionsIn(gateway.status) },
-    ];
-    return conclude(gateway, { found: yield* judgeGateway(gateway, world), reports }, world);
+    const of = yield* servedOf(gateway, world);
+    const found = gravest([
+      yield* judgeGateway(gateway, world),
+      judgeReports(of),
+      yield* judgeListeners(gateway, of),
+      judgeEntrance(of, of.sockets),
+    ]);
+    return conclude(of, found);
   },
 };
 
 const routeExplainer: Explainer<Route> = {
   mayHaveProblem: () => true,
   *explain(route, world) {
-    const reports = (route.status?.parents ?? []).map((one) => ({
-      part: ` (parent ${one.parentRef?.name})`,
-      conditions: conditionsIn(one),
-    }));
-    return conclude(route, { found: yield* judgeRoute(route, world), reports }, world);
+    const of = yield* servedOf(route, world);
+    const found = gravest([
+      yield* judgeParents(route, of),
+      yield* judgeNamed(route, of),
+      judgeReports(of),
+    ]);
+    const isAccepted =
+      of.status !== undefined && reportsOf(of).length > 0 && (found?.severity ?? 'ok') === 'ok';
+    return conclude(of, gravest([isAccepted ? yield* judgeRules(route, of) : undefined, found]));
   },
 };
 
@@ -106,26 +114,40 @@ function* judgeGateway(gateway: Gateway, world: World): Steps<Finding | undefine
   return undefined;
 }
 
-function* judgeRoute(route: Route, world: World): Steps<Finding | undefined> {
-  const { namespace: own = '' } = route.metadata;
-  const { parentRefs = [], rules = [] } = route.spec ?? {};
-  const effect = `${titleOf(route)} cannot serve`;
-  for (const { kind = 'Gateway', namespace = own, name } of parentRefs) {
+/** A listener with a hostname needs a certificate for it. */
+function* judgeListeners({ spec }: Gateway, of: Served): Steps<Finding | undefined> {
+  for (const { hostname, port, tls } of spec?.listeners ?? []) {
+    const socket = of.sockets.values().find((one) => one.port === port && one.protocol === 'TLS');
+    const finding =
+      socket && tls?.certificateRefs && judgeHandshake(of, socket, patternOf(hostname));
+    if (finding) return finding;
+    yield;
+  }
+  return undefined;
+}
+
+function* judgeParents(route: Route, of: Served): Steps<Finding | undefined> {
+  const { world } = of;
+  const own = route.metadata.namespace ?? '';
+  // A Gateway that serves the route may fail on a listener that the route does not use.
+  const isServed = of.status ? isPlaced(route, of) : reportsOf(of).length > 0;
+  for (const { kind = 'Gateway', namespace = own, name } of route.spec?.parentRefs ?? []) {
     const parent = { apiVersion: `${GATEWAY_GROUP}/v1`, kind, namespace, name };
     if (kind !== 'Gateway' || !world.mayRead(parent)) continue;
     const diagnosis = yield* world.explain(parent);
     if (!diagnosis) return orphan(route, parent);
-    // A Gateway that has reported on the route may fail on a listener that the route does not use.
-    if (diagnosis.severity !== 'ok' && !route.status?.parents?.length)
-      return causedBy(diagnosis, effect);
-  }
-  const backends = rules.flatMap(({ backendRefs = [] }) => backendRefs);
-  for (const { kind = 'Service', namespace = own, name, port, weight } of backends) {
-    if (kind !== 'Service' || weight === 0) continue;
-    const finding = yield* judgeBackend({ namespace, name, port }, effect, world);
-    if (finding) return finding;
+    const isFailing = diagnosis.severity === 'error' || diagnosis.severity === 'critical';
+    if (isFailing && !isServed) return causedBy(diagnosis, `${of.title} cannot serve`);
   }
   return undefined;
+}
+
+/** Comes before the conditions, which lack the names that may have been meant. */
+function* judgeNamed(route: Route, { title, world }: Served): Steps<Finding | undefined> {
+  const findings: (Finding | undefined)[] = [];
+  for (const backend of backendsOf(route))
+    findings.push(yield* judgeBackend(backend, `${title} cannot serve`, world));
+  return gravest(findings);
 }
 
 function orphan(object: KubeObject, missing: ObjectRef): Finding {
@@ -142,35 +164,53 @@ function orphan(object: KubeObject, missing: ObjectRef): Finding {
   };
 }
 
-function conclude(
-  object: KubeObject,
-  { found, reports }: { found: Finding | undefined; reports: readonly Report[] },
-  world: World,
-) {
-  const finding = found ?? judgeReports(object, reports, world);
-  const reported = reports.flatMap(({ part, conditions }) =>
+function conclude(of: Served, found: Finding | undefined): Diagnosis {
+  const { object, title, world, status } = of;
+  const accepted = status
+    ? 'is accepted and served'
+    : 'is accepted by another controller, whose rules cannot be checked';
+  const finding = gravest([found, judgeWarnings(of)]) ?? fine('Accepted', `${title} ${accepted}`);
+  const reported = reportsOf(of).flatMap(({ part, conditions }) =>
     conditions.map(conditionEvidence).map((one) => ({ ...one, text: `${one.text}${part}` })),
   );
-  const evidence = [...(finding.evidence ?? []), ...reported, ...warningsOf(world, object)];
-  return diagnose(object, { ...finding, evidence });
+  const warnings = [...warningEvidence(of), ...warningsOf(world, object)];
+  return diagnose(object, {
+    ...finding,
+    evidence: [...(finding.evidence ?? []), ...reported, ...warnings],
+  });
 }
 
-function judgeReports(object: KubeObject, reports: readonly Report[], world: World): Finding {
-  const title = titleOf(object);
-  for (const type of MUST_HOLD) {
+/** From the translation where it has them: the stored ones stand still without a leader. */
+function reportsOf(of: Served): Report[] {
+  const status: Status | undefined = of.status ?? (of.object as { status?: Status }).status;
+  const reportOf = (part: string, holder: unknown) => ({ part, conditions: conditionsIn(holder) });
+  return [
+    ...(status?.listeners ?? []).map((one) => reportOf(` (listener ${one.name})`, one)),
+    ...(status?.parents ?? []).map((one) => reportOf(` (parent ${one.parentRef?.name})`, one)),
+    reportOf('', status),
+  ].filter(({ conditions }) => conditions.length > 0);
+}
+
+function judgeReports(of: Served): Finding | undefined {
+  const { object, title, world } = of;
+  const reports = reportsOf(of);
+  for (const [type, good] of MUST_BE) {
     for (const { part, conditions } of reports) {
-      const bad = conditions.find((one) => one.type === type && one.status !== 'True');
+      const bad = conditions.find((one) => one.type === type && one.status !== good);
       if (!bad) continue;
       return {
         severity: PASSING.includes(bad.reason ?? '') && isNew(world, object) ? 'ok' : 'error',
         reason: reasonOf(bad),
-        cause: `${title}${part} is not served: ${bad.message || bad.reason}`,
-        remedies: [{ text: 'Correct it', command: kubectl('edit', refOf(object)) }],
+        cause: `${title}${part} is not served${good === 'True' ? '' : ' as written'}: ${bad.message || bad.reason}`,
+        remedies: [correct(of)],
       };
     }
   }
-  const isReported = reports.some(({ conditions }) => conditions.length > 0);
-  return isReported
-    ? fine('Accepted', `${title} is accepted`)
-    : fine('Pending', `No controller has reported on ${title}`);
+  if (reports.length > 0) return undefined;
+  return {
+    severity: isNew(world, object) ? 'ok' : 'warning',
+    reason: 'Pending',
+    cause: `No controller has reported on ${title}`,
+    remedies: [{ ...correct(of), text: 'Name a class or parent whose controller runs' }],
+  };
 }

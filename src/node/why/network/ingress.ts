@@ -1,4 +1,4 @@
-/** Explains why an Ingress does not serve: its class, backends, certificates and address. */
+/** Explains an Ingress by what the proxies do with its requests. */
 
 import { SHARED_ENTRANCE } from '../../../../agents/cluster/common/routing/entrances.ts';
 import { keyOf } from '../../../client/keys.ts';
@@ -13,20 +13,56 @@ import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnos
 import type { Explainer, World } from '../common/explainer.ts';
 import { mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
-import { judgeBackend } from './backend.ts';
 import { judgeCertificate } from './certificate.ts';
+import { judgeNamedBackends, judgePaths } from './ingress-paths.ts';
+import {
+  gravest,
+  judgeEntrance,
+  judgeHandshake,
+  judgeUses,
+  judgeWarnings,
+  type Served,
+  servedOf,
+  usesOf,
+  warningEvidence,
+} from './served.ts';
 
 export const ingressExplainer: Explainer<Ingress> = {
   mayHaveProblem: () => true,
   *explain(ingress, world) {
-    const finding =
-      (yield* judgeClass(ingress, world)) ??
-      (yield* judgeReferences(ingress, world)) ??
-      (yield* judgeAddress(ingress, world));
-    const evidence = [...(finding.evidence ?? []), ...warningsOf(world, ingress)];
-    return diagnose(ingress, { ...finding, evidence });
+    const of = yield* servedOf(ingress, world);
+    const isOwn = of.status !== undefined;
+    const finding = yield* (isOwn ? judgeOwn : judgeForeign)(ingress, of);
+    const warnings = isOwn ? warningEvidence(of) : warningsOf(world, ingress);
+    return diagnose(ingress, { ...finding, evidence: [...(finding.evidence ?? []), ...warnings] });
   },
 };
+
+function* judgeOwn(ingress: Ingress, of: Served): Steps<Finding> {
+  const needed = [...of.sockets].filter(({ protocol }) => protocol !== 'TLS' || ingress.spec.tls);
+  const found = gravest([
+    yield* judgePaths(ingress, of),
+    yield* judgeUses(of, usesOf(of.rules)),
+    (yield* judgeSecrets(ingress, of)) ?? (yield* judgeHandshakes(ingress, of)),
+    judgeWarnings(of),
+    yield* judgeAddress(ingress, of, judgeEntrance(of, needed)),
+  ]);
+  return found ?? fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+}
+
+/** Of another controller only the references and the address can be checked. */
+function* judgeForeign(ingress: Ingress, of: Served): Steps<Finding> {
+  const refused = judgeWarnings(of);
+  const found = gravest([
+    yield* judgeClass(ingress, of.world),
+    refused && addressesOf(ingress).length === 0 ? { ...refused, severity: 'error' } : refused,
+    yield* judgeNamedBackends(ingress, of),
+    yield* judgeSecrets(ingress, of),
+    yield* judgeAddress(ingress, of, undefined),
+  ]);
+  const cause = `${of.title} has the address ${listOf(addressesOf(ingress))} from another controller, whose rules cannot be checked`;
+  return found ?? fine('Serving', cause);
+}
 
 function* judgeClass(ingress: Ingress, world: World): Steps<Finding | undefined> {
   // Some controllers serve Ingresses without an IngressClass.
@@ -55,45 +91,47 @@ function* judgeClass(ingress: Ingress, world: World): Steps<Finding | undefined>
   };
 }
 
-function* judgeReferences(ingress: Ingress, world: World): Steps<Finding | undefined> {
-  const { namespace = '' } = ingress.metadata;
-  const { defaultBackend, rules = [], tls = [] } = ingress.spec ?? {};
-  const routes = rules.flatMap(({ host = '*', http }) =>
-    (http?.paths ?? []).map(({ path = '/', backend }) => ({ place: `${host}${path}`, backend })),
-  );
-  if (defaultBackend) routes.push({ place: 'its default backend', backend: defaultBackend });
-  const judged = new Set<string>();
-  for (const {
-    place,
-    backend: { service },
-  } of routes) {
-    yield;
-    const port = service?.port?.number || service?.port?.name;
-    if (!service || judged.has(`${service.name}:${port}`)) continue;
-    judged.add(`${service.name}:${port}`);
-    const effect = `${titleOf(ingress)} cannot serve ${place}`;
-    const finding = yield* judgeBackend({ namespace, name: service.name, port }, effect, world);
-    if (finding) return finding;
-  }
-  for (const { secretName: name } of tls) {
-    const effect = `${titleOf(ingress)} has no valid certificate`;
-    const finding = name && judgeCertificate({ namespace, name }, effect, world);
+function* judgeSecrets({ metadata, spec }: Ingress, of: Served): Steps<Finding | undefined> {
+  const effect = `${of.title} has no valid certificate`;
+  for (const { secretName: name } of spec.tls ?? []) {
+    const finding =
+      name && judgeCertificate({ namespace: metadata.namespace, name }, effect, of.world);
     if (finding) return finding;
     yield;
   }
   return undefined;
 }
 
-function* judgeAddress(ingress: Ingress, world: World): Steps<Finding> {
-  const title = titleOf(ingress);
-  const addresses = addressesOf(ingress);
-  if (addresses.length > 0) return fine('Serving', `${title} is served at ${listOf(addresses)}`);
+/** An entry of `spec.tls` without hosts is for those of the rules. */
+function* judgeHandshakes({ spec }: Ingress, of: Served): Steps<Finding | undefined> {
+  const { tls = [], rules = [] } = spec;
+  const ruled = rules.map(({ host = '' }) => host);
+  const listed = tls.flatMap(({ hosts = [] }) => hosts);
+  const hosts = tls.some(({ hosts = [] }) => hosts.length === 0) ? [...listed, ...ruled] : listed;
+  for (const socket of of.sockets) {
+    for (const host of new Set(hosts)) {
+      const finding = judgeHandshake(of, socket, host);
+      if (finding) return finding;
+      yield;
+    }
+  }
+  return undefined;
+}
+
+/** `fault` is the finding of its entrance. Undefined if clients reach the Ingress. */
+function* judgeAddress(
+  ingress: Ingress,
+  { title, world }: Served,
+  fault: Finding | undefined,
+): Steps<Finding | undefined> {
+  if (addressesOf(ingress).length > 0) return fault;
   if (isNew(world, ingress)) return fine('WaitingForAddress', `${title} waits for its address`);
   const entrance = yield* world.explain(
     refTo('Service', SHARED_ENTRANCE.namespace, SHARED_ENTRANCE.name),
   );
-  if (entrance?.reason === 'PortTaken' || entrance?.reason === 'NoPoolAddress')
+  if (fault && (entrance?.reason === 'PortTaken' || entrance?.reason === 'NoPoolAddress'))
     return causedBy(entrance, `${title} has no address`);
+  if (fault) return fault;
   const [warning] = warningsOf(world, ingress);
   return {
     severity: 'warning',

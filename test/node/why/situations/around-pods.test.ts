@@ -4,7 +4,8 @@ import { AUTOSCALERS } from './autoscalers.ts';
 import { CLAIMS } from './claims.ts';
 import { CLUSTER } from './cluster.ts';
 import { testSituations } from './harness.ts';
-import { ROUTING } from './routing.ts';
+import { ROUTING, testRoutingPermissions } from './routing.ts';
 import { SERVICES } from './services.ts';
 
 testSituations([...SERVICES, ...ROUTING, ...CLAIMS, ...AUTOSCALERS, ...CLUSTER]);
+testRoutingPermissions();
