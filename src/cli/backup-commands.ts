@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { controlSocketPath, DEFAULT_DATA_DIR, streamControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { BackupSummary } from '../node/recovery/backup-file.ts';
+import { type Passphrase, readPassphrase } from '../node/recovery/passphrase-file.ts';
 import type { Restored } from '../node/recovery/restore.ts';
 import { oneOf } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
@@ -69,11 +70,16 @@ function addBackup(program: Command): void {
       const aside = path === '-';
       if (!aside) await refuseExisting(path);
       const passphrase = passphraseFile && (await readSecret(passphraseFile));
+      if (passphrase && !passphrase.isTypeable) {
+        sayAside(
+          `warning: ${passphraseFile} is neither UTF-8 nor UTF-16; keep a copy of the file, since its text may not open the backup`,
+        );
+      }
       const begin = (signal?: AbortSignal) =>
         streamControl(controlSocketPath(dataDir), {
           method: 'POST',
           path: '/backup',
-          body: { local, ...(passphrase ? { passphrase } : {}) },
+          body: { local, ...(passphrase ? { passphrase: passphrase.text } : {}) },
           deadlineMs: BEGIN_DEADLINE_MS,
           signal,
         });
@@ -142,8 +148,8 @@ function addRestore(program: Command): void {
     const restored = await restoreBackup(path, {
       config,
       newAuthority,
-      ...(passphrase ? { passphrase } : {}),
-      ...(secretsKey ? { secretsKey } : {}),
+      ...(passphrase ? { passphrase: passphrase.text, misreadings: passphrase.misreadings } : {}),
+      ...(secretsKey ? { secretsKey: secretsKey.text } : {}),
     });
     say(output === 'json' ? JSON.stringify(restored, null, 2) : describeRestored(path, restored));
   });
@@ -162,12 +168,12 @@ export async function verifyBackupFile(path: string, output: string): Promise<vo
 }
 
 /** Reads the first line of a file. */
-async function readSecret(path: string): Promise<string> {
-  const text = await readFile(path, 'utf8').catch((cause: unknown) => {
+async function readSecret(path: string): Promise<Passphrase> {
+  const bytes = await readFile(path).catch((cause: unknown) => {
     throw new SkeinError('config-invalid', `${path} cannot be read`, { cause });
   });
-  const [line = ''] = text.split('\n');
-  if (line.trim() !== '') return line.trim();
+  const secret = readPassphrase(bytes);
+  if (secret.text !== '') return secret;
   throw new SkeinError('config-invalid', `the first line of ${path} is empty`);
 }
 

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { watch } from 'node:fs';
-import { open, readdir, readFile } from 'node:fs/promises';
+import { open, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { PassThrough } from 'node:stream';
 import t from 'tap';
@@ -11,6 +11,7 @@ import { memberKey } from '../../src/node/members/members.ts';
 import { BACKUP_VERSION, encodeBackup } from '../../src/node/recovery/backup-format.ts';
 import { putRecord } from '../../src/node/recovery/group-files.ts';
 import { StoreState } from '../../src/store/state.ts';
+import { backup, source } from '../support/backup-source.ts';
 import { CLUSTER_ID, memberRecord, nodeFiles, scratch } from '../support/data-dir.ts';
 
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
@@ -137,6 +138,22 @@ t.test(
     const restored = await skein('restore', path, '--data-dir', `${directory}/data`, ...flags);
     t.equal(restored.code, 0, restored.err);
     t.match(String(restored.out), /^fresh is the first node of the new cluster [0-9a-f-]{36}/m);
+  },
+);
+
+t.test(
+  'cli: a backup that 0.3.0 sealed with a misread UTF-16 file opens with the text',
+  async (t) => {
+    const misread =
+      Buffer.from('\ufeffcorrect horse\r\n', 'utf16le').toString().split('\n')[0] ?? '';
+    const path = await backup(t, source(), { passphrase: misread });
+    const directory = await scratch(t);
+    await writeFile(`${directory}/typed`, 'correct horse\n');
+    const restored = await skein(
+      ...['restore', path, '--passphrase-file', `${directory}/typed`],
+      ...['--data-dir', `${directory}/data`, '--advertise-address', '127.0.0.1'],
+    );
+    t.match(String(restored.out), /^keys +those of the old cluster/m, restored.err);
   },
 );
 

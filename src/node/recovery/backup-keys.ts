@@ -82,8 +82,11 @@ export async function sealKeys(
   return Buffer.concat([Buffer.of(VERSION, costLog2), salt, nonce, sealed, cipher.getAuthTag()]);
 }
 
-/** Decrypts keys. Throws config-invalid for a wrong passphrase. */
-export async function openKeys(sealed: Buffer, passphrase: string): Promise<BackupKeys> {
+/** Decrypts keys with the first passphrase that fits. Throws config-invalid if none does. */
+export async function openKeys(
+  sealed: Buffer,
+  ...passphrases: readonly string[]
+): Promise<BackupKeys> {
   const [version, costLog2 = 0] = sealed;
   if (version !== VERSION || costLog2 > COST_LOG2_MAX) {
     const text = `keys of version ${version} and cost ${costLog2} cannot be read`;
@@ -91,17 +94,17 @@ export async function openKeys(sealed: Buffer, passphrase: string): Promise<Back
   }
   const nonceAt = HEAD_BYTES + SALT_BYTES;
   const bodyAt = nonceAt + NONCE_BYTES;
-  const key = await derive(passphrase, sealed.subarray(HEAD_BYTES, nonceAt), costLog2);
-  const decipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(nonceAt, bodyAt));
-  decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
-  try {
-    const body = decipher.update(sealed.subarray(bodyAt, sealed.length - TAG_BYTES));
-    return JSON.parse(Buffer.concat([body, decipher.final()]).toString('utf8')) as BackupKeys;
-  } catch (cause) {
-    throw new SkeinError(
-      'config-invalid',
-      'the passphrase is not the one that the keys in this backup were sealed with',
-      { cause },
-    );
+  for (const passphrase of passphrases) {
+    const key = await derive(passphrase, sealed.subarray(HEAD_BYTES, nonceAt), costLog2);
+    const decipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(nonceAt, bodyAt));
+    decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
+    try {
+      const body = decipher.update(sealed.subarray(bodyAt, sealed.length - TAG_BYTES));
+      return JSON.parse(Buffer.concat([body, decipher.final()]).toString('utf8')) as BackupKeys;
+    } catch {
+      // The tag does not match.
+    }
   }
+  const text = 'the passphrase is not the one that the keys in this backup were sealed with';
+  throw new SkeinError('config-invalid', text);
 }

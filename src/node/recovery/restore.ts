@@ -63,6 +63,8 @@ export type RestoreOptions = {
   >;
   /** Decrypts the keys in the backup. */
   readonly passphrase?: string;
+  /** Tried after the passphrase; see passphrase-file.ts. Default: none. */
+  readonly misreadings?: readonly string[];
   /**
    * Called when everything except cluster.json is written, which activates it. Default: nothing.
    */
@@ -184,7 +186,7 @@ async function refuseFilled({ root }: DataPaths): Promise<void> {
 async function keysFor(
   path: string,
   { header, keys }: { readonly header: BackupHeader; readonly keys: Buffer | undefined },
-  { passphrase, newAuthority = false, secretsKey }: RestoreOptions,
+  { passphrase, misreadings = [], newAuthority = false, secretsKey }: RestoreOptions,
 ): Promise<{ readonly keys: BackupKeys; readonly kept: boolean }> {
   if (!keys && passphrase !== undefined) {
     throw new SkeinError(
@@ -192,7 +194,8 @@ async function keysFor(
       `${path} holds no keys: --passphrase-file opens nothing`,
     );
   }
-  const held = keys && passphrase !== undefined ? await openKeys(keys, passphrase) : undefined;
+  const held =
+    keys && passphrase !== undefined ? await openKeys(keys, passphrase, ...misreadings) : undefined;
   if (held && !newAuthority) return { keys: held, kept: true };
   if (keys && !newAuthority) {
     throw new SkeinError(
