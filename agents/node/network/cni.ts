@@ -4,7 +4,8 @@
  * later policies see it without the bridge-netfilter module.
  */
 
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
+import { readTextFile } from '../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 
@@ -58,11 +59,12 @@ export function assignsIpv6({ plugins }: CniConfig): boolean {
  */
 export async function readConfig(directory: string): Promise<CniConfig | undefined> {
   const names = (await readdir(directory).catch(() => [])).sort();
-  const name = names.find((candidate) => /\.(conflist|conf|json)$/.test(candidate));
+  // Editors' locks (`.#name`) and the side files of macOS (`._name`) would come first.
+  const name = names.find((candidate) => /^[^.].*\.(conflist|conf|json)$/.test(candidate));
   if (name === undefined) return undefined;
   const path = `${directory}/${name}`;
   try {
-    return parseConfig(JSON.parse(await readFile(path, 'utf8')));
+    return parseConfig(JSON.parse(await readTextFile(path)));
   } catch (cause) {
     throw new SkeinError('config-invalid', `${path} is no CNI configuration: ${messageOf(cause)}`, {
       cause,

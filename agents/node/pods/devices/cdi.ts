@@ -3,10 +3,11 @@
  * before 25 has no CDI, so the edits are translated into options that every Docker has.
  */
 
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parse } from 'yaml';
+import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { readYaml } from '../../../../src/lib/read-yaml.ts';
 import type { ContainerEdits } from './container-edits.ts';
 
 type CdiMount = {
@@ -20,7 +21,7 @@ type CdiEdits = {
   readonly env?: readonly string[];
   readonly deviceNodes?: readonly { path: string; hostPath?: string; permissions?: string }[];
   readonly mounts?: readonly CdiMount[];
-  readonly additionalGids?: readonly number[];
+  readonly additionalGids?: readonly (number | string)[];
   readonly hooks?: readonly object[];
   readonly netDevices?: readonly object[];
   readonly intelRdt?: object;
@@ -102,10 +103,13 @@ async function findDefinitions(
 
 /** Parses the file only if it mentions one of `kinds`: a GPU's spec has thousands of lines. */
 async function readSpec(path: string, kinds: readonly string[]): Promise<readonly Definition[]> {
-  const text = await readFile(path, 'utf8');
+  const text = await readTextFile(path);
   const isJson = path.endsWith('.json');
   if (!isJson && !kinds.some((kind) => text.includes(kind))) return [];
-  const { kind, devices, containerEdits }: CdiSpec = isJson ? JSON.parse(text) : parse(text);
+  // As text: a device may be named `y` or `01`.
+  const { kind, devices, containerEdits }: CdiSpec = isJson
+    ? JSON.parse(text)
+    : readYaml(text, { scalars: 'text' });
   const shared = containerEdits ?? {};
   return devices.map((device) => ({
     name: `${kind}=${device.name}`,
@@ -137,6 +141,9 @@ function translate({ env, deviceNodes, mounts, additionalGids }: CdiEdits): Cont
       const readOnly = options?.includes('ro') ?? false;
       return { hostPath, containerPath, readOnly, ...(propagation && { propagation }) };
     }),
-    groups: (additionalGids ?? []).filter((gid) => gid !== 0).map(String),
+    groups: (additionalGids ?? [])
+      .map(Number)
+      .filter((gid) => gid !== 0)
+      .map(String),
   };
 }

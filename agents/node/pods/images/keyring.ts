@@ -3,8 +3,8 @@
  * ServiceAccount), then in the node's credential helpers and `config.json`.
  */
 
-import { readFile } from 'node:fs/promises';
 import { runCommand } from '../../../../src/lib/command.ts';
+import { decodeBase64Text, readTextFile } from '../../../../src/lib/decode-text.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../kinds.ts';
@@ -47,7 +47,7 @@ export class Keyring {
 
   async keysFor(pod: Pod, image: string, signal: AbortSignal): Promise<Keys> {
     const { credentials, missing } = this.#ofPod(pod);
-    const own = await readFile(this.#configPath, 'utf8').catch(() => '');
+    const own = await this.#ownConfig();
     const auths = [
       ...credentialsFor(image, credentials),
       ...(await this.#askHelper(image, readHelpers(own), signal)),
@@ -56,13 +56,28 @@ export class Keyring {
     return { auths, missing };
   }
 
+  async #ownConfig(): Promise<string> {
+    try {
+      const text = await readTextFile(this.#configPath);
+      if (text.trim() !== '') JSON.parse(text);
+      return text;
+    } catch (error) {
+      // The parser's message would quote the file.
+      const { code = 'invalid JSON' } = error as NodeJS.ErrnoException;
+      if (code === 'ENOENT') return '';
+      const facts = { file: this.#configPath, problem: code };
+      this.#log.warn(facts, "the node's registry credentials are unusable; run docker login again");
+      return '';
+    }
+  }
+
   #ofPod({ metadata, spec }: Pod): { credentials: Credential[]; missing: string[] } {
     const credentials: Credential[] = [];
     const missing: string[] = [];
     for (const { name = '' } of spec.imagePullSecrets ?? []) {
       const data = this.#objects.secret(metadata.namespace ?? 'default', name)?.data;
       if (data === undefined) missing.push(name);
-      const text = (key: string) => Buffer.from(data?.[key] ?? '', 'base64').toString('utf8');
+      const text = (key: string) => decodeBase64Text(data?.[key]);
       credentials.push(...readCredentials(text('.dockerconfigjson'), 'config.json'));
       credentials.push(...readCredentials(text('.dockercfg'), '.dockercfg'));
     }

@@ -1,7 +1,8 @@
 /** Writes a pod's /etc/hosts and /etc/resolv.conf into its directory and provides their mounts. */
 
-import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { podSubject } from '../common/events.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { PodSettings } from '../common/settings.ts';
@@ -86,5 +87,5 @@ async function nodeResolvConf({ resolvConfPath }: PodSettings): Promise<string> 
 }
 
 function textOf(path: string): Promise<string> {
-  return readFile(path, 'utf8').catch(() => '');
+  return readTextFile(path).catch(() => '');
 }

@@ -3,8 +3,8 @@
  * annotations.
  */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import type { Pod } from '../kinds.ts';
@@ -56,7 +56,7 @@ export async function seccompText(
   const path = join(directory, profile.name);
   try {
     if (!path.startsWith(`${directory}/`)) throw new Error('it lies outside the directory');
-    return JSON.stringify(JSON.parse(await readFile(path, 'utf8')));
+    return JSON.stringify(JSON.parse(await readTextFile(path)));
   } catch (error) {
     throw new Error(`cannot load seccomp profile "${path}": ${messageOf(error)}`);
   }

@@ -1,8 +1,9 @@
 /** Reads and watches the static pod path. */
 
 import { type FSWatcher, watch } from 'node:fs';
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 
 export type ManifestFile =
@@ -11,9 +12,20 @@ export type ManifestFile =
 
 const FILE_BYTES_MAX = 1024 * 1024;
 const FILES_MAX = 512;
+/**
+ * Copies that editors, package managers and people leave beside a file. They sort before or after
+ * it, and would run its pod in an old version, or after the file is deleted.
+ */
+const LEFTOVERS = [
+  /^#.*#$|~$/,
+  /\.(bak|backup|old|orig|rej|save|sw[a-p]|tmp|disabled|rpm(new|orig|save)|(dpkg|ucf)-\w+)$/i,
+  // pod.yaml.2026-01-31, pod.yaml-bak; Notepad appends .txt to the name that it is given.
+  /\.(ya?ml|json)[-_.](?!(.*\.)?(ya?ml|json|txt)$)/i,
+];
+const LEFTOVER = 'it is named like a backup copy; move it away, or end its name in .yaml to run it';
 
 /**
- * Every file directly in the directory, by name; hidden files and directories are left out. An absent directory is an empty one;
+ * Every file directly in the directory, by name; hidden files and directories are left out, and backup copies are a problem. An absent directory is an empty one;
  * `path` may also be a single file. Rejects when the directory cannot be read.
  */
 export async function readManifests(path: string): Promise<readonly ManifestFile[]> {
@@ -22,7 +34,11 @@ export async function readManifests(path: string): Promise<readonly ManifestFile
     const text = `${path} has ${paths.length} files, at most ${FILES_MAX} are read`;
     throw new SkeinError('config-invalid', text);
   }
-  const files = await Promise.all(paths.map(readOne));
+  const isLeftover = (one: string) =>
+    one !== path && LEFTOVERS.some((name) => name.test(basename(one)));
+  const files = await Promise.all(
+    paths.map((one) => (isLeftover(one) ? { path: one, problem: LEFTOVER } : readOne(one))),
+  );
   return files.filter((file) => file !== undefined);
 }
 
@@ -57,7 +73,7 @@ async function readOne(path: string): Promise<ManifestFile | undefined> {
     if (!found.isFile()) return { path, problem: 'it is no regular file' };
     if (found.size > FILE_BYTES_MAX)
       return { path, problem: `it is larger than ${FILE_BYTES_MAX} bytes` };
-    return { path, text: await readFile(path, 'utf8') };
+    return { path, text: await readTextFile(path) };
   } catch (error) {
     // Removed since the readdir.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;

@@ -1,11 +1,12 @@
 /** Reads the manifest of a static pod. Pure. */
 
 import { createHash } from 'node:crypto';
-import { parse } from 'yaml';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { KUBERNETES_YAML } from '../../../../src/lib/kubernetes-yaml.ts';
+import { didYouMean } from '../../../../src/lib/near-miss.ts';
+import { readYaml } from '../../../../src/lib/read-yaml.ts';
 import { checkStructure } from '../../../../src/resources/common/decode.ts';
 import { fieldErrorsMessage } from '../../../../src/resources/common/field-errors.ts';
+import { typeSchema } from '../../../../src/resources/common/schema.ts';
 import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/defaults.ts';
 import { podKind } from '../../../../src/resources/core/pod/pod.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
@@ -20,7 +21,8 @@ export type ManifestSource = {
 };
 
 export type Manifest =
-  | { readonly kind: 'pod'; readonly pod: Pod }
+  /** `warning` names the unknown fields, without which the pod runs. */
+  | { readonly kind: 'pod'; readonly pod: Pod; readonly warning?: string }
   | { readonly kind: 'invalid'; readonly message: string };
 
 const SCHEMA = 'io.k8s.api.core.v1.Pod';
@@ -31,14 +33,21 @@ const SCHEMA = 'io.k8s.api.core.v1.Pod';
  */
 export function readManifest(text: string, source: ManifestSource): Manifest {
   try {
-    const given: unknown = parse(text, { schema: KUBERNETES_YAML });
+    const given = readYaml(text);
     const { apiVersion, kind } = (given ?? {}) as Partial<Pod>;
     if (apiVersion !== 'v1' || kind !== 'Pod') {
       return invalid(`expected one Pod of apiVersion v1, got ${describeType(apiVersion, kind)}`);
     }
-    const problem = checkStructure(given, SCHEMA).find((one) => one.kind === 'type');
+    const problems = checkStructure(given, SCHEMA);
+    const problem = problems.find((one) => one.kind === 'type');
     if (problem !== undefined) return invalid(problem.message);
-    return onNode(given as Pod, source);
+    const manifest = onNode(given as Pod, source);
+    if (problems.length === 0) return manifest;
+    const warning = problems.map(({ path, message }) => message + hintFor(path)).join(', ');
+    // A misspelled field often is the cause of a missing one.
+    return manifest.kind === 'pod'
+      ? { ...manifest, warning }
+      : invalid(`${warning}; ${manifest.message}`);
   } catch (error) {
     return invalid(messageOf(error));
   }
@@ -95,6 +104,19 @@ function referenceOf(pod: Pod): string | undefined {
     ['resourceclaims', resourceClaims.length > 0],
   ];
   return table.find(([, needed]) => needed)?.[0];
+}
+
+/** Compares the last name of a path such as `spec.containers[0].imge` with its object's fields. */
+function hintFor(path: string): string {
+  const names = path.replace(/\[\d+\]/g, '').split('.');
+  const unknown = names.pop() ?? '';
+  let { fields } = typeSchema(SCHEMA);
+  for (const name of names) {
+    const type = fields[name]?.ref ?? fields[name]?.items?.ref;
+    if (type === undefined) return '';
+    ({ fields } = typeSchema(type));
+  }
+  return didYouMean(unknown, Object.keys(fields));
 }
 
 function describeType(apiVersion: unknown, kind: unknown): string {

@@ -132,7 +132,12 @@ class StaticPods {
     const read = readManifest(text, { path, nodeName: this.#deps.nodeName, seenAt });
     if (read.kind === 'invalid') return { text, pod: old, problem: read.message };
     // kubernetes.io/config.seen is kept while the uid is unchanged.
-    return { text, pod: old?.metadata.uid === read.pod.metadata.uid ? old : read.pod };
+    const pod = old?.metadata.uid === read.pod.metadata.uid ? old : read.pod;
+    return {
+      text,
+      pod,
+      ...(read.warning && { problem: `${read.warning}; the pod runs without that` }),
+    };
   }
 
   /** Reports each error once, in the log and as a Node event. */

@@ -1,10 +1,10 @@
 /** Reads one repository of a registry (OCI distribution): TLS, Basic and Bearer authentication, redirects. */
 
-import { readFile } from 'node:fs/promises';
 import type { Agent, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import https from 'node:https';
 import { setImmediate } from 'node:timers/promises';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import { readTextFile } from '../../../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 import { http } from '../../../../../src/lib/node-http.ts';
 import { VERSION } from '../../../../../src/lib/version.ts';
@@ -32,7 +32,7 @@ export async function secureContextOf(tls: RegistryTls | undefined): Promise<Sec
   try {
     const paths = [tls?.caFile, tls?.certFile, tls?.keyFile];
     const [ca, cert, key] = await Promise.all(
-      paths.map((path) => (path ? readFile(path, 'utf8') : undefined)),
+      paths.map((path) => (path ? readTextFile(path) : undefined)),
     );
     if (ca?.includes('-----BEGIN') === false)
       throw new Error(`${tls?.caFile} is not in PEM format`);

@@ -1,8 +1,8 @@
 /** Pulls an image from the first endpoint of `registries.yaml` that has it. */
 
-import { readFile } from 'node:fs/promises';
 import { withDeadline } from '../../../../../src/lib/async.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
+import { readTextFile } from '../../../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 import {
   type ImageName,
@@ -41,7 +41,7 @@ const NO_ANSWER = /^(?:ECONN|EHOST|ENET|EADDR|EAI_|ENOTFOUND|ETIMEDOUT|deadline-
 /** Rejects with config-invalid, which names the file. */
 export async function readRegistries(path: string): Promise<Registries> {
   try {
-    return parseRegistries(await readFile(path, 'utf8'));
+    return parseRegistries(await readTextFile(path));
   } catch (cause) {
     throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });
   }

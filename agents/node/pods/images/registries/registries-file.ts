@@ -1,8 +1,9 @@
 /** Parses `registries.yaml`. Messages appear in pod events, so they quote no value. Pure. */
 
 import { RE2JS } from 're2js';
-import { parseAllDocuments } from 'yaml';
-import { SkeinError } from '../../../../../src/lib/errors.ts';
+import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
+import { didYouMean } from '../../../../../src/lib/near-miss.ts';
+import { booleanOf, readYaml } from '../../../../../src/lib/read-yaml.ts';
 import {
   DEFAULT_REGISTRY,
   parseImageName,
@@ -47,7 +48,7 @@ const LOOPBACK_WITH_PORT = /^(?:localhost|127(?:\.\d+){3}|\[::1\]):(?!443\b)\d+/
 
 /** Throws config-invalid with the field or line, and the remedy. */
 export function parseRegistries(text: string): Registries {
-  const file = fieldsOf(readYaml(text), 'the file', ['mirrors', 'configs', 'auths']);
+  const file = fieldsOf(parseText(text), 'the file', ['mirrors', 'configs', 'auths']);
   const configs = byHost(file.configs, 'configs', readConfig);
   for (const [host, auth] of byHost(file.auths, 'auths', readAuth)) {
     const own = configs.get(host);
@@ -76,28 +77,12 @@ function canonicalHost(text: string): string {
   return DEFAULT_HOSTS.includes(host) ? DEFAULT_REGISTRY : host;
 }
 
-function readYaml(text: string): unknown {
-  if (/[\0\ufffd]/.test(text)) refuse('the file', 'must be saved as UTF-8');
-  // All scalars but null stay text: the password 007 is not the number 7.
-  const documents = parseAllDocuments(text.replace(/\r\n?/g, '\n'), {
-    schema: 'failsafe',
-    customTags: ['null'],
-    merge: true,
-  });
-  const values = documents.flatMap((document): unknown[] => {
-    const [error] = [...document.errors, ...document.warnings];
-    const advice =
-      'use plain spaces, not tabs or no-break spaces, and quote "*" and values with special characters';
-    if (error)
-      refuse(`line ${error.linePos?.[0].line}`, `is invalid YAML (${error.code}); ${advice}`);
-    try {
-      return [document.toJS()].filter((value) => value !== null);
-    } catch {
-      return refuse('the file', `has an unresolved YAML alias; ${advice}`);
-    }
-  });
-  if (values.length > 1) refuse('the file', 'has several YAML documents; join them');
-  return values[0];
+function parseText(text: string): unknown {
+  try {
+    return readYaml(text, { scalars: 'text' });
+  } catch (cause) {
+    throw new SkeinError('config-invalid', messageOf(cause), { cause });
+  }
 }
 
 function byHost<T>(
@@ -164,10 +149,8 @@ function readTls(value: unknown, field: string): RegistryTls | undefined {
   }
   const { ca_file: caFile, cert_file: certFile, key_file: keyFile } = files;
   if (!certFile !== !keyFile) refuse(field, 'needs both cert_file and key_file, or neither');
-  const insecureSkipVerify = /^(?:true|yes|on)$/i.test(skip);
-  if (!insecureSkipVerify && !/^(?:false|no|off|)$/i.test(skip)) {
-    refuse(`${field}.insecure_skip_verify`, 'must be true or false');
-  }
+  const insecureSkipVerify =
+    booleanOf(skip || false) ?? refuse(`${field}.insecure_skip_verify`, 'must be true or false');
   const isSet = caFile || certFile || insecureSkipVerify;
   return isSet ? { caFile, certFile, keyFile, insecureSkipVerify } : undefined;
 }
@@ -189,7 +172,7 @@ function fieldsOf<Key extends string>(
   if (unknown === undefined) return map;
   // In `{password: a,b}` and `{password:a}` a secret becomes a key without a value.
   const shown = map[unknown] === null ? 'an unknown key' : `the unknown key "${unknown}"`;
-  return refuse(field, `has ${shown}; known are ${keys.join(', ')}`);
+  return refuse(field, `has ${shown}${didYouMean(unknown, keys)}; known are ${keys.join(', ')}`);
 }
 
 function textsOf<Key extends string>(

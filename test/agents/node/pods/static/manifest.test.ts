@@ -1,5 +1,6 @@
 /** The pure parts of static pods: manifests, the desired set and mirror pods. */
 
+import { basename } from 'node:path';
 import t from 'tap';
 import {
   compareStatic,
@@ -9,8 +10,10 @@ import {
   staticState,
 } from '../../../../../agents/node/pods/common/static-pods.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { readManifests } from '../../../../../agents/node/pods/static/directory.ts';
 import { readManifest } from '../../../../../agents/node/pods/static/manifest.ts';
 import { decideMirror, mirrorOf } from '../../../../../agents/node/pods/static/mirrors.ts';
+import { savedForms } from '../../../../support/saved-forms.ts';
 
 const source = { path: '/m/web.yaml', nodeName: 'node-a', seenAt: '2026-01-01T00:00:00Z' };
 const YAML = `
@@ -74,9 +77,9 @@ t.test('manifest: an invalid pod is rejected with the reason', async (t) => {
   const table: readonly (readonly [text: string, message: RegExp])[] = [
     ['', /^expected one Pod of apiVersion v1, got neither apiVersion nor kind$/],
     ['<html>', /^expected one Pod/],
-    ['a: [', /Flow sequence|must be sufficiently indented/],
+    ['a: [', /^line 1: invalid YAML/],
     [YAML.replace('kind: Pod', 'kind: Job'), /^expected one Pod of apiVersion v1, got Job of v1$/],
-    [`${YAML}---${YAML}`, /multiple documents/],
+    [`${YAML}---${YAML}`, /^line 8: a second YAML document/],
     [YAML.replace('name: web,', ''), /^metadata.name: Required value/],
     ['{apiVersion: v1, kind: Pod}', /^metadata.name: Required value/],
     ['{apiVersion: v1, kind: Pod, metadata: {name: a}}', /spec.containers: Required value/],
@@ -140,4 +143,36 @@ t.test('mirror pods: are created and deleted to match static pods', async (t) =>
     ['nothing where nothing is', { kind: 'none' }, undefined, 'none'],
   ];
   for (const [claim, state, shown, step] of table) t.equal(decideMirror(state, shown), step, claim);
+});
+
+t.test('manifest: an unknown field is named with the one that was meant', async (t) => {
+  t.match(readManifest(YAML.replace('name: main', 'name: main, comand: [a]'), source), {
+    kind: 'pod',
+    warning: 'unknown field "spec.containers[0].comand" (did you mean command?)',
+  });
+  t.match(readManifest(YAML.replace('containers', 'container'), source), {
+    kind: 'invalid',
+    message: /did you mean containers\?.*spec\.containers: Required/,
+  });
+});
+
+t.test('manifest: every saved form is the same pod, and backup copies are none', async (t) => {
+  const leftovers = [
+    '#a.yaml#',
+    'a.yaml~',
+    'a.bak',
+    'a.yaml.dpkg-old',
+    'a.yaml.save.1',
+    'a.yml-2026',
+  ];
+  const others = ['a', 'a.yaml.txt', 'a.json.yaml', 'old.yaml', 'bak'];
+  const forms = savedForms(`${YAML}---\n`).map(([name, bytes]) => [`${name}.yaml`, bytes]);
+  const folder = t.testdir(
+    Object.fromEntries([...forms, ...[...leftovers, ...others].map((name) => [name, YAML])]),
+  );
+  const files = await readManifests(folder);
+  const refused = files.flatMap((file) => ('problem' in file ? basename(file.path) : []));
+  t.strictSame(refused, leftovers.sort());
+  for (const file of files) if ('text' in file) t.strictSame(podOf(file.text), podOf(YAML));
+  t.match(await readManifests(`${folder}/a.bak`), [{ text: YAML }], 'unless it is named itself');
 });

@@ -61,15 +61,18 @@ t.test('registries.yaml: the first matching rewrite applies, as Go expands it', 
 t.test('registries.yaml: an error names the field and quotes no secret', async (t) => {
   const config = (text: string) => `configs:\n  r.test: ${text}`;
   for (const [file, message] of [
-    ['mirrors: {r.test: {endpoints: [a]}}', /mirrors."r.test" has the unknown key "endpoints"/],
+    [
+      'mirrors: {r.test: {endpoints: [a]}}',
+      /mirrors."r.test" has the unknown key "endpoints" \(did you mean endpoint\?/,
+    ],
     ['mirrors: {r.test/team: }', /key 1 of mirrors must be a host/],
     ['mirrors: [a]', /mirrors must be a map/],
     ['mirrors: {a: {endpoint: ["ftp://a"]}}', /endpoint\[0\] must be a URL/],
     ['mirrors: {a: {endpoint: ["https://me:hush@a"]}}', /put them under configs/],
     ['mirrors: {a: {rewrite: {"(": b}}}', /regular expression/],
-    ['mirrors:\n---\nconfigs:', /several YAML documents/],
-    [config('{auth: {password: "hush}}'), /line 2 is invalid YAML/],
-    [config('{auth: {password: !hush }}'), /line 2 is invalid YAML/],
+    ['mirrors:\n---\nconfigs:', /a second YAML document/],
+    [config('{auth: {password: "hush}}'), /line 2: invalid YAML/],
+    [config('{auth: {password: !hush }}'), /line 2: invalid YAML/],
     [config('{auth: {password: *hush }}'), /alias/],
     [config('{auth: {password:hush}}'), /an unknown key/],
     [config('{auth: {auth: hush}}'), /needs username and password/],
