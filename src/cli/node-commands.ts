@@ -51,13 +51,14 @@ async function run(
   { service, foreground, ...flags }: RunFlags,
   token: string | undefined,
 ): Promise<void> {
-  const { config, given } = await loadConfig(flags);
+  const { config, given, warnings } = await loadConfig(flags);
   if (service || (!foreground && isServiceDefault())) {
+    for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     const { runAsService } = await import('./run-service.ts');
     return runAsService(config, flags, token);
   }
   const { runHere } = await import('./run-node.ts');
-  await runHere(config, { given, ...(token !== undefined && { token }) });
+  await runHere(config, { given, warnings, ...(token !== undefined && { token }) });
 }
 
 function addRunCommands(program: Command): void {

@@ -94,10 +94,15 @@ export async function runNode(
   return end === 'moved' && !stopping.signal.aborted ? 'again' : 0;
 }
 
-/** Runs the node in this process. */
-export async function runHere(config: NodeConfig, options: RunOptions): Promise<never> {
+/** Runs the node in this process, and first logs the `warnings` about its settings. */
+export async function runHere(
+  config: NodeConfig,
+  { warnings, ...options }: RunOptions & { readonly warnings: readonly string[] },
+): Promise<never> {
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
+  for (const warning of warnings)
+    log.warn({ warning }, 'an entry of the configuration file has no effect');
   // Before the other modules are loaded: the thread loads its own in parallel, on another
   // processor.
   const thread = startConsensusThread({ log, logLevel: config.logLevel, logBindings });

@@ -3,13 +3,13 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, readlink, realpath, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { parseDocument } from 'yaml';
 import { TIMEOUT_MS_MAX } from '../lib/clock.ts';
 import { runCommand } from '../lib/command.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { dataPaths } from '../node/disk/data-dir.ts';
 import { hasSystemd, nodeProcess, SCOPE_DROP_IN } from '../node/machine/node-process.ts';
+import { withSettingsSaved } from '../node/settings/config-file.ts';
 import { type NodeConfig, SETTING_KEYS, variableOf } from '../node/settings/settings.ts';
 import { awaitService, type Invocation } from './await-service.ts';
 import { showProgress } from './output.ts';
@@ -50,10 +50,11 @@ export async function runAsService(
   }
   const before = await readIfPresent(DEFAULT_CONFIG_FILE);
   const after = withGivenSettings(before, flags, process.env);
+  const isChanged = after !== undefined;
   const isMember = existsSync(dataPaths(config.dataDir).cluster);
   if (pid === undefined && servicePid !== 0) {
-    const isSameJoin = isMember || (token ?? '') === (await readIfPresent(JOIN_TOKEN_FILE));
-    if (after !== before || !isSameJoin || (await holdsDataDirectory(servicePid))) {
+    const isSameJoin = isMember || (token ?? '') === String(await readIfPresent(JOIN_TOKEN_FILE));
+    if (isChanged || !isSameJoin || (await holdsDataDirectory(servicePid))) {
       throw new SkeinError(
         'config-invalid',
         `${UNIT} is starting with other settings, or has another data directory; first: systemctl stop skein`,
@@ -64,11 +65,11 @@ export async function runAsService(
     process.stderr.write('This machine is a member of a cluster already: the token is not used.\n');
   }
   try {
-    if (after !== before) await saveSettings(after);
-    await startService(config.dataDir, { token, restart: after !== before || servicePid === 0 });
+    if (isChanged) await saveSettings(after);
+    await startService(config.dataDir, { token, restart: isChanged || servicePid === 0 });
   } catch (error) {
     if (hasCode(error, 'deadline-exceeded')) throw error;
-    if (after !== before) await saveSettings(before);
+    if (isChanged) await saveSettings(before);
     if (servicePid !== 0 && isMember) await systemctl('start', '--no-block', UNIT);
     throw error;
   }
@@ -80,21 +81,17 @@ export async function runAsService(
   await welcome(config);
 }
 
-/** Returns a configuration file with the settings of flags and variables; its comments stay. Pure. */
+/** Returns a configuration file with the settings of flags and variables; see withSettingsSaved. */
 export function withGivenSettings(
-  text: string,
+  content: Uint8Array,
   flags: SettingFlags,
   environment: NodeJS.ProcessEnv,
-): string {
-  const document = parseDocument(text);
-  let isChanged = false;
-  for (const key of SETTING_KEYS) {
-    const value = flags[key] ?? (environment[variableOf(key)] || undefined);
-    if (value === undefined || String(document.get(key)) === value) continue;
-    document.set(key, value);
-    isChanged = true;
-  }
-  return isChanged ? document.toString() : text;
+): string | undefined {
+  const given = SETTING_KEYS.map((key) => [
+    key,
+    flags[key] ?? (environment[variableOf(key)] || undefined),
+  ]);
+  return withSettingsSaved(content, Object.fromEntries(given));
 }
 
 function refuseUnsuited(flags: SettingFlags): void {
@@ -134,14 +131,14 @@ async function ensureUnit(): Promise<void> {
   );
 }
 
-async function saveSettings(text: string): Promise<void> {
+async function saveSettings(content: string | Uint8Array): Promise<void> {
   await mkdir(dirname(DEFAULT_CONFIG_FILE), { recursive: true });
   const file = await realpath(DEFAULT_CONFIG_FILE).catch(() => DEFAULT_CONFIG_FILE);
-  await writePrivateFile(file, text);
+  await writePrivateFile(file, content);
 }
 
-async function readIfPresent(file: string): Promise<string> {
-  return existsSync(file) ? readFile(file, 'utf8') : '';
+async function readIfPresent(file: string): Promise<Buffer> {
+  return existsSync(file) ? readFile(file) : Buffer.alloc(0);
 }
 
 /** False for a node that is still loading its program. */

@@ -5,7 +5,8 @@
 
 import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { readConfigFile, resolveConfig, settingOf } from '../node/settings/config.ts';
+import { resolveConfig, settingOf } from '../node/settings/config.ts';
+import { readConfigFile } from '../node/settings/config-file.ts';
 import {
   flagOf,
   SETTING_KEYS,
@@ -15,6 +16,11 @@ import {
 } from '../node/settings/settings.ts';
 
 export type SettingFlags = Partial<Record<SettingKey, string>> & { readonly config?: string };
+
+export type LoadedConfig = ReturnType<typeof resolveConfig> & {
+  /** The entries of the file that have no effect. */
+  readonly warnings: readonly string[];
+};
 
 export const DEFAULT_CONFIG_FILE = '/etc/skein/config.yaml';
 
@@ -31,12 +37,12 @@ export function withSettings(command: Command): Command {
   }
   return command.addHelpText(
     'after',
-    '\nA flag wins over its variable, and that over the file, whose keys are named as in dataDir for --data-dir.',
+    '\nA flag wins over its variable, and that over the file, whose key for --data-dir is dataDir or data-dir.',
   );
 }
 
 /** Resolves the configuration from flags, environment and file. Throws config-invalid. */
-export async function loadConfig(flags: SettingFlags): Promise<ReturnType<typeof resolveConfig>> {
+export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
   const { config, ...settings } = flags;
   const named = config ?? (process.env['SKEIN_CONFIG'] || undefined);
   const path = named ?? ((await exists(DEFAULT_CONFIG_FILE)) ? DEFAULT_CONFIG_FILE : undefined);
@@ -46,7 +52,8 @@ export async function loadConfig(flags: SettingFlags): Promise<ReturnType<typeof
     ...(path === undefined ? {} : { file: await readConfigFile(path) }),
   };
   const nodeName = await settledName(settingOf('dataDir', sources));
-  return resolveConfig({ ...sources, ...(nodeName && { settled: { nodeName } }) });
+  const resolved = resolveConfig({ ...sources, ...(nodeName && { settled: { nodeName } }) });
+  return { ...resolved, warnings: sources.file?.warnings ?? [] };
 }
 
 /** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */

@@ -23,13 +23,13 @@ export type YamlFile = {
 };
 
 const QUOTE = 'put the value in quotes';
-const INDENT = 'check the indentation, and that each key is followed by a colon and a space';
+const INDENT = 'check indentation and brackets, and that a colon and a space follow each key';
 const PLAIN_SPACES = 'it has a no-break space; use plain spaces';
 const REMEDIES: Partial<Record<ErrorCode, string>> = {
   BAD_DQ_ESCAPE: 'a backslash in double quotes begins an escape; use single quotes',
   BAD_SCALAR_START: `a value begins with a special character; ${QUOTE}`,
   BLOCK_AS_IMPLICIT_KEY: `check the indentation of the next line; if a value has a colon, ${QUOTE}`,
-  MISSING_CHAR: `a quote, bracket, comma or colon is missing; ${INDENT}`,
+  MISSING_CHAR: 'a quote, bracket, comma or colon is missing, or the indentation is uneven',
   TAB_AS_INDENT: 'it is indented with a tab; use spaces',
   TAG_RESOLVE_FAILED: `a value that begins with ! is a tag; ${QUOTE}`,
 };
@@ -63,6 +63,7 @@ export function readYamlFile(content: Uint8Array | string, options: YamlOptions 
 
 /** What a scalar that stayed text means as a switch: true, yes, on, or their opposites. */
 export function booleanOf(value: unknown): boolean | undefined {
+  if (typeof value === 'object') return undefined;
   if (/^(?:true|yes|y|on)$/i.test(String(value))) return true;
   return /^(?:false|no|n|off)$/i.test(String(value)) ? false : undefined;
 }
@@ -99,5 +100,8 @@ function checkedDocument({ text, line }: DocumentText, { scalars }: YamlOptions)
       if (scalars === 'text' && isTyped && node.value !== null) node.value = node.source;
     },
   });
+  // So that `010` and `no` are also written back as they were.
+  if (scalars === 'text')
+    document.setSchema('1.2', { schema: 'failsafe', customTags: ['null'], merge: true });
   return document;
 }

@@ -43,7 +43,11 @@ t.test('configuration: the default file names every setting, and sets none', asy
 
 t.test('configuration: saved flags win over variables and the file; comments stay', async (t) => {
   const environment = { SKEIN_ZONE: 'b', SKEIN_API_PORT: '443', SKEIN_READS: '', SKEIN_TOKEN: 'x' };
-  const saved = withGivenSettings('# mine\nzone: a\nreads: lease\n', { zone: 'c' }, environment);
+  const saved = withGivenSettings(
+    Buffer.from('# mine\nzone: a\nreads: lease\n'),
+    { zone: 'c' },
+    environment,
+  );
   t.equal(saved, '# mine\nzone: c\nreads: lease\napiPort: "443"\n');
-  t.equal(withGivenSettings('apiPort:   443', { apiPort: '443' }, {}), 'apiPort:   443');
+  t.equal(withGivenSettings(Buffer.from('apiPort:   443'), { apiPort: '443' }, {}), undefined);
 });

@@ -34,16 +34,23 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 /** Runs all checks; invalid settings are the only finding. Never rejects. */
 export async function diagnose(
-  settings: Promise<{ readonly config: NodeConfig; readonly given: ReadonlySet<string> }>,
+  settings: Promise<{
+    readonly config: NodeConfig;
+    readonly given: ReadonlySet<string>;
+    readonly warnings?: readonly string[];
+  }>,
 ): Promise<Diagnosis[]> {
   let config: NodeConfig;
+  const diagnoses: Diagnosis[] = [];
   try {
     const loaded = await settings;
     config = await withRecordedSettings(loaded.config, loaded.given);
+    for (const text of loaded.warnings ?? []) {
+      diagnoses.push({ check: 'settings', ...fromMessage('warning', text, 'remove it') });
+    }
   } catch (error) {
     return [{ check: 'settings', ...failure(messageOf(error), 'correct it: skein up --help') }];
   }
-  const diagnoses: Diagnosis[] = [];
   for (const [check, run] of Object.entries(await checksFor(config))) {
     const findings = await run().catch((error: unknown) => [
       warning(`not checked: ${messageOf(error)}`, 'mend the errors, and run this again as root'),

@@ -4,12 +4,11 @@
  * set.
  */
 
-import { readFile } from 'node:fs/promises';
-import { parse } from 'yaml';
 import { readThresholds } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { type CidrSettings, completeCidrs } from './cluster-cidrs.ts';
+import type { ConfigFile } from './config-file.ts';
 import {
   flagOf,
   type NodeConfig,
@@ -22,8 +21,7 @@ import {
 export type ConfigSources = {
   readonly flags: Readonly<Partial<Record<SettingKey, unknown>>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Keys of the YAML file, and its path for messages. */
-  readonly file?: { readonly path: string; readonly values: Readonly<Record<string, unknown>> };
+  readonly file?: ConfigFile;
   /** Values recorded when the node joined: they override defaults, which may have changed since. */
   readonly settled?: { readonly nodeName: string };
 };
@@ -35,14 +33,6 @@ export function resolveConfig(sources: ConfigSources): {
   readonly config: NodeConfig;
   readonly given: ReadonlySet<SettingKey>;
 } {
-  const { file } = sources;
-  for (const key of Object.keys(file?.values ?? {})) {
-    if (Object.hasOwn(SETTINGS, key)) continue;
-    throw new SkeinError(
-      'config-invalid',
-      `${file?.path}: unknown key "${key}"; known keys are ${SETTING_KEYS.join(', ')}`,
-    );
-  }
   const given = new Set<SettingKey>();
   const config: Record<string, unknown> = {};
   for (const key of SETTING_KEYS) {
@@ -71,7 +61,7 @@ function givenFor(key: SettingKey, { flags, environment, file }: ConfigSources):
     { name: flagOf(key), value: flags[key] },
     // An empty variable is one that nobody set: that is how unit files and shells unset them.
     { name: variableOf(key), value: variable === '' ? undefined : variable },
-    { name: `${file?.path}: ${key}`, value: file?.values[key] },
+    { name: `${file?.path}: ${file?.names?.[key] ?? key}`, value: file?.values[key] },
   ];
   return candidates.find(({ value }) => value !== undefined);
 }
@@ -129,18 +119,4 @@ function refuseMissingGracePeriod(config: NodeConfig): void {
     const text = `${flagOf('evictionSoftGracePeriod')}: ${messageOf(cause)}`;
     throw new SkeinError('config-invalid', text, { cause });
   }
-}
-
-/** Reads a YAML file of settings. Throws config-invalid with its name. */
-export async function readConfigFile(file: string): Promise<NonNullable<ConfigSources['file']>> {
-  let values: unknown;
-  try {
-    values = parse(await readFile(file, 'utf8')) ?? {};
-  } catch (cause) {
-    throw new SkeinError('config-invalid', `${file}: ${messageOf(cause)}`, { cause });
-  }
-  if (typeof values !== 'object' || Array.isArray(values)) {
-    throw new SkeinError('config-invalid', `${file}: expected a map of settings`);
-  }
-  return { path: file, values: values as Record<string, unknown> };
 }

@@ -1,6 +1,6 @@
 /** Settings for images: registries, and garbage collection of images and containers. */
 
-import { duration, oneOf, path, whole } from './setting-readers.ts';
+import { duration, oneOf, onOrOff, path, whole } from './setting-readers.ts';
 
 export type ImageConfig = {
   readonly imagePullFallback: 'local' | 'never';
@@ -65,7 +65,7 @@ export const IMAGE_SETTINGS = {
       'on: an image that no registry gives is brought from a node that has it; off: this node asks registries only',
     shownDefault: 'on',
     fallback: () => 'on',
-    read: oneOf('on', 'off'),
+    read: onOrOff,
   },
   imagePullsMax: {
     describe: 'most images pulled at once; 1: one after another',

@@ -1,6 +1,6 @@
 /** Settings of the built-in controller of Ingresses and Gateways. */
 
-import { oneOf, path } from './setting-readers.ts';
+import { onOrOff, path } from './setting-readers.ts';
 
 export type IngressConfig = {
   readonly ingress: 'on' | 'off';
@@ -14,7 +14,7 @@ export const INGRESS_SETTINGS = {
       'on: this node serves Ingresses and Gateways; off: it does not; with off on every node no class or definition is installed',
     shownDefault: 'on',
     fallback: () => 'on',
-    read: oneOf('on', 'off'),
+    read: onOrOff,
   },
   ingressAccessLog: {
     describe: 'the file that gets a line of JSON for each request through this node, or off',

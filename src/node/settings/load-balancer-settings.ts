@@ -1,7 +1,7 @@
 /** Settings of the built-in load balancer. */
 
 import { parseSpan, SPAN_FORMS } from '../../lib/address-span.ts';
-import { expected, list, oneOf, text } from './setting-readers.ts';
+import { expected, list, onOrOff, text } from './setting-readers.ts';
 
 export type LoadBalancerConfig = {
   readonly loadBalancer: 'on' | 'off';
@@ -21,7 +21,7 @@ export const LOAD_BALANCER_SETTINGS = {
       'on: this node serves Services of type LoadBalancer; off: it does not; with off on every node they are left to another controller',
     shownDefault: 'on',
     fallback: () => 'on',
-    read: oneOf('on', 'off'),
+    read: onOrOff,
   },
   loadBalancerAddresses: {
     describe:

@@ -7,6 +7,7 @@ import { isIP, isIPv6 } from 'node:net';
 import { multiaddr } from '@multiformats/multiaddr';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { cidrContains, familyOf, unmappedIp } from '../../lib/ip.ts';
+import { booleanOf } from '../../lib/read-yaml.ts';
 
 export const expected = (what: string): never => {
   throw new Error(`expected ${what}`);
@@ -48,8 +49,11 @@ export const oneOf =
     choices.includes(text(value)) ? text(value) : expected(`one of ${choices.join(', ')}`);
 export const duration = (value: unknown): string =>
   readDuration(text(value)) === undefined ? expected('a duration like 5m or 1m30s') : text(value);
+/** Also the words of YAML 1.1: yes, no, on and off. */
 export const trueOrFalse = (value: unknown): boolean =>
-  typeof value === 'boolean' ? value : oneOf('true', 'false')(value) === 'true';
+  booleanOf(value) ?? expected('one of true, false');
+export const onOrOff = (value: unknown): 'on' | 'off' =>
+  (booleanOf(value) ?? expected('one of on, off')) ? 'on' : 'off';
 /** A YAML list, or a text with commas. */
 export const list =
   <T>(max: number, item: (value: unknown) => T) =>

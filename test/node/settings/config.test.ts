@@ -1,5 +1,5 @@
 import t from 'tap';
-import { readConfigFile, resolveConfig } from '../../../src/node/settings/config.ts';
+import { resolveConfig } from '../../../src/node/settings/config.ts';
 import { flagOf, SETTING_KEYS, SETTINGS, variableOf } from '../../../src/node/settings/settings.ts';
 
 const NOTHING = { flags: {}, environment: {} };
@@ -66,8 +66,8 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   oidcUsernameClaim: [[''], /non-empty text/],
   oidcCaFile: [['ca.pem'], /absolute path/],
   maxRequestsInflight: [[7, 'many', 10_001], /whole number|non-empty text/],
-  anonymousAuth: [['', 'yes'], /one of true, false|non-empty text/],
-  console: [['', 'off'], /one of true, false|non-empty text/],
+  anonymousAuth: [['', 'ja'], /one of true, false|non-empty text/],
+  console: [['', 'of'], /one of true, false|non-empty text/],
   tokenAuthFile: [['tokens.csv'], /absolute path/],
   authorizationMode: [['', 'rbac', 'RBAC,', 'Webhook'], /one of|non-empty text/],
   bindAddress: [['', 'eth0', '[::]'], /an IPv4 or IPv6 address|non-empty text/],
@@ -105,9 +105,9 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
     /IPv4 range like .* of \/8 to \/22|first address of its range/,
   ],
   serviceCidr: [['10.96.0.0/25', '10.96.0.0/11', '10.96.1.0/16'], /\/12 to \/24|first address/],
-  secretsEncryption: [['', 'yes', 1, null], /one of true, false|non-empty text/],
-  warmUp: [['', 'yes', 1, null], /one of true, false|non-empty text/],
-  networkPolicy: [['', 'yes', 1, null], /one of true, false|non-empty text/],
+  secretsEncryption: [['', 'ja', 1, null], /one of true, false|non-empty text/],
+  warmUp: [['', 'ja', 1, null], /one of true, false|non-empty text/],
+  networkPolicy: [['', 'ja', 1, null], /one of true, false|non-empty text/],
   podNetworkEncryption: [['on', 'wireguard'], /off, preferred, required/],
   podNetworkKeyHours: [[0, '1d'], /whole number/],
   podNetwork: [['flannel', 'VXLAN', 1], /vxlan, auto|non-empty text/],
@@ -121,9 +121,9 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   historyMib: [['0', '4097'], /1 to 4096/],
   storeQuotaMib: [['15', '65537', 'none'], /16 to 65536/],
   diskReserveMib: [['-1', 'all'], /0 to 1048576/],
-  ingress: [['no'], /on, off/],
+  ingress: [['none'], /on, off/],
   ingressAccessLog: [['access.log'], /absolute path/],
-  loadBalancer: [['no'], /on, off/],
+  loadBalancer: [['none'], /on, off/],
   loadBalancerAddresses: [
     ['10.0.0.9-10.0.0.1', '10.0.0.1-fd00::1', '10.0.0.0/33'],
     /ascending range/,
@@ -149,7 +149,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   clusterDns: [['coredns', '10.0.0.1,none'], /node, none, or up to 3 IP addresses/],
   clusterDomain: [['a b', 'a..b', '.'], /a domain/],
   resolvConf: [['resolv.conf'], /absolute/],
-  peerImages: [['yes'], /on, off/],
+  peerImages: [['all'], /on, off/],
   privateRegistry: [['registries.yaml'], /absolute/],
   registryConfig: [['config.json'], /absolute/],
   imageGcHighThresholdPercent: [['0', '101', 'most'], /1 to 100/],
@@ -224,17 +224,6 @@ t.test(
   },
 );
 
-t.test('config: an unknown key is refused with the file and the valid keys', async (t) => {
-  const unknown = ['apiport', 'api-port', 'toString', 'constructor'];
-  for (const key of unknown) {
-    t.throws(
-      () => resolveConfig({ ...NOTHING, file: { path: '/etc/s.yaml', values: { [key]: 1 } } }),
-      refusal(new RegExp(`^/etc/s\\.yaml: unknown key "${key}"; known keys are dataDir, nodeName`)),
-      key,
-    );
-  }
-});
-
 t.test('config: contradictory settings are refused with both names', async (t) => {
   t.throws(
     () => resolveConfig({ ...NOTHING, flags: { apiPort: '7000', meshPort: '7000' } }),
@@ -282,27 +271,6 @@ t.test('config: peers are hosts, host:port or multiaddrs', async (t) => {
     ['/ip4/10.0.0.7/tcp/2'],
     'who answers is found out by the key',
   );
-});
-
-t.test('config: a file is read as YAML; an empty one sets nothing', async (t) => {
-  const dir = t.testdir({
-    'good.yaml': 'apiPort: 7000\ncniBinDirs: [/a, /b]\n',
-    'empty.yaml': '# nothing\n',
-    'list.yaml': '- apiPort\n',
-    'text.yaml': 'apiPort\n',
-    'broken.yaml': 'apiPort: [\n',
-  });
-  t.strictSame((await readConfigFile(`${dir}/good.yaml`)).values, {
-    apiPort: 7000,
-    cniBinDirs: ['/a', '/b'],
-  });
-  t.strictSame((await readConfigFile(`${dir}/empty.yaml`)).values, {});
-  for (const name of ['list.yaml', 'text.yaml', 'broken.yaml', 'missing.yaml']) {
-    await t.rejects(
-      readConfigFile(`${dir}/${name}`),
-      refusal(new RegExp(name.replace('.', '\\.'))),
-    );
-  }
 });
 
 t.test('config: the ranges have one family or both, and default to each other', async (t) => {
