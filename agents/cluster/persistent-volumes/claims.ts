@@ -12,6 +12,7 @@ import {
   SELECTED_NODE,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
+import { findForeignSetting } from '../../../src/resources/foreign/object-settings.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -87,7 +88,8 @@ export function decideClaim(claim: PersistentVolumeClaim, view: ClaimView): Clai
     return pending('Normal', 'FailedBinding', message);
   }
   if (storageClass === undefined) {
-    const message = `storageclass.storage.k8s.io "${name}" not found`;
+    const advice = findForeignSetting('storageClassName', name)?.advice;
+    const message = `storageclass.storage.k8s.io "${name}" not found${advice ? `: ${advice}` : ''}`;
     return pending('Warning', 'ProvisioningFailed', message);
   }
   if (delayed && annotations[SELECTED_NODE] === undefined) return waitForPod(claim, view);
@@ -192,7 +194,9 @@ function unsupportedByDirectory({ spec }: PersistentVolumeClaim): string | undef
 
 function waitingFor(provisioner: string): Note {
   const message = `Waiting for a volume to be created either by the external provisioner '${provisioner}' or manually by the system administrator. If volume creation is delayed, please verify that the provisioner is running and correctly registered.`;
-  return { type: 'Normal', reason: 'ExternalProvisioning', message };
+  const foreign = findForeignSetting('provisioner', provisioner);
+  const hint = foreign ? ` Skein does not include ${foreign.product.name}: ${foreign.advice}.` : '';
+  return { type: 'Normal', reason: 'ExternalProvisioning', message: message + hint };
 }
 
 function pending(type: Note['type'], reason: string, message: string): ClaimDecision {

@@ -15,6 +15,7 @@ import {
 } from './certificates.ts';
 import { customResourceLifecycle, definitionNames, definitionsAhead } from './custom-resources.ts';
 import { deviceAdminAccess } from './device-admin-access.ts';
+import { foreignSettings } from './foreign-settings.ts';
 import { granting } from './granting.ts';
 import { hostPorts } from './host-ports.ts';
 import { defaultIngressClass, ingressAnnotations, unservedIngress } from './ingresses.ts';
@@ -89,6 +90,7 @@ const ALWAYS: readonly AdmissionPlugin[] = [
   hostPorts,
   unservedIngress,
   ingressAnnotations,
+  foreignSettings,
   granting,
   deviceAdminAccess,
   definitionsAhead,

@@ -6,6 +6,7 @@ import {
   classNameOf,
   DEFAULT_CLASS_ANNOTATION,
   INGRESS_CONTROLLER,
+  whyUnserved,
 } from '../../resources/networking/ingress-class.ts';
 import { objectKey } from '../../store/keys.ts';
 import { warnOnce } from '../objects/context.ts';
@@ -28,29 +29,17 @@ export const defaultIngressClass: AdmissionPlugin = {
   },
 };
 
-/** Warns of a new Ingress that no controller will serve. */
+/** Warns of a new Ingress, or a change of class, after which no controller will serve it. */
 export const unservedIngress: AdmissionPlugin = {
   name: 'UnservedIngress',
-  handles: writing(GROUP, 'Ingress', 'create'),
+  handles: writing(GROUP, 'Ingress', 'create', 'update'),
   async validate(request) {
+    const { verbs, context, object, old } = request;
+    if (old && classNameOf(old as Ingress) === classNameOf(object as Ingress)) return;
     if ((await findClass(request)) !== undefined) return;
-    const { verbs, context } = request;
-    const ingress = request.object as Ingress;
-    const classes = objectsOf(verbs, CLASSES).map(({ object }) => object as IngressClass);
-    // Other controllers may serve the annotation without an IngressClass, and Ingresses without a class.
-    if (ingress.spec?.ingressClassName === undefined && !classes.every(isBuiltIn)) return;
-    const name = classNameOf(ingress);
-    const choose = 'choose one of `kubectl get ingressclasses`';
-    const create = `create it with the controller ${INGRESS_CONTROLLER}, or install its controller`;
-    if (name !== undefined)
-      warnOnce(context, `there is no IngressClass "${name}": ${choose}, ${create}`);
-    else if (classes.length > 0)
-      warnOnce(context, `spec.ingressClassName: no class is the default: ${choose}`);
-    else
-      warnOnce(
-        context,
-        'there is no IngressClass: install an ingress controller, or run a node without `--ingress off`',
-      );
+    const classes = objectsOf(verbs, CLASSES).map((stored) => stored.object as IngressClass);
+    const why = whyUnserved(object as Ingress, classes);
+    if (why !== undefined) warnOnce(context, why);
   },
 };
 
@@ -64,7 +53,7 @@ export const ingressAnnotations: AdmissionPlugin = {
   async validate(request) {
     const { target, context, object, old } = request;
     const { name, annotations = {} } = object.metadata;
-    if (!Object.keys(annotations).some((key) => key.includes('ingress.kubernetes.io/'))) return;
+    if (Object.keys(annotations).length === 0) return;
     if (!isBuiltIn(await findClass(request))) return;
     const { readAnnotations } = await import('../../resources/networking/ingress-annotations.ts');
     const { findings } = readAnnotations(annotations);

@@ -6,6 +6,7 @@ import type { Informer } from '../../client/types.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import type { Slices } from '../../lib/slices.ts';
+import { adviceForGroup } from '../../resources/foreign/object-settings.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey, parseKey } from '../../store/keys.ts';
 import type { Key, Revision, StoreReader } from '../../store/types.ts';
@@ -45,8 +46,6 @@ const SERVER_FIELDS = [
   'creationTimestamp',
   'managedFields',
 ];
-const NO_HELM =
-  'Skein has no Helm controller; put the output of "helm template --include-crds" into the folder, or run helm install';
 
 /** One content of one file. Calls must not overlap. */
 export class Applier {
@@ -55,6 +54,8 @@ export class Applier {
   readonly #objects: readonly ManifestObject[];
   /** The revision of each object after its last successful apply. */
   readonly #applied = new Map<Key, Revision | undefined>();
+  /** What the API said at that apply; kubectl would have printed it. */
+  readonly #warnings = new Map<Key, readonly string[]>();
 
   /** `name` is that of the file's Manifest. */
   constructor(components: ApplierComponents, name: string, objects: readonly ManifestObject[]) {
@@ -65,6 +66,11 @@ export class Applier {
 
   has(key: Key): boolean {
     return this.#applied.has(key);
+  }
+
+  /** The API's warnings, each with the kind and name of its object. */
+  get warnings(): string[] {
+    return [...this.#warnings.values()].flat();
   }
 
   /** Applies the objects that have changed since the last call; one error stops no other object. */
@@ -142,7 +148,11 @@ export class Applier {
     }
     metadata['annotations'] = { ...annotations, [OWNER]: this.#name };
     const patch = { type: 'apply', body, force: true } as const;
-    const { item } = await verbs.patch(contextOf(signal), target, patch);
+    const context = contextOf(signal);
+    const { item } = await verbs.patch(context, target, patch);
+    const named = context.warnings.map((text) => `${target.kind.kind} ${target.name}: ${text}`);
+    if (named.length > 0) this.#warnings.set(key, named);
+    else this.#warnings.delete(key);
     this.#applied.set(key, item?.revision);
   }
 
@@ -163,7 +173,9 @@ function targetOf(catalog: KindCatalog, object: ManifestObject): Target {
     .servings(group, version)
     .find(({ kind, only }) => kind.kind === object.kind && !only && !kind.computed);
   if (serving) return { ...serving, name, ...(serving.kind.namespaced && { namespace }) };
-  if (group === 'helm.cattle.io') throw new Error(NO_HELM);
+  const isDefined = catalog.groups().some((one) => one.group === group);
+  const advice = isDefined ? undefined : adviceForGroup(group);
+  if (advice !== undefined) throw new Error(advice);
   throw new Error(
     `${apiVersion} has no such kind; correct apiVersion or kind, or add its CustomResourceDefinition`,
   );

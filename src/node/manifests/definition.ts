@@ -15,7 +15,7 @@ const KEY = text('/group/resource/namespace/name');
 const STATUS = object({
   file: text('The path in the manifests folder.'),
   state: text('Pending, Applied, Failed, Skipped or Removed.'),
-  message: text('Errors, and notes on pruning and on differing copies.'),
+  message: text('Errors, notes on pruning and on differing copies, and warnings of the API.'),
   node: text('The node that applies its copy.'),
   checksum: text('SHA-256 of the content that state and message describe.'),
   copies: list(

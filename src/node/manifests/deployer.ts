@@ -53,6 +53,7 @@ type Loaded = {
 
 type Outcome = Pick<ManifestStatus, 'objects' | 'obsolete'> & {
   readonly errors: readonly string[];
+  readonly warnings?: readonly string[];
   readonly next: ReconcileResult;
 };
 
@@ -155,18 +156,19 @@ export class Deployer {
     const { applier, pruneAtMs } = await this.#load(metadata.name, file);
     if (typeof applier === 'string') return { ...status, errors: [applier], next: DONE };
     const { keys, errors } = await applier.apply(signal);
+    const { warnings } = applier;
     const objects = [...keys];
     const obsolete = [...status.obsolete, ...status.objects].filter((key) => !keys.has(key));
     const retry = { kind: 'retry', reason: 'an object failed' } as const;
-    if (errors.length > 0) return { objects, obsolete, errors, next: retry };
+    if (errors.length > 0) return { objects, obsolete, errors, warnings, next: retry };
     const afterMs = pruneAtMs - this.#components.clock.monotonicMs();
     const isCurrent = this.#files.get(metadata.name)?.checksum === file.checksum;
     if (obsolete.length > 0 && (afterMs > 0 || !isCurrent)) {
-      return { objects, obsolete, errors, next: { kind: 'again', afterMs } };
+      return { objects, obsolete, errors, warnings, next: { kind: 'again', afterMs } };
     }
     const pruned = await applier.prune(obsolete, signal);
     const next = pruned.errors.length > 0 ? retry : DONE;
-    return { objects, obsolete: pruned.kept, errors: pruned.errors, next };
+    return { objects, obsolete: pruned.kept, errors: pruned.errors, warnings, next };
   }
 
   async #load(name: string, { content, checksum }: FolderFile): Promise<Loaded> {
@@ -268,7 +270,7 @@ function watches(client: Client): ReconcilerWatch[] {
 function statusAfter(
   status: ManifestStatus,
   { node, checksum }: ManifestCopy,
-  { objects, obsolete, errors, next }: Outcome,
+  { objects, obsolete, errors, warnings = [], next }: Outcome,
 ): ManifestStatus {
   const older = status.copies.filter((copy) => copy.checksum !== checksum).map((copy) => copy.node);
   const notes = [...errors];
@@ -277,7 +279,10 @@ function statusAfter(
     const fate = next.kind === 'done' ? 'never deleted automatically' : 'about to be pruned';
     notes.push(`${fate}: ${obsolete.join(', ')}`);
   }
-  const message = notes.join('; ').slice(0, MESSAGE_CHARACTERS_MAX).toWellFormed();
+  const message = [...notes, ...warnings.map((text) => `warning: ${text}`)]
+    .join('; ')
+    .slice(0, MESSAGE_CHARACTERS_MAX)
+    .toWellFormed();
   const state = errors.length > 0 ? 'Failed' : 'Applied';
   return { ...status, node, checksum, objects, obsolete, state, message };
 }

@@ -53,6 +53,28 @@ export function classNameOf({ metadata, spec }: Ingress): string | undefined {
   return spec?.ingressClassName ?? metadata.annotations?.[CLASS_ANNOTATION];
 }
 
+/** Why no controller serves the Ingress, with the remedy; undefined if one may. */
+export function whyUnserved(
+  ingress: Ingress,
+  classes: readonly IngressClass[],
+): string | undefined {
+  const name = classNameOf(ingress);
+  const isItsClass = ({ metadata }: IngressClass) =>
+    name === undefined
+      ? metadata.annotations?.[DEFAULT_CLASS_ANNOTATION] === 'true'
+      : metadata.name === name;
+  if (classes.some(isItsClass)) return undefined;
+  // Other controllers may serve the annotation without an IngressClass, and Ingresses without a class.
+  const hasOthers = classes.some(({ spec }) => spec.controller !== INGRESS_CONTROLLER);
+  if (ingress.spec?.ingressClassName === undefined && hasOthers) return undefined;
+  const choose = 'choose one of `kubectl get ingressclasses`';
+  if (name !== undefined)
+    return `there is no IngressClass "${name}": ${choose}, create it with the controller ${INGRESS_CONTROLLER}, or install its controller`;
+  return classes.length > 0
+    ? `spec.ingressClassName: no class is the default: ${choose}`
+    : 'there is no IngressClass: install an ingress controller, or run a node without `--ingress off`';
+}
+
 function parametersCell({ spec }: IngressClass): string {
   if (spec?.parameters === undefined) return '<none>';
   const { apiGroup, kind, name } = spec.parameters;

@@ -122,6 +122,7 @@ t.test('manifests: broken, skipped and removed files delete nothing', async (t) 
     ['', /empty/],
     ['a: [', /^line 1/],
     [map('b').replace(' data', ' daat'), /^ConfigMap b: .*daat/],
+    [chart.replace('helm.cattle.io', 'metallb.io'), /use an AddressPool/],
     [chart + map('c'), /^HelmChart web: .*helm template/],
   ] as const) {
     await put({ 'a.yaml': text });
@@ -135,6 +136,17 @@ t.test('manifests: broken, skipped and removed files delete nothing', async (t) 
   await pass(5000);
   t.equal(status('a.yaml')?.state, 'Removed');
   t.has(stored('a'), { data: { key: 'one' } });
+});
+
+t.test("manifests: the API's warnings are in the message", async (t) => {
+  const { put, status } = await setUp(t);
+  await put({ 'a.yaml': map('local-path-config') });
+  t.match(status('a.yaml'), {
+    state: 'Applied',
+    message: /^warning: ConfigMap local-path-config: .*local-path-provisioner/,
+  });
+  await put({ 'a.yaml': map('local-path-config') + map('b') });
+  t.match(status('a.yaml')?.message, /^warning: /, 'also for an object that is unchanged');
 });
 
 t.test('manifests: an object in two files stays with the first', async (t) => {

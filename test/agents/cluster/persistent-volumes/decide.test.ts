@@ -96,6 +96,11 @@ const CLAIMS: readonly {
     },
   },
   {
+    name: "of k3s's class is told what replaces it",
+    claim: claim('c', ofClass('local-path')),
+    decision: { kind: 'report', ...told('ProvisioningFailed', /not found: use the class "local"/) },
+  },
+  {
     name: 'waits for its first pod if its class says so',
     claim: claim('c', ofClass('late')),
     world: { classes: [storageClass('late', DELAYED)], volumes: [volume('v', ofClass('late'))] },

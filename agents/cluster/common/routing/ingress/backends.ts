@@ -1,8 +1,14 @@
 /** Resolves the backends of Ingresses to ports of Services, and says how to talk to them. */
 
 import { formatKey, keyOf } from '../../../../../src/client/keys.ts';
-import type { IngressBackend, ServicePort } from '../../../../../src/resources/generated/kinds.ts';
+import { readForeignAnnotations } from '../../../../../src/resources/foreign/ingress-annotations.ts';
+import type {
+  IngressBackend,
+  Service,
+  ServicePort,
+} from '../../../../../src/resources/generated/kinds.ts';
 import type { Settings } from '../../../../../src/resources/networking/ingress-annotations.ts';
+import { cachedByVersion } from '../cache.ts';
 import { backendOf, followExternalNames } from '../external-names.ts';
 import { type Backend, type BackendTls, RETRY_STATUSES, type Retry } from '../model.ts';
 import type { Unfit } from '../references.ts';
@@ -12,6 +18,13 @@ import { GETS_503, referenceOf, type ServedIngress } from './served-ingress.ts';
 
 const TRIES_DEFAULT = 3;
 const TRIES_MAX = 10;
+const SERVICE_FINDINGS_MAX = 8;
+
+const foreignFindingsOf = cachedByVersion(({ metadata }: Service) =>
+  readForeignAnnotations(metadata.annotations ?? {}, {})
+    .findings.sort((a, b) => Number(!a.closes) - Number(!b.closes))
+    .slice(0, SERVICE_FINDINGS_MAX),
+);
 
 /** The port that `backend` names, the first if it names none. The `problem` is a whole sentence. */
 export function findPort(
@@ -41,7 +54,7 @@ export function findPort(
 /** As `findPort` in the Ingress's namespace; undefined after a warning. */
 export function resolvePort(owner: ServedIngress, backend: IngressBackend): Backend | undefined {
   const found = findPort(owner.view, owner.namespace, backend);
-  if (!('problem' in found)) return found;
+  if (!('problem' in found)) return isClosedByService(owner, backend) ? undefined : found;
   owner.warn('InvalidBackend', found.problem);
   return undefined;
 }
@@ -93,6 +106,17 @@ export function mayBeReady(
   if (external !== undefined) return true;
   const endpoints = view.get('Endpoints', { namespace, name });
   return endpoints === undefined || (endpoints.subsets ?? []).some((one) => one.addresses?.length);
+}
+
+/** Other controllers read annotations from a backend's Service too. Warns of those. */
+function isClosedByService(owner: ServedIngress, { service: reference }: IngressBackend): boolean {
+  const { view, namespace } = owner;
+  const service = reference && view.get('Service', { namespace, name: reference.name });
+  if (service === undefined) return false;
+  const findings = foreignFindingsOf(service);
+  for (const { reason, message } of findings)
+    owner.warn(reason, `Service ${keyOf(service)}: ${message}`);
+  return findings.some(({ closes }) => closes !== undefined);
 }
 
 /** ingress-nginx also accepts the number of the target port. */

@@ -6,6 +6,7 @@ import type {
   Ingress,
   IngressLoadBalancerIngress,
 } from '../../../../../src/resources/generated/kinds.ts';
+import { whyUnserved } from '../../../../../src/resources/networking/ingress-class.ts';
 import { SHARED_ENTRANCE } from '../entrances.ts';
 import type { Socket, VirtualHost } from '../model.ts';
 import type { RoutingView, StatusUpdate, Translation } from '../translation.ts';
@@ -29,6 +30,7 @@ const STATUS_MANAGER = 'skein-ingress';
 export function* translateIngresses(view: RoutingView): Steps<Translation> {
   const warnings = new Warnings();
   const classes = readClasses(view, warnings);
+  const allClasses = [...view.list('IngressClass')];
   const served: ServedIngress[] = [];
   const statuses: StatusUpdate[] = [];
   let addresses: readonly IngressLoadBalancerIngress[] | undefined;
@@ -40,6 +42,11 @@ export function* translateIngresses(view: RoutingView): Steps<Translation> {
       served.push(read);
       statuses.push(statusOf(ingress, addresses));
     } else if (hasOurAddresses(ingress)) statuses.push(statusOf(ingress, []));
+    // Without any class, the controller is about to create its own.
+    else if (!ownClass && allClasses.length > 0 && !ingress.status?.loadBalancer?.ingress?.length) {
+      const why = whyUnserved(ingress, allClasses);
+      if (why !== undefined) warnings.add(ingress, 'NoIngressClass', why);
+    }
     yield;
   }
   if (served.length === 0) return { entrances: [], sockets: [], statuses, warnings: warnings.list };
