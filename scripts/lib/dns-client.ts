@@ -18,6 +18,8 @@ export type DnsReply = {
   readonly rcode: string;
   /** Sorted, as `A 10.0.0.1` or `SRV 80 web.example`. */
   readonly answers: readonly string[];
+  /** Of the answers. */
+  readonly ttls: readonly number[];
   readonly hasSoa: boolean;
   readonly isTruncated: boolean;
 };
@@ -39,6 +41,7 @@ export async function queryDns(question: string, options: QueryOptions): Promise
   return {
     rcode: 'rcode' in reply ? String(reply.rcode) : '',
     answers: (reply.answers ?? []).map(formatAnswer).sort(),
+    ttls: (reply.answers ?? []).map((answer) => ('ttl' in answer && answer.ttl) || 0),
     hasSoa: (reply.authorities ?? []).some((record) => record.type === 'SOA'),
     isTruncated: reply.flag_tc,
   };

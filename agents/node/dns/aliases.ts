@@ -4,7 +4,16 @@
  */
 
 import { type DnsRecord, isInDomain } from './records.ts';
-import { ALIAS_ZONE, TTL_SECONDS } from './unbound-config.ts';
+import { ALIAS_ZONE } from './unbound-config.ts';
+
+export type AliasSettings = {
+  readonly domain: string;
+  /** The configured extra hosts, which Unbound would not consult for a target. */
+  readonly hosts: readonly DnsRecord[];
+  /** Names and wildcards whose answer is NXDOMAIN. */
+  readonly deniedNames: readonly string[];
+  readonly ttlSeconds: number;
+};
 
 /** Longer chains count as loops. */
 const CHAIN_MAX = 8;
@@ -13,15 +22,9 @@ const NXDOMAIN = 'CNAME .';
 /** In an RPZ, top-level labels such as rpz-drop and rpz-ip are actions and triggers. */
 const RPZ_KEYWORD = /(^|\.)rpz-[^.]*$/;
 
-/**
- * The zone file for `targets` by alias. `hosts` are the configured extra hosts, which Unbound would
- * not consult for a target.
- */
-export function aliasZone(
-  targets: ReadonlyMap<string, string>,
-  hosts: readonly DnsRecord[],
-  domain: string,
-): string {
+/** The zone file for `targets` by alias. */
+export function aliasZone(targets: ReadonlyMap<string, string>, settings: AliasSettings): string {
+  const { domain, hosts, deniedNames, ttlSeconds } = settings;
   const hostsByName = Map.groupBy(hosts, ({ name }) => name);
   const answers = (target: string | undefined): string[] => {
     if (target === undefined || RPZ_KEYWORD.test(target)) return [NXDOMAIN];
@@ -30,12 +33,15 @@ export function aliasZone(
     );
   };
   const line = (name: string, answer: string) =>
-    `${name}.${ALIAS_ZONE} ${TTL_SECONDS} IN ${answer}\n`;
-  let text = `${ALIAS_ZONE} ${TTL_SECONDS} IN SOA . . 1 7200 1800 86400 ${TTL_SECONDS}\n`;
+    `${name}.${ALIAS_ZONE} ${ttlSeconds} IN ${answer}\n`;
+  let text = `${ALIAS_ZONE} ${ttlSeconds} IN SOA . . 1 7200 1800 86400 ${ttlSeconds}\n`;
   for (const name of [...targets.keys()].sort()) {
     if (RPZ_KEYWORD.test(name)) continue;
     for (const answer of answers(finalTarget(name, targets))) text += line(name, answer);
     if (isInDomain(name, domain)) text += line(`*.${name}`, NXDOMAIN);
+  }
+  for (const name of deniedNames) {
+    if (!RPZ_KEYWORD.test(name) && !targets.has(name)) text += line(name, NXDOMAIN);
   }
   return text;
 }

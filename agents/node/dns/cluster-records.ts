@@ -24,6 +24,8 @@ export type ClusterRecordsDeps = {
 
 export type ClusterRecordsOptions = {
   readonly domain: string;
+  /** The search domains of this node's pods are followed. */
+  readonly nodeName: string;
   /** Of the records of one namespace's Services, by `weightOf`. Default 200,000. */
   readonly weightMax?: number;
 };
@@ -34,6 +36,7 @@ export class ClusterRecords {
   readonly #client: Pick<Client, 'informer'>;
   readonly #reportTooLarge: ClusterRecordsDeps['reportTooLarge'];
   readonly #domain: string;
+  readonly #nodeName: string;
   readonly #weightMax: number;
   readonly #weights = new NamespaceSizes();
   /** By namespace, the Services that have only their essential records. */
@@ -49,7 +52,9 @@ export class ClusterRecords {
   readonly #slicesByService = new Map<string, readonly string[]>();
   readonly #serviceBySlice = new Map<string, string>();
 
-  constructor(deps: ClusterRecordsDeps, { domain, weightMax = WEIGHT_MAX }: ClusterRecordsOptions) {
+  constructor(deps: ClusterRecordsDeps, options: ClusterRecordsOptions) {
+    const { domain, nodeName, weightMax = WEIGHT_MAX } = options;
+    this.#nodeName = nodeName;
     this.#client = deps.client;
     this.#reportTooLarge = deps.reportTooLarge;
     this.#weightMax = weightMax;
@@ -88,6 +93,8 @@ export class ClusterRecords {
     for (const key of this.#take('Pod')) {
       const pod = client.informer('Pod').get(parseKey(key));
       files.set(`Pod ${key}`, pod ? podRecords(pod, this.#domain) : []);
+      const spec = pod?.spec.nodeName === this.#nodeName ? pod.spec : undefined;
+      files.searchDomains.setOfPod(key, spec?.dnsConfig?.searches ?? []);
       yield;
     }
   }

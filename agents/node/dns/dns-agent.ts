@@ -1,11 +1,12 @@
 /** The DNS agent: syncs this node's resolver with the cluster, its ConfigMaps and resolv.conf. */
 
 import { type FSWatcher, watch } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { EventRecorder } from '../../../src/client/events.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { abortableWait, sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { readTextFile } from '../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { inSlices } from '../../../src/lib/slices.ts';
@@ -15,10 +16,13 @@ import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import { TableSyncer } from '../common/nftables/table-syncer.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { ClusterRecords, RECORD_KINDS } from './cluster-records.ts';
-import { CONFIG_MAPS, type CustomConfig, readCustomConfig } from './custom-config.ts';
+import { CONFIG_MAPS, type CustomConfig } from './config-reading.ts';
+import { readCustomConfig } from './custom-config.ts';
 import { RecordFiles } from './record-files.ts';
 import { isAddress } from './records.ts';
 import { DNS_TABLE, ensureAddresses, redirectRules } from './redirect.ts';
+import type { StubRelay } from './relay/stub-relay.ts';
+import { SEARCH_FILE, searchDomainsOf } from './search-domains.ts';
 import type { Unbound } from './unbound.ts';
 import { CONFIG_FILE, resolverAddresses, unboundConfig } from './unbound-config.ts';
 import { resolveForwards } from './upstreams.ts';
@@ -26,6 +30,7 @@ import { resolveForwards } from './upstreams.ts';
 export type DnsAgentDeps = {
   readonly client: Client;
   readonly unbound: Unbound;
+  readonly relay: StubRelay;
   readonly nftables: Nftables;
   /** Learns whether the kernel takes the rules. Default: a refusal is only logged. */
   readonly ruleHealth?: RuleHealth;
@@ -38,7 +43,7 @@ export type DnsAgentOptions = {
   readonly nodeName: string;
   readonly domain: string;
   readonly clusterCidrs: readonly string[];
-  /** Names the default upstreams. */
+  /** Names the default upstreams and the host's search domains. */
   readonly resolvConfPath: string;
 };
 
@@ -48,6 +53,12 @@ const RETRY_MS = 1000;
 /** Interval of the check of rules, addresses, supervisor, and where a resolv.conf link points. */
 const VERIFY_MS = 10_000;
 const WARNINGS_SHOWN_MAX = 10;
+const WARNING_EVENTS = [
+  { kind: 'ignored', reason: 'DNSConfigIgnored', title: 'Ignored' },
+  { kind: 'differs', reason: 'DNSConfigDiffers', title: 'Unlike CoreDNS' },
+] as const;
+/** Unbound's cache expires by the wall clock; a larger step back would keep old answers too long. */
+const CLOCK_STEP_MS_MAX = 60_000;
 
 export class DnsAgent {
   readonly #deps: DnsAgentDeps;
@@ -63,6 +74,8 @@ export class DnsAgent {
   #custom: CustomConfig | undefined;
   #resolvConfWatcher: FSWatcher | undefined;
   #verifyAtMs = Number.NEGATIVE_INFINITY;
+  /** The wall clock less the monotonic one, at the last sync. */
+  #clockOffsetMs = Number.NEGATIVE_INFINITY;
   #problem: string | undefined;
 
   constructor(deps: DnsAgentDeps, options: DnsAgentOptions) {
@@ -119,6 +132,8 @@ export class DnsAgent {
     // A running resolver may know more than the replica; without one, old names are better than none.
     if (unbound.isRunning)
       await waitForReplica(this.#deps, { kinds: RECORD_KINDS, nodeName, signal });
+    const searched = await readTextFile(join(unbound.directory, SEARCH_FILE)).catch(() => '');
+    this.#files.searchDomains.addOfHost(searched.split('\n'));
     for (;;) {
       this.#changed = Promise.withResolvers<void>();
       const nextMs = clock.monotonicMs() + SYNC_INTERVAL_MS;
@@ -133,7 +148,7 @@ export class DnsAgent {
   }
 
   async #sync(): Promise<void> {
-    const { client, unbound, clock } = this.#deps;
+    const { client, unbound, relay, clock } = this.#deps;
     const { domain, clusterCidrs } = this.#options;
     const addresses = resolverAddresses(clusterCidrs);
     const service = client.informer('Service').get(DNS_SERVICE);
@@ -147,20 +162,25 @@ export class DnsAgent {
     const hasRules = await this.#table.apply(new Map([['dns', rules]]));
 
     this.#custom ??= this.#readConfigMaps();
-    const { cacheSeconds, forwards: wanted } = this.#custom;
-    const forwards = resolveForwards(wanted, await this.#readResolvConf(), [
-      ...addresses,
-      ...clusterIps,
-    ]);
+    const { cacheSeconds, ttlSeconds, records, forwards: wanted } = this.#custom;
+    const resolvConf = await this.#readResolvConf();
+    this.#files.searchDomains.addOfHost(searchDomainsOf(resolvConf));
+    const direct = resolveForwards(wanted, resolvConf, [...addresses, ...clusterIps]);
+    const { forwards, problem } = await relay
+      .sync(direct)
+      .catch((error: unknown) => ({ forwards: direct, problem: messageOf(error) }));
     await inSlices(this.#records.flush(this.#files), clock);
     const files = await inSlices(this.#files.render(), clock);
     const { directory } = unbound;
-    files.set(
-      CONFIG_FILE,
-      unboundConfig({ directory, domain, clusterCidrs, forwards, cacheSeconds }),
-    );
+    const customNames = records.map(({ name }) => name);
+    const settings = { directory, domain, clusterCidrs, cacheSeconds, ttlSeconds };
+    files.set(CONFIG_FILE, unboundConfig({ ...settings, forwards, customNames }));
+    const offsetMs = clock.nowMs() - clock.monotonicMs();
+    if (offsetMs < this.#clockOffsetMs - CLOCK_STEP_MS_MAX) unbound.dropCache();
+    this.#clockOffsetMs = offsetMs;
     await unbound.sync(files, addresses);
     if (!hasRules) throw new SkeinError('network-failed', 'nftables refused the rules for port 53');
+    if (problem !== undefined) throw new SkeinError('command-failed', problem);
   }
 
   #report(problem: string | undefined): void {
@@ -187,18 +207,19 @@ export class DnsAgent {
     const { client, events, log } = this.#deps;
     const get = (name: string) => client.informer('ConfigMap').get({ ...DNS_SERVICE, name });
     const custom = readCustomConfig((name) => get(name)?.data, this.#options.domain);
-    this.#files.setCustom(custom.records);
+    this.#files.setCustom(custom);
     for (const name of CONFIG_MAPS) {
-      const [metadata, warnings] = [get(name)?.metadata, custom.warnings[name]];
-      if (metadata === undefined || warnings.length === 0) continue;
-      const message = `Ignored: ${warnings.slice(0, WARNINGS_SHOWN_MAX).join('; ')}`;
-      log.warn({ configMap: name }, message);
-      events.event(
-        { apiVersion: 'v1', kind: 'ConfigMap', metadata },
-        'Warning',
-        'DNSConfigIgnored',
-        message,
-      );
+      const metadata = get(name)?.metadata;
+      for (const { kind, reason, title } of WARNING_EVENTS) {
+        const warnings = custom.warnings.filter(
+          (one) => one.configMap === name && one.kind === kind,
+        );
+        if (metadata === undefined || warnings.length === 0) continue;
+        const shown = warnings.slice(0, WARNINGS_SHOWN_MAX).map((one) => one.message);
+        const message = `${title}: ${shown.join('; ')}`;
+        log.warn({ configMap: name }, message);
+        events.event({ apiVersion: 'v1', kind: 'ConfigMap', metadata }, 'Warning', reason, message);
+      }
     }
     return custom;
   }
@@ -213,6 +234,6 @@ export class DnsAgent {
     } catch {
       // No file, or no inotify watch left: it is read again after VERIFY_MS.
     }
-    return readFile(resolvConfPath, 'utf8').catch(() => '');
+    return readTextFile(resolvConfPath).catch(() => '');
   }
 }

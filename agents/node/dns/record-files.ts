@@ -5,13 +5,18 @@
 
 import { crc32 } from 'node:zlib';
 import { aliasZone } from './aliases.ts';
+import type { CustomConfig } from './config-reading.ts';
 import { type DnsRecord, isInDomain } from './records.ts';
+import { SEARCH_FILE, SearchDomains } from './search-domains.ts';
 import { ALIAS_FILE, RECORDS_SUFFIX, TTL_SECONDS } from './unbound-config.ts';
 
 const SHARDS = 128;
 const CUSTOM_OWNER = 'ConfigMaps';
+/** Stands in a line until it is rendered. */
+const CLUSTER_TTL = '$TTL';
 
 export class RecordFiles {
+  readonly searchDomains: SearchDomains;
   readonly #domain: string;
   readonly #linesByOwner = new Map<string, readonly string[]>();
   readonly #aliasesByOwner = new Map<string, readonly DnsRecord[]>();
@@ -20,8 +25,11 @@ export class RecordFiles {
   readonly #dirty = new Set<string>([ALIAS_FILE]);
   readonly #texts = new Map<string, string>();
   #hosts: readonly DnsRecord[] = [];
+  #deniedNames: readonly string[] = [];
+  #ttlSeconds = TTL_SECONDS;
 
   constructor(domain: string) {
+    this.searchDomains = new SearchDomains(domain);
     this.#domain = domain;
   }
 
@@ -39,8 +47,17 @@ export class RecordFiles {
     else this.#linesByOwner.delete(owner);
   }
 
-  /** Replaces the hosts and rewrites of the ConfigMaps. */
-  setCustom(records: readonly DnsRecord[]): void {
+  /** Replaces the hosts and rewrites of the ConfigMaps, and the TTL of the cluster's records. */
+  setCustom({ records, forwards, ttlSeconds }: CustomConfig): void {
+    const stubDomains = [...forwards.keys()].filter((zone) => zone !== '.');
+    this.searchDomains.setSiteNames(
+      stubDomains,
+      records.map(({ name }) => name),
+    );
+    if (ttlSeconds !== this.#ttlSeconds) {
+      for (const file of this.#shards.keys()) this.#dirty.add(file);
+      this.#ttlSeconds = ttlSeconds;
+    }
     this.set(CUSTOM_OWNER, records);
     this.#hosts = records.filter(({ type }) => type === 'A' || type === 'AAAA');
     this.#dirty.add(ALIAS_FILE);
@@ -48,24 +65,40 @@ export class RecordFiles {
 
   /** Returns the text of every file by name; it does not depend on the order of changes. */
   *render(): Generator<void, Map<string, string>> {
+    const deniedNames = this.searchDomains.deniedNames();
+    if (deniedNames.join() !== this.#deniedNames.join()) this.#dirty.add(ALIAS_FILE);
+    this.#deniedNames = deniedNames;
     for (const file of this.#dirty) {
       this.#dirty.delete(file);
-      const lines = [...(this.#shards.get(file)?.keys() ?? [])];
-      this.#texts.set(file, file === ALIAS_FILE ? this.#aliasZone() : lines.sort().join(''));
+      this.#texts.set(file, file === ALIAS_FILE ? this.#aliasZone() : this.#shardText(file));
       yield;
     }
-    return new Map(this.#texts);
+    return new Map(this.#texts).set(SEARCH_FILE, this.searchDomains.hostText);
+  }
+
+  #shardText(file: string): string {
+    const lines = [...(this.#shards.get(file)?.keys() ?? [])];
+    return lines
+      .map((line) => line.replace(CLUSTER_TTL, `${this.#ttlSeconds}`))
+      .sort()
+      .join('');
   }
 
   #aliasZone(): string {
     const aliases = [...this.#aliasesByOwner.values()].flat();
     const targets = new Map(aliases.map(({ name, data }) => [name, data]));
-    return aliasZone(targets, this.#hosts, this.#domain);
+    return aliasZone(targets, {
+      domain: this.#domain,
+      hosts: this.#hosts,
+      deniedNames: this.#deniedNames,
+      ttlSeconds: this.#ttlSeconds,
+    });
   }
 
   /** An alias needs a hole in the cluster's static zone, through which queries reach the RPZ. */
-  #linesOf({ name, type, data }: DnsRecord): string[] {
-    if (type !== 'CNAME') return [`local-data: "${name}. ${TTL_SECONDS} ${type} ${data}"\n`];
+  #linesOf({ name, type, data, ttlSeconds }: DnsRecord): string[] {
+    const ttl = ttlSeconds ?? CLUSTER_TTL;
+    if (type !== 'CNAME') return [`local-data: "${name}. ${ttl} ${type} ${data}"\n`];
     return isInDomain(name, this.#domain) ? [`local-zone: "${name}." transparent\n`] : [];
   }
 

@@ -9,6 +9,8 @@ export type DnsRecord = {
   readonly name: string;
   readonly type: 'A' | 'AAAA' | 'SRV' | 'PTR' | 'CNAME';
   readonly data: string;
+  /** Default: that of the cluster's records. */
+  readonly ttlSeconds?: number;
 };
 
 type Port = NonNullable<KindMap['EndpointSlice']['ports']>[number];
@@ -41,6 +43,17 @@ export const normalizeName = (name: string): string => name.toLowerCase().replac
 /** True if `name` is `domain` or below it. */
 export const isInDomain = (name: string, domain: string): boolean =>
   name === domain || name.endsWith(`.${domain}`);
+
+/** As `isInDomain`, for a zone that may be `.`. */
+export const isInZone = (name: string, zone: string): boolean =>
+  zone === '.' || isInDomain(name, zone);
+
+/** The longest of `zones` that has `name`; `.` if there is none. */
+export function zoneOf(name: string, zones: ReadonlySet<string>): string {
+  const labels = name.split('.');
+  const suffixes = labels.map((_, index) => labels.slice(index).join('.'));
+  return suffixes.find((suffix) => zones.has(suffix)) ?? '.';
+}
 
 /** The records of a Service with its EndpointSlices. May contain duplicates. */
 export function serviceRecords(

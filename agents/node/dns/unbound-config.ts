@@ -3,7 +3,7 @@
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
 import { RESOLVER_ADDRESSES, RESOLVER_PORT } from '../common/resolver-address.ts';
 
-/** Of the cluster's records and negative answers; the default of CoreDNS's kubernetes plugin. */
+/** Of the cluster's records and negative answers, unless the Corefile has another; as in CoreDNS. */
 export const TTL_SECONDS = 5;
 export const CONFIG_FILE = 'unbound.conf';
 export const ALIAS_FILE = 'aliases.zone';
@@ -21,8 +21,17 @@ export type UnboundSettings = {
   readonly clusterCidrs: readonly string[];
   /** By zone; `.` is required. A zone without upstreams answers SERVFAIL. */
   readonly forwards: ReadonlyMap<string, readonly Upstream[]>;
+  /** Of the configured hosts and rewrites. */
+  readonly customNames: readonly string[];
   readonly cacheSeconds: number;
+  readonly ttlSeconds: number;
 };
+
+/**
+ * Unbound answers these itself, and does not start with a record below localhost, unless the name
+ * has a transparent zone.
+ */
+const SPECIAL_USE = /(^|\.)(localhost|invalid|onion|127\.in-addr\.arpa)$/;
 
 const FIXED_OPTIONS = `
   username: unbound
@@ -67,10 +76,10 @@ export const resolverAddresses = (clusterCidrs: readonly string[]): string[] =>
 
 /** The whole configuration. Names and addresses in `settings` must have been validated. */
 export function unboundConfig(settings: UnboundSettings): string {
-  const { directory, domain, clusterCidrs, forwards, cacheSeconds } = settings;
+  const { directory, domain, clusterCidrs, forwards, cacheSeconds, ttlSeconds } = settings;
   const addresses = resolverAddresses(clusterCidrs);
   const nameServer = `ns.dns.${domain}.`;
-  const record = (name: string, data: string) => `  local-data: "${name} ${TTL_SECONDS} ${data}"`;
+  const record = (name: string, data: string) => `  local-data: "${name} ${ttlSeconds} ${data}"`;
   const itself = addresses.slice(0, 1).map((address) => ({ address, port: RESOLVER_PORT }));
   return [
     `server:${FIXED_OPTIONS}`,
@@ -83,11 +92,11 @@ export function unboundConfig(settings: UnboundSettings): string {
     `  directory: "${directory}"`,
     `  cache-max-ttl: ${cacheSeconds}`,
     `  cache-max-negative-ttl: ${cacheSeconds}`,
+    ...[...new Set([...forwards.keys(), ...settings.customNames])]
+      .filter((zone) => SPECIAL_USE.test(zone))
+      .map((zone) => `  local-zone: "${zone}." transparent`),
     `  local-zone: "${domain}." static`,
-    record(
-      `${domain}.`,
-      `SOA ${nameServer} hostmaster.${domain}. 1 7200 1800 86400 ${TTL_SECONDS}`,
-    ),
+    record(`${domain}.`, `SOA ${nameServer} hostmaster.${domain}. 1 7200 1800 86400 ${ttlSeconds}`),
     record(`${domain}.`, `NS ${nameServer}`),
     record(`dns-version.${domain}.`, 'TXT 1.1.0'),
     ...addresses.map((ip) => record(nameServer, `${familyOf(ip) === 'IPv4' ? 'A' : 'AAAA'} ${ip}`)),

@@ -89,6 +89,11 @@ export class Unbound {
     await writeFile(this.#inSyncPath, '');
   }
 
+  /** Makes the next `sync` reload Unbound without its cache. */
+  dropCache(): void {
+    this.#loaded = undefined;
+  }
+
   /** Stops Unbound and removes its files. */
   async remove(): Promise<void> {
     await this.#daemon.stop();

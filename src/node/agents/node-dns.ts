@@ -6,6 +6,7 @@ import { openNftables } from '../../../agents/node/common/nftables/libnftables.t
 import type { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { DnsAgent } from '../../../agents/node/dns/dns-agent.ts';
 import { removeRedirect } from '../../../agents/node/dns/redirect.ts';
+import { StubRelay } from '../../../agents/node/dns/relay/stub-relay.ts';
 import { UNBOUND, Unbound } from '../../../agents/node/dns/unbound.ts';
 import { resolverAddresses } from '../../../agents/node/dns/unbound-config.ts';
 import type { ClusterDns } from '../../../agents/node/pods/common/settings.ts';
@@ -61,8 +62,9 @@ export async function startNodeDns(
     host: nodeName,
   });
   const { clusterCidrs } = cidrsOf(cluster);
+  const relay = new StubRelay(clock);
   const agent = new DnsAgent(
-    { client, unbound, nftables: openNftables(), ruleHealth, events, clock, log },
+    { client, unbound, relay, nftables: openNftables(), ruleHealth, events, clock, log },
     { nodeName, domain, clusterCidrs, resolvConfPath: config.resolvConf },
   );
   stops.add('dns', () => agent.stop().finally(() => events.stop()));
@@ -76,6 +78,7 @@ export async function startNodeDns(
 /** Stops the resolver and removes its files, rules and addresses. Idempotent. */
 export async function removeNodeDns(): Promise<void> {
   await new Unbound(systemClock).remove();
+  await new StubRelay(systemClock).remove();
   await removeRedirect(openNftables());
 }
 

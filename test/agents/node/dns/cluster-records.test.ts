@@ -11,7 +11,7 @@ function start(informers = new FakeInformers()) {
   const files = new RecordFiles('cluster.local');
   const records = new ClusterRecords(
     { client: informers.client, reportTooLarge: ({ metadata }) => reported.push(metadata.name) },
-    { domain: 'cluster.local', weightMax: 100 },
+    { domain: 'cluster.local', nodeName: 'node1', weightMax: 100 },
   );
   records.watch(() => {});
   const put = (object: KubeObject, namespace = 'default') =>

@@ -13,9 +13,11 @@ import { queryDns } from '../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { runCommand } from '../../../../src/lib/command.ts';
 import { dnsService } from '../../../../src/resources/core/dns-service.ts';
+import type { KubeObject } from '../../../../src/resources/types.ts';
 import { externalName, SUFFIX, service, slice } from './objects.ts';
 import { ResolverRig, startUpstream } from './resolver-rig.ts';
 import { KNOWN, OBJECTS, QUESTIONS, RECORDING } from './upstream/cases.ts';
+import { COREFILE_RECORDING, COREFILES, corefileOf, startServers } from './upstream/corefiles.ts';
 
 ok(process.pid === 1, 'this file changes its network: run resolver.system.test.ts');
 t.setTimeout(0);
@@ -143,6 +145,102 @@ test('dns: ConfigMaps give stub domains, hosts and upstreams, whose last answers
     return upstream.asked.length > 0 && answer;
   });
   t.equal(stale, 'NOERROR, A 192.0.2.11');
+});
+
+test('dns: a Corefile gives the answers of CoreDNS, or a warning', async (t, rig) => {
+  const recorded = parse(readFileSync(COREFILE_RECORDING, 'utf8'));
+  t.teardown(await startServers());
+  for (const [index, [name, scenario]] of Object.entries(COREFILES).entries()) {
+    const { questions, warned = {}, known = {}, warning } = scenario;
+    rig.events.length = 0;
+    // The TTL is part of unbound.conf, so it shows that this configuration has been loaded.
+    const marker = `cluster.local {\n kubernetes {\n pods verified\n ttl ${100 + index}\n }\n}`;
+    rig.configure('coredns', { Corefile: `${corefileOf(scenario)}\n${marker}` });
+    await waitUntil(name, async () => {
+      const reply = await queryDns(WEB_ANSWER[0], { server }).catch(() => undefined);
+      return reply?.ttls[0] === 100 + index;
+    });
+    const answers: Record<string, string> = {};
+    for (const question of questions) answers[question] = await rig.ask(question);
+    t.strictSame(answers, { ...recorded[name], ...warned, ...known }, name);
+    for (const [question, answer] of Object.entries({ ...warned, ...known })) {
+      t.not(recorded[name][question], answer, `${question} differs`);
+    }
+    t.match(rig.events.join('\n'), warning ?? /^$/, `${name}: the warning`);
+  }
+});
+
+test('dns: coredns-custom applies, and its stub domain outlives the agent', async (t, rig) => {
+  t.teardown(await startServers());
+  rig.configure('coredns-custom', {
+    'corp.server': 'corp.example:53 {\n forward . 127.0.0.1:5309 127.0.0.1:5302\n}',
+    'upstream.override': 'forward . 127.0.0.1:5301',
+  });
+  await rig.expect('www.example A', 'NOERROR, A 192.0.2.1');
+  await rig.agent?.stop();
+  t.equal(await rig.ask('git.corp.example A'), 'NOERROR, A 10.0.0.7');
+  const many = await queryDns('many.corp.example A', { server, transport: 'tcp' });
+  t.equal(many.answers.length, 100, 'an answer that the server truncates over UDP');
+  t.strictSame(rig.events, []);
+  rig.configure('coredns-custom', {});
+  await rig.start();
+  const relay = new Daemon('dns-relay', rig.paths.runDirectory);
+  await waitUntil('the relay to end', async () => relay.pid() === undefined);
+});
+
+test('dns: stub domains are asked directly while the relay cannot listen', async (t, rig) => {
+  t.teardown(await startServers());
+  const socket = createSocket('udp4');
+  await once(socket.bind(10_253, '127.53.0.1'), 'listening');
+  rig.configure('kube-dns', { stubDomains: '{"corp.example": ["127.0.0.1:5302"]}' });
+  t.match(await waitUntil('the problem', async () => rig.agent?.problem), 'relay for stub domains');
+  t.equal(await rig.ask('www.corp.example A'), 'NOERROR, A 10.0.0.1');
+  socket.close();
+  await rig.expect('git.corp.example A', 'NOERROR, A 10.0.0.7');
+});
+
+test("dns: a Service's full name needs no upstream, whatever the search domains", async (t, rig) => {
+  const upstream = await startUpstream(t, '127.0.0.53:53', '192.0.2.53');
+  upstream.isSilent = true;
+  rig.setResolvConf('search Lan. corp.example\nnameserver 127.0.0.53\n');
+  const spec = { nodeName: 'node1', dnsConfig: { searches: ['own.example'] } };
+  rig.put({ kind: 'Pod', metadata: { namespace: 'default', name: 'p' }, spec } as KubeObject);
+  for (const search of ['lan', 'own.example'])
+    await rig.expect(`web.${SUFFIX}.${search} A`, 'NXDOMAIN');
+  rig.configure('coredns-custom', { 'a.override': 'rewrite name shop.example example.org' });
+  rig.configure('kube-dns', { stubDomains: '{"site.example": ["127.0.0.1:5309"]}' });
+  for (const name of ['shop.example', 'a.site.example'])
+    await rig.expect(`${name}.lan A`, 'NXDOMAIN');
+  // The host loses its search domains with its lease, and the node restarts.
+  rig.setNameServers('127.0.0.53');
+  rig.put(service('late', ['10.96.0.8']));
+  await rig.start();
+  await rig.expect(`late.${SUFFIX} A`, 'NOERROR, A 10.96.0.8');
+  upstream.asked.length = 0;
+  const search = `${SUFFIX} svc.cluster.local cluster.local lan corp.example own.example`;
+  writeFileSync(
+    `${rig.root}/pod.conf`,
+    `nameserver ${server}\nsearch ${search}\noptions ndots:5\n`,
+  );
+  const script = `mount --bind ${rig.root}/pod.conf /etc/resolv.conf && getent ahosts late.${SUFFIX}`;
+  t.match(await runCommand('unshare', ['--mount', 'sh', '-c', script]), '10.96.0.8');
+  t.strictSame(
+    upstream.asked.filter((name) => name.startsWith('late.')),
+    [],
+  );
+  upstream.isSilent = false;
+  await rig.expect('nas.lan A', 'NOERROR, A 192.0.2.53');
+});
+
+test('dns: a clock that is set back empties the cache', async (t, rig) => {
+  const upstream = await startUpstream(t, '127.0.0.1:5301', '192.0.2.11');
+  rig.configure('coredns', { Corefile: '. {\nforward . 127.0.0.1:5301\ncache 600\n}' });
+  await rig.expect('example.org A', 'NOERROR, A 192.0.2.11');
+  rig.clockOffsetMs = -86_400_000;
+  rig.put(service('late', ['10.96.0.8']));
+  await rig.expect(`late.${SUFFIX} A`, 'NOERROR, A 10.96.0.8');
+  await rig.expect('example.org A', 'NOERROR, A 192.0.2.11');
+  t.strictSame(upstream.asked, ['example.org', 'example.org']);
 });
 
 test('dns: the host keeps port 53, pods are answered and neighbours are not', async (t, rig) => {

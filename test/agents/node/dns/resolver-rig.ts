@@ -10,10 +10,11 @@ import { openNftables } from '../../../../agents/node/common/nftables/libnftable
 import { RESOLVER_ADDRESSES } from '../../../../agents/node/common/resolver-address.ts';
 import { DnsAgent, type DnsAgentOptions } from '../../../../agents/node/dns/dns-agent.ts';
 import { removeRedirect } from '../../../../agents/node/dns/redirect.ts';
+import { StubRelay } from '../../../../agents/node/dns/relay/stub-relay.ts';
 import { Unbound } from '../../../../agents/node/dns/unbound.ts';
 import { type QueryOptions, queryDns } from '../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
-import { systemClock as clock } from '../../../../src/lib/clock.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../src/lib/logger.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
@@ -23,7 +24,11 @@ export class ResolverRig {
   readonly informers = new FakeInformers();
   readonly root = mkdtempSync(`${tmpdir()}/skein-dns-`);
   readonly paths = { directory: `${this.root}/unbound`, runDirectory: `${this.root}/run` };
+  /** As `reason: message`. */
+  readonly events: string[] = [];
   agent: DnsAgent | undefined;
+  /** Added to the agent's wall clock. */
+  clockOffsetMs = 0;
   readonly #t: Test;
 
   constructor(t: Test) {
@@ -34,7 +39,8 @@ export class ResolverRig {
     t.teardown(async () => {
       await this.agent?.stop();
       clearInterval(keepAlive);
-      await new Unbound(clock, this.paths).remove();
+      await new Unbound(systemClock, this.paths).remove();
+      await new StubRelay(systemClock, this.paths.runDirectory).remove();
       await removeRedirect(openNftables());
       rmSync(this.root, { recursive: true });
     });
@@ -43,9 +49,13 @@ export class ResolverRig {
   /** Replaces the agent, as a restart of the node's process does. Dual stack by default. */
   async start(options: Partial<DnsAgentOptions> = {}): Promise<void> {
     await this.agent?.stop();
+    const clock = { ...systemClock, nowMs: () => Date.now() + this.clockOffsetMs };
+    const relay = new StubRelay(clock, this.paths.runDirectory);
+    const event = (...[, , reason, message]: unknown[]) =>
+      void this.events.push(`${reason}: ${message}`);
     const [{ client }, unbound] = [this.informers, new Unbound(clock, this.paths)];
     this.agent = new DnsAgent(
-      { client, unbound, nftables: openNftables(), events: { event() {} }, clock, log },
+      { client, unbound, relay, nftables: openNftables(), events: { event }, clock, log },
       {
         nodeName: 'node1',
         domain: 'cluster.local',
@@ -70,7 +80,11 @@ export class ResolverRig {
   }
 
   setNameServers(...addresses: readonly string[]): void {
-    writeFileSync(`${this.root}/new`, addresses.map((ip) => `nameserver ${ip}\n`).join(''));
+    this.setResolvConf(addresses.map((ip) => `nameserver ${ip}\n`).join(''));
+  }
+
+  setResolvConf(text: string): void {
+    writeFileSync(`${this.root}/new`, text);
     renameSync(`${this.root}/new`, `${this.root}/resolv.conf`);
   }
 

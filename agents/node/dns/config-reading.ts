@@ -1,0 +1,76 @@
+/** What the readers of the ConfigMaps share: their result, and checks that warn. Pure. */
+
+import { type DnsRecord, isDnsName, isInDomain, normalizeName } from './records.ts';
+import type { Upstream } from './unbound-config.ts';
+import { parseUpstream } from './upstreams.ts';
+
+/** In kube-system. For one zone the later overrides the earlier. */
+export const CONFIG_MAPS = ['kube-dns', 'coredns', 'coredns-custom'] as const;
+export type ConfigMapName = (typeof CONFIG_MAPS)[number];
+export type ConfigData = Readonly<Record<string, string>>;
+
+export type ConfigWarning = {
+  readonly configMap: ConfigMapName;
+  /** The part has no effect, or has another than in CoreDNS. */
+  readonly kind: 'ignored' | 'differs';
+  readonly message: string;
+};
+
+export type CustomConfig = {
+  readonly forwards: Map<string, (Upstream | 'host')[]>;
+  records: DnsRecord[];
+  /** The longest time for which an outside answer is cached. */
+  cacheSeconds: number;
+  /** Of the cluster's records and negative answers. */
+  ttlSeconds: number;
+  readonly warnings: ConfigWarning[];
+};
+
+/** A place in a ConfigMap. */
+export type Context = {
+  readonly config: CustomConfig;
+  readonly domain: string;
+  readonly configMap: ConfigMapName;
+  readonly data: ConfigData;
+  /** Begins each warning, like `Corefile line 3`. */
+  readonly place?: string;
+};
+
+/** Reports a part that has no effect. */
+export const ignore = (context: Context, message: string): void =>
+  warn(context, 'ignored', message);
+
+/** Reports a part that applies, but not as it would in CoreDNS. */
+export const differ = (context: Context, message: string): void =>
+  warn(context, 'differs', message);
+
+/** A zone whose servers are all unusable answers SERVFAIL: its names must not go to other servers. */
+export function addForward(context: Context, zoneText: string, servers: unknown): void {
+  const zone = zoneText === '.' ? '.' : outsideName(context, zoneText);
+  if (zone === undefined) return;
+  if (!Array.isArray(servers) || servers.length === 0) {
+    ignore(context, `expected a list of servers for "${zone}"`);
+    return;
+  }
+  const upstreams = servers.flatMap((server: unknown): (Upstream | 'host')[] => {
+    if (server === '/etc/resolv.conf') return ['host'];
+    const upstream = typeof server === 'string' && parseUpstream(server.replace(/^dns:\/\//, ''));
+    if (upstream) return [upstream];
+    const shown = typeof server === 'string' ? `"${server}"` : 'a server';
+    ignore(context, `${shown} is not an IP address with an optional port`);
+    return [];
+  });
+  context.config.forwards.set(zone, upstreams);
+}
+
+/** The normal form of a name outside the cluster domain; otherwise undefined, with a warning. */
+export function outsideName(context: Context, text: string): string | undefined {
+  const name = normalizeName(text);
+  if (isDnsName(name) && !isInDomain(name, context.domain)) return name;
+  ignore(context, `"${text}" is not a domain name outside ${context.domain}`);
+  return undefined;
+}
+
+function warn({ config, configMap, place }: Context, kind: ConfigWarning['kind'], text: string) {
+  config.warnings.push({ configMap, kind, message: place ? `${place}: ${text}` : text });
+}

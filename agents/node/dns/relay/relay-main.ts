@@ -1,0 +1,118 @@
+/**
+ * The relay's process. Each argument is a StubDomain as JSON. It passes each query on once, by the
+ * protocol it came with: retries, the choice of a server and the cache are Unbound's.
+ */
+
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { connect, createServer, isIPv6, type Socket } from 'node:net';
+import packet from 'dns-packet';
+import { zoneOf } from '../records.ts';
+import type { Upstream } from '../unbound-config.ts';
+import { flatten } from './flatten.ts';
+import { type Route, routesOf, type StubDomain } from './routes.ts';
+
+type Exchange = (query: Buffer, server: Upstream, signal: AbortSignal) => Promise<Buffer>;
+
+const DEADLINE_MS = 5000;
+/** As many as Unbound has ports. */
+const QUERIES_MAX = 512;
+const SERVFAIL = 2;
+
+const stubs = process.argv.slice(2).map((text) => JSON.parse(text) as StubDomain);
+const allZones = new Set(stubs.map(([zone]) => zone));
+let pending = 0;
+
+process.setgroups?.([]);
+process.setgid?.('unbound');
+process.setuid?.('unbound');
+for (const route of routesOf(stubs).values()) await listen(route);
+
+/** TCP comes last: the agent takes a connection to the last route as the sign of readiness. */
+async function listen(route: Route): Promise<void> {
+  const { address, port } = route.listener;
+  const udp = createSocket('udp4', async (query, from) => {
+    const reply = await relay(query, route, overUdp);
+    if (reply) udp.send(reply, from.port, from.address, () => {});
+  });
+  await once(udp.bind(port, address), 'listening');
+  const tcp = createServer((client) => void serve(client, route).catch(() => client.destroy()));
+  tcp.maxConnections = QUERIES_MAX;
+  await once(tcp.listen(port, address), 'listening');
+}
+
+async function serve(client: Socket, route: Route): Promise<void> {
+  client.on('error', () => {}).setTimeout(2 * DEADLINE_MS, () => client.destroy());
+  for await (const query of messagesOf(client)) {
+    void relay(query, route, overTcp).then((reply) => reply && client.write(framed(reply)));
+  }
+}
+
+/** Undefined if the server is silent, or the query is not for it. */
+async function relay(query: Buffer, route: Route, exchange: Exchange): Promise<Buffer | undefined> {
+  const zoneAtServer = (name: string) => {
+    const zone = zoneOf(name, allZones);
+    return route.zones.has(zone) ? zone : undefined;
+  };
+  if (pending >= QUERIES_MAX) return undefined;
+  pending++;
+  let reply: Buffer | undefined;
+  try {
+    const { id, questions = [] } = packet.decode(query);
+    // Until its reload, Unbound has the routes of the former configuration.
+    if (zoneAtServer(questions[0]?.name.toLowerCase() ?? '') === undefined) return undefined;
+    const signal = AbortSignal.timeout(DEADLINE_MS);
+    reply = await exchange(query, route.server, signal).catch(() =>
+      // A closed port or a missing route sends Unbound to the next server at once.
+      signal.aborted
+        ? undefined
+        : packet.encode({ id, questions, type: 'response', flags: SERVFAIL }),
+    );
+    return reply && flatten(reply, zoneAtServer);
+  } catch {
+    // Unbound may understand a reply that the decoder does not.
+    return reply;
+  } finally {
+    pending--;
+  }
+}
+
+/** A socket for each query keeps the source port unpredictable (RFC 5452). */
+async function overUdp(query: Buffer, { address, port }: Upstream, signal: AbortSignal) {
+  const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
+  try {
+    socket.connect(port, address);
+    await once(socket, 'connect', { signal });
+    socket.send(query);
+    for (;;) {
+      const [reply] = (await once(socket, 'message', { signal })) as [Buffer];
+      if (reply.subarray(0, 2).equals(query.subarray(0, 2))) return reply;
+    }
+  } finally {
+    socket.close();
+  }
+}
+
+async function overTcp(query: Buffer, { address, port }: Upstream, signal: AbortSignal) {
+  const socket = connect({ host: address, port, signal });
+  socket.write(framed(query));
+  for await (const reply of messagesOf(socket)) return reply;
+  throw new Error(`${address} closed the connection without a reply`);
+}
+
+/** Over TCP each message follows its length (RFC 1035, 4.2.2). */
+async function* messagesOf(socket: Socket): AsyncGenerator<Buffer> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of socket) {
+    rest = Buffer.concat([rest, chunk as Buffer]);
+    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE()) {
+      const end = 2 + rest.readUInt16BE();
+      yield rest.subarray(2, end);
+      rest = rest.subarray(end);
+    }
+  }
+}
+
+function framed(message: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(message.length >> 8, message.length & 0xff), message]);
+}

@@ -1,0 +1,87 @@
+/** Runs the relay between Unbound and the servers of stub domains, as a daemon, while there are any. */
+
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { connect } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import { sleep } from '../../../../src/lib/async.ts';
+import type { Clock } from '../../../../src/lib/clock.ts';
+import { VERSION } from '../../../../src/lib/version.ts';
+import { Daemon } from '../../common/daemon.ts';
+import type { Upstream } from '../unbound-config.ts';
+import { routeKey, routesOf } from './routes.ts';
+
+type Forwards = ReadonlyMap<string, readonly Upstream[]>;
+
+export type Relayed = {
+  /** For Unbound. While the relay does not listen, it asks the servers itself. */
+  readonly forwards: Forwards;
+  readonly problem?: string;
+};
+
+const PROGRAM = fileURLToPath(new URL('./relay-main.ts', import.meta.url));
+const NODE_FLAGS = ['--max-semi-space-size=1', '--v8-pool-size=1'];
+const START = { attempts: 100, pauseMs: 100 };
+const PROBE_MS = 1000;
+
+/** Calls must not overlap. */
+export class StubRelay {
+  readonly #daemon: Daemon;
+  readonly #clock: Clock;
+  #isReady = false;
+
+  /** See `Daemon` for `runDirectory`. */
+  constructor(clock: Clock, runDirectory?: string) {
+    this.#daemon = new Daemon('dns-relay', runDirectory);
+    this.#clock = clock;
+  }
+
+  /** Starts, adopts or stops the relay for the zones of `forwards` other than `.`. */
+  async sync(forwards: Forwards): Promise<Relayed> {
+    const stubs = [...forwards].filter(([zone]) => zone !== '.');
+    const routes = routesOf(stubs);
+    const last = [...routes.values()].at(-1)?.listener;
+    if (last === undefined) {
+      if (existsSync(this.#daemon.directory)) await this.remove();
+      return { forwards };
+    }
+    const args = [...NODE_FLAGS, PROGRAM, ...stubs.map((stub) => JSON.stringify(stub))];
+    // The version replaces the relay of a former release.
+    const command = { program: process.execPath, package: 'nodejs', args, env: { VERSION } };
+    if ((await this.#daemon.ensure(command)) === 'started') this.#isReady = await this.#await(last);
+    else this.#isReady ||= await accepts(last);
+    if (!this.#isReady) {
+      const problem = `the relay for stub domains does not run: ${this.#daemon.lastOutput()}`;
+      return { forwards, problem };
+    }
+    const relayed = new Map(forwards);
+    const listenerOf = (server: Upstream) => routes.get(routeKey(server))?.listener ?? server;
+    for (const [zone, servers] of stubs) relayed.set(zone, servers.map(listenerOf));
+    return { forwards: relayed };
+  }
+
+  /** Stops the relay. Idempotent. */
+  remove(): Promise<void> {
+    return this.#daemon.stop();
+  }
+
+  async #await(listener: Upstream): Promise<boolean> {
+    for (let attempt = 0; attempt < START.attempts; attempt++) {
+      await sleep(START.pauseMs, this.#clock);
+      if (await accepts(listener)) return true;
+    }
+    return false;
+  }
+}
+
+async function accepts({ address, port }: Upstream): Promise<boolean> {
+  const socket = connect(port, address);
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_MS) });
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}
