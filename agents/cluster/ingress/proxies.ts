@@ -5,7 +5,7 @@ import { canonicalIp, cidrContains } from '../../../src/lib/ip.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../common/host-state.ts';
 import { byName } from '../common/owners.ts';
-import { PROXY_ANNOTATION, PROXY_FAILURES, type ProxyReport } from '../common/routing/entrances.ts';
+import { PROXY_FAILURES, type ProxyReport, parseReport } from '../common/routing/entrances.ts';
 import type { Entrance } from '../common/routing/translation.ts';
 
 /** A node that runs without `--ingress off`. */
@@ -21,11 +21,10 @@ export type ProxyNode = ProxyReport & {
  * writes its own annotations, and must not direct traffic to other hosts.
  */
 export function proxyNodeOf(node: Node): ProxyNode | undefined {
-  const { name, labels = {}, annotations } = node.metadata;
-  const text = annotations?.[PROXY_ANNOTATION];
-  if (text === undefined) return undefined;
+  const { name, labels = {} } = node.metadata;
+  const report = parseReport(node);
+  if (report === undefined) return undefined;
   const { podCIDR, podCIDRs: podCidrs = podCIDR ? [podCIDR] : [] } = node.spec ?? {};
-  const report = parseReport(text);
   const addresses = itemsOf(report.addresses)
     .filter((ip): ip is string => typeof ip === 'string' && isIP(ip) !== 0 && !ip.includes('%'))
     .filter((ip) => podCidrs.some((cidr) => cidrContains(cidr, ip)))
@@ -50,14 +49,6 @@ export function selectNodes(
   return nodes.filter(
     ({ isUp, labels }) => isUp && wanted.every(([key, value]) => labels[key] === value),
   );
-}
-
-function parseReport(text: string): { readonly [K in keyof ProxyReport]?: unknown } {
-  try {
-    return { ...JSON.parse(text) };
-  } catch {
-    return {}; // The node rewrites a damaged annotation.
-  }
 }
 
 const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);

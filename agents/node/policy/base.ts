@@ -1,6 +1,6 @@
 /** The part of the policy table that depends on no policy or pod: hooks, maps and guards. Pure. */
 
-import { familyOf } from '../../../src/lib/ip.ts';
+import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Fragment, NftChain, NftSet } from '../common/nftables/table.ts';
 import { RESOLVER_PORT } from '../common/resolver-address.ts';
 import { RESOLVER } from './endpoint.ts';
@@ -22,10 +22,15 @@ export const SYNTAX = {
 /** A forwarded packet has a lower hop limit, so this opens no path between pods. */
 export const NEIGHBOUR_DISCOVERY = 'icmpv6 type 135-136 ip6 hoplimit 255 accept';
 
+/** Marks the SYN of an ingress proxy between nodes. Of the pool for local use (RFC 2474, 6). */
+export const PROXY_DSCP = '0x07';
+
 const SETS: readonly NftSet[] = [
   { name: 'pod_links', definition: '{ type ifname; }' },
   { name: 'isolated_links', definition: '{ type ifname; }' },
+  { name: 'proxy_user', definition: '{ type uid; }' },
   ...Object.values(SYNTAX).flatMap(({ type, suffix }) => [
+    { name: `proxies${suffix}`, definition: `{ type ${type}; }` },
     { name: `self${suffix}`, definition: `{ type ${type} . ${type}; }` },
     { name: `dns${suffix}`, definition: `{ type ${type} . inet_proto; }` },
     ...DIRECTIONS.map((to) => ({ name: to + suffix, definition: `{ type ${type} : verdict; }` })),
@@ -42,6 +47,10 @@ export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragmen
   const tunnel = `udp dport ${tunnelPort}`;
   const eachCidr = (rule: (ip: string, cidr: string) => string): string[] =>
     clusterCidrs.map((cidr) => rule(SYNTAX[familyOf(cidr)].ip, cidr));
+  const onlySyn = ['meta l4proto != tcp accept', 'tcp flags & (syn | ack) != syn accept'];
+  const unmark = eachCidr(
+    (ip, cidr) => `${ip} dscp ${PROXY_DSCP} ${ip} daddr ${cidr} ${ip} dscp set 0`,
+  );
   const chains: NftChain[] = [
     hooked('source_check', 'prerouting priority raw', [
       'iifname != @pod_links accept',
@@ -54,6 +63,15 @@ export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragmen
       ...unlessEstablished('check_egress'),
     ]),
     hooked('forward_ingress', 'forward priority -1', unlessEstablished('check_ingress')),
+    // After the check, and before a client is masqueraded to the address that the proxy has too.
+    hooked('forward_unmark', 'forward priority 0', [...onlySyn, ...unmark]),
+    hooked('output_mark', 'output priority 0', [
+      ...onlySyn,
+      ...unmark,
+      ...eachCidr(
+        (ip, cidr) => `meta skuid @proxy_user ${ip} daddr ${cidr} ${ip} dscp set ${PROXY_DSCP}`,
+      ),
+    ]),
     hooked('input_egress', 'input priority -2', [
       `${tunnel} iifname @pod_links drop`,
       ...eachCidr((ip, cidr) => `${tunnel} ${ip} saddr ${cidr} drop`),
@@ -71,6 +89,12 @@ export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragmen
     },
   ];
   return { sets: SETS, chains, elements: [] };
+}
+
+/** Matches the first packet of an ingress proxy's connection. See ingress-proxy.ts. */
+export function proxyMatch(family: IpFamily): string {
+  const { ip, suffix } = SYNTAX[family];
+  return `${ip} saddr @proxies${suffix} ${ip} dscp ${PROXY_DSCP} tcp flags & (syn | ack) == syn`;
 }
 
 const hooked = (name: string, hook: string, rules: readonly string[]): NftChain => ({

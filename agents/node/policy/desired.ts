@@ -13,6 +13,7 @@ import { NamespaceSizes } from '../common/namespace-sizes.ts';
 import type { Fragment } from '../common/nftables/table.ts';
 import { type BaseOptions, baseFragment } from './base.ts';
 import { type Endpoint, nodeAliases, podEndpoint, resolverAliases, validIps } from './endpoint.ts';
+import { proxyFragment } from './ingress-proxy.ts';
 import {
   denyAll,
   POLICY_LIMITS,
@@ -65,6 +66,8 @@ export class DesiredPolicies {
   readonly #dirty = new Map<Kind, Set<string>>();
   /** The objects that existed at the subscription, until the first `take` has marked them. */
   readonly #unread = new Map<Kind, Iterable<ObjectKey>>();
+  /** The fragments of nodes' proxies, since the last `take`. */
+  readonly #proxies: Changes = new Map();
   /** By container id. */
   readonly #sandboxes = new Map<string, HeldSandbox>();
 
@@ -143,7 +146,10 @@ export class DesiredPolicies {
         }
       }
     }
-    return (yield* this.#model.take()).set('base', this.#base);
+    const changes = yield* this.#model.take();
+    for (const [owner, fragment] of this.#proxies) changes.set(owner, fragment);
+    this.#proxies.clear();
+    return changes.set('base', this.#base);
   }
 
   /** All pods of this node, as of the last `take`. */
@@ -160,6 +166,7 @@ export class DesiredPolicies {
     } else {
       const node = this.#client.informer(kind).get({ name: key });
       this.#model.setAliases(key, node && nodeAliases(node));
+      this.#proxies.set(`proxy ${key}`, node && proxyFragment(node, key === this.#nodeName));
     }
   }
 

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { IpFamily } from '../../../src/lib/ip.ts';
 import { type Alias, type Endpoint, type Labels, RESOLVER } from './endpoint.ts';
+import { CONTROLLER_NAMESPACES } from './ingress-proxy.ts';
 import { type Changes, PeerSets, type PeerSetsOptions, type SetUse } from './peer-sets.ts';
 import { DIRECTIONS, type Direction, isolates, type Policy, selects } from './policy.ts';
 import {
@@ -42,7 +43,8 @@ export class PolicyModel {
   readonly #dirtyPods = new Set<string>();
   /** The chains in the table. */
   #chains = new Map<string, Chain>();
-  #resolverNamespace: Labels | undefined;
+  /** Of the ingress controllers, among which is the resolver's. */
+  readonly #controllerNamespaces = new Map<string, Labels>();
 
   constructor(options: PeerSetsOptions) {
     this.#families = options.families;
@@ -69,9 +71,11 @@ export class PolicyModel {
 
   setNamespace(name: string, labels: Labels | undefined): void {
     this.#peers.setNamespace(name, labels);
-    if (name !== RESOLVER.namespace) return;
-    this.#resolverNamespace = labels;
-    for (const key of this.#pods.keys()) this.#dirtyPods.add(key);
+    const known = this.#controllerNamespaces;
+    if (!CONTROLLER_NAMESPACES.has(name) || isDeepStrictEqual(known.get(name), labels)) return;
+    if (labels) known.set(name, labels);
+    else known.delete(name);
+    this.#renderAgain();
   }
 
   /** Aliases change when a node joins or leaves: rarely enough to render every policy again. */
@@ -79,8 +83,7 @@ export class PolicyModel {
     if (isDeepStrictEqual(this.#aliases.get(owner), aliases)) return;
     if (aliases) this.#aliases.set(owner, aliases);
     else this.#aliases.delete(owner);
-    for (const held of this.#policies.values()) held.chains = {};
-    for (const key of this.#pods.keys()) this.#dirtyPods.add(key);
+    this.#renderAgain();
   }
 
   /** All pods of this node, as of the last `take`. */
@@ -120,7 +123,8 @@ export class PolicyModel {
       }
       this.#pods.set(key, { endpoint, isolations });
       const policies = isolating.map(({ policy }) => policy);
-      const queries = allowedQueries(endpoint, this.#resolverNamespace, { policies, aliases });
+      const resolverLabels = this.#controllerNamespaces.get(RESOLVER.namespace);
+      const queries = allowedQueries(endpoint, resolverLabels, { policies, aliases });
       changes.set(`pod ${key}`, podFragment(endpoint, isolations, queries));
       yield;
     }
@@ -129,11 +133,21 @@ export class PolicyModel {
     return changes;
   }
 
+  #renderAgain(): void {
+    for (const held of this.#policies.values()) held.chains = {};
+    for (const key of this.#pods.keys()) this.#dirtyPods.add(key);
+  }
+
   *#isolate(
     endpoint: Endpoint,
     isolating: readonly HeldPolicy[],
     aliases: readonly Alias[],
   ): Generator<void, Map<Direction, Isolation>> {
+    const context = {
+      families: this.#families,
+      aliases,
+      controllerNamespaces: this.#controllerNamespaces,
+    };
     const isolations = new Map<Direction, Isolation>();
     for (const direction of DIRECTIONS) {
       if (!isolating.some(({ policy }) => policy.rules[direction])) continue;
@@ -141,7 +155,7 @@ export class PolicyModel {
       for (const { policy, chains } of isolating) {
         if (!policy.rules[direction]?.length || !selects(policy.pods, endpoint.labels)) continue;
         if (chains[direction] === undefined) yield;
-        chains[direction] ??= policyChain(policy, direction, { families: this.#families, aliases });
+        chains[direction] ??= policyChain(policy, direction, context);
         policies.push(chains[direction]);
       }
       isolations.set(direction, { ...isolationChain(policies), policies });

@@ -3,8 +3,9 @@
 import { hash } from 'node:crypto';
 import { familyOf, formatIp, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Fragment, NftElement } from '../common/nftables/table.ts';
-import { SYNTAX } from './base.ts';
-import type { Alias, Endpoint } from './endpoint.ts';
+import { proxyMatch, SYNTAX } from './base.ts';
+import type { Alias, Endpoint, Labels } from './endpoint.ts';
+import { selectsProxy } from './ingress-proxy.ts';
 import type { Interval } from './intervals.ts';
 import {
   blockIntervals,
@@ -34,6 +35,8 @@ export type PolicyChain = Chain & { readonly policy: Policy; readonly sets: read
 export type RuleContext = {
   readonly families: readonly IpFamily[];
   readonly aliases: readonly Alias[];
+  /** See `selectsProxy`. */
+  readonly controllerNamespaces: ReadonlyMap<string, Labels>;
 };
 
 /** The kernel allows 255. */
@@ -43,7 +46,7 @@ const NAME_CHARACTERS_MAX = 200;
 export function policyChain(
   policy: Policy,
   direction: Direction,
-  { families, aliases }: RuleContext,
+  { families, aliases, controllerNamespaces }: RuleContext,
 ): PolicyChain {
   const sets: PeerSet[] = [];
   const rules = new Set<string>();
@@ -57,6 +60,8 @@ export function policyChain(
   for (const { peers, ports } of policy.rules[direction] ?? []) {
     const peerSet = peers !== 'all' && peers.pods.length > 0 && use(peers.pods);
     const portSet = ports !== 'all' && ports.names.length > 0 && use(destinations, ports.names);
+    const admitsProxy =
+      direction === 'ingress' && peers !== 'all' && selectsProxy(peers.pods, controllerNamespaces);
     for (const family of families) {
       const { ip, suffix } = SYNTAX[family];
       const blocks = peers === 'all' ? [] : blockIntervals(peers.blocks, family, aliases);
@@ -69,6 +74,9 @@ export function policyChain(
       if (portSet) portMatches.push(`${ip} daddr . meta l4proto . th dport @${portSet}/${suffix} `);
       for (const peer of peerMatches) {
         for (const port of portMatches) rules.add(`${peer}${port}accept`);
+      }
+      for (const port of admitsProxy ? portMatches : []) {
+        if (!/^(udp|sctp) /.test(port)) rules.add(`${proxyMatch(family)} ${port}accept`);
       }
     }
   }

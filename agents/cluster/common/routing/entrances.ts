@@ -4,6 +4,8 @@
  * on which its proxy listens, and becomes an endpoint of the entrances whose ports it has.
  */
 
+import type { KubeObject } from '../../../../src/resources/types.ts';
+
 export { INGRESS_CONTROLLER } from '../../../../src/resources/networking/ingress-class.ts';
 
 /** `spec.controllerName` of GatewayClasses. */
@@ -24,6 +26,20 @@ export type ProxyReport = {
   /** At most one of each family. */
   readonly addresses: readonly string[];
   readonly ports: readonly number[];
+  /** Of the user that the proxy runs as, by which NetworkPolicies know its connections. */
+  readonly uid?: number;
   /** Absent while the proxy is idle, starts or runs. */
   readonly failure?: (typeof PROXY_FAILURES)[number];
 };
+
+/** The fields of a Node's report, unchecked; none if it is damaged, undefined if it is absent. */
+export function parseReport({
+  metadata,
+}: KubeObject): Partial<Record<keyof ProxyReport, unknown>> | undefined {
+  const text = metadata.annotations?.[PROXY_ANNOTATION];
+  try {
+    return text === undefined ? undefined : { ...JSON.parse(text) };
+  } catch {
+    return {}; // The node rewrites a damaged annotation.
+  }
+}

@@ -1,6 +1,7 @@
 /** Runs the pod network behind the policy agent in a test host: one JSON request and answer a line. */
 
 import { createInterface } from 'node:readline';
+import { PROXY_ANNOTATION } from '../../../../agents/cluster/common/routing/entrances.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
@@ -14,7 +15,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { createNodePolicy } from '../../../../src/node/agents/node-policy.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { type HostName, networkOf } from '../../../support/two-hosts.ts';
-import { CLUSTER_CIDRS, loadWorld, type World } from './world.ts';
+import { CLUSTER_CIDRS, loadWorld, PROXY_UID, type World } from './world.ts';
 
 export type WorkerRequest =
   | { readonly world: World }
@@ -26,7 +27,8 @@ const networkOfHost = (name: string) => networkOf(name as HostName, ['IPv4', 'IP
 const informers = new FakeInformers({ synced: false });
 for (const { name, addresses, podCidrs } of ['a', 'b'].map(networkOfHost)) {
   const status = { addresses: addresses.map((address) => ({ type: 'InternalIP', address })) };
-  informers.put('Node', { metadata: { name }, spec: { podCIDRs: podCidrs }, status });
+  const annotations = { [PROXY_ANNOTATION]: JSON.stringify({ uid: PROXY_UID }) };
+  informers.put('Node', { metadata: { name, annotations }, spec: { podCIDRs: podCidrs }, status });
 }
 // A refused transaction or a needless rebuild would otherwise be repaired unseen.
 const fail = (...problem: unknown[]): void => {

@@ -8,6 +8,7 @@ import {
   RESOLVER_ADDRESSES,
   RESOLVER_PORT,
 } from '../../../../agents/node/common/resolver-address.ts';
+import { PROXY_DSCP } from '../../../../agents/node/policy/base.ts';
 import type { NetworkPolicy } from '../../../../src/resources/generated/kinds.ts';
 import { HOSTS, type HostName, TwoHosts } from '../../../support/two-hosts.ts';
 import { service, slice } from '../proxy/cluster-of-hosts.ts';
@@ -21,6 +22,7 @@ import {
   POD_NAMES,
   PORTS,
   PROBES,
+  PROXY_UID,
   type Probe,
   policy,
   randomWorld,
@@ -248,6 +250,41 @@ t.test('policy: rules act on the pod behind a cluster IP and a node port', async
   await apply(policy('x/p', { ingress: [{ from: blocksOf('b') }] }));
   t.strictSame(await surprises(allowed('b', ...nodePort)), []);
 });
+
+t.test(
+  "policy: a rule for the ingress controller admits another node's proxy, and nobody else",
+  async (t) => {
+    const nodePort = 30_081;
+    await hosts.act('b', { do: 'proxy', nodeName: 'b' });
+    await hosts.act('b', {
+      do: 'cluster',
+      services: [service('far', '10.96.0.21', { port: 80, nodePort })],
+      slices: [slice('far', [{ ip: ipsOf('xa')[0] ?? '', node: 'a' }])],
+    });
+    const asProxy = { protocol: 'TCP', uid: PROXY_UID } as const;
+    const marked = { protocol: 'TCP', dscp: Number(PROXY_DSCP) } as const;
+    const others = (expected: boolean) => [
+      ...attempts(expected)('b', ipsOf('xa'), { ...asProxy, port: 81 }),
+      ...attempts(expected)('b', ipsOf('xa'), marked),
+      ...attempts(expected)('ya', ipsOf('xa'), { ...asProxy, ...marked }),
+      ...attempts(expected)('zb', ipsOf('xa'), { ...asProxy, ...marked }),
+      ...attempts(expected)('za', [HOSTS.b.address], { ...asProxy, ...marked, port: nodePort }),
+    ];
+    await apply();
+    t.strictSame(await surprises(others(true)), []);
+    const from = [{ namespaceSelector: { matchLabels: { name: 'ingress-nginx' } } }];
+    await apply(policy('x/p', { ingress: [{ from, ports: [{ port: 'web' }, { port: 8080 }] }] }));
+    t.strictSame(await surprises(allowed('b', ipsOf('xa'), asProxy), others(false)), []);
+    await apply(policy('x/p', { ingress: [{ from: inNamespace('z') }] }));
+    t.strictSame(await surprises(denied('b', ipsOf('xa'), asProxy)), []);
+    await apply(policy('x/p', { ingress: [{ from: inNamespace('kube-system') }] }));
+    t.strictSame(
+      await surprises(allowed('b', ipsOf('xa'), asProxy)),
+      [],
+      'by a label of kube-system',
+    );
+  },
+);
 
 t.test(
   'policy: established flows outlive a new policy, but not the sandbox that had the IP',

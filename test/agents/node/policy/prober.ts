@@ -16,10 +16,18 @@ export type Attempt = {
   readonly protocol: 'TCP' | 'UDP';
   /** UDP only. Default: the kernel's choice of address, and a port that was never used. */
   readonly source?: { readonly address?: string; readonly port?: number };
+  /** TCP only: the socket's owner, and the DSCP of its packets. Default 0. */
+  readonly uid?: number;
+  readonly dscp?: number;
   readonly expected: boolean;
 };
 
-const setns = koffi.load('libc.so.6').func('int setns(int fd, int type)');
+const libc = koffi.load('libc.so.6');
+const setns = libc.func('int setns(int fd, int type)');
+const setfsuid = libc.func('int setfsuid(int uid)');
+const setsockopt = libc.func('int setsockopt(int fd, int level, int name, int *value, int bytes)');
+/** The level and name of IP_TOS and IPV6_TCLASS. */
+const TRAFFIC_CLASS = { 4: [0, 1], 6: [41, 67] };
 const DEADLINE_MS = 10_000;
 
 export class Prober {
@@ -48,8 +56,13 @@ export class Prober {
     this.#inside(label, () => this.#servers.push(tcp.listen(port), udp.bind(port)));
   }
 
-  connect(from: string, ip: string, port: number): Socket {
-    const socket = tcpSocketIn(this.#namespaces.path(from), isIPv6(ip) ? 6 : 4);
+  connect(from: string, ip: string, port: number, { uid = 0, dscp = 0 } = {}): Socket {
+    const family = isIPv6(ip) ? 6 : 4;
+    setfsuid(uid);
+    const socket = tcpSocketIn(this.#namespaces.path(from), family);
+    setfsuid(0);
+    const { fd } = (socket as unknown as { _handle: { fd: number } })._handle;
+    if (setsockopt(fd, ...TRAFFIC_CLASS[family], [dscp << 2], 4) !== 0) throw new Error('no DSCP');
     return socket.on('error', () => {}).connect(port, ip);
   }
 
@@ -81,9 +94,10 @@ export class Prober {
     for (const server of this.#servers) server.close();
   }
 
-  #begin({ from, ip, port, protocol, source, expected }: Attempt, pass: () => void): () => void {
+  #begin(attempt: Attempt, pass: () => void): () => void {
+    const { from, ip, port, protocol, source, expected } = attempt;
     if (protocol === 'TCP') {
-      const socket = this.connect(from, ip, port).once('connect', pass);
+      const socket = this.connect(from, ip, port, attempt).once('connect', pass);
       return () =>
         socket.connecting || socket.destroyed ? socket.destroy() : socket.resetAndDestroy();
     }

@@ -23,6 +23,8 @@ export type Probe = {
 
 const NAMESPACES = ['x', 'y', 'z'];
 export const PORTS = [80, 81];
+/** The user of the nodes' ingress proxies. */
+export const PROXY_UID = 4242;
 export const CLUSTER_CIDRS = ['10.244.0.0/16', 'fd00:10:244::/56'];
 
 /** `xa` is the pod with the label `pod=a` in namespace `x`. */

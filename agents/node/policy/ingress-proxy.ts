@@ -1,0 +1,93 @@
+/**
+ * The nodes' ingress proxies, as the controller's pods that policies are written for. Pure.
+ *
+ * A proxy connects from its node's tunnel address, but so do masqueraded clients of node ports. So
+ * the node marks the proxy's SYN with a DSCP, which it takes off all others.
+ */
+
+import { cidrAddress, familyOf, parseCidr } from '../../../src/lib/ip.ts';
+import type { Selector } from '../../../src/resources/common/labels.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { parseReport } from '../../cluster/common/routing/entrances.ts';
+import type { Fragment } from '../common/nftables/table.ts';
+import { SYNTAX } from './base.ts';
+import { type Labels, validIps } from './endpoint.ts';
+import { coversNamespace, type PodPeer, selects } from './policy.ts';
+
+type Controller = { readonly namespace: string; readonly labels: Labels };
+
+const NAME = 'app.kubernetes.io/name';
+const INSTANCE = 'app.kubernetes.io/instance';
+
+const nginx = (name: string): Labels => ({
+  [NAME]: name,
+  [INSTANCE]: name,
+  'app.kubernetes.io/component': 'controller',
+  'app.kubernetes.io/part-of': name,
+  app: name,
+});
+const traefik = (instance: string): Labels => ({
+  [NAME]: 'traefik',
+  [INSTANCE]: instance,
+  app: 'traefik',
+});
+
+/** Our own name, then the controllers of k3s, RKE2 and MicroK8s, then those of the charts. */
+const CONTROLLERS: readonly Controller[] = [
+  { namespace: 'kube-system', labels: { [NAME]: 'skein-ingress' } },
+  { namespace: 'kube-system', labels: traefik('traefik-kube-system') },
+  { namespace: 'kube-system', labels: nginx('rke2-ingress-nginx') },
+  { namespace: 'ingress', labels: { name: 'nginx-ingress-microk8s' } },
+  { namespace: 'kube-system', labels: nginx('ingress-nginx') },
+  { namespace: 'ingress-nginx', labels: nginx('ingress-nginx') },
+  { namespace: 'traefik', labels: traefik('traefik-traefik') },
+];
+const UID_MAX = 2 ** 32 - 2;
+
+/** The namespaces whose labels `selectsProxy` reads. */
+export const CONTROLLER_NAMESPACES: ReadonlySet<string> = new Set(
+  CONTROLLERS.map(({ namespace }) => namespace),
+);
+
+/**
+ * True if a peer asks for one of the controllers by a label's value, or excludes none of them.
+ * `namespaces` has the labels of those of CONTROLLER_NAMESPACES that exist.
+ */
+export function selectsProxy(
+  peers: readonly PodPeer[],
+  namespaces: ReadonlyMap<string, Labels>,
+): boolean {
+  return peers.some((peer) => {
+    const isSelected = ({ namespace, labels }: Controller) => {
+      const own = { ...usualLabelsOf(namespace), ...namespaces.get(namespace) };
+      return coversNamespace(peer, namespace, own) && selects(peer.pods, labels);
+    };
+    const isChoice =
+      typeof peer.namespaces === 'string' || [peer.namespaces, peer.pods].some(asksForValue);
+    return isChoice ? CONTROLLERS.some(isSelected) : CONTROLLERS.every(isSelected);
+  });
+}
+
+/**
+ * The addresses from which a node's marks are believed, and on the node itself the user who gets
+ * them. Undefined without a reported user: such a node may pass on its clients' marks.
+ */
+export function proxyFragment(node: Node, isOwn: boolean): Fragment | undefined {
+  const { uid } = parseReport(node) ?? {};
+  if (typeof uid !== 'number' || !Number.isInteger(uid) || uid < 0 || uid > UID_MAX)
+    return undefined;
+  const addresses = validIps((node.spec?.podCIDRs ?? []).filter(parseCidr).map(cidrAddress));
+  const elements = addresses.map((key) => ({ set: `proxies${SYNTAX[familyOf(key)].suffix}`, key }));
+  if (isOwn) elements.push({ set: 'proxy_user', key: `${uid}` });
+  return { sets: [], chains: [], elements };
+}
+
+const usualLabelsOf = (name: string): Labels => ({
+  'kubernetes.io/metadata.name': name,
+  name,
+  [NAME]: name,
+  [INSTANCE]: name,
+});
+
+const asksForValue = (selector: Selector): boolean =>
+  selector.some(({ operator }) => operator === '=' || operator === 'in');
