@@ -18,6 +18,14 @@ export type Remedy = {
   readonly text: string;
   /** For a POSIX shell, with users' text quoted. */
   readonly command?: string;
+  /** What the command does, if that is a patch of one object: the console offers to apply it. */
+  readonly patch?: ObjectPatch;
+};
+
+export type ObjectPatch = {
+  readonly object: ObjectRef;
+  readonly type: 'merge' | 'strategic' | 'json';
+  readonly body: object;
 };
 
 export type Evidence = {

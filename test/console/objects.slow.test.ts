@@ -232,6 +232,59 @@ await t.test('create: YAML fills a namespace that it makes; a Secret stays hidde
   await page.getByText('hunter2').waitFor();
 });
 
+await t.test('apply: YAML changes what exists and creates the rest, after a diff', async (t) => {
+  const SECRET = '/api/v1/namespaces/new/secrets/s';
+  const MAP = `${CORE}/configmaps/applied`;
+  await c.api.create(`${CORE}/configmaps`, { metadata: { name: 'applied' }, data: { a: '1' } });
+  await visit('/ui/create?tab=yaml');
+  await editor.getByText('selector').waitFor();
+  await editor.press('Control+a');
+  await page.keyboard.insertText(
+    [
+      '{apiVersion: v1, kind: ConfigMap, metadata: {name: applied}, data: {a: "2"}}',
+      '{apiVersion: v1, kind: Secret, metadata: {name: s, namespace: new}, data: {key: bmV3}}',
+      '{apiVersion: v1, kind: ServiceAccount, metadata: {name: fresh}}',
+    ].join('\n---\n'),
+  );
+  await press('Review and apply');
+  await dialog.getByText('Applying takes over .data.a').waitFor();
+  t.match(await changedLines(), [
+    '- a: "1"',
+    '+ a: "2"',
+    '- key: (hidden)',
+    '+ key: (hidden, new)',
+  ]);
+  t.notMatch(await dialog.textContent(), /hunter2|aHVudGVyMg/);
+  t.same(await look('apply'), []);
+  await patch(MAP, { data: { b: 'meanwhile' } });
+  await press('Overwrite and apply', dialog);
+  await dialog.getByText('ConfigMap applied changed during your review').waitFor();
+  t.equal(await read(SECRET, 'data.key'), 'aHVudGVyMg==', 'nothing was written');
+  await press('Cancel', dialog);
+  await press('Review and apply');
+  await press('Overwrite and apply', dialog);
+  await page.getByText('Applied ConfigMap applied, Secret s, ServiceAccount fresh.').waitFor();
+  t.same(await read(MAP, 'data'), { a: '2', b: 'meanwhile' });
+  t.equal(await read(SECRET, 'data.key'), 'bmV3');
+  t.equal((await c.api.ask(`${CORE}/serviceaccounts/fresh`)).code, 200);
+});
+
+await t.test('summary: an Ingress shows its rules, and a node its memory in GiB', async (t) => {
+  const INGRESS = '/apis/networking.k8s.io/v1/namespaces/default/ingresses/shop';
+  await patch(INGRESS, { spec: { tls: [{ hosts: ['*.example.com'], secretName: 'cert' }] } });
+  await patch(`${INGRESS}/status`, {
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.7' }] } },
+  });
+  await visit('/ui/kinds/networking.k8s.io/v1/Ingress/default/shop');
+  await page.getByRole('definition').getByText('192.0.2.7').waitFor();
+  const cells = await page.getByRole('region', { name: 'Rules' }).getByRole('cell').allInnerTexts();
+  t.strictSame(cells, ['shop.example.com', '/', 'Prefix', 'shop:8080', 'cert']);
+  t.same(await look('ingress'), []);
+  await patch('/api/v1/nodes/a/status', { status: { allocatable: { memory: '24271588Ki' } } });
+  await visit('/ui/kinds/core/v1/Node/a');
+  await page.getByText('memory: 23.1 GiB').waitFor();
+});
+
 await t.test('actions: the selected rows of a table are deleted', async (t) => {
   for (const name of ['one', 'two'])
     await c.api.create(`${CORE}/configmaps`, { metadata: { name } });

@@ -39,9 +39,33 @@ await t.test('overview: it shows the leader, the lag and the last hour', async (
   await region('Nodes').getByText('Elected').waitFor();
 });
 
+await t.test('why: a remedy is applied after its diff; a ConfigMap has no banner', async (t) => {
+  const JOB = '/apis/batch/v1/namespaces/default/jobs';
+  const pod = { restartPolicy: 'Never', containers: [{ name: 'main', image: 'job' }] };
+  const spec = { suspend: true, template: { spec: pod } };
+  await c.api.create(JOB, { metadata: { name: 'held' }, spec });
+  await c.api.create('/api/v1/namespaces/default/configmaps', { metadata: { name: 'plain' } });
+  const tab = await c.open('/ui/kinds/batch/v1/Job/default/held');
+  await tab.getByRole('button', { name: 'Review and apply' }).click();
+  const dialog = tab.getByRole('dialog');
+  await dialog.waitFor();
+  t.match(await dialog.locator('del, ins').allTextContents(), [/suspend: true/, /suspend: false/]);
+  t.equal((await c.api.ask(`${JOB}/held`)).body.spec.suspend, true);
+  await screenshot(tab, 'remedy');
+  await dialog.getByRole('button', { name: 'Apply' }).click();
+  await tab.getByText('Applied Job held.').waitFor();
+  t.equal((await c.api.ask(`${JOB}/held`)).body.spec.suspend, false);
+  await c.api.ask(`${JOB}/held`, { method: 'DELETE' });
+  await tab.goto(`${c.api.url}/ui/kinds/core/v1/ConfigMap/default/plain`);
+  await tab.getByRole('heading', { name: 'Facts' }).waitFor();
+  await tab.getByRole('region', { name: 'Why' }).waitFor({ state: 'detached' });
+  await tab.close();
+});
+
 await t.test('overview: the first line is the most urgent problem', async (t) => {
   member.health = [{ check: 'disk', ok: false, detail: '212 MiB are free, below the reserve' }];
   await firstProblem.filter({ hasText: 'below the reserve' }).waitFor();
+  t.notMatch(await firstProblem.locator('strong').textContent(), 'reserve', 'the detail is plain');
   await screenshot(page, 'overview');
   member.lost = ['b', 'c'];
   await firstProblem.filter({ hasText: 'There is no leader' }).waitFor();

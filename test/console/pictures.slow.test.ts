@@ -166,6 +166,11 @@ t.test('pictures: the map shows verdicts, and a broken link until it is mended',
     /Service cart\s*does not exist/,
   );
   await inspect(t, 'map');
+  await page.setViewportSize({ width: 320, height: 800 });
+  const overflowing = `[...document.querySelectorAll('.map-table th')]
+    .filter((head) => head.scrollWidth > head.clientWidth).map((head) => head.textContent)`;
+  t.strictSame(await page.evaluate(overflowing), [], 'on a phone, no head runs into the next');
+  await page.setViewportSize({ width: 1280, height: 800 });
   await createService('cart', 'web');
   await page.locator('.edge.broken').waitFor({ state: 'detached' });
 });

@@ -2,10 +2,11 @@
 
 import t from 'tap';
 import { actorRows } from '../../src/console/pictures/actor-rows.ts';
-import { formatAmount, limitOf, requestOf } from '../../src/console/pictures/amounts.ts';
+import { limitOf, requestOf } from '../../src/console/pictures/amounts.ts';
 import { layOut } from '../../src/console/pictures/map-layout.ts';
 import { place } from '../../src/console/pictures/placement.ts';
 import { graphOf } from '../../src/console/pictures/service-graph.ts';
+import { formatAmount } from '../../src/console/ui/amount.ts';
 import type { ActorTree } from '../../src/lib/pictures.ts';
 import type { Ingress, Node, Pod, Service } from '../../src/resources/generated/kinds.ts';
 

@@ -2,6 +2,7 @@
 
 import type { Page } from 'playwright-core';
 import t from 'tap';
+import type { ClusterUsage } from '../../src/lib/usage.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
 
@@ -12,7 +13,16 @@ const HOSTILE = '<img src=x onerror=alert(1)>';
 
 let quorumProblem: string | undefined;
 const health = [{ name: 'quorum', of: 'ready', check: () => quorumProblem } as const];
-const c = await startConsole(t, { server: { health } });
+const used = (memoryBytes: number) => ({ cpuNanocores: 25e6, cpuTotalNanoseconds: 1, memoryBytes });
+const podUsing = (pod: string, bytes: number) => {
+  const containers = ['main', 'sidecar'].map((name) => ({ name, ...used(bytes / 2) }));
+  return { namespace: 'default', pod, containers };
+};
+const usage: ClusterUsage = async () => {
+  const pods = [podUsing('web-2', 2 ** 30), podUsing('web-10', 900 * 2 ** 20)];
+  return [{ node: 'a', atMs: Date.now(), windowMs: 15_000, ...used(2 ** 31), pods }];
+};
+const c = await startConsole(t, { server: { health, usage } });
 const podsOf = (namespace: string) => `/api/v1/namespaces/${namespace}/pods`;
 
 function createPod(namespace: string, name: string, app = 'web') {
@@ -58,8 +68,9 @@ const page = await c.open(PODS);
 await t.test('tables: rows follow the cluster, and ages tick', async (t) => {
   await shows(page, 'web-2', 'web-10', 'db-0');
   t.equal(await page.title(), 'Pods · Skein');
+  await page.getByRole('row', { name: /web-2.*50m\s*1 GiB/ }).waitFor();
   t.same(await page.getByRole('columnheader').allTextContents(), [
-    ...['', 'Name', 'Namespace', 'Ready', 'Status', 'Restarts', 'Age'],
+    ...['', 'Name', 'Namespace', 'Ready', 'Status', 'Restarts', 'Age', 'Node', 'CPU', 'Memory'],
   ]);
   await createPod('default', 'web-3');
   await shows(page, 'web-2', 'web-3', 'web-10', 'db-0');
@@ -80,7 +91,7 @@ await t.test('tables: filters, order and namespace are kept in the address', asy
   await page.getByLabel('Wide').check();
   await page.reload();
   await shows(page, 'web-10', 'web-2');
-  t.equal(await page.getByRole('columnheader', { name: 'Node', exact: true }).count(), 1);
+  t.equal(await page.getByRole('columnheader', { name: 'IP', exact: true }).count(), 1);
   await page.getByLabel('Text', { exact: true }).fill('web !evicted');
   await shows(page, 'web-2');
   await page.getByLabel('Fields').fill('status.phase=Pending');
@@ -90,6 +101,42 @@ await t.test('tables: filters, order and namespace are kept in the address', asy
   await shows(page, 'db-0');
   t.match(page.url(), /\?namespace=shop$/);
   await page.getByRole('combobox', { name: 'Namespace' }).selectOption('');
+});
+
+await t.test(
+  'tables: memory is ordered by value, and a pod without a figure comes last',
+  async () => {
+    const sorted = await c.open(`${PODS}?sort=Memory`);
+    await sorted.getByText('900 MiB').waitFor();
+    await shows(sorted, 'web-10', 'web-2', 'db-0');
+    await sorted.close();
+  },
+);
+
+await t.test('tables: a phone shows the status beside a long name', async (t) => {
+  const name = 'checkout-service-worker-7d9f8b6c54-x2k9q';
+  await createPod('default', name);
+  await setStatus(name, { phase: 'Failed', reason: 'CrashLoopBackOff' });
+  const phone = await c.open(PODS, { viewport: PHONE });
+  const box = await phone.getByText('CrashLoopBackOff').boundingBox();
+  t.ok(box && box.x + box.width <= PHONE.width, `it ends at ${box && box.x + box.width}`);
+  await screenshot(phone, 'table-phone-status');
+  await phone.close();
+  await removePod('default', name);
+});
+
+await t.test('palette: it finds an object, also for a user of one namespace', async () => {
+  const rules = [{ apiGroups: [''], resources: ['pods'], verbs: ['get', 'list', 'watch'] }];
+  const as = await c.user('finder', rules, 'shop');
+  for (const tab of [await c.open(PODS), await c.open(`${PODS}?namespace=shop`, { as })]) {
+    await tab.getByRole('grid').waitFor();
+    await tab.keyboard.press('Control+k');
+    await tab.getByRole('combobox', { name: 'Page, kind or object' }).fill('db-');
+    await tab.getByRole('option', { name: 'db-0 Pod in shop' }).waitFor();
+    await tab.keyboard.press('Enter');
+    await tab.waitForURL(/\/Pod\/shop\/db-0/);
+    await tab.close();
+  }
 });
 
 await t.test('tables: a selection holds no row that is hidden or was replaced', async () => {
@@ -176,7 +223,7 @@ await t.test(
       });
     }
     await page.keyboard.press('Control+k');
-    await page.getByRole('combobox', { name: 'Page or kind' }).waitFor();
+    await page.getByRole('combobox', { name: 'Page, kind or object' }).waitFor();
     await page.keyboard.type('cm');
     await screenshot(page, 'palette');
     await page.keyboard.press('Enter');

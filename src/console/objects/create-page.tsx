@@ -1,4 +1,4 @@
-/** The page that creates objects, by a form or from YAML. `?apiVersion=&kind=` chooses the start. */
+/** The page that creates objects by a form, and creates or applies YAML. `?apiVersion=&kind=` chooses the start. */
 
 import './objects.css';
 import { useState } from 'preact/hooks';
@@ -9,6 +9,8 @@ import { namespace as chosen, navigate, objectHref, useParam } from '../ui/locat
 import { Page } from '../ui/page.tsx';
 import { Tabs } from '../ui/tabs.tsx';
 import { toast } from '../ui/toast.tsx';
+import { type Reviewed, reviewText } from './apply/changes.ts';
+import { ChangesDialog } from './apply/changes-dialog.tsx';
 import { TaskFailure, useTask } from './common/task.tsx';
 import { createAll } from './create/create.ts';
 import { FormView } from './create/form-view.tsx';
@@ -34,6 +36,7 @@ export function CreatePage() {
   const form = FORMS.find((one) => one.kind === (asked || kind));
   const [draft, setDraft] = useDraft<Draft>('create');
   const [refusal, setRefusal] = useState<Refusal>();
+  const [changes, setChanges] = useState<readonly Reviewed[]>();
   const task = useTask();
   const namespace = chosen.value || 'default';
   const create = async (text: string) => {
@@ -50,8 +53,24 @@ export function CreatePage() {
     const problems = await create(text);
     setRefusal(problems && { text, problems });
   };
+  const review = async (text: string) => {
+    const { reviewed, problems } = await reviewText(text, namespace);
+    setRefusal(problems.length > 0 ? { text, problems } : undefined);
+    if (problems.length === 0) setChanges(reviewed);
+  };
+  const onApplied = () => {
+    setDraft(undefined);
+    if (changes?.[0]) navigate(objectHref(changes[0].object));
+  };
   return (
     <Page title="Create">
+      {changes && (
+        <ChangesDialog
+          changes={changes}
+          onApplied={onApplied}
+          onClose={() => setChanges(undefined)}
+        />
+      )}
       <Tabs label="Ways to create" tabs={TABS} selected={form?.kind ?? 'yaml'} onSelect={select}>
         {form ? (
           <FormTab
@@ -80,13 +99,16 @@ export function CreatePage() {
             refusal={refusal}
           >
             {(text) => (
-              <Button
-                variant="primary"
-                busy={task.busy}
-                onClick={() => task.run(() => createYaml(text))}
-              >
-                Create
-              </Button>
+              <>
+                <Button
+                  variant="primary"
+                  busy={task.busy}
+                  onClick={() => task.run(() => createYaml(text))}
+                >
+                  Create
+                </Button>
+                <Button onClick={() => task.run(() => review(text))}>Review and apply</Button>
+              </>
             )}
           </YamlView>
         )}

@@ -2,9 +2,9 @@
 
 import { useState } from 'preact/hooks';
 import type { Problem } from '../../lib/insight.ts';
-import { Badge } from '../ui/badge.tsx';
 import { Button } from '../ui/button.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
+import { Cause } from './cause.tsx';
 import { Remedies } from './remedies.tsx';
 
 /** More would push the nodes off the first screen. */
@@ -45,10 +45,7 @@ function problemItem(problem: Problem, index: number) {
   const affected = problem.affected.slice(0, AFFECTED_SHOWN);
   return (
     <li key={index} class={`finding ${severity}`}>
-      <p class="why-cause">
-        <Badge tone={severity}>{reason}</Badge>
-        <strong>{cause}</strong>
-      </p>
+      <Cause severity={severity} reason={reason} cause={cause} />
       <p class="row muted">
         <ObjectLink to={subject} withKind />
         {subject.namespace && <span>in {subject.namespace}</span>}

@@ -1,19 +1,35 @@
-/** What to do about a cause, with the commands to copy. */
+/** What to do about a cause, with the commands to copy and the patches to apply. */
 
-import type { Remedy } from '../../lib/insight.ts';
+import { signal } from '@preact/signals';
+import type { ObjectPatch, Remedy } from '../../lib/insight.ts';
+import { useCan } from '../api/access.ts';
+import { Button } from '../ui/button.tsx';
 import { Command } from '../ui/command.tsx';
 import './overview.css';
+
+/** The patch under review. The frame shows its dialog, which so outlasts the problem. */
+export const proposedPatch = signal<ObjectPatch>();
 
 export function Remedies({ remedies }: { readonly remedies: readonly Remedy[] }) {
   if (remedies.length === 0) return null;
   return (
     <ul class="remedies" aria-label="Remedies">
-      {remedies.map(({ text, command }) => (
+      {remedies.map(({ text, command, patch }) => (
         <li key={`${text} ${command}`}>
           <span>{text}</span>
           {command && <Command text={command} />}
+          {patch && <ReviewButton patch={patch} />}
         </li>
       ))}
     </ul>
+  );
+}
+
+function ReviewButton({ patch }: { readonly patch: ObjectPatch }) {
+  if (!useCan('patch', patch.object)) return null;
+  return (
+    <div class="row">
+      <Button onClick={() => (proposedPatch.value = patch)}>Review and apply</Button>
+    </div>
   );
 }

@@ -5,9 +5,9 @@ import { objectPath } from '../api/discovery.ts';
 import { hasCode } from '../api/errors.ts';
 import { useRequest } from '../api/live.ts';
 import { Age } from '../ui/age.tsx';
-import { Badge } from '../ui/badge.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Loaded } from '../ui/states.tsx';
+import { Cause } from './cause.tsx';
 import { Remedies } from './remedies.tsx';
 import './overview.css';
 
@@ -18,6 +18,8 @@ export function WhyPanel({ subject }: { readonly subject: ObjectRef }) {
   const why = useRequest<Explanation>(objectPath(subject, 'why'), { refreshMs: REFRESH_MS });
   // The object is gone, or an aggregated server, which has no `why`, serves it.
   if (hasCode(why.error, 404)) return null;
+  // Nothing can be wrong with a ConfigMap, for example: that is not worth a banner.
+  if (why.data?.reason === 'NoProblemReported' && why.data.evidence.length === 0) return null;
   return (
     <section class={`card why ${why.data?.severity ?? ''}`} aria-label="Why">
       <Loaded of={why}>{(explanation) => <Explained explanation={explanation} />}</Loaded>
@@ -30,10 +32,7 @@ export function Explained({ explanation }: { readonly explanation: Explanation }
   const { severity, reason, cause, evidence, remedies } = explanation;
   return (
     <div class="finding">
-      <p class="why-cause">
-        <Badge tone={severity}>{reason}</Badge>
-        <strong>{cause}</strong>
-      </p>
+      <Cause severity={severity} reason={reason} cause={cause} />
       {evidence.length > 0 && (
         <details open={severity !== 'ok'}>
           <summary>Evidence</summary>

@@ -1,17 +1,9 @@
-/** Requests and limits as numbers, and numbers as text. Pure. */
+/** A pod's requests and limits as numbers. Pure. */
 
-import type { Metric } from '../../lib/pictures.ts';
 import type { Container, Pod } from '../../resources/generated/kinds.ts';
-import { parseQuantity } from '../tables/rows.ts';
+import { amountOf } from '../ui/amount.ts';
 
 export type Resource = 'cpu' | 'memory';
-
-const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-
-/** Cores or bytes; 0 if absent. */
-export function amountOf(quantity: string | number | undefined): number {
-  return parseQuantity(String(quantity ?? 0)) ?? 0;
-}
 
 /** The request as the scheduler counts it: with the largest init container and the overhead. */
 export function requestOf({ spec }: Pod, resource: Resource): number {
@@ -36,18 +28,4 @@ export function limitOf({ spec }: Pod, resource: Resource): number {
   return amountOf(spec.resources?.limits?.[resource]) || together;
 }
 
-/** `250m`, `1.5 cores`, `64 MiB` or `1.2 KiB/s`. */
-export function formatAmount(metric: Metric, value: number): string {
-  if (metric === 'cpu') {
-    if (value < 0.9995) return value === 0 ? '0' : `${rounded(value * 1000)}m`;
-    return `${rounded(value)} ${rounded(value) === 1 ? 'core' : 'cores'}`;
-  }
-  const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, value)) / 10));
-  const perSecond = metric === 'memory' || metric === 'diskUsed' ? '' : '/s';
-  return `${rounded(value / 1024 ** power)} ${BYTE_UNITS[power]}${perSecond}`;
-}
-
 const isSidecar = ({ restartPolicy }: Container) => restartPolicy === 'Always';
-
-const rounded = (value: number) =>
-  value >= 100 ? Math.round(value) : Number(value.toFixed(2 - Number(value >= 10)));

@@ -3,8 +3,8 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Metric, UsageHistory } from '../../lib/pictures.ts';
+import { formatAmount } from '../ui/amount.ts';
 import { lazy } from '../ui/lazy.tsx';
-import { formatAmount } from './amounts.ts';
 import type { PlotProps } from './plot.tsx';
 import './pictures.css';
 

@@ -4,8 +4,8 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import type { Metric } from '../../lib/pictures.ts';
+import { formatAmount } from '../ui/amount.ts';
 import { theme } from '../ui/theme.ts';
-import { formatAmount } from './amounts.ts';
 
 export type PlotProps = {
   readonly metric: Metric;

@@ -4,8 +4,9 @@ import type { Metric, UsageHistory } from '../../lib/pictures.ts';
 import type { Node, Pod } from '../../resources/generated/kinds.ts';
 import { useObject } from '../api/live.ts';
 import type { ObjectRef } from '../api/types.ts';
+import { amountOf } from '../ui/amount.ts';
 import { Empty, Loaded } from '../ui/states.tsx';
-import { amountOf, limitOf, type Resource, requestOf } from './amounts.ts';
+import { limitOf, type Resource, requestOf } from './amounts.ts';
 import { Chart } from './chart.tsx';
 import { RangeField, useHistory } from './use-history.tsx';
 

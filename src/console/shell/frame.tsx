@@ -2,8 +2,10 @@
 
 import './shell.css';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { proposedPatch } from '../overview/remedies.tsx';
 import { ServerNotice } from '../session/index.ts';
 import { Confirmation, Dialog } from '../ui/dialog.tsx';
+import { lazy } from '../ui/lazy.tsx';
 import { pathname } from '../ui/location.ts';
 import { routeOf } from '../ui/routes.ts';
 import { Toasts } from '../ui/toast.tsx';
@@ -12,6 +14,10 @@ import { Navigation } from './navigation.tsx';
 import { Outlet } from './outlet.tsx';
 import { Palette } from './palette.tsx';
 import { useDiscovery } from './use-discovery.ts';
+
+const PatchDialog = lazy(() =>
+  import('../objects/apply/patch-dialog.tsx').then((module) => module.PatchDialog),
+);
 
 export function Frame() {
   const discoveryError = useDiscovery();
@@ -61,6 +67,12 @@ export function Frame() {
         <Dialog title="Skein" class="drawer" onClose={close}>
           <Navigation />
         </Dialog>
+      )}
+      {proposedPatch.value && (
+        <PatchDialog
+          patch={proposedPatch.value}
+          onClose={() => (proposedPatch.value = undefined)}
+        />
       )}
       <Confirmation />
       <Toasts />

@@ -1,17 +1,26 @@
-/** Jumps to a page or a kind by its name or short name: a combobox in a dialog. */
+/** Jumps to a page, a kind or an object by its name: a combobox in a dialog. */
 
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { kinds } from '../api/discovery.ts';
 import { titleOf } from '../api/refs.ts';
 import { Dialog } from '../ui/dialog.tsx';
 import { listHref, navigate, pageHref } from '../ui/location.ts';
+import { useObjectDestinations } from './object-destinations.ts';
 import { PAGES } from './pages.ts';
 import { matching, topicsOf } from './topics.ts';
+
+/** A shorter text matches most names. */
+const OBJECT_TEXT_MIN = 2;
+const OBJECTS_SHOWN_MAX = 30;
 
 export function Palette({ onClose }: { readonly onClose: () => void }) {
   const [text, setText] = useState('');
   const [active, setActive] = useState(0);
-  const found = matching(useMemo(destinations, [kinds.value]), text);
+  const objects = useObjectDestinations(text.trim().length >= OBJECT_TEXT_MIN);
+  const found = [
+    ...matching(useMemo(destinations, [kinds.value]), text),
+    ...matching(objects.destinations, text).slice(0, OBJECTS_SHOWN_MAX),
+  ];
   useLayoutEffect(() => {
     document.getElementById(`destination-${active}`)?.scrollIntoView({ block: 'nearest' });
   }, [active, text]);
@@ -32,11 +41,11 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
       <input
         type="text"
         role="combobox"
-        aria-label="Page or kind"
+        aria-label="Page, kind or object"
         aria-expanded={found.length > 0}
         aria-controls="destinations"
         aria-activedescendant={found.length > 0 ? `destination-${active}` : undefined}
-        placeholder="pods, deploy, svc…"
+        placeholder="pods, deploy, web-0…"
         autocomplete="off"
         autocapitalize="off"
         value={text}
@@ -62,7 +71,7 @@ export function Palette({ onClose }: { readonly onClose: () => void }) {
         ))}
       </div>
       <p class="muted" role="status">
-        {found.length === 0 && 'No page or kind has that name.'}
+        {found.length === 0 && (objects.loading ? 'Searching…' : 'Nothing has that name.')}
       </p>
     </Dialog>
   );

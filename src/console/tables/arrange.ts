@@ -11,15 +11,25 @@ const SHARE_MAX = 120;
 /** The widest age, such as `7h59m`. */
 const AGE_WIDTH = 5;
 
-/** The columns in view. The namespace follows the name, which a phone should show first. */
+type ColumnChoice = {
+  readonly wide: boolean;
+  readonly withNamespace: boolean;
+  /** The window has room for only two columns. Default false. */
+  readonly narrow?: boolean;
+};
+
+/** The columns in view. The name comes first, then the namespace, or on a phone the status. */
 export function shownColumns(
   columns: readonly Column[],
-  { wide, withNamespace }: { readonly wide: boolean; readonly withNamespace: boolean },
+  { wide, withNamespace, narrow = false }: ColumnChoice,
 ): ShownColumn[] {
   const shown = columns
     .map((column, index) => ({ ...column, index: index + 1 }))
     .filter(({ priority }) => wide || !priority);
-  return withNamespace ? shown.toSpliced(1, 0, { ...NAMESPACE_COLUMN, index: 0 }) : shown;
+  if (withNamespace) shown.splice(1, 0, { ...NAMESPACE_COLUMN, index: 0 });
+  const status = narrow ? shown.findIndex(({ name }) => name === 'Status') : -1;
+  if (status > 1) shown.splice(1, 0, ...shown.splice(status, 1));
+  return shown;
 }
 
 /** The rows that contain every word of the text. A word with a leading `!` must be absent. */

@@ -36,6 +36,8 @@ type GridProps = {
 const CELL_PADDING = 2;
 const BADGE_PADDING = 3;
 const CHECKBOX_WIDTH = 5;
+/** Leaves a phone room for the status. */
+const NAME_WIDTH_MAX = '38vw';
 
 export function Grid(props: GridProps) {
   const { label, of, columns, rows, sort, selection } = props;
@@ -122,16 +124,17 @@ export function Grid(props: GridProps) {
 }
 
 function layoutOf({ of, columns, rows, selection }: GridProps) {
-  let total = selection ? CHECKBOX_WIDTH : 0;
+  const widths: string[] = selection ? [`${CHECKBOX_WIDTH}ch`] : [];
   const tracks = columnWidths(columns, rows).map(({ least, share }, at) => {
-    const width =
+    const characters =
       least + CELL_PADDING + (hasBadges(of, columns[at] as ShownColumn) ? BADGE_PADDING : 0);
-    total += width;
-    return `minmax(${width}ch, ${share}fr)`;
+    const width = at === 0 ? `min(${characters}ch, ${NAME_WIDTH_MAX})` : `${characters}ch`;
+    widths.push(width);
+    return `minmax(${width}, ${share}fr)`;
   });
   return {
     '--row-height': `${ROW_HEIGHT}px`,
-    '--least-width': `${total}ch`,
+    '--least-width': `calc(${widths.join(' + ')})`,
     '--tracks': [...(selection ? [`${CHECKBOX_WIDTH}ch`] : []), ...tracks].join(' '),
   };
 }

@@ -1,6 +1,7 @@
 /** Reads the Table of meta.k8s.io/v1, whose cells are made for printing, into values that sort and tick. */
 
 import type { Metadata } from '../api/types.ts';
+import { parseQuantity } from '../ui/amount.ts';
 import { parseDuration } from '../ui/duration.ts';
 
 export type Column = {
@@ -46,9 +47,6 @@ export const NAMESPACE_COLUMN: Column = { name: 'Namespace', type: 'string' };
 
 /** Built-in kinds declare their ages as strings. */
 const AGES = new Set(['Age', 'Last Seen', 'First Seen', 'Last Schedule']);
-const QUANTITY = /^(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)(?:([KMGTPE])i|([numkMGTPE]))?$/;
-const DECIMAL_PREFIXES = 'num kMGTPE';
-const BINARY_PREFIXES = ' KMGTPE';
 /** A cell may hold as much as its object. */
 const CELL_LENGTH_MAX = 1_000;
 
@@ -94,14 +92,6 @@ function cellOf(value: unknown, column: Column, times: { nowMs: number; createdM
   // Only the column tells whether `5m` is five minutes or five thousandths.
   const number = column.name.endsWith('Duration') ? parseDuration(text) : parseQuantity(text);
   return { text, order: number ?? naturalOrder(text) };
-}
-
-/** The number that a quantity such as `500m` or `2Gi` stands for; undefined for other text. */
-export function parseQuantity(text: string): number | undefined {
-  const [, digits, binary, decimal = ' '] = QUANTITY.exec(text) ?? [];
-  if (digits === undefined) return undefined;
-  if (binary !== undefined) return Number(digits) * 1024 ** BINARY_PREFIXES.indexOf(binary);
-  return Number(digits) * 1000 ** (DECIMAL_PREFIXES.indexOf(decimal) - 3);
 }
 
 /** Puts its length before each number, so that `<` orders web-2 before web-10 without a collator. */

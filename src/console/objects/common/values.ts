@@ -7,6 +7,8 @@ export type Fields = Record<string, unknown>;
 
 /** The name under which `managedFields` records the console's writes. */
 export const FIELD_MANAGER = 'skein-console';
+/** A copy of the whole object, and so of a Secret's values. */
+export const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
 const OPERATORS: Readonly<Record<string, string>> = { In: 'in', NotIn: 'notin' };
 

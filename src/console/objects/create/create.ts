@@ -4,12 +4,12 @@ import { collectionPath, kindOf, loadKinds } from '../../api/discovery.ts';
 import { hasCode } from '../../api/errors.ts';
 import { refOf } from '../../api/refs.ts';
 import { REAL_TIMING } from '../../api/retry.ts';
-import type { KubeObject, ObjectRef } from '../../api/types.ts';
+import type { KindRef, KubeObject, ObjectRef } from '../../api/types.ts';
 import { groupKindOf, isFields, valueAt } from '../common/values.ts';
 import { type Manifest, type Problem, readManifests } from '../editor/manifests.ts';
 import { problemsOf, write } from '../editor/writes.ts';
 
-type Item = Manifest & { readonly value: KubeObject };
+export type Item = Manifest & { readonly value: KubeObject };
 
 /** A new definition's kind is served a moment after its creation. */
 const DISCOVERY_ATTEMPTS_MAX = 20;
@@ -48,7 +48,8 @@ export async function createAll(
   return { created, problems };
 }
 
-function itemsOf(text: string): { items: Item[]; problems: Problem[] } {
+/** The objects of a text, also those in a `List`. */
+export function itemsOf(text: string): { items: Item[]; problems: Problem[] } {
   const { manifests, problems } = readManifests(text);
   const all = manifests.flatMap((manifest): Manifest[] => {
     const listed = valueAt(manifest.value, 'items');
@@ -70,7 +71,11 @@ function itemsOf(text: string): { items: Item[]; problems: Problem[] } {
 }
 
 /** The dry run, as far as it can go while the `earlier` objects of the text do not exist. */
-async function tryOut(object: KubeObject, earlier: KubeObject[], fallback: string): Promise<void> {
+export async function tryOut(
+  object: KubeObject,
+  earlier: KubeObject[],
+  fallback: string,
+): Promise<void> {
   const { name } = object.metadata;
   const namespace = namespaceOf(object, fallback);
   const namesakes = (wanted: unknown) => earlier.filter((one) => one.metadata.name === wanted);
@@ -92,7 +97,7 @@ async function tryOut(object: KubeObject, earlier: KubeObject[], fallback: strin
   });
 }
 
-function namespaceOf(object: KubeObject, fallback: string): string | undefined {
+export function namespaceOf(object: KubeObject, fallback: string): string | undefined {
   return kindOf(object)?.namespaced ? object.metadata.namespace || fallback : undefined;
 }
 
@@ -101,7 +106,8 @@ async function post(object: KubeObject, namespace: string | undefined, dryRun: b
   return write(collectionPath(object, namespace), placed, { method: 'POST', dryRun });
 }
 
-async function awaitKind(object: KubeObject): Promise<void> {
+/** Waits for discovery to have the kind, which an earlier object may just have defined. */
+export async function awaitKind(object: KindRef): Promise<void> {
   for (let attempt = 0; !kindOf(object) && attempt < DISCOVERY_ATTEMPTS_MAX; attempt++) {
     await REAL_TIMING.sleep(DISCOVERY_PAUSE_MS, new AbortController().signal);
     await loadKinds();

@@ -19,7 +19,7 @@ type YamlViewProps = {
   readonly initialKind: KindRef;
   readonly namespace: string;
   readonly refusal: Refusal | undefined;
-  /** The button that creates `text`. */
+  /** The buttons that create or apply `text`. */
   readonly children: (text: string) => ComponentChildren;
 };
 

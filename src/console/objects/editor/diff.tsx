@@ -11,15 +11,18 @@ const FORMS = {
   skipped: ['span', '⋯'],
 } as const;
 
-export function Diff({ before, after }: { readonly before: unknown; readonly after: unknown }) {
+type DiffProps = { readonly before: unknown; readonly after: unknown; readonly label?: string };
+
+/** `before` is undefined for something new. */
+export function Diff({ before, after, label = 'Differences' }: DiffProps) {
   const lines = useMemo(
-    () => diffLines(writeSortedYaml(before), writeSortedYaml(after)),
+    () => diffLines(before === undefined ? '' : writeSortedYaml(before), writeSortedYaml(after)),
     [before, after],
   );
   if (lines.length === 0) return <p class="notice">There is no difference.</p>;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard scrolls a long diff from here
-    <section class="object-diff mono" aria-label="Differences" tabIndex={0}>
+    <section class="object-diff mono" aria-label={label} tabIndex={0}>
       {lines.map(({ type, text }, index) => {
         const [Tag, sign] = FORMS[type];
         return (

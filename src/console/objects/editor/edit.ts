@@ -4,7 +4,7 @@ import { objectPath } from '../../api/discovery.ts';
 import { hasCode } from '../../api/errors.ts';
 import { refOf } from '../../api/refs.ts';
 import { send } from '../../api/request.ts';
-import type { KubeObject } from '../../api/types.ts';
+import type { KubeObject, ObjectRef } from '../../api/types.ts';
 import { type Fields, isFields, isSame, valueAt, without } from '../common/values.ts';
 import { readJson } from './manifests.ts';
 import { mergeEdit } from './merge.ts';
@@ -25,8 +25,8 @@ export type Review = Edit & {
 const ATTEMPTS_MAX = 5;
 
 /** The object with all its digits, and without `managedFields`, which a write then leaves alone. */
-export async function readExactly(object: KubeObject, resourceVersion?: '0'): Promise<KubeObject> {
-  const response = await send(objectPath(refOf(object)), { query: { resourceVersion } });
+export async function readExactly(ref: ObjectRef, resourceVersion?: '0'): Promise<KubeObject> {
+  const response = await send(objectPath(ref), { query: { resourceVersion } });
   const read = readJson(await response.text()) as KubeObject;
   delete read.metadata.managedFields;
   return read;
@@ -67,7 +67,7 @@ async function withLatest<T>(
   const { uid, resourceVersion } = base.metadata;
   const pinned = { ...mine, metadata: { ...mine['metadata'], uid, resourceVersion } };
   for (let attempt = 1; ; attempt++) {
-    const live = await readExactly(base);
+    const live = await readExactly(refOf(base));
     if (live.metadata.uid !== uid) {
       throw new Error('The object was deleted and created again. Copy your edit, then discard it.');
     }
@@ -79,7 +79,8 @@ async function withLatest<T>(
   }
 }
 
-function essenceOf(object: KubeObject, noise: readonly string[]): Fields {
+/** The object without its bookkeeping and the fields `noise`, for a diff. */
+export function essenceOf(object: KubeObject, noise: readonly string[]): Fields {
   const metadata = without(object.metadata, 'managedFields', 'resourceVersion', 'generation');
   return without<unknown>({ ...object, metadata }, ...noise);
 }

@@ -7,7 +7,11 @@ import { FIELD_MANAGER } from '../common/values.ts';
 import { type Manifest, type Problem, readJson, writeJson } from './manifests.ts';
 
 type Write = {
-  readonly method: 'POST' | 'PUT';
+  readonly method: 'POST' | 'PUT' | 'PATCH';
+  /** Default JSON. */
+  readonly contentType?: string;
+  /** For server-side apply: takes fields over from other managers. Default false. */
+  readonly force?: boolean;
   readonly dryRun: boolean;
   /** Default: a toast. */
   readonly onWarning?: (text: string) => void;
@@ -18,11 +22,12 @@ const FIELD_IN_MESSAGE = /(?:unknown|duplicate) field "([^"]+)"|struct field \w*
 
 /** Writes with strict field validation, and returns the object as stored. Throws ApiError. */
 export async function write(path: string, object: unknown, options: Write): Promise<KubeObject> {
-  const { dryRun, ...rest } = options;
+  const { dryRun, force, ...rest } = options;
   const query = {
     fieldManager: FIELD_MANAGER,
     fieldValidation: 'Strict',
     dryRun: dryRun ? 'All' : undefined,
+    force: force ? 'true' : undefined,
   };
   const response = await send(path, { ...rest, query, body: writeJson(object) });
   return readJson(await response.text()) as KubeObject;

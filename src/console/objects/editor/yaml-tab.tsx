@@ -28,7 +28,7 @@ export function YamlTab({ object }: { readonly object: KubeObject }) {
   useEffect(() => {
     let wanted = true;
     // The watch's copy has passed through JSON.parse, which rounds large integers.
-    void readExactly(object, '0')
+    void readExactly(refOf(object), '0')
       .catch(asError)
       .then((read) => wanted && setExact((old) => (read instanceof Error ? (old ?? read) : read)));
     return () => {

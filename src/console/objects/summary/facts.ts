@@ -1,7 +1,8 @@
 /** Chooses the few fields that describe an object at a glance. */
 
-import type { Container, Node, Service } from '../../../resources/generated/kinds.ts';
+import type { Container, Ingress, Node, Service } from '../../../resources/generated/kinds.ts';
 import type { KubeObject, ObjectRef } from '../../api/types.ts';
+import { amountOf, formatAmount } from '../../ui/amount.ts';
 import { groupKindOf, isFields, selectorOf, valueAt } from '../common/values.ts';
 
 type Fact = { readonly label: string; readonly text: string; readonly link?: ObjectRef };
@@ -15,6 +16,12 @@ const images = (path: string) => (object: KubeObject) =>
   valueAt<Container[]>(object, `${path}.spec.containers`)?.map(({ image }) => image);
 const share = (part: string, whole: string) => (object: KubeObject) =>
   `${valueAt(object, part) ?? 0} of ${valueAt(object, whole) ?? 0}`;
+
+const addresses = ({ status }: Service | Ingress) =>
+  status?.loadBalancer?.ingress?.map(({ ip, hostname }) => ip ?? hostname);
+/** A field of each item of a list in a custom resource, which may have any shape. */
+const each = (path: string, field: string) => (object: KubeObject) =>
+  [valueAt(object, path) ?? []].flat().map((item) => textOf(valueAt(item, field)));
 
 const REPLICATED = {
   Ready: share('status.readyReplicas', 'spec.replicas'),
@@ -59,8 +66,7 @@ const SOURCES: Readonly<Record<string, Readonly<Record<string, Source>>>> = {
     Type: 'spec.type',
     'Cluster IP': 'spec.clusterIPs',
     'External name': 'spec.externalName',
-    'Load balancer': ({ status }: Service) =>
-      status?.loadBalancer?.ingress?.map(({ ip, hostname }) => ip ?? hostname),
+    'Load balancer': addresses,
     Ports: ({ spec }: Service) =>
       spec?.ports?.map(
         ({ port, protocol, targetPort, nodePort }) =>
@@ -68,12 +74,22 @@ const SOURCES: Readonly<Record<string, Readonly<Record<string, Source>>>> = {
       ),
     Selector: selectorOf,
   },
+  'Ingress.networking.k8s.io': { Class: 'spec.ingressClassName', Address: addresses },
+  'Gateway.gateway.networking.k8s.io': {
+    Class: 'spec.gatewayClassName',
+    Address: each('status.addresses', 'value'),
+    Listeners: each('spec.listeners', 'name'),
+  },
+  'HTTPRoute.gateway.networking.k8s.io': {
+    Hosts: 'spec.hostnames',
+    Parents: each('spec.parentRefs', 'name'),
+  },
   Node: {
     Scheduling: ({ spec }: Node) => (spec?.unschedulable ? 'Cordoned' : 'Takes new pods'),
     Addresses: ({ status }: Node) => status?.addresses?.map(({ address }) => address),
     Taints: ({ spec }: Node) =>
       spec?.taints?.map(({ key, value, effect }) => `${key}${value ? `=${value}` : ''}:${effect}`),
-    Allocatable: 'status.allocatable',
+    Allocatable: ({ status }: Node) => readable(status?.allocatable),
     Version: 'status.nodeInfo.kubeletVersion',
     System: 'status.nodeInfo.osImage',
     Runtime: 'status.nodeInfo.containerRuntimeVersion',
@@ -110,6 +126,17 @@ export function factsOf(object: KubeObject): Fact[] {
     })
     .filter(({ text }) => text !== '')
     .slice(0, OTHER_FACTS_MAX);
+}
+
+/** Resources with their bytes in the unit that suits them, and without huge pages that are none. */
+function readable(resources: Readonly<Record<string, string | number>> = {}) {
+  return Object.fromEntries(
+    Object.entries(resources).flatMap(([name, quantity]) => {
+      if (!/^(memory|ephemeral-storage|hugepages-.*)$/.test(name)) return [[name, quantity]];
+      const bytes = amountOf(quantity);
+      return bytes === 0 ? [] : [[name, formatAmount('memory', bytes)]];
+    }),
+  );
 }
 
 function fieldsOf({ apiVersion: _, kind: __, metadata: ___, ...rest }: KubeObject) {

@@ -1,21 +1,27 @@
-/** The first tab of an object: facts, labels, conditions, and its containers, data or pods. */
+/** The first tab of an object: facts, labels, conditions, and its containers, rules, data or pods. */
 
-import type { Pod } from '../../../resources/generated/kinds.ts';
+import type { Ingress, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject, Selection } from '../../api/types.ts';
 import { LiveTable } from '../../tables/live-table.tsx';
 import { Age } from '../../ui/age.tsx';
 import { listHref } from '../../ui/location.ts';
 import { ObjectLink } from '../../ui/object-link.tsx';
 import { Card, PlainTable } from '../common/card.tsx';
-import { groupKindOf, isFields, selectorOf, valueAt, without } from '../common/values.ts';
+import {
+  groupKindOf,
+  isFields,
+  LAST_APPLIED,
+  selectorOf,
+  valueAt,
+  without,
+} from '../common/values.ts';
 import { Containers } from './containers.tsx';
 import { Data } from './data.tsx';
 import { factsOf, textOf } from './facts.ts';
+import { IngressRules } from './ingress-rules.tsx';
 
 type Props = { readonly object: KubeObject };
 
-/** A copy of the whole object, and so of a Secret's values. */
-const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 const SELECT_PODS = new Set([
   ...['Service', 'ReplicationController', 'Job.batch', 'PodDisruptionBudget.policy'],
   ...['Deployment.apps', 'StatefulSet.apps', 'DaemonSet.apps', 'ReplicaSet.apps'],
@@ -31,6 +37,7 @@ export function Summary({ object }: Props) {
         <Labels object={object} />
       </div>
       {kind === 'Pod' && <Containers pod={object as Pod} />}
+      {kind === 'Ingress.networking.k8s.io' && <IngressRules ingress={object as Ingress} />}
       {(kind === 'Secret' || kind === 'ConfigMap') && <Data object={object} />}
       {pods && (
         <Card title="Pods">

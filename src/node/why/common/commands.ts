@@ -1,6 +1,6 @@
 /** Builds the commands of remedies. Users paste them into a shell, so every word is quoted. */
 
-import type { ObjectRef } from '../../../lib/insight.ts';
+import type { ObjectPatch, ObjectRef } from '../../../lib/insight.ts';
 import { groupOf } from './refs.ts';
 
 /** Groups whose kinds kubectl finds by their bare names, whatever definitions a cluster has. */
@@ -27,6 +27,15 @@ export function kubectlPatch(
   type: 'merge' | 'strategic' | 'json' = 'merge',
 ): string {
   return kubectl('patch', object, `--type=${type}`, '-p', JSON.stringify(patch));
+}
+
+/** The parts of a remedy that patches an object: the command, and the patch for the console. */
+export function patching(
+  object: ObjectRef,
+  body: object,
+  type: ObjectPatch['type'] = 'merge',
+): { readonly command: string; readonly patch: ObjectPatch } {
+  return { command: kubectlPatch(object, body, type), patch: { object, type, body } };
 }
 
 function quote(word: string): string {

@@ -3,7 +3,7 @@
 import { controllerOf } from '../../../../agents/cluster/common/owners.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch } from '../common/commands.ts';
+import { kubectl, kubectlPatch, patching } from '../common/commands.ts';
 import type { Condition, Finding } from '../common/diagnosis.ts';
 import { fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
@@ -22,9 +22,9 @@ export const jobExplainer: Explainer<Job> = {
 
 /** The finding of a Job or CronJob with `spec.suspend`, which is its owner's wish and no problem. */
 export function suspended(object: Job | CronJob): Finding {
-  const command = kubectlPatch(refOf(object), { spec: { suspend: false } });
+  const resume = { text: 'Resume it', ...patching(refOf(object), { spec: { suspend: false } }) };
   const cause = `${titleOf(object)} starts nothing, because it is suspended`;
-  return { severity: 'ok', reason: 'Suspended', cause, remedies: [{ text: 'Resume it', command }] };
+  return { severity: 'ok', reason: 'Suspended', cause, remedies: [resume] };
 }
 
 function* findCause(job: Job, world: World): Steps<Finding> {

@@ -1,0 +1,26 @@
+/** The first line of a finding: its reason as a badge, and its cause. */
+
+import type { Explanation } from '../../lib/insight.ts';
+import { Badge } from '../ui/badge.tsx';
+
+/** About a line. */
+const HEADLINE_LENGTH_MAX = 110;
+
+/** A cause goes from the effect to its roots, which may quote a program. Only its start is bold. */
+export function Cause(props: Pick<Explanation, 'severity' | 'reason' | 'cause'>) {
+  const { severity, reason, cause } = props;
+  const clause = /^.*?(?=[:;.] |$)/s.exec(cause)?.[0] ?? cause;
+  const headline =
+    clause.length <= HEADLINE_LENGTH_MAX
+      ? clause
+      : clause.slice(0, Math.max(0, clause.lastIndexOf(' ', HEADLINE_LENGTH_MAX)));
+  return (
+    <p class="why-cause">
+      <Badge tone={severity}>{reason}</Badge>
+      <span class="cause">
+        <strong>{headline}</strong>
+        {cause.slice(headline.length)}
+      </span>
+    </p>
+  );
+}
