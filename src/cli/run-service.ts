@@ -8,6 +8,7 @@ import { runCommand } from '../lib/command.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { dataPaths } from '../node/disk/data-dir.ts';
+import { findLeftovers } from '../node/machine/leftovers.ts';
 import { hasSystemd, nodeProcess, SCOPE_DROP_IN } from '../node/machine/node-process.ts';
 import { withSettingsSaved } from '../node/settings/config-file.ts';
 import { type NodeConfig, SETTING_KEYS, variableOf } from '../node/settings/settings.ts';
@@ -39,6 +40,8 @@ export async function runAsService(
   token: string | undefined,
 ): Promise<void> {
   refuseUnsuited(flags);
+  for (const { what, remedy } of await findLeftovers(config))
+    process.stderr.write(`warning: ${what}; ${remedy}\n`);
   await ensureUnit();
   const servicePid = Number(await property('MainPID'));
   const pid = await nodeProcess(config.dataDir);

@@ -26,6 +26,7 @@ import { startMembership } from './joining/membership.ts';
 import { checkPorts } from './machine/free-ports.ts';
 import { recordHostChanges } from './machine/host-changes.ts';
 import { keepIdleMemoryLow, releaseAfterStart } from './machine/idle-memory.ts';
+import { findLeftovers } from './machine/leftovers.ts';
 import { hasSystemd } from './machine/node-process.ts';
 import { raiseOwnPriority } from './machine/own-priority.ts';
 import { checkPrerequisites } from './machine/prerequisites.ts';
@@ -88,6 +89,8 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   // compiler, some 10 MiB for each thread.
   flushCompileCache();
   await checkPrerequisites(config);
+  for (const { what, remedy } of await findLeftovers(config))
+    log.warn({ what, remedy }, 'another program has left something on this host');
   const shared: Shared = {
     clock: systemClock,
     random: entropyRandom(),

@@ -54,15 +54,22 @@ export function assignsIpv6({ plugins }: CniConfig): boolean {
 }
 
 /**
- * The first configuration in `directory` by name, if any. Throws config-invalid, with the path, if
- * it is invalid.
+ * The first configuration in `directory` by name that is no container engine's own, if any. Throws
+ * config-invalid, with the path, if it is invalid.
  */
 export async function readConfig(directory: string): Promise<CniConfig | undefined> {
   const names = (await readdir(directory).catch(() => [])).sort();
   // Editors' locks (`.#name`) and the side files of macOS (`._name`) would come first.
-  const name = names.find((candidate) => /^[^.].*\.(conflist|conf|json)$/.test(candidate));
-  if (name === undefined) return undefined;
-  const path = `${directory}/${name}`;
+  for (const name of names.filter((candidate) =>
+    /^[^.].*\.(conflist|conf|json)$/.test(candidate),
+  )) {
+    const config = await readConfigFile(`${directory}/${name}`);
+    if (!isOfEngine(config)) return config;
+  }
+  return undefined;
+}
+
+async function readConfigFile(path: string): Promise<CniConfig> {
   try {
     return parseConfig(JSON.parse(await readTextFile(path)));
   } catch (cause) {
@@ -70,6 +77,17 @@ export async function readConfig(directory: string): Promise<CniConfig | undefin
       cause,
     });
   }
+}
+
+/**
+ * True for a network of Podman, nerdctl, CRI-O or containerd. Their packages and commands put these
+ * into the same directory, with one subnet for every machine: pods of two nodes would get one IP.
+ */
+function isOfEngine({ name, plugins }: CniConfig): boolean {
+  return (
+    /^(podman|crio|containerd-net)$/.test(name) ||
+    plugins.some(({ bridge }) => /^(cni-podman|nerdctl)\d+$/.test(String(bridge)))
+  );
 }
 
 /**

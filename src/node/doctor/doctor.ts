@@ -6,6 +6,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { dataPaths, readClusterFile } from '../disk/data-dir.ts';
 import { withRecordedSettings } from '../machine/host-changes.ts';
+import { findLeftovers } from '../machine/leftovers.ts';
 import { removedError } from '../members/removal.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
@@ -81,6 +82,11 @@ async function checksFor(config: NodeConfig): Promise<Record<string, () => Promi
     clock: async () =>
       judgeClock(isClockSynchronized(), status ? await ask<MemberClock[]>('/clocks') : []),
     disk: () => checkDisk(config),
+    leftovers: async () =>
+      orElse(
+        (await findLeftovers(config)).map(({ what, remedy }) => warning(what, remedy)),
+        'no files or devices of k3s or Podman are in the way',
+      ),
     node: async () => (status ? judgeNode(status) : checkStoppedNode(config.dataDir)),
     ...(status && { manifests: async () => judgeManifests(await ask('/manifests')) }),
   };

@@ -200,6 +200,19 @@ t.test('cni: a configuration of the administrator is the first by name', async (
   t.equal(await readConfig(`${directory}/empty`), undefined);
 });
 
+t.test("cni: a container engine's own network is not the pods'", async (t) => {
+  const bridged = (name: string, bridge: string) =>
+    JSON.stringify({ cniVersion: '0.4.0', name, plugins: [{ type: 'bridge', bridge }] });
+  const engines = {
+    '87-podman-bridge.conflist': bridged('podman', 'cni-podman0'),
+    'backend.conflist': bridged('backend', 'cni-podman1'),
+    'nerdctl-bridge.conflist': bridged('bridge', 'nerdctl0'),
+  };
+  const root = t.testdir({ engines, own: { ...engines, 'site.conf': bridged('site', 'br0') } });
+  t.equal(await readConfig(`${root}/engines`), undefined);
+  t.equal((await readConfig(`${root}/own`))?.name, 'site');
+});
+
 t.test('cni: a file that is no configuration is told by name and reason', async (t) => {
   const bad: readonly (readonly [unknown, RegExp])[] = [
     ['{', /00\.conflist is no CNI configuration/],
