@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { formatRange, hostCidr, parseRange } from '../../lib/ip.ts';
 import { dnsSubdomainProblems } from '../common/names-validation.ts';
+import { KNOWN_VARIABLES, type Parts, parseParts } from './nginx-variables.ts';
 
 export type ValueType<T> = {
   /** Continues "must be". */
@@ -10,13 +11,6 @@ export type ValueType<T> = {
   /** Takes one trimmed line; undefined if it is invalid. */
   readonly parse: (text: string) => T | undefined;
 };
-
-/** Text with nginx's variables resolved: literal parts, `$1`, and facts of the request. */
-export type Parts = readonly (
-  | string
-  | { readonly group: number }
-  | { readonly variable: (typeof VARIABLES)[keyof typeof VARIABLES] }
-)[];
 
 export type Reference = { readonly namespace?: string; readonly name: string };
 
@@ -28,22 +22,8 @@ export type AuthUrl = {
   readonly uri: Parts;
 };
 
-const VARIABLES = {
-  scheme: 'scheme',
-  pass_access_scheme: 'scheme',
-  host: 'host',
-  http_host: 'host',
-  best_http_host: 'host',
-  server_name: 'host',
-  uri: 'path',
-  args: 'query',
-  query_string: 'query',
-  request_uri: 'uri',
-  escaped_request_uri: 'uri',
-  remote_addr: 'client',
-} as const;
-
 const TEXT_CHARACTERS_MAX = 1024;
+const ORIGINS_MAX = 1000;
 const SECONDS_MAX = 24 * 86_400;
 const SIZE_UNITS = ['', 'k', 'm', 'g'];
 
@@ -66,7 +46,8 @@ export function matching(pattern: RegExp, expected: string): ValueType<string> {
 export function integer(least: number, most: number): ValueType<number> {
   return {
     expected: `a whole number from ${least} to ${most}`,
-    parse: (text) => (/^\d+$/.test(text) && +text >= least && +text <= most ? +text : undefined),
+    parse: (text) =>
+      /^[+-]?\d+$/.test(text) && +text >= least && +text <= most ? +text : undefined,
   };
 }
 
@@ -105,7 +86,7 @@ export const SECONDS: ValueType<number> = {
 export const BYTES: ValueType<number> = {
   expected: 'a size such as 512k, 8m or 1g',
   parse(text) {
-    const [, digits, unit = ''] = /^(\d{1,15})([kmg]?)$/.exec(text.toLowerCase()) ?? [];
+    const [, digits, unit = ''] = /^(\d{1,15}) *(?:([kmg])|b)?$/.exec(text.toLowerCase()) ?? [];
     const bytes = Number(digits) * 1024 ** SIZE_UNITS.indexOf(unit);
     return Number.isSafeInteger(bytes) ? bytes : undefined;
   },
@@ -132,13 +113,17 @@ export const HOST: ValueType<string> = {
   },
 };
 
-export const ORIGIN: ValueType<string> = {
-  expected: '* or an origin such as https://*.example.com:8443',
+/** In lower case. As in ingress-nginx, an item that is no origin does not spoil the others. */
+export const ORIGINS: ValueType<{ readonly valid: string[]; readonly invalid: string[] }> = {
+  expected: `a list of up to ${ORIGINS_MAX} origins`,
   parse(text) {
-    const origin = text.toLowerCase().replace(/\/$/, '');
-    return /^(\*|[a-z][a-z\d+.-]*:\/\/(\*\.)?[a-z\d][a-z\d.-]{0,252}(:\d{1,5})?)$/.test(origin)
-      ? origin
-      : undefined;
+    const items = listOf(TEXT, ORIGINS_MAX).parse(text.toLowerCase());
+    const origins = items?.map((item) => item.replace(/\/$/, ''));
+    const isValid = (origin: string) =>
+      /^(\*|null|[a-z][a-z\d+.-]*:\/\/(\*\.)?[a-z\d][a-z\d.-]{0,252}(:\d{1,5})?)$/.test(origin);
+    return (
+      origins && { valid: origins.filter(isValid), invalid: origins.filter((one) => !isValid(one)) }
+    );
   },
 };
 
@@ -151,18 +136,24 @@ export const REFERENCE: ValueType<Reference> = {
   },
 };
 
-export const LOCATION: ValueType<Parts> = {
-  expected:
-    'a path or URL without spaces, with no variables but $1 to $9, $scheme, $host, $uri, $args, $request_uri and $remote_addr',
-  parse: (text) => (/^(\/|\$|https?:\/\/)/.test(text) ? parseParts(text) : undefined),
-};
+/** Text without spaces that matches the pattern, and may have nginx's variables. */
+export function template(pattern: RegExp, expected: string): ValueType<Parts> {
+  const { parse } = matching(pattern, expected);
+  return {
+    expected: `${expected} without spaces, with no variables but ${KNOWN_VARIABLES}`,
+    parse: (text) => (parse(text) === undefined || /\s/.test(text) ? undefined : parseParts(text)),
+  };
+}
+
+export const LOCATION = template(/./, 'a path or URL');
 
 export const AUTH_URL: ValueType<AuthUrl> = {
   expected: 'a URL such as http://auth.team.svc.cluster.local:4180/check',
   parse(text) {
-    const pattern = /^(https?):\/\/(\$(?:http_|best_http_)?host|[\w.-]+)(?::(\d{1,5}))?(\/.*)?$/;
+    const pattern =
+      /^(https?):\/\/(\$(?:(?:http_|best_http_)?host|server_name)|[\w.-]+)(?::(\d{1,5}))?([/?].*|\$(?:request_)?uri.*)?$/;
     const [, scheme, host, port, rest = '/'] = pattern.exec(text) ?? [];
-    const uri = parseParts(rest);
+    const uri = LOCATION.parse(rest.replace(/^\?/, '/?'));
     if (host === undefined || uri === undefined) return undefined;
     return {
       isTls: scheme === 'https',
@@ -172,18 +163,3 @@ export const AUTH_URL: ValueType<AuthUrl> = {
     };
   },
 };
-
-function parseParts(text: string): Parts | undefined {
-  if (text.length > TEXT_CHARACTERS_MAX || /\s/.test(text)) return undefined;
-  const pieces = text.replace('$uri$is_args$args', '$request_uri').split(/(\$(?:\d|\{\w+\}|\w*))/);
-  const parts = pieces.filter((piece) => piece !== '').map(parsePart);
-  return parts.every((part) => part !== undefined) ? parts : undefined;
-}
-
-function parsePart(piece: string): Parts[number] | undefined {
-  if (!piece.startsWith('$')) return piece;
-  const name = piece.replace(/[${}]/g, '');
-  if (/^[1-9]$/.test(name)) return { group: Number(name) };
-  if (!Object.hasOwn(VARIABLES, name)) return undefined;
-  return { variable: VARIABLES[name as keyof typeof VARIABLES] };
-}

@@ -4,6 +4,7 @@
  */
 
 import { isOneLine } from '../../lib/one-line.ts';
+import { type Finding, faultOf, ignored, nameOf, remark } from './ingress-annotation-faults.ts';
 import {
   AUTH_URL,
   BOOLEAN,
@@ -16,11 +17,12 @@ import {
   LOCATION,
   listOf,
   matching,
-  ORIGIN,
+  ORIGINS,
   oneOf,
   REFERENCE,
   SECONDS,
   TEXT,
+  template,
   type ValueType,
 } from './ingress-annotation-values.ts';
 
@@ -31,18 +33,9 @@ export type Settings = {
   >;
 };
 
-export type Finding = {
-  /** As written. */
-  readonly key: string;
-  readonly reason: 'InvalidAnnotation' | 'UnsupportedAnnotation' | 'Snippet';
-  readonly problem: string;
-  /** The key, the problem and its consequence. */
-  readonly message: string;
-  /** To serve without the annotation could expose something: these paths answer 503. */
-  readonly closes?: 'ingress' | 'host';
-};
-
 export type Reading = { readonly settings: Settings; readonly findings: readonly Finding[] };
+
+type Entry = readonly [key: string, text: string];
 
 type Annotation<T> = ValueType<T> & {
   /** Says what part of a valid value has no effect. */
@@ -50,24 +43,27 @@ type Annotation<T> = ValueType<T> & {
 };
 
 export const ANNOTATION_PREFIX = 'nginx.ingress.kubernetes.io/';
-/** Until version 0.9 of ingress-nginx. */
-export const OLD_ANNOTATION_PREFIX = 'ingress.kubernetes.io/';
+/** ingress-nginx read it until version 0.9, and ignores it since. */
+const OLD_ANNOTATION_PREFIX = 'ingress.kubernetes.io/';
 
 const NO_SNIPPETS =
   'snippets are not supported, since the proxy is not nginx and takes no configuration text: use other annotations or an HTTPRoute';
+/** The values that switch a feature off; the protocols do so for TLS towards backends. */
+const OFF = /^(false|f|0|off|http|grpc)$/i;
 const HEADER_BYTES_MAX = 32 * 1024;
 const VALUE_CHARACTERS_MAX = 32 * 1024;
 const COUNT = integer(0, 1_000_000);
-const AGE = integer(0, 2 ** 31 - 1);
+const AGE = integer(-(2 ** 31), 2 ** 31 - 1);
 const REDIRECT_STATUS = integer(300, 308);
-const CORS_NAMES = listOf(matching(/^([\w-]+|\*)$/, 'a name or *'), 100);
+const CORS_NAMES = listOf(matching(/^([\w-]+|\*)$/, 'a name or *'), 1000);
 const PATH = matching(/^\/[^\s;$]*$/, 'a path without variables');
+const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'TRACE'] as const;
 const RETRIED = ['500', '502', '503', '504', '403', '404', '429'].map((code) => `http_${code}`);
 
 export const ANNOTATIONS = {
   'use-regex': BOOLEAN,
   'rewrite-target': LOCATION,
-  'app-root': matching(/^\/[^\s$/][^\s$]*$/, 'a path below /'),
+  'app-root': template(/^\/[^/]/, 'a path below /'),
   'server-alias': listOf(HOST, 100),
   'default-backend': matching(/^[a-z\d-]{1,63}$/, "a Service's name"),
 
@@ -79,6 +75,12 @@ export const ANNOTATIONS = {
   'temporal-redirect': LOCATION,
   'temporal-redirect-code': REDIRECT_STATUS,
   'from-to-www-redirect': BOOLEAN,
+  'preserve-trailing-slash': withCaveat(BOOLEAN, (preserves) =>
+    preserves ? undefined : 'redirects always keep a trailing slash',
+  ),
+  'relative-redirects': withCaveat(BOOLEAN, (isRelative) =>
+    isRelative ? undefined : 'a location that is a path always stays a path',
+  ),
 
   'allowlist-source-range': CIDRS,
   'denylist-source-range': CIDRS,
@@ -87,9 +89,16 @@ export const ANNOTATIONS = {
   'auth-secret-type': oneOf('auth-file', 'auth-map'),
   'auth-realm': TEXT,
   'auth-url': AUTH_URL,
-  'auth-method': oneOf('GET'),
+  'auth-method': oneOf(...METHODS),
   'auth-signin': LOCATION,
-  'auth-response-headers': listOf(HEADER_NAME, 32),
+  'auth-signin-redirect-param': COOKIE_NAME,
+  'auth-request-redirect': LOCATION,
+  'auth-proxy-set-headers': REFERENCE,
+  'auth-response-headers': listOf(HEADER_NAME, 200),
+  'auth-always-set-cookie': withCaveat(BOOLEAN, (isAlways) =>
+    isAlways ? undefined : "the service's cookies are set with every status",
+  ),
+  satisfy: oneOf('all', 'any'),
   'enable-global-auth': BOOLEAN,
 
   'limit-rps': COUNT,
@@ -100,7 +109,11 @@ export const ANNOTATIONS = {
   'proxy-body-size': BYTES,
 
   'enable-cors': BOOLEAN,
-  'cors-allow-origin': listOf(ORIGIN, 100),
+  'cors-allow-origin': withCaveat(ORIGINS, ({ invalid: [first] }) =>
+    first === undefined
+      ? undefined
+      : `${JSON.stringify(first)} allows nothing: write *, null or an origin such as https://*.example.com:8443`,
+  ),
   'cors-allow-methods': CORS_NAMES,
   'cors-allow-headers': CORS_NAMES,
   'cors-expose-headers': CORS_NAMES,
@@ -108,10 +121,10 @@ export const ANNOTATIONS = {
   'cors-max-age': AGE,
 
   'upstream-vhost': matching(
-    /^([\w.:-]|\$(service_name|namespace|service_port))+$/,
-    'a host with no variables but $service_name, $namespace and $service_port',
+    /^([\w.:-]|\$(service_name|namespace|service_port|host|(best_)?http_host|server_name)\b)+$/,
+    'a host with no variables but $service_name, $namespace, $service_port, $host and $http_host',
   ),
-  'x-forwarded-prefix': PATH,
+  'x-forwarded-prefix': template(/./, 'a path'),
   'custom-headers': REFERENCE,
 
   affinity: oneOf('cookie'),
@@ -134,8 +147,12 @@ export const ANNOTATIONS = {
   'canary-weight': COUNT,
   'canary-weight-total': integer(1, 1_000_000),
 
-  'backend-protocol': oneOf('HTTP', 'HTTPS', 'GRPC', 'GRPCS'),
-  'secure-backends': BOOLEAN,
+  'backend-protocol': oneOf('HTTP', 'HTTPS', 'AUTO_HTTP', 'GRPC', 'GRPCS'),
+  'secure-backends': withCaveat(BOOLEAN, (isSecure) =>
+    isSecure
+      ? 'it applies here, but ingress-nginx ignores it: set backend-protocol to HTTPS'
+      : undefined,
+  ),
   'proxy-ssl-secret': REFERENCE,
   'proxy-ssl-verify': BOOLEAN,
   'proxy-ssl-name': matching(/^[\w.-]{1,253}$/, 'a DNS name'),
@@ -175,77 +192,90 @@ export const RENAMED: ReadonlyMap<string, keyof Settings> = new Map([
   ['limit-whitelist', 'limit-allowlist'],
 ] as const);
 
-/** Names, known or not, that restrict access or say what requests may reach. */
-const PROTECTS =
-  /^(global-)?auth-(?!cache-|keepalive)|list-source-range|modsecurity|owasp|-snippets?$|^proxy-ssl-(secret|verify|name)$|^(backend-protocol|rewrite-target|canary|cors-allow-origin)$/;
-/** In ingress-nginx these covered the other Ingresses of the host too. */
-const PROTECTS_HOST = /^(auth-tls-|server-snippet$)/;
-
-/** Reads the annotations of both prefixes; the current prefix wins. */
-export function readAnnotations(annotations: Readonly<Record<string, string>> = {}): Reading {
+/**
+ * Reads the annotations of both prefixes; the current prefix wins. `defaults` are those of the
+ * class, which may switch on a feature whose details the annotations set.
+ */
+export function readAnnotations(
+  annotations: Readonly<Record<string, string>> = {},
+  defaults: Settings = {},
+): Reading {
   const entries = [OLD_ANNOTATION_PREFIX, ANNOTATION_PREFIX].flatMap((prefix) =>
     Object.entries(annotations).filter(([key]) => key.startsWith(prefix)),
   );
-  return readSettings(entries);
+  const texts = new Map(entries.filter(hasValue).map(([key, text]) => [nameOf(key), text.trim()]));
+  const isOn = (name: string) => {
+    const value = texts.get(name) ?? defaults[name as keyof Settings] ?? false;
+    return !OFF.test(`${value}`);
+  };
+  return readSettings(entries, isOn);
 }
 
-/** Reads values by name, with or without a prefix. An empty value counts as none. */
-export function readSettings(entries: readonly (readonly [key: string, text: string])[]): Reading {
+/**
+ * Reads values by name, with or without a prefix. An empty value counts as none, and of two for one
+ * setting the later wins. By default every feature counts as on: an Ingress may switch it on.
+ */
+export function readSettings(
+  entries: readonly Entry[],
+  isOn: (name: string) => boolean = () => true,
+): Reading {
   const settings: Record<string, unknown> = {};
   const findings: Finding[] = [];
-  const isRenamed = ([key]: readonly [string, string]) => RENAMED.has(nameOf(key));
-  for (const [key, text] of [
-    ...entries.filter(isRenamed),
-    ...entries.filter((e) => !isRenamed(e)),
-  ]) {
-    if (text.trim() === '') continue;
-    const name = RENAMED.get(nameOf(key)) ?? nameOf(key);
+  const settingOf = ([key]: Entry) => RENAMED.get(nameOf(key)) ?? nameOf(key);
+  const isRenamed = ([key]: Entry) => RENAMED.has(nameOf(key));
+  const given = entries.filter(hasValue).sort((a, b) => +isRenamed(b) - +isRenamed(a));
+  const winners = new Map(given.map((entry) => [settingOf(entry), entry]));
+  for (const entry of given) {
+    const [[key, text], name] = [entry, settingOf(entry)];
+    const [winner, winnerText] = winners.get(name) ?? entry;
     if (!Object.hasOwn(ANNOTATIONS, name)) {
-      findings.push(unsupported(key, text));
-      continue;
+      findings.push(unsupported(entry, isOn));
+    } else if (winner === key) {
+      const read = readValue(
+        entry,
+        ANNOTATIONS[name as keyof Settings] as Annotation<unknown>,
+        isOn,
+      );
+      if (read.value !== undefined) settings[name] = read.value;
+      findings.push(...read.findings);
+    } else if (winnerText !== text) {
+      findings.push(ignored(key, 'InvalidAnnotation', `${winner} has another value`));
     }
-    const { parse, expected, caveat } = ANNOTATIONS[name as keyof Settings] as Annotation<unknown>;
-    // Long lists are often written as YAML blocks.
-    const line = text.replace(/[\t\r\n]/g, ' ').trim();
-    const value = line.length <= VALUE_CHARACTERS_MAX && isOneLine(line) ? parse(line) : undefined;
-    if (value === undefined) {
-      findings.push(finding(key, 'InvalidAnnotation', `must be ${expected}`));
-      continue;
-    }
-    settings[name] = value;
-    const remark = caveat?.(value);
-    if (remark !== undefined)
-      findings.push({
-        key,
-        reason: 'UnsupportedAnnotation',
-        problem: remark,
-        message: `${key}: ${remark}`,
-      });
   }
   return { settings, findings };
 }
 
-function unsupported(key: string, text: string): Finding {
-  if (/-snippets?$/.test(key)) return finding(key, 'Snippet', NO_SNIPPETS);
-  const problem = 'not supported';
+function readValue(
+  [key, text]: Entry,
+  { parse, expected, caveat }: Annotation<unknown>,
+  isOn: (name: string) => boolean,
+): { readonly value?: unknown; readonly findings: readonly Finding[] } {
+  // Long lists are often written as YAML blocks.
+  const line = text.replace(/[\t\r\n]/g, ' ').trim();
+  const value = line.length <= VALUE_CHARACTERS_MAX && isOneLine(line) ? parse(line) : undefined;
+  if (value === undefined) {
+    const fault = { key, reason: 'InvalidAnnotation', problem: `must be ${expected}` } as const;
+    // ingress-nginx takes any other unknown protocol for HTTP. FastCGI is one that it speaks.
+    return { findings: [faultOf(fault, /^fcgi$/i.test(line) ? () => true : isOn)] };
+  }
+  const oldPrefix = key.startsWith(OLD_ANNOTATION_PREFIX)
+    ? `it applies here, but ingress-nginx ignores this prefix: remove it, or write ${ANNOTATION_PREFIX}`
+    : undefined;
+  const problems = [caveat?.(value), oldPrefix].filter((problem) => problem !== undefined);
+  return { value, findings: problems.map((problem) => remark(key, problem)) };
+}
+
+function unsupported([key, text]: Entry, isOn: (name: string) => boolean): Finding {
+  if (/-snippets?$/.test(key))
+    return faultOf({ key, reason: 'Snippet', problem: NO_SNIPPETS }, isOn);
+  const [reason, problem] = ['UnsupportedAnnotation', 'not supported'] as const;
   // A protection that is switched off is not missed.
-  if (BOOLEAN.parse(text) === false) return ignored(key, 'UnsupportedAnnotation', problem);
-  return finding(key, 'UnsupportedAnnotation', problem);
+  if (BOOLEAN.parse(text) === false) return ignored(key, reason, problem);
+  return faultOf({ key, reason, problem }, isOn);
 }
 
-function finding(key: string, reason: Finding['reason'], problem: string): Finding {
-  const name = nameOf(key);
-  if (!PROTECTS.test(name)) return ignored(key, reason, problem);
-  const message = `${key}: ${problem}; requests get 503 until it is corrected or removed`;
-  return { key, reason, problem, message, closes: PROTECTS_HOST.test(name) ? 'host' : 'ingress' };
-}
-
-function ignored(key: string, reason: Finding['reason'], problem: string): Finding {
-  return { key, reason, problem, message: `${key}: ${problem}; it is ignored` };
-}
-
-function nameOf(key: string): string {
-  return key.slice(key.indexOf('/') + 1);
+function hasValue([, text]: Entry): boolean {
+  return text.trim() !== '';
 }
 
 function withCaveat<T>(

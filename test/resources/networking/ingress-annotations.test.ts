@@ -51,11 +51,11 @@ t.test(
   async (t) => {
     const cases: [string, string, string, string?][] = [
       ['proxy-body-size', '8mb', 'InvalidAnnotation'],
-      ['permanent-redirect', 'https://a.test/$cookie_x', 'InvalidAnnotation'],
+      ['permanent-redirect', 'https://a.test/$geoip_city', 'InvalidAnnotation'],
       ['permanent-redirect', '/$constructor', 'InvalidAnnotation'],
       ['x-forwarded-prefix', '/a\r\nb: c', 'InvalidAnnotation'],
       ['app-root', '/', 'InvalidAnnotation'],
-      ['auth-realm', 'a\0b', 'InvalidAnnotation', 'ingress'],
+      ['auth-realm', 'a\0b', 'InvalidAnnotation'],
       ['whitelist-source-range', '10.0.0.0/8, office', 'InvalidAnnotation', 'ingress'],
       ['whitelist-source-range', ',', 'InvalidAnnotation', 'ingress'],
       ['auth-type', 'digest', 'InvalidAnnotation', 'ingress'],
@@ -94,6 +94,49 @@ t.test(
       'traefik.ingress.kubernetes.io/router.tls': 'true',
     });
     const settings = { 'limit-rps': 1, 'limit-rpm': 3, 'allowlist-source-range': ['10.0.0.0/8'] };
-    t.same(reading, { settings, findings: [] });
+    t.same(reading.settings, settings);
+    t.match(
+      reading.findings.map(({ message }) => message),
+      [
+        /whitelist-source-range: .*allowlist-source-range has another value; it is ignored$/,
+        /^ingress.kubernetes.io.limit-rps: .* has another value; it is ignored$/,
+        /^ingress.kubernetes.io.limit-rpm: it applies here, but ingress-nginx ignores this prefix/,
+      ],
+    );
+  },
+);
+
+t.test('ingress annotations: a guard under the old prefix applies or closes', async (t) => {
+  const old = (name: string, text: string) =>
+    readAnnotations({ [`ingress.kubernetes.io/${name}`]: text });
+  t.same(old('whitelist-source-range', '10.0.0.0/8').settings, {
+    'allowlist-source-range': ['10.0.0.0/8'],
+  });
+  for (const name of ['whitelist-source-range', 'auth-type', 'oauth', 'waf', 'allowed-hosts'])
+    t.equal(old(name, 'other').findings[0]?.closes, 'ingress', name);
+});
+
+t.test(
+  'ingress annotations: a faulty detail closes nothing while its feature is off',
+  async (t) => {
+    const cases: [name: string, text: string, feature: string, on: string, off?: string][] = [
+      ['cors-allow-origin', 'a\0b', 'enable-cors', 'true', 'false'],
+      ['auth-method', 'FETCH', 'auth-url', 'http://a.b.svc'],
+      ['auth-response-headers', 'a:b', 'auth-url', 'http://a.b.svc'],
+      ['auth-secret-type', 'file', 'auth-type', 'basic'],
+      ['auth-tls-verify-depth', 'deep', 'auth-tls-secret', 'a/b'],
+      ['enable-owasp-core-rules', 'true', 'enable-modsecurity', 'true', 'false'],
+      ['proxy-ssl-verify', 'yes', 'backend-protocol', 'HTTPS', 'HTTP'],
+      ['proxy-ssl-name', '$host', 'proxy-ssl-verify', 'on', 'off'],
+      ['backend-protocol', 'h2c', 'proxy-ssl-verify', 'on', 'off'],
+    ];
+    for (const [name, text, feature, on, off = ''] of cases) {
+      const key = ANNOTATION_PREFIX + name;
+      const closesWith = (value: string) =>
+        readAnnotations({ [key]: text, [ANNOTATION_PREFIX + feature]: value })
+          .findings.filter((finding) => finding.key === key)
+          .map(({ closes }) => closes !== undefined);
+      t.strictSame([closesWith(on), closesWith(off)], [[true], [false]], name);
+    }
   },
 );

@@ -111,7 +111,13 @@ export type Action =
       readonly port?: number;
       readonly path?: PathChange;
     }
-  | { readonly type: 'redirect-to'; readonly status: number; readonly location: Template }
+  | {
+      readonly type: 'redirect-to';
+      readonly status: number;
+      readonly location: Template;
+      /** Appends the request's query, as a PathChange does. Default false. */
+      readonly keepsQuery?: boolean;
+    }
   /** A gRPC request gets the corresponding gRPC status. */
   | { readonly type: 'respond'; readonly status: number };
 
@@ -167,13 +173,23 @@ export const RETRY_STATUSES: readonly number[] = [401, 403, 404, 408, 425, 500, 
 export type Template = readonly (
   | string
   | { readonly group: number }
-  | { readonly variable: 'scheme' | 'host' | 'path' | 'query' | 'uri' | 'client' }
+  | { readonly variable: Variable }
+  /** Empty if the request lacks it. A header's name is in lower case. */
+  | { readonly field: 'header' | 'query' | 'cookie'; readonly name: string }
 )[];
+
+/**
+ * `path` is normalized. `uri` is the path and query as sent, and `escapedUri` the same as a query's
+ * value. `authority` is the Host header with its port; `queryMark` is `?` if there is a query.
+ */
+type Variable =
+  | ('scheme' | 'host' | 'authority' | 'port' | 'method' | 'client')
+  | ('path' | 'queryMark' | 'query' | 'uri' | 'escapedUri');
 
 export type PathChange =
   /** Replaces the matched prefix, as ReplacePrefixMatch does. */
   | { readonly type: 'prefix'; readonly value: string }
-  /** A `?` in the literal text begins a query, to which the request's is appended. */
+  /** A `?` in the literal text begins a query, to which the request's is appended, unless a `?` ends the text. */
   | { readonly type: 'full'; readonly value: Template };
 
 /** Names are tokens in lower case, values are without control characters. */
@@ -183,18 +199,25 @@ export type HeaderChanges = {
   readonly remove: readonly string[];
 };
 
+/** A name in lower case. A value that comes out empty removes the header. */
+export type HeaderTemplate = readonly [name: string, value: Template];
+
 export type Filter =
   /** CIDRs. 403 for a client in `deny`, or outside a non-empty `allow`. */
   | {
       readonly type: 'sources';
       readonly allow: readonly string[];
       readonly deny: readonly string[];
+      /** A client that passes skips the later authentication, which decides on all others. Default false. */
+      readonly suffices?: boolean;
     }
   /** Hashes of htpasswd. 401 without valid credentials. */
   | {
       readonly type: 'basic-auth';
       readonly realm: string;
       readonly users: readonly (readonly [name: string, hash: string])[];
+      /** As for `sources`. */
+      readonly suffices?: boolean;
     }
   /** Asks the backend with the request's headers: 2xx admits, 401 and 403 refuse, all else is 500. */
   | {
@@ -202,10 +225,16 @@ export type Filter =
       readonly backend: Backend;
       readonly host: string;
       readonly uri: Template;
+      /** Default GET. The request has no body. */
+      readonly method?: string;
+      /** They replace those of the request and of the proxy. */
+      readonly headers?: readonly HeaderTemplate[];
       /** Copied from its response to the request; a client's own are removed. */
       readonly responseHeaders: readonly string[];
-      /** Replaces 401 by a redirect, with the request's URL as the parameter `rd`. */
+      /** Replaces 401 by a redirect, with the request's URL as a parameter. */
       readonly signIn?: Template;
+      /** The name of that parameter. Default `rd`. */
+      readonly signInParameter?: string;
     }
   /** For each client address and `Rule.source`, on each node. 503 beyond a limit. */
   | {
@@ -226,7 +255,7 @@ export type Filter =
   /** Answers preflight requests, and adds its headers to responses for allowed origins. */
   | {
       readonly type: 'cors';
-      /** `*`, or `scheme://host[:port]`, where the host is a HostPattern. */
+      /** `*`, `null`, or `scheme://host[:port]`, where the host is a HostPattern. */
       readonly origins: readonly string[];
       /** These three may hold `*`. */
       readonly methods: readonly string[];
@@ -236,6 +265,7 @@ export type Filter =
       readonly maxAgeSeconds: number;
     }
   | ({ readonly type: 'request-headers' } & HeaderChanges)
+  | { readonly type: 'request-header-template'; readonly header: HeaderTemplate }
   | ({ readonly type: 'response-headers' } & HeaderChanges)
   | { readonly type: 'rewrite-host'; readonly host: string }
   | { readonly type: 'rewrite-path'; readonly path: PathChange }

@@ -5,7 +5,15 @@ import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
 import type { ProxyState } from '../proxy-state.ts';
 import { rulesConfig } from '../rules/index.ts';
 import { listenerSections, section } from './frontends.ts';
-import { ADMIN_SOCKET, JAIL, joinLines, SCRIPTS, TRIAL_LIST, WORKER_USER } from './names.ts';
+import {
+  ADMIN_SOCKET,
+  JAIL,
+  joinLines,
+  ROUTES_MAP,
+  SCRIPTS,
+  TRIAL_LIST,
+  WORKER_USER,
+} from './names.ts';
 import { type Slot, serverOf } from './slots.ts';
 
 /** Holds the head of a request, and a command of the run-time interface. */
@@ -21,6 +29,7 @@ const RULES_CONFIG = rulesConfig({
   scriptDirectory: SCRIPTS.slice(0, -1),
   chroot: JAIL.slice(0, -1),
   rulesDirectory: '/rules',
+  routesMap: ROUTES_MAP,
   relaySocket: '/relay.sock',
   user: WORKER_USER,
 });
@@ -38,8 +47,6 @@ const GLOBAL = section('global', [
   'hard-stop-after 1h',
   'mworker-max-reloads 16',
   'max-spread-checks 1m',
-  // For normalize-uri.
-  'expose-experimental-directives',
   `tune.bufsize ${BUFFER_BYTES}`,
   `tune.maxrewrite ${REWRITE_BYTES}`,
   'tune.http.maxhdr 256',
@@ -93,7 +100,7 @@ export function frameText(
   { addresses, listeners }: Pick<ProxyState, 'addresses' | 'listeners'>,
   hasAccessLog: boolean,
 ): string {
-  const options = { addresses, hasAccessLog, scriptLines: RULES_CONFIG.frontend };
+  const options = { addresses, hasAccessLog, script: RULES_CONFIG };
   const frontends = listeners
     .toSorted((a, b) => a.port - b.port)
     .map((listener) => listenerSections(listener, options));

@@ -2,10 +2,11 @@
 
 import { formatRange, joinHostPort, parseRange } from '../../../../src/lib/ip.ts';
 import type { Listener } from '../proxy-state.ts';
+import type { RulesConfig } from '../rules/index.ts';
 import { HTTP_LOG_LINES, LOG_SOURCE_LINES, STREAM_LOG_LINES } from './access-log.ts';
 import { scopeOf } from './maps.ts';
 import { crtListOf, JAIL, NAMES_MAP, ROUTES_MAP, SUFFIXES_MAP, WORKER_USER } from './names.ts';
-import { PATH_BYTES_MAX } from './path-keys.ts';
+import { CHECK_LINES } from './request-checks.ts';
 import { SHORTCUT_LINES } from './shortcuts.ts';
 import { DRAW_DIGITS } from './tables.ts';
 
@@ -13,7 +14,7 @@ export type FrontendOptions = {
   readonly addresses: readonly string[];
   readonly hasAccessLog: boolean;
   /** The lines that run the rules' script. */
-  readonly scriptLines: readonly string[];
+  readonly script: Pick<RulesConfig, 'screenPath' | 'screenHeaderNames' | 'frontend'>;
 };
 
 /** Proxies in a row whose entries in X-Forwarded-For are believed. */
@@ -124,16 +125,19 @@ function streamLines({ hasAccessLog }: FrontendOptions): string[] {
   ];
 }
 
-function httpLines(listener: Listener, { hasAccessLog, scriptLines }: FrontendOptions): string[] {
+function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions): string[] {
   const { port, socket } = listener;
   return [
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)',
     ...forwardedLines(listener),
     ...(hasAccessLog ? HTTP_LOG_LINES : []),
     ...CHECK_LINES,
+    ...DROP_LINES,
     ...(socket.protocol === 'TLS' ? misdirectedLines(port) : []),
     ...lookUp('http-request', ['txn.host', 'req.table'], scopeOf('host', port)),
-    'http-request set-var(req.key) path,hex',
+    'http-request set-var(req.key) path,hex unless unusual',
+    ...script.screenPath,
+    ...script.screenHeaderNames,
     `http-request set-var(req.route) var(req.table),concat(:,req.key,$),map_beg(${ROUTES_MAP})`,
     'http-request set-var(txn.backend,ifnotempty) var(req.route),field(1,|)',
     'http-request set-var(txn.rules,ifnotempty) var(req.route),field(3,|)',
@@ -142,7 +146,7 @@ function httpLines(listener: Listener, { hasAccessLog, scriptLines }: FrontendOp
     // Most requests skip the remaining lines.
     'http-request allow unless scripted || { req.fhdr(content-length) -m found }',
     ...SHORTCUT_LINES,
-    ...scriptLines,
+    ...script.frontend,
     // A body that trickles in must not hold an endpoint. One without a length may be a stream.
     'http-request wait-for-body time 20s at-least 16k if { req.fhdr(content-length) -m found }',
     USE_SLOT,
@@ -150,27 +154,23 @@ function httpLines(listener: Listener, { hasAccessLog, scriptLines }: FrontendOp
   ];
 }
 
-/** Leaves one spelling of host and path, so that a backend reads them as the rules did. */
-const CHECK_LINES = [
-  String.raw`http-request deny status 400 if { req.fhdr(host) -m reg '^(?!([\w.-]*|\[[\w:.]+\])(:\d*)?$)' }`,
-  'http-request deny status 400 unless { path -m beg / }',
-  `http-request return status 414 if { path,length gt ${PATH_BYTES_MAX} }`,
-  String.raw`http-request set-var(req.unusual) path if { path -m reg '[%\\]|/[./]' }`,
-  'acl unusual var(req.unusual) -m found',
-  'acl escaped var(req.unusual) -m sub %',
-  // These two normalizers would change the query too, which may be signed.
-  'http-request set-var(req.query) query if escaped',
-  'http-request set-pathq %[path] if escaped',
-  'http-request normalize-uri percent-decode-unreserved strict if escaped',
-  'http-request normalize-uri percent-to-uppercase strict if escaped',
-  'http-request set-pathq %[path]?%[var(req.query)] if { var(req.query) -m found }',
-  'http-request normalize-uri path-merge-slashes if unusual',
-  'http-request normalize-uri path-strip-dot if unusual',
-  'http-request normalize-uri path-strip-dotdot full if unusual',
-  // Some servers take `..%2F`, `..\` or `..;` for a dot segment.
-  String.raw`http-request deny status 400 if unusual { path -m reg '(/|\\|%2F|%5C)\.\.(/|\\|%2F|%5C|;|$)' }`,
+/** The headers that a backend takes for facts from the proxy. */
+const OWN_HEADERS =
+  'x-(real-ip|scheme|request-id|(original-)?forwarded-(for|host|port|proto|scheme|prefix))';
+
+/** Removes headers by which a client could pose as the proxy, or steer its connection to a backend. */
+const DROP_LINES = [
+  // Many servers take `x_real_ip` for `x-real-ip`.
+  `http-request del-header '^(?=.*[^a-z-])${OWN_HEADERS.replaceAll('-', '[^a-z0-9]')}$' -m reg if odd_names`,
   // After such an upgrade the client's requests would reach the backend past all rules.
   'http-request del-header upgrade if { req.hdr(upgrade) -i h2c h2 }',
+  // A proxy behind this one would remove the headers that `connection` names.
+  'acl upgrades req.hdr(connection) -i upgrade',
+  'http-request set-header connection upgrade if upgrades',
+  'http-request del-header connection unless upgrades { req.fhdr(upgrade) -m found }',
+  'http-request del-header keep-alive',
+  // CGI programs would take it for the variable HTTP_PROXY.
+  'http-request del-header proxy',
 ];
 
 /** 421 if the host belongs to another server name than the connection's, and that one is strict. */
@@ -205,15 +205,18 @@ function forwardedLines({ socket, forwardedHeadersFrom }: Listener): string[] {
       ...trusted.map((block) => `acl forwarded var(txn.client) -m ip ${block}`),
       ...hops,
     ]),
+    ...['for', 'host'].flatMap((name) => [
+      `http-request del-header x-original-forwarded-${name}`,
+      `http-request add-header x-original-forwarded-${name} %[req.fhdr(x-forwarded-${name})] if { req.fhdr(x-forwarded-${name}) -m found }`,
+    ]),
     'http-request set-header x-forwarded-for %[var(txn.client)]',
     'http-request set-header x-real-ip %[var(txn.client)]',
     believable('x-forwarded-proto', scheme),
     believable('x-forwarded-host', '%[req.fhdr(host)]'),
     believable('x-forwarded-port', `${socket.port}`),
     `http-request del-header forwarded${trusted.length === 0 ? '' : ' unless forwarder'}`,
-    'http-request del-header x-forwarded-scheme',
-    // CGI programs would take it for the variable HTTP_PROXY.
-    'http-request del-header proxy',
+    'http-request set-header x-forwarded-scheme %[req.fhdr(x-forwarded-proto)]',
+    'http-request set-header x-scheme %[req.fhdr(x-forwarded-proto)]',
     'http-request add-header x-request-id %[uuid] unless { req.fhdr(x-request-id) -m found }',
   ];
 }

@@ -12,6 +12,10 @@ export const PATH_BYTES_MAX = 8192;
 /** Candidates for each rule of a host, on average, beyond which the host is not split by keys. */
 const CANDIDATES_PER_RULE_MAX = 32;
 
+/** A quote, a class, a character other than visible ASCII, or an escape of RE2 or of URLs. */
+const REGEX_PIECE =
+  /\\Q.*?(?:\\E|$)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]|\\?[^!-~]|\\.|%[0-9a-fA-F]{2}/gsu;
+
 type Ranked = { readonly rank: number; readonly rule: Rule };
 
 /**
@@ -49,18 +53,29 @@ export function* candidatesByKey(rules: readonly Rule[]): Steps<Map<string, Rule
   return result;
 }
 
-/** Spells a rule's path as the frontend spells the paths of requests. */
+/** Spells a rule's path as `paths.normal` of paths.lua spells the paths of requests. */
 export function withNormalPath(rule: Rule): Rule {
   const { type, value } = rule.path;
-  if (type === 'regex' || !/[^!-~]|%|\/\//.test(value)) return rule;
-  const normal = value
+  if (!/[^!-~]|%|\/\//.test(value)) return rule;
+  const normal =
+    type === 'regex' ? value.replace(REGEX_PIECE, spellInRegex) : spell(value).replace(/\/+/g, '/');
+  return { ...rule, path: { type, value: normal } };
+}
+
+function spell(text: string): string {
+  return text
     .replace(/%[0-9a-f]{2}/gi, (escaped) => {
       const character = String.fromCharCode(Number.parseInt(escaped.slice(1), 16));
-      return /[\w.~-]/.test(character) ? character : escaped.toUpperCase();
+      return /[^!-~]|[%/?#\\]/.test(character) ? escaped.toUpperCase() : character;
     })
-    .replace(/[^!-~]+/g, (raw) => hex(raw).replace(/../g, '%$&'))
-    .replace(/\/+/g, '/');
-  return { ...rule, path: { type, value: normal } };
+    .replace(/[^!-~]+/g, (raw) => hex(raw).replace(/../g, '%$&'));
+}
+
+/** Classes and quotes stay as they are. */
+function spellInRegex(piece: string): string {
+  if (/^(\[|\\[!-~])/.test(piece)) return piece;
+  const spelled = spell(piece.replace(/^\\/, ''));
+  return spelled.length === 1 ? `(?:\\x${hex(spelled)}|${piece})` : `(?:${spelled})`;
 }
 
 function keysOf({ type, value }: PathMatch): string[] {

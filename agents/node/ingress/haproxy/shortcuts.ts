@@ -26,7 +26,8 @@ const TIMEOUT_MS_MAX = 24 * 3600 * 1000;
 
 /** For a request with `txn.rules`: if it has a shortcut, these replace that by `txn.backend`. */
 export const SHORTCUT_LINES = [
-  String.raw`acl odd path -m reg '[^!-~]|[%\\#]|\.\.'`,
+  'acl odd var(req.unusual) -m found',
+  'acl odd path -m sub ..',
   'http-request set-var(req.key) path,lower,hex if scripted',
   `http-request set-var(req.shortcut) var(req.table),concat(:,txn.rules),concat(:,req.key,$),map_beg(${ROUTES_MAP}) if scripted !odd`,
   'http-request set-var(req.limit,ifnotempty) var(req.shortcut),field(5,|)',
@@ -117,7 +118,7 @@ function shortcutOf(rule: Rule, form: PathForm, slotOf: (backend: Backend) => st
   return [slotOf(backend), base64(rule.source), base64(rewrite), timeoutMs, bodyBytes].join('|');
 }
 
-/** As `change_path` of template.lua. */
+/** As `path_of` of changes.lua. */
 function rewriteOf(change: PathChange, path: PathMatch, form: PathForm): Rewrite | undefined {
   if (change.type === 'prefix' && path.type !== 'prefix') return undefined;
   const { put, strip } =

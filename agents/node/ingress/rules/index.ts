@@ -2,4 +2,4 @@
 
 export { rulesEncoder } from './encode-rules.ts';
 export { passwordSection } from './passwords.ts';
-export { readScripts, rulesConfig } from './rules-config.ts';
+export { type RulesConfig, readScripts, rulesConfig } from './rules-config.ts';

@@ -6,6 +6,8 @@ import { readFile } from 'node:fs/promises';
 export type RulesPaths = {
   /** Holds the files of `readScripts`. */
   readonly scriptDirectory: string;
+  /** The map of `haproxy/tables.ts`, named as in haproxy.cfg. */
+  readonly routesMap: string;
   /** HAProxy's chroot; the next two paths are absolute within it. Default: none. */
   readonly chroot?: string;
   /** Holds the files of `rulesEncoder`; `txn.rules` is a name in it. */
@@ -18,6 +20,10 @@ export type RulesPaths = {
 
 export type RulesConfig = {
   readonly global: readonly string[];
+  /** For HTTP frontends, after `req.table` is set: sets `req.key` under the ACL `unusual`. */
+  readonly screenPath: readonly string[];
+  /** After those: removes the headers of the ACL `odd_names` from a request for an Ingress. */
+  readonly screenHeaderNames: readonly string[];
   /** For HTTP frontends, between setting `txn.rules` and `use_backend %[var(txn.backend)]`. */
   readonly frontend: readonly string[];
   /** For HTTP backends. */
@@ -39,10 +45,12 @@ const SCRIPTS = [
   'main',
   'match',
   'mirror',
+  'paths',
   'regex',
   'relay',
   'request',
   'rule-file',
+  'screen',
   'template',
 ];
 
@@ -68,9 +76,12 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
     global: [
       `setenv SKEIN_RULES_DIRECTORY ${paths.rulesDirectory}`,
       `setenv SKEIN_RULES_RELAY ${paths.relaySocket}`,
+      `setenv SKEIN_RULES_ROUTES ${paths.routesMap}`,
       `lua-prepend-path ${paths.scriptDirectory}/?.lua`,
       `lua-load-per-thread ${paths.scriptDirectory}/main.lua`,
     ],
+    screenPath: screenLines('path', 'unusual'),
+    screenHeaderNames: screenLines('header_names', 'odd_names'),
     frontend: [
       `http-request lua.rules_request if ${isSet('rules')}`,
       // Lua can neither create a stick table entry nor set its tags, so it pauses for these lines.
@@ -101,6 +112,13 @@ export function rulesConfig(paths: RulesPaths): RulesConfig {
   };
 }
 
+function screenLines(step: string, acl: string): string[] {
+  return [
+    `http-request lua.screen_${step} if ${acl}`,
+    `http-request return status 500 if ${acl} !${isSet(`screened_${step}`)}`,
+  ];
+}
+
 /** A Lua filter costs every request of its proxy, so only bodies that need one come here. */
 function bodyBackend({ relaySocket }: RulesPaths): string[] {
   return section('backend rules_body', [
@@ -127,6 +145,8 @@ function relayFrontend({ chroot = '', relaySocket, user }: RulesPaths): string[]
   return section('frontend rules_relay', [
     'mode http',
     `bind unix@${chroot}${relaySocket} mode 600${user === undefined ? '' : ` user ${user}`}`,
+    // For targets other than ASCII. Its requests have passed the checks of a frontend.
+    'option accept-invalid-http-request',
     'no log',
     `timeout client ${NO_TIMEOUT}`,
     ...RELAYED.map((name) => `http-request set-var(txn.${name}) req.fhdr(x-skein-relay-${name})`),

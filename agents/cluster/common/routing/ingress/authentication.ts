@@ -4,6 +4,7 @@ import type { AuthUrl } from '../../../../../src/resources/networking/ingress-an
 import type { Backend, Filter } from '../model.ts';
 import type { Unfit } from '../references.ts';
 import { configureBackend, findPort, resolvePort } from './backends.ts';
+import { authHeadersOf } from './header-maps.ts';
 import type { Host } from './hosts.ts';
 import { matchesPath, mostSpecificFirst } from './paths.ts';
 import { findUsers, isKnownHash } from './secrets.ts';
@@ -22,9 +23,14 @@ export function authenticationOf(owner: ServedIngress, place: Place): readonly F
   const external = externalAuthOf(owner, place);
   if ('problem' in external) return { problem: `auth-url: ${external.problem}` };
   if (basic.length === 0) return external;
+  const suffices = owner.settings.satisfy === 'any' && external.length > 0;
   // The password is for the proxy: backends do not see it.
   const hide: Filter = { type: 'request-headers', set: [], add: [], remove: ['authorization'] };
-  return [...basic, ...external, hide];
+  return [
+    ...basic.map((filter) => (suffices ? { ...filter, suffices } : filter)),
+    ...external,
+    hide,
+  ];
 }
 
 function basicAuthOf(owner: ServedIngress): readonly Filter[] | Unfit {
@@ -48,12 +54,16 @@ function basicAuthOf(owner: ServedIngress): readonly Filter[] | Unfit {
 function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
   const {
     'auth-url': url,
+    'auth-method': method,
     'auth-signin': signIn,
+    'auth-signin-redirect-param': signInParameter,
     'auth-response-headers': names = [],
   } = owner.settings;
   if (url === undefined) return [];
   const backend = findAuthBackend(owner, url, place);
   if ('problem' in backend) return backend;
+  const headers = authHeadersOf(owner);
+  if ('problem' in headers) return headers;
   const host = url.host === '$host' ? place.host.name.replace(/^\*\./, '') : url.host;
   return [
     {
@@ -62,7 +72,10 @@ function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] |
       host: host || backend.service,
       uri: url.uri,
       responseHeaders: names.map((name) => name.toLowerCase()),
+      ...(method && { method }),
+      ...(headers.length > 0 && { headers }),
       ...(signIn && { signIn }),
+      ...(signInParameter && { signInParameter }),
     },
   ];
 }

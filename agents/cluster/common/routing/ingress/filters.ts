@@ -1,13 +1,14 @@
 /** The filters that annotations ask for, in the order in which they apply. */
 
-import { formatKey } from '../../../../../src/client/keys.ts';
 import type { Settings } from '../../../../../src/resources/networking/ingress-annotations.ts';
+import { parseParts } from '../../../../../src/resources/networking/nginx-variables.ts';
 import type { Backend, Filter, Template } from '../model.ts';
-import { isFieldValue, isToken, type Unfit } from '../references.ts';
+import type { Unfit } from '../references.ts';
 import { authenticationOf, type Place } from './authentication.ts';
+import { findHeaders } from './header-maps.ts';
 import type { Route } from './hosts.ts';
 import { asksForRegex } from './paths.ts';
-import { referenceOf, type ServedIngress } from './served-ingress.ts';
+import type { ServedIngress } from './served-ingress.ts';
 
 const CORS_METHODS = ['GET', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'];
 const CORS_HEADERS =
@@ -17,10 +18,6 @@ const CORS_HEADERS =
 const CORS_MAX_AGE_SECONDS = 1_728_000;
 const BURST_MULTIPLIER = 5;
 const TIMEOUT_SECONDS = 60;
-const CUSTOM_HEADER_CHARACTERS_MAX = 8192;
-/** These say where a message ends. */
-const FRAMING_HEADER =
-  /^(content-length|transfer-encoding|connection|upgrade|keep-alive|te|trailer)$/;
 /** Each rule carries its filters, so long lists of addresses or users count once for each path. */
 const FILTER_CHARACTERS_MAX = 4_000_000;
 const SMALL_INGRESS = 16;
@@ -32,16 +29,14 @@ export function ingressFiltersOf(owner: ServedIngress, place: Place): readonly F
   const { settings } = owner;
   const { 'proxy-body-size': bytes, 'x-forwarded-prefix': prefix } = settings;
   const filters: (Filter | undefined)[] = [
-    sourcesOf(settings),
+    sourcesOf(settings, settings.satisfy === 'any' && authentication.length > 0),
     customHeadersOf(owner),
     // Browsers send preflight requests without credentials.
     corsOf(settings),
     rateLimitOf(settings),
     bytes ? { type: 'body-limit', bytes } : undefined,
     ...authentication,
-    prefix === undefined
-      ? undefined
-      : { type: 'request-headers', set: [['x-forwarded-prefix', prefix]], add: [], remove: [] },
+    prefix && { type: 'request-header-template', header: ['x-forwarded-prefix', prefix] },
     timeoutOf(settings),
   ];
   if (
@@ -62,19 +57,26 @@ export function routeFiltersOf(route: Route, backend: Backend, isTls: boolean): 
 
 /** True for a `rewrite-target` that nginx answers with a redirect. */
 export function isUrl([first]: Template): boolean {
-  if (typeof first === 'string') return !first.startsWith('/');
+  if (typeof first === 'string') return /^[a-z]+:\/\//.test(first);
   return first !== undefined && 'variable' in first && first.variable === 'scheme';
 }
 
-function sourcesOf(settings: Settings): Filter | undefined {
+function sourcesOf(settings: Settings, hasAlternative: boolean): Filter | undefined {
   const { 'allowlist-source-range': given = [], 'denylist-source-range': deny = [] } = settings;
   const allow = given.includes('0.0.0.0/0') && given.includes('::/0') ? [] : given;
-  return allow.length + deny.length === 0 ? undefined : { type: 'sources', allow, deny };
+  if (allow.length + deny.length === 0) return undefined;
+  // Not to be denied is no reason to skip authentication.
+  return {
+    type: 'sources',
+    allow,
+    deny,
+    ...(hasAlternative && allow.length > 0 && { suffices: true }),
+  };
 }
 
 function corsOf(settings: Settings): Filter | undefined {
   if (!settings['enable-cors']) return undefined;
-  const origins = settings['cors-allow-origin'] ?? ['*'];
+  const origins = settings['cors-allow-origin']?.valid ?? ['*'];
   return {
     type: 'cors',
     origins,
@@ -113,23 +115,12 @@ function timeoutOf(settings: Settings): Filter | undefined {
 }
 
 function customHeadersOf(owner: ServedIngress): Filter | undefined {
-  const ignore = (why: string) =>
-    void owner.warn('InvalidAnnotation', `custom-headers: ${why}; it is ignored`);
-  const key = referenceOf(owner, 'custom-headers');
-  if (key === undefined) return undefined;
-  if ('problem' in key) return ignore(key.problem);
-  const at = `ConfigMap ${formatKey(key)}`;
-  const map = owner.view.get('ConfigMap', key);
-  if (map === undefined) return ignore(`${at} does not exist`);
-  if (JSON.stringify(map.data ?? {}).length > CUSTOM_HEADER_CHARACTERS_MAX)
-    return ignore(`${at} has more than ${CUSTOM_HEADER_CHARACTERS_MAX} characters`);
-  const set: [string, string][] = [];
-  for (const [given, text] of Object.entries(map.data ?? {})) {
-    const [name, value] = [given.toLowerCase(), text.trim()];
-    if (isToken(name) && !FRAMING_HEADER.test(name) && isFieldValue(value)) set.push([name, value]);
-    else ignore(`${given} of ${at} must be one line, and no header of the connection`);
-  }
-  return { type: 'response-headers', set, add: [], remove: [] };
+  const { headers, problems } = findHeaders(owner, 'custom-headers');
+  for (const problem of problems)
+    owner.warn('InvalidAnnotation', `custom-headers: ${problem}; it is ignored`);
+  return headers.length === 0
+    ? undefined
+    : { type: 'response-headers', set: headers, add: [], remove: [] };
 }
 
 function rewriteOf({ owner, path, match }: Route): Filter | undefined {
@@ -149,7 +140,11 @@ function hostRewriteOf(
     ?.replaceAll('$service_name', service)
     .replaceAll('$namespace', namespace)
     .replaceAll('$service_port', String(port));
-  return host === undefined ? undefined : { type: 'rewrite-host', host };
+  if (host === undefined) return undefined;
+  const value = host.includes('$') ? parseParts(host) : undefined;
+  return value
+    ? { type: 'request-header-template', header: ['host', value] }
+    : { type: 'rewrite-host', host };
 }
 
 function affinityOf({ owner, path, match }: Route, isTls: boolean): Filter | undefined {

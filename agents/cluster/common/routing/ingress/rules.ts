@@ -5,9 +5,10 @@ import type { Action, Condition, Filter, PathMatch, Rule } from '../model.ts';
 import type { Place } from './authentication.ts';
 import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
-import { ingressFiltersOf, isUrl, routeFiltersOf } from './filters.ts';
+import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
 import { describeHost, type Host, type Route } from './hosts.ts';
 import { CHALLENGES, mostSpecificFirst, regexMatchOf } from './paths.ts';
+import { appRootOf, redirectOf, slashRedirectsOf } from './redirects.ts';
 import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
 
 export type HostRules = { readonly http: readonly Rule[]; readonly https: readonly Rule[] };
@@ -30,7 +31,7 @@ const WAS_HTTPS: Condition = {
 /** The rules in the order in which they are tried. */
 export function* rulesOf(options: RuleOptions): Steps<HostRules> {
   const { host } = options;
-  const http = appRootOf(host);
+  const http = [...appRootOf(host), ...slashRedirectsOf(host)];
   const https = [...http];
   const closer = new Map<string, ServedIngress>();
   for (const one of host.ingresses) if (one.closes === 'host') closer.set(one.namespace, one);
@@ -108,13 +109,22 @@ function routeRules(
     return { http: rules, https: rules };
   };
   if (filters === undefined || route.backend === undefined) return only(UNAVAILABLE);
-  const redirect = redirectOf(route);
+  const redirect = redirectOf(route.owner);
   if (redirect !== undefined) return { ...only(redirect), redirects: true };
   const port = resolveOrDefault(owner, route.backend);
-  const backend = port && configureBackend(port, owner);
-  if (backend === undefined) return only(UNAVAILABLE);
-  const splits = splitsOf(route, backend);
+  const configured = port && configureBackend(port, owner);
+  if (configured === undefined) return only(UNAVAILABLE);
+  const followsScheme = owner.settings['backend-protocol'] === 'AUTO_HTTP';
   const rulesFor = (isTls: boolean): Rule[] => {
+    const scheme = isTls ? ('HTTPS' as const) : ('HTTP' as const);
+    const settings = {
+      ...owner.settings,
+      ...(followsScheme && { 'backend-protocol': scheme }),
+    } as const;
+    const asked = { ...route, owner: { ...owner, settings } };
+    const backend = followsScheme ? configureBackend(configured, asked.owner) : configured;
+    if (backend === undefined) return [plainRule(owner, path, UNAVAILABLE)];
+    const splits = splitsOf(asked, backend);
     const all = [...filters, ...routeFiltersOf(route, backend, isTls)];
     return splits.map(({ conditions, targets }) => {
       return {
@@ -127,38 +137,11 @@ function routeRules(
     });
   };
   const https = rulesFor(true);
-  // Only the affinity cookie differs between the two.
-  return { https, http: owner.settings.affinity === undefined ? https : rulesFor(false) };
-}
-
-function redirectOf({ owner: { settings } }: Route): Action | undefined {
-  const {
-    'temporal-redirect': temporal,
-    'permanent-redirect': permanent,
-    'rewrite-target': target,
-  } = settings;
-  const type = 'redirect-to';
-  if (temporal)
-    return { type, status: settings['temporal-redirect-code'] ?? 302, location: temporal };
-  if (permanent)
-    return { type, status: settings['permanent-redirect-code'] ?? 301, location: permanent };
-  return target && isUrl(target) ? { type, status: 302, location: target } : undefined;
+  const differs = followsScheme || owner.settings.affinity !== undefined;
+  return { https, http: differs ? rulesFor(false) : https };
 }
 
 function wantsHttps({ owner: { settings }, path }: Route, { hasTls }: RuleOptions): boolean {
   if (path.startsWith(CHALLENGES)) return false;
   return settings['force-ssl-redirect'] || (hasTls && settings['ssl-redirect'] !== false);
-}
-
-/** `app-root` applies to the whole host, whichever paths its Ingress has. */
-function appRootOf({ name, ingresses }: Host): Rule[] {
-  const [owner, ...others] = [...ingresses].filter(({ settings }) => settings['app-root']);
-  const root = owner?.settings['app-root'];
-  if (owner === undefined || root === undefined) return [];
-  for (const other of others.filter(({ settings }) => settings['app-root'] !== root))
-    other.warn('Conflict', `the app-root of ${describeHost(name)} is that of ${owner.source}`);
-  const location = [{ variable: 'scheme' }, '://', { variable: 'host' }, root] as const;
-  return [
-    plainRule(owner, { type: 'exact', value: '/' }, { type: 'redirect-to', status: 302, location }),
-  ];
 }

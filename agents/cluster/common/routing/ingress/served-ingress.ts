@@ -61,7 +61,12 @@ export function readIngress(
     );
     return undefined;
   }
-  const { settings: own, findings } = readingOf(ingress);
+  const cached = readingOf(ingress);
+  // Whether a fault closes the Ingress can depend on the features that its class switches on.
+  const dependsOnClass = cached.findings.length > 0 && Object.keys(defaults).length > 0;
+  const { settings: own, findings } = dependsOnClass
+    ? readAnnotations(ingress.metadata.annotations, defaults)
+    : cached;
   if (whyClosed !== undefined)
     warn('InvalidParameters', `${GETS_503} because of its class: ${whyClosed}`);
   const closing = findings.filter(({ closes }) => closes !== undefined);
@@ -91,7 +96,7 @@ export function isRestricted({ settings, closes }: ServedIngress): boolean {
 /** The object that a setting names. Only a class may name one of another namespace. */
 export function referenceOf(
   { settings, defaults, namespace }: ServedIngress,
-  setting: 'auth-secret' | 'proxy-ssl-secret' | 'custom-headers',
+  setting: 'auth-secret' | 'proxy-ssl-secret' | 'custom-headers' | 'auth-proxy-set-headers',
 ): ObjectKey | Unfit | undefined {
   const reference = settings[setting];
   if (reference === undefined) return undefined;

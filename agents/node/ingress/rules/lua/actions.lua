@@ -1,5 +1,6 @@
 -- The ends of a rule: an answer, or the choice of a target.
 
+local changes = require("changes")
 local filters = require("filters")
 local template = require("template")
 
@@ -52,7 +53,7 @@ end
 function ACTIONS.redirect(request, action)
   local scheme, host = action.scheme or request.original.scheme, request.original.host
   local path, query = request.path, request.query
-  if action.path then path, query = template.change_path(action.path, request) end
+  if action.path then path, query = changes.path_of(action.path, request) end
   local location = table.concat({
     scheme, "://", template.escape(action.hostname or host, "[/\\@?#]"),
     port_of(action, request, scheme), path, query == "" and "" or "?", query,
@@ -62,6 +63,10 @@ end
 
 ACTIONS["redirect-to"] = function(request, action)
   local location = template.expand(action.location, request)
+  if action.keepsQuery then
+    local start, query = template.with_query(location, action.location, request)
+    location = query == "" and start or start .. "?" .. template.escape(query)
+  end
   return { status = action.status, headers = { { "location", location } } }
 end
 

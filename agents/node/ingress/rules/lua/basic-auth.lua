@@ -111,4 +111,6 @@ function basic_auth.on_request(request, filter)
   stored.verified = digest
 end
 
+function basic_auth.on_skip() end
+
 return basic_auth

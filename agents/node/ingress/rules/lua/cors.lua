@@ -29,10 +29,10 @@ local function allowed_origin(filter, origin)
   if not origin then return nil end
   if has_wildcard(filter.origins) then return filter.credentials and origin or "*" end
   local scheme, host, port = parse_origin(origin)
-  if not scheme then return nil end
   for _, allowed in ipairs(filter.origins) do
+    if allowed == "null" and origin == "null" then return origin end
     local its_scheme, pattern, its_port = parse_origin(allowed)
-    if its_scheme == scheme and its_port == port and host_matches(pattern, host) then
+    if scheme and its_scheme == scheme and its_port == port and host_matches(pattern, host) then
       return origin
     end
   end

@@ -5,7 +5,7 @@ local Request = require("request")
 local template = require("template")
 
 local TIMEOUT_MS = 60000
-local RESERVED = "[^%w._~-]"
+local RESERVED = template.RESERVED
 
 local function headers_named(response, wanted)
   local found = {}
@@ -22,28 +22,34 @@ end
 
 local function ask(request, filter)
   local uri = template.escape(template.expand(filter.uri, request), "#")
+  local headers = {
+    ["host"] = filter.host,
+    ["x-original-url"] = url_of(request),
+    ["x-original-uri"] = template.escape(request.original.uri),
+    ["x-original-method"] = request.method,
+    ["x-auth-request-redirect"] = template.escape(request.original.uri),
+    ["x-real-ip"] = request.original.client,
+    ["x-sent-from"] = "nginx-ingress-controller",
+  }
+  for _, header in ipairs(filter.headers or {}) do
+    headers[header[1]] = template.fill(header[2], request)
+  end
   local head = relay.head_of(request, {
-    method = "GET",
+    method = filter.method or "GET",
     uri = uri:find("^/") and uri or "/" .. uri,
     backend = filter.backend,
     timeout_ms = TIMEOUT_MS,
-    headers = {
-      ["host"] = filter.host,
-      ["x-original-url"] = url_of(request),
-      ["x-original-uri"] = template.escape(request.original.uri),
-      ["x-original-method"] = request.method,
-      ["x-auth-request-redirect"] = template.escape(request.original.uri),
-      ["x-real-ip"] = request.original.client,
-    },
+    headers = headers,
   })
   return relay.exchange(head, "", TIMEOUT_MS)
 end
 
 local function sign_in(request, filter)
   local location = template.expand(filter.signIn, request, RESERVED)
-  if not location:find("[?&]rd=") then
+  local parameter = template.escape(filter.signInParameter or "rd", RESERVED) .. "="
+  if not location:gsub("%?", "&"):find("&" .. parameter, 1, true) then
     local separator = location:find("?", 1, true) and "&" or "?"
-    location = location .. separator .. "rd=" .. template.escape(url_of(request), RESERVED)
+    location = location .. separator .. parameter .. template.escape(url_of(request), RESERVED)
   end
   return { status = 302, headers = { { "location", location } } }
 end
@@ -71,6 +77,13 @@ function external_auth.on_request(request, filter)
     return { status = 401, headers = headers_named(response, "www-authenticate") }
   end
   for _, name in ipairs(filter.responseHeaders) do copy_headers(request, response, name:lower()) end
+end
+
+-- The backend must not take a client's headers for the service's.
+function external_auth.on_skip(request, filter)
+  for _, name in ipairs(filter.responseHeaders) do
+    copy_headers(request, { headers = {} }, name:lower())
+  end
 end
 
 function external_auth.on_response(request, filter, headers)

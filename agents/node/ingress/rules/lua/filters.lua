@@ -2,7 +2,9 @@
 --
 -- A kind of filter has `on_request(request, filter)`, which may return an answer, and
 -- `on_response(request, filter, headers)`; both are optional. `headers` has the methods `add`,
--- `remove` and `present`, for a backend's response and for the proxy's own alike.
+-- `remove` and `present`, for a backend's response and for the proxy's own alike. A kind that
+-- authenticates has `on_skip(request, filter)` too, which runs instead of `on_request`
+-- once the request has passed a filter that `suffices`.
 
 local changes = require("changes")
 local limits = require("limits")
@@ -17,6 +19,7 @@ local KINDS = {
   ["mirror"] = require("mirror"),
   ["rate-limit"] = limits.rates,
   ["rate-ticket"] = limits.tickets,
+  ["request-header-template"] = changes.header_template,
   ["request-headers"] = changes.request_headers,
   ["response-headers"] = changes.response_headers,
   ["rewrite-host"] = changes.host,
@@ -36,8 +39,10 @@ function filters.run(request)
   while request.filters_done < #request.filters and not request.is_paused do
     request.filters_done = request.filters_done + 1
     local filter = request.filters[request.filters_done]
-    local on_request = KINDS[filter.type].on_request
-    local answer = on_request and on_request(request, filter)
+    local kind = KINDS[filter.type]
+    local step = request.is_satisfied and kind.on_skip or kind.on_request
+    local answer = step and step(request, filter)
+    if filter.suffices then request.is_satisfied, answer = not answer, nil end
     if answer then return answer end
   end
 end

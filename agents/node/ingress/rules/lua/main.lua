@@ -6,6 +6,7 @@ local filters = require("filters")
 local match = require("match")
 local Request = require("request")
 local rule_file = require("rule-file")
+local screen = require("screen")
 
 local GRPC_UNKNOWN = 2
 -- Gateway API wants UNAVAILABLE for an invalid backend, which is a 500 in HTTP.
@@ -30,7 +31,7 @@ local function route(request)
   if not request.rule then
     local file = rule_file.load(txn:get_var("txn.rules"))
     request.port = file.port
-    request.rule, request.groups = match.first(file.rules, request)
+    request.rule, request.groups = match.first(file.rules, request, request.normal)
     if not request.rule then return { status = 404 } end
     request:set_var("source", request.rule.source)
     filters.append(request, request.rule.filters)
@@ -67,26 +68,37 @@ local function reply_of(request, answer)
   return reply
 end
 
-local function handle(request)
-  local answer = route(request)
+local function handle(step, request)
+  local answer = step(request)
   return answer and reply_of(request, answer)
 end
 
-core.register_action("rules_request", { "http-req" }, function(txn)
-  local request = txn:get_priv()
-  if not request then
-    request = Request.new(txn)
-    txn:set_priv(request)
-  end
-  request.txn, request.is_paused = txn, false
-  local ok, result = pcall(handle, request)
-  if not ok then
-    warn(request, result)
-    return txn:done({ status = 500 })
-  end
-  -- `done` leaves by an error of its own, which pcall must not catch.
-  if result then txn:done(result) end
-end)
+-- `step` takes the request, which lives from one action to the next, and may return an answer.
+local function register_request_action(name, step)
+  core.register_action(name, { "http-req" }, function(txn)
+    local request = txn:get_priv()
+    if not request then
+      request = Request.new(txn)
+      txn:set_priv(request)
+    end
+    request.txn, request.is_paused = txn, false
+    local ok, result = pcall(handle, step, request)
+    if not ok then
+      warn(request, result)
+      return txn:done({ status = 500 })
+    end
+    -- `done` leaves by an error of its own, which pcall must not catch.
+    if result then txn:done(result) end
+  end)
+end
+
+register_request_action("rules_request", route)
+
+for name, step in pairs(screen) do
+  register_request_action("screen_" .. name, function(request)
+    return step(request) or request:set_var("screened_" .. name, 1)
+  end)
+end
 
 core.register_action("rules_response", { "http-res" }, function(txn)
   local request = txn:get_priv()

@@ -27,23 +27,25 @@ local PATHS = {
   end,
 }
 
-local function groups_of(rule, request, budget)
-  local path = rule.path
-  if not path.regex and not PATHS[path.type](request.path, path.value) then return nil end
+local function groups_of(rule, request, subject)
+  local path, budget = rule.path, request.regex_budget
+  if not path.regex and not PATHS[path.type](subject, path.value) then return nil end
   for _, condition in ipairs(rule.conditions) do
     if not holds(condition, request, budget) then return nil end
   end
   if not path.regex then return NO_GROUPS end
-  return regex.find(path.regex, request.path, budget)
+  local groups, tidy = regex.find(path.regex, subject, budget), request.original.path
+  -- Groups are passed on, so they keep the client's escapes where the regex allows it.
+  return groups and tidy ~= subject and regex.find(path.regex, tidy, budget) or groups
 end
 
 local match = {}
 
--- Returns the rule and the groups of its path, or nothing.
-function match.first(rules, request)
-  local budget = { steps = REGEX_STEPS_MAX }
+-- Returns the rule for the request with this normal path, and the path's groups; or nothing.
+function match.first(rules, request, path)
+  request.regex_budget = request.regex_budget or { steps = REGEX_STEPS_MAX }
   for _, rule in ipairs(rules) do
-    local groups = groups_of(rule, request, budget)
+    local groups = groups_of(rule, request, path)
     if groups then return rule, groups end
   end
 end

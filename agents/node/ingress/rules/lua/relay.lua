@@ -60,7 +60,9 @@ function relay.head_of(request, copy)
   local backend = copy.backend
   local variables = { backend = backend.slot, sni = backend.sni, timeout = copy.timeout_ms }
   for name, value in pairs(instructions_of(request, variables)) do add(name, value) end
-  for name, value in pairs(copy.headers) do add(name, value) end
+  for name, value in pairs(copy.headers) do
+    if value ~= "" and not (NOT_COPIED[name] or is_instruction(name)) then add(name, value) end
+  end
   for name, values in pairs(request:headers()) do
     if not (NOT_COPIED[name] or copy.headers[name] or is_instruction(name)) then
       for index = 0, #values do add(name, values[index]) end

@@ -10,22 +10,25 @@ Request.FRAMING_HEADERS = { ["content-length"] = true, ["transfer-encoding"] = t
 
 function Request.new(txn)
   local fetch = txn.f
-  local path, query = (fetch:pathq() or ""):match("^([^?]*)%??(.*)$")
+  local uri = fetch:pathq() or ""
+  local path, query = uri:match("^([^?]*)%??(.*)$")
   local authority = fetch:req_fhdr("host") or ""
   return setmetatable({
     txn = txn,
     method = fetch:method(),
-    -- Filters change these two.
+    -- The path that rules match. screen.lua sets it, and `original.path`, if the path is unusual.
+    normal = path,
+    -- For the backend. Filters change these two.
     path = path,
     query = query,
-    -- As the client sent them.
+    -- As the client sent them, but for the path, which is tidy.
     original = {
       scheme = fetch:req_fhdr("x-forwarded-proto") == "https" and "https" or "http",
       authority = authority,
       host = (authority:match("^%[.-%]") or authority:match("^[^:]*")):lower(),
       path = path,
       query = query,
-      uri = query == "" and path or path .. "?" .. query,
+      uri = uri,
       origin = fetch:req_fhdr("origin"),
       client = txn:get_var("txn.client"),
     },

@@ -1,4 +1,4 @@
--- Builds paths and URLs from a rule's text and a request's. Every result is visible ASCII.
+-- Builds paths and URLs from a rule's text and a request's. Each of them is visible ASCII.
 
 local template = {}
 
@@ -13,37 +13,65 @@ function template.unescape(text)
   return (text:gsub("%%(%x%x)", function(hex) return string.char(tonumber(hex, 16)) end))
 end
 
+-- The characters to escape in the value of a query parameter.
+template.RESERVED = "[^%w._~-]"
+
+-- The variables that `request.original` does not hold.
+local DERIVED = {
+  escapedUri = function(request)
+    return template.escape(request.original.uri, template.RESERVED)
+  end,
+  method = function(request) return request.method end,
+  port = function(request) return tostring(request.port) end,
+  queryMark = function(request) return request.original.query == "" and "" or "?" end,
+}
+
+local FIELDS = {
+  cookie = function(request, name) return request:cookie(name) end,
+  header = function(request, name) return request:header(name) end,
+  -- As it was sent, with its escapes.
+  query = function(request, name)
+    return ("&" .. request.original.query):match("&" .. name:gsub("%W", "%%%0") .. "=([^&]*)")
+  end,
+}
+
 local function value_of(part, request)
-  return part.group and (request.groups[part.group] or "") or request.original[part.variable]
+  if part.group then return request.groups[part.group] or "" end
+  if part.field then return FIELDS[part.field](request, part.name) or "" end
+  return request.original[part.variable] or DERIVED[part.variable](request)
+end
+
+-- For the value of a header: nothing is escaped.
+function template.fill(parts, request)
+  local texts = {}
+  for index, part in ipairs(parts) do
+    texts[index] = type(part) == "string" and part or value_of(part, request)
+  end
+  return table.concat(texts)
 end
 
 -- Behind a literal `?`, the characters of `query_class` in groups and variables are escaped.
 function template.expand(parts, request, query_class)
   local texts, class = {}, "#"
   for index, part in ipairs(parts) do
-    local is_literal = type(part) == "string"
-    if is_literal and query_class and part:find("?", 1, true) then class = query_class end
-    texts[index] = is_literal and part or template.escape(value_of(part, request), class)
+    if type(part) == "string" then
+      if query_class and part:find("?", 1, true) then class = query_class end
+      texts[index] = part
+    else
+      local is_escaped = part.variable == "escapedUri"
+      texts[index] = template.escape(value_of(part, request), is_escaped and "#" or class)
+    end
   end
   return template.escape(table.concat(texts))
 end
 
--- Gateway API's ReplacePrefixMatch: a trailing slash of either prefix makes no difference.
-local function replace_prefix(request, replacement)
-  local matched = (request.rule.path.value or request.groups[0]):gsub("/$", "")
-  local rest = request.original.path:sub(#matched + 1)
-  if rest == "" or rest:find("^/") then replacement = replacement:gsub("/$", "") end
-  return template.escape(template.escape(replacement .. rest), "%?")
-end
-
--- Applies a PathChange; returns the path and the query.
-function template.change_path(change, request)
-  local uri = change.type == "prefix" and replace_prefix(request, change.value)
-    or template.expand(change.value, request)
-  local path, query = template.escape(uri, "#"):match("^([^?]*)%??(.*)$")
-  if not path:find("^/") then path = "/" .. path end
-  local separator = query ~= "" and request.query ~= "" and "&" or ""
-  return path, query .. separator .. request.query
+-- Splits `uri` into its path and its query, to which the request's is appended. As in nginx, a
+-- template that ends with `?` drops the request's.
+function template.with_query(uri, parts, request)
+  local last, kept = parts[#parts], request.query
+  if type(last) == "string" and last:find("%?$") then uri, kept = uri:sub(1, -2), "" end
+  local path, query = uri:match("^([^?]*)%??(.*)$")
+  return path, query .. (query ~= "" and kept ~= "" and "&" or "") .. kept
 end
 
 return template

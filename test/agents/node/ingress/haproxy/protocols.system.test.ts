@@ -178,15 +178,16 @@ t.test('haproxy: the most specific host and the first matching rule get a reques
   }
 });
 
-t.test('haproxy: rules and backends see the same normalized path', async (t) => {
+t.test('haproxy: rules match the normal form of a path', async (t) => {
   for (const [path, expected] of [
     ['/img/../api/x?q=/../', 'b /api/x?q=/../'],
     ['/img/%2e%2E/api/x', 'b /api/x'],
-    ['//api/./x', 'b /api/x'],
-    ['/../%61pi/a%2fb?%61%2f%', 'b /api/a%2Fb?%61%2f%'],
+    ['//api/./x', 'b //api/./x'],
+    ['/%61pi/a%2fb?%61%2f%', 'b /%61pi/a%2fb?%61%2f%'],
+    ['/../api', 400],
     ['/.well-known/x?100%', 'a /.well-known/x?100%'],
-    ['/img/..%2fapi', 400],
-    ['/img/..;/api', 400],
+    ['/img/..%2fapi/x', 400],
+    ['/img/..;/api/x', 400],
     ['/%%36%31pi', 400],
     [`/${'x'.repeat(9000)}`, 414],
   ] as const) {
@@ -342,6 +343,11 @@ t.test('haproxy: malformed requests are refused and reach no backend', async (t)
   seen.length = 0;
   const head = 'POST /bad HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n';
   for (const [name, request] of Object.entries({
+    'a comma in a name': `${head}a,b: 1\r\n\r\n`,
+    'a NUL in a name': `${head}a\0b: 1\r\n\r\n`,
+    'a name other than ASCII': `${head}ü: 1\r\n\r\n`,
+    'a fragment in the path': `${head.replace('/bad', '/bad#x')}\r\n`,
+    'an unknown version': `${head.replace('1.1', '1.1.1')}\r\n`,
     'two lengths': `${head}Content-Length: 1\r\nContent-Length: 2\r\n\r\nxx`,
     'a signed length': `${head}Content-Length: +1\r\n\r\nx`,
     'an empty length': `${head}Content-Length:\r\n\r\n`,

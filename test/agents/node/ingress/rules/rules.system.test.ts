@@ -10,6 +10,7 @@ import { Fixture } from './fixture.ts';
 import { hostileCases } from './hostile-cases.ts';
 import { limitCases } from './limit-cases.ts';
 import { matchCases } from './match-cases.ts';
+import { screenCases } from './screen-cases.ts';
 
 enterNamespaces(import.meta.filename);
 t.setTimeout(0);
@@ -17,6 +18,7 @@ const fixture = new Fixture(t, await createProxy(t));
 
 for (const cases of [
   matchCases,
+  screenCases,
   actionCases,
   changeCases,
   accessCases,

@@ -65,6 +65,13 @@ t.test('annotations: rewrite-target of the old prefix replaces the prefix', asyn
   t.equal(answer('x.test/APP'), '404');
 });
 
+t.test('annotations: a faulty detail closes an Ingress whose class has the feature', async (t) => {
+  const settings = { 'auth-response-headers': 'x user!' };
+  const global = classWith('main', { 'auth-url': 'http://a.default.svc/' });
+  t.equal(annotated(settings).answer('x.test/app'), 'a');
+  t.equal(annotated(settings, ...global).answer('x.test/app'), '503');
+});
+
 t.test('annotations: redirects', async (t) => {
   const to = (status: number, ...location: unknown[]) => ({
     type: 'redirect-to',
@@ -80,10 +87,10 @@ t.test('annotations: redirects', async (t) => {
     annotated({ 'permanent-redirect': '/b', 'temporal-redirect': '/c' }).action,
     to(302, '/c'),
   );
-  t.same(
-    annotated({ 'rewrite-target': 'https://y.test/$1' }).action,
-    to(302, 'https://y.test/', { group: 1 }),
-  );
+  t.same(annotated({ 'rewrite-target': 'https://y.test/$1' }).action, {
+    ...to(302, 'https://y.test/', { group: 1 }),
+    keepsQuery: true,
+  });
   t.equal(annotated({ 'app-root': '/app' }).answer('x.test/'), '302');
   t.equal(annotated({ 'force-ssl-redirect': 'true' }).answer('x.test/app'), '308');
   const tls = { tls: [{ hosts: ['x.test'] }] };

@@ -1,0 +1,54 @@
+/** The redirects that annotations ask for, and those that nginx makes by itself. */
+
+import type { Action, Rule, Template } from '../model.ts';
+import { isUrl } from './filters.ts';
+import { describeHost, type Host } from './hosts.ts';
+import type { ServedIngress } from './served-ingress.ts';
+
+const ORIGIN: Template = [{ variable: 'scheme' }, '://', { variable: 'authority' }];
+
+/** The answer of all paths of an Ingress that redirects. */
+export function redirectOf({ settings }: ServedIngress): Action | undefined {
+  const {
+    'temporal-redirect': temporal,
+    'permanent-redirect': permanent,
+    'rewrite-target': target,
+  } = settings;
+  const type = 'redirect-to';
+  if (temporal)
+    return { type, status: settings['temporal-redirect-code'] ?? 302, location: temporal };
+  if (permanent)
+    return { type, status: settings['permanent-redirect-code'] ?? 301, location: permanent };
+  if (target && isUrl(target)) return { type, status: 302, location: target, keepsQuery: true };
+  return undefined;
+}
+
+/** `app-root` applies to the whole host, whichever paths its Ingress has. */
+export function appRootOf({ name, ingresses }: Host): Rule[] {
+  const [owner, ...others] = [...ingresses].filter(({ settings }) => settings['app-root']);
+  const root = owner?.settings['app-root'];
+  if (owner === undefined || root === undefined) return [];
+  for (const other of others)
+    if (JSON.stringify(other.settings['app-root']) !== JSON.stringify(root))
+      other.warn('Conflict', `the app-root of ${describeHost(name)} is that of ${owner.source}`);
+  return [ruleOf(owner, '/', { type: 'redirect-to', status: 302, location: [...ORIGIN, ...root] })];
+}
+
+/**
+ * nginx redirects `/a` to the path `/a/`, unless `/a` is a path too. Only ImplementationSpecific
+ * leaves room for that, and only within a namespace: `/a` may be another's by a shorter path.
+ */
+export function slashRedirectsOf({ routes, usesRegex, ingresses }: Host): Rule[] {
+  if (usesRegex || new Set([...ingresses].map(({ namespace }) => namespace)).size > 1) return [];
+  return [...routes.values()].flatMap(({ owner, match: { type, value }, backend }) => {
+    if (type !== 'begins' || !/[^/]\/$/.test(value) || backend === undefined) return [];
+    const bare = value.slice(0, -1);
+    if (['exact', 'prefix', 'begins'].some((other) => routes.has(`${other} ${bare}`))) return [];
+    const location = [...ORIGIN, value];
+    return [ruleOf(owner, bare, { type: 'redirect-to', status: 301, location, keepsQuery: true })];
+  });
+}
+
+function ruleOf({ source }: ServedIngress, value: string, action: Action): Rule {
+  return { source, path: { type: 'exact', value }, conditions: [], filters: [], action };
+}

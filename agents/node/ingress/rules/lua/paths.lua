@@ -1,0 +1,103 @@
+-- The forms of a request's path: the one that rules match, and those that servers may take it for.
+
+local template = require("template")
+
+-- Of one path. Only a path made for the purpose has more.
+local READINGS_MAX = 64
+local UNRESERVED = "[%w._~-]"
+-- Visible ASCII, but for the characters that would change the structure of a URL.
+local NO_DELIMITER = '[!"$&-.0-9:->@-Z%[%]^_`a-~]'
+
+-- Gives each byte one spelling: itself if it is of `class`, otherwise its escape in upper case.
+local function spell(path, class)
+  return template.escape((path:gsub("%%(%x%x)", function(hex)
+    local character = string.char(tonumber(hex, 16))
+    return character:find(class) and character or "%" .. hex:upper()
+  end)))
+end
+
+local function replacing(pattern, replacement)
+  return function(path) return (path:gsub(pattern, replacement)) end
+end
+
+local merge_slashes = replacing("//+", "/")
+local drop_parameters = replacing(";[^/]*", "")
+
+-- RFC 3986, 5.2.4. Nil for a path that climbs above the root.
+local function resolve_dots(path)
+  if not path:find("/.", 1, true) then return path end
+  local segments, last = {}, nil
+  for segment in path:gmatch("/([^/]*)") do
+    if segment == ".." and not table.remove(segments) then return nil end
+    if segment ~= ".." and segment ~= "." then segments[#segments + 1] = segment end
+    last = segment
+  end
+  if last == ".." or last == "." then segments[#segments + 1] = "" end
+  return "/" .. table.concat(segments, "/")
+end
+
+-- A URL parser takes the `a` of `//a/b` for a host.
+local function drop_host(path)
+  local rest = path:match("^//+[^/]*(.*)$")
+  return rest == "" and "/" or rest or path
+end
+
+-- What servers do to a path, in this order. Each does some of it, before or after it decodes.
+local STEPS = {
+  replacing("\\", "/"),
+  drop_parameters,
+  merge_slashes,
+  resolve_dots,
+  replacing("%%2[Ee]", "."),
+  replacing("%%2[Ff]", "/"),
+  replacing("%%5[Cc]", "/"),
+  function(path) return drop_parameters((path:gsub("%%3[Bb]", ";"))) end,
+  merge_slashes,
+  resolve_dots,
+  drop_host,
+}
+
+local paths = {}
+
+-- The form that rules match, as `withNormalPath` spells theirs. Nil if the path is malformed.
+function paths.normal(path)
+  if path:gsub("%%%x%x", ""):find("%", 1, true) or path:find("%00", 1, true) then return nil end
+  return resolve_dots(merge_slashes(spell(path, NO_DELIMITER)))
+end
+
+-- The normal form with the escapes that may have a meaning, such as `%2B`: the one to pass on.
+function paths.tidy(path)
+  return resolve_dots(merge_slashes(spell(path, UNRESERVED)))
+end
+
+-- True if some server finds a `..` segment in the path.
+function paths.climbs(path)
+  return (template.unescape(path) .. "/"):find("[/\\]%.%.[/\\;]") ~= nil
+end
+
+-- The set of paths that servers may take this one for, spelled as the normal form. Nil if one of
+-- them climbs above the root, or they are too many.
+function paths.readings(path)
+  local found, known = { path }, { [path] = true }
+  for _, step in ipairs(STEPS) do
+    for index = 1, #found do
+      local reading = step(found[index])
+      if not reading or #found > READINGS_MAX then return nil end
+      if not known[reading] then found[#found + 1], known[reading] = reading, true end
+    end
+  end
+  local readings = {}
+  for _, reading in ipairs(found) do readings[spell(reading, NO_DELIMITER)] = true end
+  return readings
+end
+
+-- The part of the path, as it was sent, behind the segments whose normal form is `prefix`. Nil if
+-- it does not begin with them.
+function paths.behind(path, prefix)
+  local at = 1
+  for _ in prefix:gmatch("/[^/]") do at = path:match("^/+[^/]*()", at) or at end
+  local start = path:sub(1, at - 1)
+  if paths.normal(start) == prefix and not paths.climbs(path) then return path:sub(at) end
+end
+
+return paths

@@ -1,0 +1,56 @@
+/** Reads text with nginx's variables, as the values of some Ingress annotations have them. */
+
+/** Literal parts, `$1`, and facts of the request. */
+export type Parts = readonly (
+  | string
+  | { readonly group: number }
+  | { readonly variable: (typeof VARIABLES)[keyof typeof VARIABLES] }
+  | { readonly field: (typeof FIELDS)[keyof typeof FIELDS]; readonly name: string }
+)[];
+
+const VARIABLES = {
+  scheme: 'scheme',
+  pass_access_scheme: 'scheme',
+  host: 'host',
+  server_name: 'host',
+  http_host: 'authority',
+  best_http_host: 'authority',
+  server_port: 'port',
+  pass_port: 'port',
+  request_method: 'method',
+  uri: 'path',
+  document_uri: 'path',
+  is_args: 'queryMark',
+  args: 'query',
+  query_string: 'query',
+  request_uri: 'uri',
+  escaped_request_uri: 'escapedUri',
+  remote_addr: 'client',
+  proxy_add_x_forwarded_for: 'client',
+} as const;
+
+/** By the start of a variable's name, as in `$http_referer`. */
+const FIELDS = { http: 'header', arg: 'query', cookie: 'cookie' } as const;
+
+/** For messages; continues "no variables but". */
+export const KNOWN_VARIABLES =
+  '$1 to $9, $scheme, $host, $server_port, $request_method, $request_uri, $escaped_request_uri, $uri, $is_args, $args, $remote_addr, $request_id, $http_*, $arg_* and $cookie_*';
+
+/** Undefined if the text has a variable that the proxy does not know. */
+export function parseParts(text: string): Parts | undefined {
+  const pieces = text.split(/(\$(?:\d|\{\w+\}|\w*))/).filter((piece) => piece !== '');
+  const parts = pieces.map(parsePart);
+  return parts.every((part) => part !== undefined) ? parts : undefined;
+}
+
+function parsePart(piece: string): Parts[number] | undefined {
+  if (!piece.startsWith('$')) return piece;
+  const name = piece.replace(/[${}]/g, '').replace(/^req(uest)?_id$/, 'http_x_request_id');
+  if (/^[1-9]$/.test(name)) return { group: Number(name) };
+  if (Object.hasOwn(VARIABLES, name))
+    return { variable: VARIABLES[name as keyof typeof VARIABLES] };
+  const [, start, rest] = /^(http|arg|cookie)_(\w+)$/.exec(name) ?? [];
+  if (rest === undefined) return undefined;
+  const field = FIELDS[start as keyof typeof FIELDS];
+  return { field, name: field === 'header' ? rest.toLowerCase().replaceAll('_', '-') : rest };
+}
