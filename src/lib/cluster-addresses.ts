@@ -6,7 +6,15 @@
  */
 
 import { isIP } from 'node:net';
-import { cidrContains, unmappedIp } from './ip.ts';
+import {
+  cidrContains,
+  cidrsOverlap,
+  formatRange,
+  hostCidr,
+  type IpRange,
+  parseRange,
+  unmappedIp,
+} from './ip.ts';
 
 export type OwnPort = {
   readonly protocol: 'TCP' | 'UDP';
@@ -29,6 +37,8 @@ export type ClusterAddresses = {
   readonly nodes: readonly NodeAddresses[];
   /** Ranges that the cluster allocates, each with its use: `10.244.0.0/16`, `pods`. */
   readonly ranges: readonly { readonly cidr: string; readonly of: string }[];
+  /** Networks and machines of the site in those ranges, as far as this node knows. Default none. */
+  readonly site?: readonly string[];
 };
 
 /** A port as in an object's spec; protocol TCP by default. */
@@ -47,6 +57,29 @@ const SPECIAL: readonly (readonly [cidr: string, what: string])[] = [
   ['ff00::/8', 'is a multicast address'],
 ];
 
+/** Machines of one link mostly have addresses this close to each other. */
+const NEIGHBOURHOOD_BITS = { IPv4: 24, IPv6: 120 } as const;
+
+/** The site's networks and the nodes' addresses that overlap `range`, as CIDR blocks. */
+export function siteWithin({ nodes, site = [] }: ClusterAddresses, range: string): string[] {
+  const all = [...site, ...nodes.flatMap(({ addresses }) => addresses.map(hostCidr))];
+  return [...new Set(all)].filter((cidr) => cidrsOverlap(cidr, range));
+}
+
+/**
+ * The parts of `range` that are allocated last, since machines of the site have or may have these
+ * addresses. Of a network that covers the whole range, only the surroundings of known machines count.
+ */
+export function blocksToAvoid(cluster: ClusterAddresses, range: string): IpRange[] {
+  const bits = parseRange(range)?.bits ?? 0;
+  const blocks = siteWithin(cluster, range).flatMap((cidr) => parseRange(cidr) ?? []);
+  const surroundings = blocks.flatMap((block) => {
+    const around = formatRange({ ...block, bits: NEIGHBOURHOOD_BITS[block.family] });
+    return block.size === 1n ? (parseRange(around) ?? []) : [];
+  });
+  return [...blocks, ...surroundings].filter((block) => block.bits > bits);
+}
+
 /** Returns why no pod may use this hostPort, and the remedy; undefined if it is free. */
 export function whyNoHostPort({ nodes }: ClusterAddresses, asked: PortOf): string | undefined {
   const own = nodes.flatMap(({ ports }) => ports).find((port) => isSamePort(port, asked));
@@ -60,7 +93,7 @@ export function whyNoHostPort({ nodes }: ClusterAddresses, asked: PortOf): strin
  * no IP address. Other ports of a node's address are free to use.
  */
 export function whyNoServiceAddress(
-  { ranges }: ClusterAddresses,
+  { nodes, ranges }: ClusterAddresses,
   address: string,
 ): string | undefined {
   if (isIP(address) === 0) return undefined;
@@ -70,7 +103,9 @@ export function whyNoServiceAddress(
     return `${special[1]}; choose an address that leads to the nodes and is nobody else's`;
   }
   const range = ranges.find(({ cidr }) => cidrContains(cidr, canonical));
-  if (range === undefined) return undefined;
+  // The site's network may lie in a range: its nodes still serve load balancers.
+  const isNode = nodes.some(({ addresses }) => addresses.includes(canonical));
+  if (range === undefined || isNode) return undefined;
   return `belongs to the cluster's ${range.of} (${range.cidr}); choose an address outside of it`;
 }
 

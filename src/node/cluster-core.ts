@@ -28,6 +28,7 @@ import { type PlaceOptions, resolveMembership } from './joining/cluster-place.ts
 import { refusedError } from './joining/own-identity.ts';
 import { Supersession } from './joining/superseded.ts';
 import { admissionOf } from './members/members.ts';
+import { guardedRanges, SiteOverlaps } from './members/site-overlaps.ts';
 import { VotersFreeSpace } from './members/voters-free-space.ts';
 import { followKnowledge, memberKnowledge } from './peer-knowledge.ts';
 import { cidrsOf } from './settings/cluster-cidrs.ts';
@@ -51,6 +52,7 @@ export type ClusterCoreComponents = {
 
 export type ClusterCore = OwnAddresses & {
   readonly cluster: ClusterFile;
+  readonly site: SiteOverlaps;
   readonly mesh: JoinableMesh;
   readonly consensus: StartedConsensus;
   readonly store: Store;
@@ -119,9 +121,12 @@ export async function openCluster(
     { greetings: introduce, zones: (zones) => thread.tellZones(zones) },
   );
   const gated = await openStore(components, config, { mesh, consensus, state, directory });
+  const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
+  await site.refresh();
   return {
     ...completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs),
     cluster,
+    site,
     clusterKey,
     mesh,
     consensus,

@@ -75,6 +75,7 @@ export type Services = { readonly pods: PodsAgent; readonly addresses: Announcer
 export async function startServices(context: ServiceContext): Promise<Services> {
   const { core, config, paths, shared, stops, signal, begin } = context;
   const { mesh, store, consensus, cluster, clusterKey, votersFreeSpace, nodeAddresses } = core;
+  const { site } = core;
   const { clock, random, log, metrics } = shared;
   await begin('api');
   const secrets = new SecretsAtRest(
@@ -102,12 +103,14 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const ruleHealth = new RuleHealth(clock);
   health.watchRules(ruleHealth);
   const network = createNodeNetwork(
-    { client, ruleHealth, store, mesh, clock, log, nodeAddresses, stateDir: paths.network },
+    { client, ruleHealth, store, mesh, clock, log, nodeAddresses, site, stateDir: paths.network },
     config,
     cluster,
   );
   stops.add('network', async () => network.stop());
   await network.start();
+  health.watchAgent('pod-network', network.problem);
+  health.watchAgent('ranges', () => site.problems[0]);
   signal.throwIfAborted();
   const announcer = startAnnouncer({ client, ruleHealth, clock, random, log, core }, config);
   stops.add('announcer', () => announcer.stop());
@@ -172,7 +175,7 @@ async function serveApi(
   sources: Pick<ApiComponents, 'health' | 'usage' | 'inside' | 'insight' | 'journal'>,
   localPods: () => PodsAgent | undefined,
 ): Promise<NodeApi> {
-  const { mesh, store, cluster, nodeAddresses } = core;
+  const { mesh, store, cluster, nodeAddresses, site } = core;
   const { clock, random, log, metrics } = shared;
   const audit = await auditLogOf({ clock, random, log, metrics }, config);
   // Closed after the API, so that its last requests are audited as well.
@@ -191,6 +194,7 @@ async function serveApi(
     {
       cluster,
       nodeAddresses,
+      site,
       store,
       clock,
       random,

@@ -100,3 +100,9 @@ t.test('cluster addresses: IPv6 addresses are reserved in every spelling', async
   t.equal(whyNoServiceAddress(cluster, 'fd09::a'), undefined);
   t.match(whyNoServicePort(cluster, 'FD09:0::A', { port: 6443 }), /is node a/);
 });
+
+t.test("service addresses: a node's address may be used although it lies in a range", async (t) => {
+  const cluster = { ...CLUSTER, nodes: [{ name: 'a', addresses: ['10.96.5.1'], ports: [] }] };
+  t.equal(whyNoServiceAddress(cluster, '10.96.5.1'), undefined);
+  t.match(whyNoServiceAddress({ ...cluster, site: ['10.96.5.0/24'] }, '10.96.5.2'), 'Services');
+});

@@ -9,6 +9,9 @@ import type { Node } from './kinds.ts';
 export const SKEIN_DOWN_MESSAGE =
   'The Skein process stopped posting node status. Its host answers, so its pods stay ready.';
 
+/** The type of the condition that a node's probes of the pod network write. */
+export const NETWORK_UNAVAILABLE = 'NetworkUnavailable';
+
 /** True if the node's Ready condition is True. */
 export function isNodeReady({ status }: Pick<Node, 'status'>): boolean {
   return status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
@@ -18,4 +21,17 @@ export function isNodeReady({ status }: Pick<Node, 'status'>): boolean {
 export function isHostUp({ status }: Pick<Node, 'status'>): boolean {
   const ready = status?.conditions?.find(({ type }) => type === 'Ready');
   return ready?.status === 'True' || ready?.message === SKEIN_DOWN_MESSAGE;
+}
+
+/** True if the node's pods are cut off from those of the other nodes, by a fault of this node. */
+export function lacksPodNetwork({ status }: Pick<Node, 'status'>): boolean {
+  return status?.conditions?.find(({ type }) => type === NETWORK_UNAVAILABLE)?.status === 'True';
+}
+
+/** Those of `nodes` that have their pod network; all if none has, since they still reach their own pods. */
+export function preferPodNetwork<T extends Pick<Node, 'status'>>(
+  nodes: readonly T[],
+): readonly T[] {
+  const connected = nodes.filter((node) => !lacksPodNetwork(node));
+  return connected.length > 0 ? connected : nodes;
 }

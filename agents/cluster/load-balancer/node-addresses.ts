@@ -4,7 +4,7 @@ import { whyNoServiceAddress, whyNoServicePort } from '../../../src/lib/cluster-
 import { ofFamily } from '../../../src/lib/ip.ts';
 import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { LoadBalancerIngress, Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { isHostUp } from '../common/host-state.ts';
+import { isHostUp, preferPodNetwork } from '../common/host-state.ts';
 import {
   type FreePorts,
   INDEPENDENT_PORTS_ANNOTATION,
@@ -116,13 +116,16 @@ function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candi
   const isLocal = service.spec.externalTrafficPolicy === 'Local';
   return familiesOf(service).flatMap((family) => {
     const serving = nodesWithEndpoints(slices, family);
-    return usable.flatMap((node) => {
+    const candidates = usable.flatMap((node) => {
       const { name } = node.metadata;
       const ip = ofFamily(addressesOfNode(node), family);
       const free = freePortsOf(node);
       if (ip === undefined || free === undefined || (isLocal && !serving.has(name))) return [];
-      return whyNoServiceAddress(cluster, ip) === undefined ? [{ name, ip, free }] : [];
+      return whyNoServiceAddress(cluster, ip) === undefined
+        ? [{ name, ip, free, status: node.status }]
+        : [];
     });
+    return preferPodNetwork(candidates);
   });
 }
 

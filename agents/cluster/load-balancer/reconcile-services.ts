@@ -8,7 +8,7 @@ import { hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../common/address-pools.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { isHostUp } from '../common/host-state.ts';
+import { isHostUp, lacksPodNetwork } from '../common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -148,7 +148,8 @@ function activeHostPorts({ spec, status }: Pod): string[] {
 
 function nodeFacts(node: Node): unknown[] {
   const { labels, annotations } = node.metadata;
-  return [labels, annotations?.[PORTS_ANNOTATION], addressesOfNode(node), isHostUp(node)];
+  const state = [isHostUp(node), lacksPodNetwork(node)];
+  return [labels, annotations?.[PORTS_ANNOTATION], addressesOfNode(node), ...state];
 }
 
 /** Selects the events that change an object's values. */

@@ -1,5 +1,6 @@
 /** Chooses the pod subnets of a node: one of each of the cluster's families. Pure. */
 
+import { blocksToAvoid, type ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { ADDRESS_BITS, familyOf, formatRange, ofFamily, parseRange } from '../../../src/lib/ip.ts';
 
@@ -20,16 +21,19 @@ export function missingRanges(own: readonly string[], clusterCidrs: readonly str
 
 /**
  * Completes the subnets `own` with the first ones that overlap none of `taken`. Stops at an
- * exhausted range: the order is immutable, and the primary family comes first.
+ * exhausted range: the order is immutable, and the primary family comes first. The site's networks
+ * in `cluster` (default none) are used last.
  */
 export function decideSubnets(
   own: readonly string[],
   taken: readonly string[],
   clusterCidrs: readonly string[],
+  cluster: ClusterAddresses = { nodes: [], ranges: [] },
 ): Allocation {
   const podCidrs = [...own];
   for (const cidr of missingRanges(own, clusterCidrs)) {
-    const subnet = firstFreeSubnet(cidr, taken);
+    const site = blocksToAvoid(cluster, cidr).map(formatRange);
+    const subnet = firstFreeSubnet(cidr, [...taken, ...site]) ?? firstFreeSubnet(cidr, taken);
     if (subnet === undefined) return { podCidrs, exhausted: cidr };
     podCidrs.push(subnet);
   }

@@ -6,6 +6,7 @@
 
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { Node } from '../common/kinds.ts';
 import { decideSubnets, missingRanges } from './decide-node-ipam.ts';
@@ -13,6 +14,8 @@ import { decideSubnets, missingRanges } from './decide-node-ipam.ts';
 export type NodeIpamOptions = {
   /** The ranges of all pod IPs, the primary family first. Default 10.244.0.0/16. */
   readonly clusterCidrs?: readonly string[];
+  /** The site's networks and the nodes' addresses, which subnets avoid. Default none. */
+  readonly clusterAddresses?: () => ClusterAddresses;
 };
 
 const NAME = 'node-ipam';
@@ -24,7 +27,6 @@ const HANDED_OUT_MAX = 1000;
 
 /** Creates the podCIDR allocator. */
 export function createNodeIpamController(deps: ControllerDeps, options: NodeIpamOptions = {}) {
-  const { clusterCidrs = ['10.244.0.0/16'] } = options;
   return controller(
     deps,
     { name: NAME, component: 'cidr-allocator', account: 'node-controller' },
@@ -37,7 +39,7 @@ export function createNodeIpamController(deps: ControllerDeps, options: NodeIpam
         // One at a time: each decision must see the previous one.
         concurrency: 1,
         watches: [{ kind: 'Node', keys: OWN_KEY }],
-        reconcile: (key) => reconcile(context, clusterCidrs, handedOut, key),
+        reconcile: (key) => reconcile(context, options, handedOut, key),
       }).stopped;
     },
   );
@@ -45,7 +47,7 @@ export function createNodeIpamController(deps: ControllerDeps, options: NodeIpam
 
 async function reconcile(
   { client, events }: ControllerContext,
-  clusterCidrs: readonly string[],
+  { clusterCidrs = ['10.244.0.0/16'], clusterAddresses }: NodeIpamOptions,
   handedOut: Map<string, readonly string[]>,
   name: string,
 ): Promise<ReconcileResult> {
@@ -60,7 +62,7 @@ async function reconcile(
   if (missingRanges(own, clusterCidrs).length === 0) return { kind: 'done' };
   // Subnets of nodes that are being deleted count, as do subnets set by hand.
   const taken = informer.list().flatMap(subnetsOf);
-  const { podCidrs, exhausted } = decideSubnets(own, taken, clusterCidrs);
+  const { podCidrs, exhausted } = decideSubnets(own, taken, clusterCidrs, clusterAddresses?.());
   if (podCidrs.length > own.length) {
     const { resourceVersion, uid = '' } = node.metadata;
     const spec = { podCIDR: podCidrs[0], podCIDRs: podCidrs };

@@ -10,6 +10,7 @@ import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../../cluster/common/address-pools.ts';
+import { lacksPodNetwork } from '../../cluster/common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -81,6 +82,7 @@ export function runAnnouncer(deps: AnnouncerDeps, options: AnnouncerOptions): Pr
 }
 
 function watches(client: Client, nodeName: string): ReconcilerWatch[] {
+  const isCutOff = () => lacksPodNetwork(client.informer('Node').get({ name: nodeName }) ?? {});
   const followsEndpoints = (key: string): boolean => {
     const service = client.informer('Service').get(parseKey(key));
     return service?.spec.externalTrafficPolicy === 'Local' && poolAddressesOf(service).length > 0;
@@ -92,6 +94,8 @@ function watches(client: Client, nodeName: string): ReconcilerWatch[] {
       keys: ({ spec }) => (spec.type === 'LoadBalancer' ? [PORTS, ADDRESSES] : []),
     },
     { kind: 'Node', filter: ({ key }) => key.name === nodeName, keys: () => [PORTS, ADDRESSES] },
+    // Without its pod network, this node announces only what no other node can.
+    { kind: 'Node', filter: isCutOff, keys: () => [ADDRESSES] },
     {
       kind: 'EndpointSlice',
       since: 'now',
@@ -128,6 +132,7 @@ async function announce(
 ): Promise<void> {
   const view = {
     node,
+    nodes: client.informer('Node').list(),
     pools: listPools(client),
     slicesOf: (service: Service) => slicesOf(client, service),
   };

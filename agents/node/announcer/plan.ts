@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { canonicalIp, cidrContains, familyOf, hostCidr, ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { type AddressPool, poolContains } from '../../cluster/common/address-pools.ts';
+import { isNodeReady, lacksPodNetwork } from '../../cluster/common/host-state.ts';
 import {
   isExcluded,
   nodesWithEndpoints,
@@ -33,6 +34,8 @@ export type HostAddress = {
 
 export type PlanView = {
   readonly node: Node;
+  /** All nodes. One without its pod network leaves an address to any other that may own it. */
+  readonly nodes: readonly Node[];
   readonly pools: readonly AddressPool[];
   slicesOf(service: Service): readonly EndpointSlice[];
 };
@@ -45,18 +48,17 @@ const PLAIN_NAME = /^[\w.-]+$/;
 
 /** The Services' addresses that this node may own. An address outside all pools is never announced. */
 export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
-  const { node, pools } = view;
-  const { name, labels = {} } = node.metadata;
-  if (isExcluded(node)) return [];
-  const selectsNode = ({ spec }: AddressPool) =>
-    Object.entries(spec?.nodeSelector ?? {}).every(([key, value]) => labels[key] === value);
+  const { name } = view.node.metadata;
+  const better = lacksPodNetwork(view.node)
+    ? view.nodes.filter((node) => isNodeReady(node) && !lacksPodNetwork(node))
+    : [];
   const uses = services.flatMap((service) =>
     poolAddressesOf(service).map((ip) => ({ ip, service })),
   );
   return [...Map.groupBy(uses, ({ ip }) => canonicalIp(ip))].flatMap(([address, group]) => {
     const sharers = group.map(({ service }) => service);
-    if (!pools.some((pool) => poolContains(pool, address) && selectsNode(pool))) return [];
-    if (!canServe(sharers, address, view)) return [];
+    if (!mayOwn(sharers, address, view)) return [];
+    if (better.some((node) => mayOwn(sharers, address, { ...view, node }))) return [];
     const ports = sharers.flatMap(({ spec }) =>
       (spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({ protocol, port })),
     );
@@ -66,6 +68,17 @@ export function announcementsOf(services: readonly Service[], view: PlanView): A
       priority: 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
     };
   });
+}
+
+function mayOwn(sharers: readonly Service[], address: string, view: PlanView): boolean {
+  const { labels = {} } = view.node.metadata;
+  const selectsNode = ({ spec }: AddressPool) =>
+    Object.entries(spec?.nodeSelector ?? {}).every(([key, value]) => labels[key] === value);
+  return (
+    !isExcluded(view.node) &&
+    view.pools.some((pool) => poolContains(pool, address) && selectsNode(pool)) &&
+    canServe(sharers, address, view)
+  );
 }
 
 /**

@@ -4,22 +4,14 @@
  * affected; a node that is not Ready would lose them all.
  */
 
-import type { EventRecorder } from '../../../src/client/events.ts';
 import type { Client } from '../../../src/client/types.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
-import { messageOf } from '../../../src/lib/errors.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
 import type { Node, NodeCondition } from '../../../src/resources/generated/kinds.ts';
-import { isoSeconds } from '../../cluster/common/times.ts';
 import type { Refusal, RuleHealth } from './nftables/rule-health.ts';
+import { type ConditionState, type ConditionWriter, writeCondition } from './node-condition.ts';
 
-export type RulesConditionComponents = {
-  /** Acts as the node. */
-  readonly client: Pick<Client, 'informer' | 'patch'>;
-  readonly events: Pick<EventRecorder, 'event'>;
+export type RulesConditionComponents = ConditionWriter & {
+  readonly client: Pick<Client, 'informer'>;
   readonly ruleHealth: RuleHealth;
-  readonly clock: Clock;
-  readonly log: Logger;
 };
 
 /** The reason while policies are not enforced; it goes before all others. */
@@ -55,7 +47,7 @@ const LOSSES = [
     text: 'addresses of load balancers and of the API are not announced',
   },
 ] as const;
-const LOADED = {
+const LOADED: ConditionState = {
   status: 'False',
   reason: 'RulesLoaded',
   message: 'all nftables rules are in place',
@@ -91,7 +83,7 @@ export function startRulesCondition(
   components: RulesConditionComponents,
   nodeName: string,
 ): () => void {
-  const { client, events, ruleHealth, clock, log } = components;
+  const { client, ruleHealth, clock } = components;
   const triedMs = clock.monotonicMs() + FIRST_ATTEMPTS_MS;
   let hasReported = false;
   let timer = clock.after(FIRST_ATTEMPTS_MS, check);
@@ -108,26 +100,17 @@ export function startRulesCondition(
     if (node === undefined || isHealthy) return;
     if (problem === undefined) {
       const isKnown = hasReported || clock.monotonicMs() >= triedMs;
-      if (isKnown && !ruleHealth.isFailing) void write(node, LOADED, undefined);
+      if (isKnown && !ruleHealth.isFailing) write(node, LOADED);
       return;
     }
     hasReported = true;
     if (present?.message === problem.message) return;
-    void write(node, { status: 'True', ...problem }, present?.lastTransitionTime);
+    write(node, { status: 'True', ...problem });
   }
 
-  async function write(node: Node, next: typeof LOADED, since: string | undefined): Promise<void> {
-    const now = isoSeconds(clock.nowMs());
-    const times = { lastHeartbeatTime: now, lastTransitionTime: since ?? now };
-    const body = { status: { conditions: [{ type: TYPE, ...next, ...times }] } };
-    try {
-      const patch = { type: 'strategic', body } as const;
-      await client.patch('Node', { name: nodeName }, patch, { subresource: 'status' });
-      const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };
-      events.event(subject, next === LOADED ? 'Normal' : 'Warning', next.reason, next.message);
-    } catch (error) {
-      log.warn({ error: messageOf(error) }, `the condition ${TYPE} could not be written`);
-    }
+  function write(node: Node, next: ConditionState): void {
+    const condition = { type: TYPE, ...next };
+    void writeCondition(components, node, { condition, isWarning: next !== LOADED });
   }
 
   const unsubscribe = ruleHealth.subscribe(() => {

@@ -12,6 +12,8 @@ import { type RunningProgram, startProgram } from '../../../src/lib/program.ts';
 export type LinkMonitorOptions = {
   /** Losses within this time are reported together. Default 100 ms. */
   readonly batchMs?: number;
+  /** Gets every line at once, additions too; undefined if some may have been missed. Default: none. */
+  readonly seen?: (line: string | undefined) => void;
 };
 
 const RESTART_MS = 1000;
@@ -30,7 +32,7 @@ const LOSS = /^Deleted |state DOWN|^\w+ all (?:forwarding off|rp_filter (?:stric
 export function monitorLinks(
   { clock, log }: { readonly clock: Clock; readonly log: Logger },
   lost: (lines: readonly string[]) => void,
-  { batchMs = 100 }: LinkMonitorOptions = {},
+  { batchMs = 100, seen }: LinkMonitorOptions = {},
 ): () => void {
   let program: RunningProgram | undefined;
   let timer: Timer | undefined;
@@ -39,8 +41,10 @@ export function monitorLinks(
   let isComplete = true;
   let stopped = false;
   const report = (line?: string): void => {
-    if (line === undefined) isComplete = false;
-    else batch.push(line);
+    if (line === undefined) {
+      isComplete = false;
+      seen?.(undefined);
+    } else batch.push(line);
     timer ??= clock.after(batchMs, () => {
       const lines = isComplete ? batch : [];
       timer = undefined;
@@ -60,6 +64,7 @@ export function monitorLinks(
         },
       );
       createInterface({ input: program.stdout }).on('line', (line) => {
+        seen?.(line);
         if (LOSS.test(line)) report(line);
       });
       // It reports a netlink overrun on standard error.

@@ -80,11 +80,16 @@ export function nodeNetwork(node: Node, families: readonly IpFamily[]): NodeNetw
   return { name: node.metadata.name, addresses, podCidrs };
 }
 
-/** The nodes that `self` needs routes to: all with podCIDRs other than its own. */
+/**
+ * The nodes that `self` needs routes to: all with podCIDRs other than its own. A podCIDR that holds
+ * an address of `self` gets none, since it would take the place of the route to the local network.
+ */
 export function remoteNodes(self: NodeNetwork, all: readonly NodeNetwork[]): NodeNetwork[] {
+  const holdsSelf = (cidr: string) => self.addresses.some((own) => cidrContains(cidr, own));
   return all
     .filter(({ name, podCidrs }) => name !== self.name && podCidrs.length > 0)
     .filter(({ podCidrs }) => !podCidrs.some((cidr) => self.podCidrs.includes(cidr)))
+    .filter(({ podCidrs }) => !podCidrs.some(holdsSelf))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

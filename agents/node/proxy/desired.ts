@@ -3,6 +3,7 @@
  * that changed into fragments. The work is proportional to the changes, and runs in time slices.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
@@ -22,9 +23,9 @@ import {
 } from './exposure.ts';
 import type { HealthCheck } from './health-checks.ts';
 import { type HostPortRule, hostPortFragment } from './host-ports.ts';
-import { nodesFragment } from './ruleset.ts';
 import { modelService, type ServicePortModel, whyTooLarge } from './service-model.ts';
 import { serviceFragment } from './service-rules.ts';
+import { type SharedRanges, withRefusal } from './shared-range.ts';
 import type { ProxyTables } from './tables.ts';
 import { endText, UdpRoutes, type UdpRoutesOptions } from './udp-routes.ts';
 
@@ -50,7 +51,7 @@ export type DesiredDeps = {
   readonly outOfReach: () => ReadonlySet<string>;
   readonly findPod: (key: ObjectKey) => Pod | undefined;
   readonly hasSctp: () => boolean;
-  readonly tables: Pick<ProxyTables, 'families' | 'stage'>;
+  readonly tables: Pick<ProxyTables, 'families' | 'stage' | 'stageCluster'>;
   readonly report: ReportFinding;
 };
 
@@ -63,8 +64,6 @@ type HostPorts = {
 const SERVICE_LABEL = 'kubernetes.io/service-name';
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const INDEX = 'proxy-service';
-/** The owner of the rules for the nodes' own ports. */
-const NODES = 'nodes';
 
 const keyText = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
 const servicesOfSlice = ({ metadata }: EndpointSlice): readonly string[] => {
@@ -100,7 +99,9 @@ export class DesiredRules {
   /** UDP targets before the changes since `takeUdpRoutes`; undefined if no change concerned UDP. */
   #formerUdp: Set<string> | undefined;
   #zone: string | undefined;
+  /** Read again by `stageChanges`, so that base rules and Services change in one transaction. */
   #cluster: ClusterAddresses;
+  #shared: SharedRanges;
   #outOfReach: ReadonlySet<string>;
 
   constructor(deps: DesiredDeps, nodeName: string) {
@@ -108,7 +109,7 @@ export class DesiredRules {
     this.#nodeName = nodeName;
     this.#cluster = deps.cluster();
     this.#outOfReach = deps.outOfReach();
-    this.#stageNodes();
+    this.#shared = deps.tables.stageCluster(this.#cluster, nodeName);
   }
 
   /** The health check node ports of all Services. */
@@ -166,8 +167,7 @@ export class DesiredRules {
 
   /** Reads the nodes' addresses and reachability again. Returns true if they changed. */
   refreshNodes(): boolean {
-    const isReachNew = this.#refreshReachability();
-    return this.#refreshAddresses() || isReachNew;
+    return this.#refreshReachability() || this.#deps.cluster() !== this.#cluster;
   }
 
   #refreshReachability(): boolean {
@@ -181,14 +181,15 @@ export class DesiredRules {
     return true;
   }
 
-  #refreshAddresses(): boolean {
+  #refreshAddresses(): void {
     const cluster = this.#deps.cluster();
-    if (cluster === this.#cluster) return false;
+    if (cluster === this.#cluster) return;
+    const before = this.#shared;
     this.#cluster = cluster;
-    this.#stageNodes();
-    for (const key of this.#external) this.#dirty.add(key);
+    this.#shared = this.#deps.tables.stageCluster(cluster, this.#nodeName);
+    const affected = isDeepStrictEqual(before, this.#shared) ? this.#external : this.#routed;
+    for (const key of affected.keys()) this.#dirty.add(key);
     for (const containerId of this.#hostPorts.keys()) this.#dirtyPods.add(containerId);
-    return true;
   }
 
   /** Requeues the sandboxes whose Pod was not known. */
@@ -199,14 +200,8 @@ export class DesiredRules {
 
   /** Stages the fragments of all owners that changed. */
   stageChanges(): Promise<void> {
+    this.#refreshAddresses();
     return inSlices(this.#collect(), this.#deps.clock);
-  }
-
-  #stageNodes(): void {
-    const { tables } = this.#deps;
-    for (const family of tables.families) {
-      tables.stage(family, NODES, nodesFragment(family, this.#cluster, this.#nodeName));
-    }
   }
 
   /**
@@ -253,7 +248,7 @@ export class DesiredRules {
     const [namespace = '', name = ''] = key.split('/');
     const service = client.informer('Service').get({ namespace, name });
     const slices = client.informer('EndpointSlice').byIndex(INDEX, key);
-    const [cluster, outOfReach, zone] = [this.#cluster, this.#outOfReach, this.#zone];
+    const [outOfReach, zone] = [this.#outOfReach, this.#zone];
     const routable: ServicePortModel[] = [];
     for (const model of service ? modelService(service, slices, this.#viewpoint()) : []) {
       if (tables.families.includes(model.family)) routable.push(model);
@@ -261,7 +256,10 @@ export class DesiredRules {
     }
     const models = this.#limit(key, { service, slices }, routable);
     for (const { family, id } of this.#routed.get(key) ?? []) tables.stage(family, id, undefined);
-    for (const model of models) tables.stage(model.family, model.id, yield* serviceFragment(model));
+    for (const model of models) {
+      const fragment = yield* serviceFragment(model);
+      tables.stage(model.family, model.id, withRefusal(fragment, model, this.#shared));
+    }
     setList(
       this.#routed,
       key,
@@ -275,8 +273,7 @@ export class DesiredRules {
     for (const model of udpBefore) yield this.#noteUdp([model], targetsOf(model));
     setList(this.#udpModels, key, udp);
     // A change between two slices has not found this Service in the lists above.
-    if (cluster !== this.#cluster || outOfReach !== this.#outOfReach || zone !== this.#zone)
-      this.#dirty.add(key);
+    if (outOfReach !== this.#outOfReach || zone !== this.#zone) this.#dirty.add(key);
   }
 
   #healthChecksOf(

@@ -37,22 +37,34 @@ export const HAS_PORTS = 'meta l4proto { tcp, udp, sctp }';
 const MASQUERADE_MARK = '0x00004000';
 /** The chain that exempts the nodes' own ports from NAT. */
 const NODES_CHAIN = 'nodes';
+const CLUSTER_IPS = 'cluster_ips';
 const NAT_HOOKS = ['prerouting', 'output'];
 
 /** The proxy's table for a family. */
 export const tableOf = (family: IpFamily): NftTable => ({ family: SYNTAX[family].ip, name: TABLE });
 
-/** The constant part of the table for the family of `clusterCidr`. */
-export function baseFragment(clusterCidr: string, serviceCidrs: readonly string[]): Fragment {
+/**
+ * The part of the table for the family of `clusterCidr` that no Service changes. If the Service range
+ * `isShared` with machines of the site (default false), only `clusterIpElement`s are refused in it.
+ */
+export function baseFragment(
+  clusterCidr: string,
+  serviceCidrs: readonly string[],
+  isShared = false,
+): Fragment {
   const family = familyOf(clusterCidr);
   const chains = [
     ...destinationChains(clusterCidr),
     ...masqueradeChains(clusterCidr),
-    ...refusalChains(ofFamily(serviceCidrs, family)),
+    ...refusalChains(ofFamily(serviceCidrs, family), isShared),
     ...(family === 'IPv4' ? [LOCALHOST_GUARD] : []),
   ];
-  return { sets: sharedSets(family), chains, elements: [] };
+  const clusterIps = { name: CLUSTER_IPS, definition: `{ type ${SYNTAX[family].address}; }` };
+  return { sets: [...sharedSets(family), ...(isShared ? [clusterIps] : [])], chains, elements: [] };
 }
+
+/** An address that a Service has, in a shared range. */
+export const clusterIpElement = (ip: string): NftElement => ({ set: CLUSTER_IPS, key: ip });
 
 /** A pod that reaches itself through DNAT must be masqueraded, or its reply would bypass NAT. */
 export const hairpinElement = (ip: string): NftElement => ({
@@ -153,13 +165,14 @@ function masqueradeChains(clusterCidr: string): NftChain[] {
 }
 
 /** A packet that still has a cluster IP after NAT has no backend. */
-function refusalChains(serviceCidr: string | undefined): NftChain[] {
+function refusalChains(serviceCidr: string | undefined, isShared: boolean): NftChain[] {
   const refuse = { name: 'refuse', rules: ['meta l4proto tcp reject with tcp reset', 'reject'] };
   if (serviceCidr === undefined) return [refuse];
+  const refused = isShared ? `@${CLUSTER_IPS}` : serviceCidr;
   const hooks = ['forward', 'output'].map((hook) => ({
     name: `refuse_${hook}`,
     hook: `type filter hook ${hook} priority filter`,
-    rules: [`${SYNTAX[familyOf(serviceCidr)].ip} daddr ${serviceCidr} ct state new goto refuse`],
+    rules: [`${SYNTAX[familyOf(serviceCidr)].ip} daddr ${refused} ct state new goto refuse`],
   }));
   return [refuse, ...hooks];
 }

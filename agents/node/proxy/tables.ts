@@ -12,6 +12,7 @@ import {
   nodesScript,
   tableOf,
 } from './ruleset.ts';
+import { type SharedRanges, sharedRangesOf } from './shared-range.ts';
 
 type Table = { readonly syncer: TableSyncer; pending: Map<string, Fragment | undefined> };
 
@@ -19,15 +20,18 @@ type Table = { readonly syncer: TableSyncer; pending: Map<string, Fragment | und
 export class ProxyTables {
   readonly families: readonly IpFamily[];
   readonly #deps: TableSyncerDeps;
+  readonly #ranges: ClusterRanges;
   readonly #tables = new Map<IpFamily, Table>();
 
-  constructor(deps: TableSyncerDeps, { clusterCidrs, serviceCidrs }: ClusterRanges) {
+  constructor(deps: TableSyncerDeps, ranges: ClusterRanges) {
+    const { clusterCidrs } = ranges;
     this.#deps = deps;
+    this.#ranges = ranges;
     this.families = clusterCidrs.map(familyOf);
     for (const cidr of clusterCidrs) {
       this.#tables.set(familyOf(cidr), {
         syncer: new TableSyncer(deps, tableOf(familyOf(cidr))),
-        pending: new Map([['base', baseFragment(cidr, serviceCidrs)]]),
+        pending: new Map(),
       });
     }
   }
@@ -35,6 +39,18 @@ export class ProxyTables {
   /** False until every table is built, and while a rebuild is pending. */
   get inPlace(): boolean {
     return [...this.#tables.values()].every(({ syncer }) => syncer.inPlace);
+  }
+
+  /** Stages the rules that follow from the cluster's addresses, and returns its shared ranges. */
+  stageCluster(cluster: ClusterAddresses, nodeName: string): SharedRanges {
+    const { clusterCidrs, serviceCidrs } = this.#ranges;
+    const shared = sharedRangesOf(cluster, serviceCidrs);
+    for (const cidr of clusterCidrs) {
+      const family = familyOf(cidr);
+      this.stage(family, 'base', baseFragment(cidr, serviceCidrs, shared.has(family)));
+      this.stage(family, 'nodes', nodesFragment(family, cluster, nodeName));
+    }
+    return shared;
   }
 
   /** Sets or removes an owner's fragment for the next `apply`. */

@@ -20,6 +20,8 @@ export type Pool = {
   readonly reserved?: (value: number) => boolean;
   /** Numbers that are allocated only on request. Default none. */
   readonly staticOnly?: readonly number[];
+  /** Spans of numbers, both ends included, that are drawn only when no other is free. Default none. */
+  readonly avoided?: readonly { readonly first: number; readonly last: number }[];
   /** The number's text in keys. */
   format(value: number): string;
 };
@@ -63,7 +65,8 @@ export function take(request: AdmissionRequest, pool: Pool, value: number): Take
  */
 export function takeAny(request: AdmissionRequest, pool: Pool): number | undefined {
   const upper = draw(request, pool, pool.dynamicFirst, pool.last);
-  return upper ?? draw(request, pool, pool.first, pool.dynamicFirst - 1);
+  const value = upper ?? draw(request, pool, pool.first, pool.dynamicFirst - 1);
+  return value ?? (pool.avoided?.length ? takeAny(request, { ...pool, avoided: [] }) : undefined);
 }
 
 /** Releases a port or a canonical address, if the request's object holds it. */
@@ -88,7 +91,9 @@ function draw(
   for (let step = 0; step < size; step++) {
     const value = first + ((offset + step) % size);
     if (pool.staticOnly?.includes(value)) continue;
-    if (take(request, pool, value) === 'ok') return value;
+    const span = pool.avoided?.find((one) => one.first <= value && value <= one.last);
+    if (span) step += Math.min(span.last, last) - value;
+    else if (take(request, pool, value) === 'ok') return value;
   }
   return undefined;
 }

@@ -4,7 +4,7 @@
  * change of type and deletion follow one rule.
  */
 
-import { whyNoHostPort } from '../../lib/cluster-addresses.ts';
+import { blocksToAvoid, whyNoHostPort } from '../../lib/cluster-addresses.ts';
 import { canonicalIp, familyOf, parseIp } from '../../lib/ip.ts';
 import { forbidden, invalid } from '../../resources/common/field-errors.ts';
 import {
@@ -106,7 +106,12 @@ function assignAddresses(
 }
 
 function anyAddress(request: AdmissionRequest, pool: AddressPool): string {
-  const offset = takeAny(request, pool);
+  const blocks = blocksToAvoid(request.verbs.settings.clusterAddresses(), pool.cidr);
+  const avoided = blocks.map(({ first, size }) => ({
+    first: Number(first - pool.range.first),
+    last: Number(first - pool.range.first + size) - 1,
+  }));
+  const offset = takeAny(request, { ...pool, avoided });
   if (offset === undefined) throw rangeFullError('failed to allocate a serviceIP: range is full');
   return pool.format(offset);
 }

@@ -26,7 +26,7 @@ import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type ControllerComponents = {
-  readonly core: Pick<ClusterCore, 'consensus' | 'store' | 'cluster' | 'nodeAddresses'>;
+  readonly core: Pick<ClusterCore, 'consensus' | 'store' | 'cluster' | 'nodeAddresses' | 'site'>;
   readonly actors: ActorSystem;
   readonly aggregator: Aggregator;
   readonly client: Client;
@@ -45,7 +45,8 @@ export function startControllers(
   config: NodeConfig,
 ): { stop(): Promise<void> } {
   const { core, actors, client, authorizer, usage, clock, random, log } = components;
-  const { consensus, store, cluster, nodeAddresses } = core;
+  const { consensus, store, cluster, nodeAddresses, site } = core;
+  const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
   const host = createSingletonHost({
     system: actors,
@@ -70,13 +71,11 @@ export function startControllers(
         serviceIp: nthAddress(serviceCidrs[0] ?? '', 1),
         apiPort: config.apiPort,
       },
-      loadBalancer: {
-        clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses }, cluster),
-      },
+      loadBalancer: { clusterAddresses },
       ...(config.clusterDns === 'node' ? { dnsService: { serviceCidrs } } : {}),
       aggregator: components.aggregator,
       nodeLeaseDurationSeconds: config.nodeLeaseDurationSeconds,
-      nodeIpam: { clusterCidrs },
+      nodeIpam: { clusterCidrs, clusterAddresses },
       nodeLifecycle: {
         defaultTolerationSeconds: config.defaultTolerationSeconds,
         probeHost: (node) => probeHost(store, node),

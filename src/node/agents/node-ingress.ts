@@ -15,10 +15,9 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { ProcessRegistry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
-import type { Mesh, PeerId } from '../../mesh/types.ts';
+import type { Mesh } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { readMembers } from '../members/members.ts';
-import { followReach, placesOf } from '../members/reach.ts';
+import { followOutOfReach } from '../members/out-of-reach.ts';
 import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
@@ -110,7 +109,7 @@ class NodeIngress {
   }
 
   async #runAgent(report: (report: ProxyReport) => void): Promise<void> {
-    const { client, store, mesh, clock, random, log, metrics } = this.#components;
+    const { client, clock, random, log, metrics } = this.#components;
     const { nodeName, dataDir, ingressAccessLog } = this.#config;
     const { Haproxy } = await import('../../../agents/node/ingress/haproxy/haproxy.ts');
     const { IngressAgent } = await import('../../../agents/node/ingress/ingress-agent.ts');
@@ -133,8 +132,6 @@ class NodeIngress {
       component: NAME,
       host: nodeName,
     });
-    const namesOf = (lost: readonly PeerId[]) =>
-      placesOf(lost, readMembers(store), { nodes: [], ranges: [] });
     this.#agent = new IngressAgent(
       {
         client,
@@ -146,7 +143,7 @@ class NodeIngress {
         host: { lookUp: lookUpOnNode, addresses: hostAddresses, clusterRanges },
         report,
         resetConnections,
-        followReach: (listener) => followReach({ mesh, clock }, (lost) => listener(namesOf(lost))),
+        followReach: (listener) => followOutOfReach(this.#components, nodeName, listener),
       },
       nodeName,
     );

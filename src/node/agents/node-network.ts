@@ -21,9 +21,11 @@ import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { openNodeEncryption } from './node-encryption.ts';
 import { createNodePolicy } from './node-policy.ts';
+import { type NodeProbes, type NodeProbesComponents, startNodeProbes } from './node-probes.ts';
 import { createNodeProxy, type NodeProxyComponents } from './node-proxy.ts';
 
 export type NodeNetworkComponents = Omit<NodeProxyComponents, 'findPod'> & {
+  readonly mesh: NodeProbesComponents['mesh'];
   /** Directory for CNI results and allocated addresses. */
   readonly stateDir: string;
 };
@@ -31,6 +33,8 @@ export type NodeNetworkComponents = Omit<NodeProxyComponents, 'findPod'> & {
 export type NodeNetwork = {
   readonly pods: PodNetworkAgent;
   start(): Promise<void>;
+  /** Why pods of this node do not reach those of others, with the remedy. */
+  problem(): string | undefined;
   /**
    * Stops following the cluster. Routes, addresses and rules stay, so that pods keep their network.
    */
@@ -43,7 +47,7 @@ export function createNodeNetwork(
   config: NodeConfig,
   cluster: ClusterSettings,
 ): NodeNetwork {
-  const { store, ruleHealth, clock, log, stateDir, nodeAddresses } = components;
+  const { store, mesh, ruleHealth, clock, log, stateDir, nodeAddresses, site } = components;
   const client = components.client
     .as('system:kube-proxy', ['system:authenticated'])
     .named('skein-network');
@@ -85,18 +89,22 @@ export function createNodeNetwork(
     { ...config, ...cidrsOf(cluster) },
   );
   const ends: (() => void)[] = [];
+  let probes: NodeProbes | undefined;
   return {
     pods: policy.pods,
+    problem: () => probes?.problem(),
     async start() {
       await network.start();
       await pods.restore();
       policy.agent.start();
       proxy.start();
-      ends.push(startRepairs({ network, pods, clock, log: networkLog }, stateDir));
+      ends.push(startRepairs({ network, pods, site, clock, log: networkLog }, stateDir));
       const source = { component: 'skein-network', host: nodeName };
       const events = createEventRecorder({ client: asNode, clock, logger: networkLog, ...source });
       const reporting = { client: asNode, events, ruleHealth, clock, log: networkLog };
       ends.push(startRulesCondition(reporting, nodeName), () => events.stop());
+      probes = startNodeProbes({ ...reporting, store, mesh }, config, cluster);
+      ends.push(probes.stop);
       ends.push(followMembers(store, () => network.requeue()));
     },
     stop() {
@@ -111,13 +119,14 @@ export function createNodeNetwork(
 type RepairComponents = {
   readonly network: NetworkAgent;
   readonly pods: PodNetworkAgent;
+  readonly site: NodeNetworkComponents['site'];
   readonly clock: Clock;
   readonly log: Logger;
 };
 
 /** Restores links, routes and reservations that others remove, until the result is called. */
 function startRepairs(
-  { network, pods, clock, log }: RepairComponents,
+  { network, pods, site, clock, log }: RepairComponents,
   stateDir: string,
 ): () => void {
   const config = () => network.cniConfig();
@@ -125,10 +134,11 @@ function startRepairs(
     { attached: () => pods.attached(), config, links: hostLinks, clock, log },
     builtInReservations(stateDir),
   );
-  const stopMonitor = monitorLinks({ clock, log }, (lines) => {
+  const lost = (lines: readonly string[]): void => {
     network.linksLost(lines);
     repair.repairLinks();
-  });
+  };
+  const stopMonitor = monitorLinks({ clock, log }, lost, { seen: (line) => site.see(line) });
   return () => {
     repair.stop();
     stopMonitor();

@@ -11,12 +11,13 @@ import {
 } from '../../../agents/node/proxy/proxy.ts';
 import { createEventRecorder } from '../../client/events.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
-import type { Mesh, PeerId } from '../../mesh/types.ts';
+import type { Mesh } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { ClusterSettings } from '../disk/data-dir.ts';
 import { clusterAddressesOf } from '../members/cluster-addresses.ts';
-import { followMembers, readMembers } from '../members/members.ts';
-import { followReach, placesOf } from '../members/reach.ts';
+import { followMembers } from '../members/members.ts';
+import { followOutOfReach } from '../members/out-of-reach.ts';
+import type { SiteOverlaps } from '../members/site-overlaps.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
@@ -28,6 +29,7 @@ export type NodeProxyComponents = Pick<
   readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>;
   /** At most one of each family, the cluster's primary family first. */
   readonly nodeAddresses: readonly string[];
+  readonly site: SiteOverlaps;
 };
 
 export type NodeProxy = Pick<ServiceProxy, 'setHostPorts' | 'stop'> & {
@@ -43,7 +45,7 @@ export function createNodeProxy(
   config: NodeConfig,
   cluster: ClusterSettings,
 ): NodeProxy {
-  const { client, store, mesh, clock, findPod, nodeAddresses } = components;
+  const { client, store, clock, findPod, nodeAddresses, site } = components;
   const { nodeName } = config;
   const log = components.log.child({ agent: 'proxy' });
   const source = { component: 'skein-proxy', host: nodeName };
@@ -52,7 +54,7 @@ export function createNodeProxy(
     const node = client.informer('Node').get({ name: nodeName });
     if (node) events.event({ ...node, apiVersion: 'v1', kind: 'Node' }, 'Warning', reason, message);
   };
-  const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses }, cluster);
+  const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   let outOfReach: ReadonlySet<string> = new Set();
   const proxy = createProxy(
     {
@@ -74,10 +76,16 @@ export function createNodeProxy(
     },
     { nodeName, ...cidrsOf(cluster) },
   );
-  const onReachChanged = (lost: readonly PeerId[]): void => {
-    outOfReach = placesOf(lost, readMembers(store), clusterAddresses());
+  const onReachChanged = (places: ReadonlySet<string>): void => {
+    outOfReach = places;
     log.info({ nodes: [...outOfReach] }, 'other nodes are out of reach, or back');
     proxy.nodesChanged();
+  };
+  let warned: readonly string[] = [];
+  const warnOfOverlaps = (): void => {
+    if (client.informer('Node').get({ name: nodeName }) === undefined) return;
+    for (const text of site.problems) if (!warned.includes(text)) warn('NetworkOverlap', text);
+    warned = site.problems;
   };
   const ends = [() => proxy.stop(), () => events.stop()];
   return {
@@ -89,7 +97,17 @@ export function createNodeProxy(
         log.error({ error: messageOf(error) }, 'the service proxy could not start');
       });
       ends.push(followMembers(store, () => proxy.nodesChanged()));
-      ends.push(followReach({ mesh, clock }, onReachChanged));
+      ends.push(
+        site.follow(() => {
+          proxy.nodesChanged();
+          warnOfOverlaps();
+        }),
+        // A node that has just joined has no Node yet.
+        client.informer('Node').subscribe(({ type, key }) => {
+          if (type === 'added' && key.name === nodeName) warnOfOverlaps();
+        }),
+      );
+      ends.push(followOutOfReach({ ...components, clusterAddresses }, nodeName, onReachChanged));
     },
     stop() {
       for (const end of ends) end();

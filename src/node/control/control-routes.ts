@@ -1,5 +1,6 @@
 /** The routes of the control socket. */
 
+import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
@@ -122,7 +123,7 @@ function networkRoutes(
   config: NodeConfig,
 ): ControlRoutes {
   return {
-    'POST /network/families': (request) => {
+    'POST /network/families': async (request) => {
       // This machine's address of the new family is in no member record yet.
       const nodeAddresses = [
         ...config.advertiseAddress,
@@ -130,7 +131,8 @@ function networkRoutes(
         defaultAddress('IPv6'),
       ];
       const { nodes } = clusterAddressesOf(store, { ...config, nodeAddresses }, cluster)();
-      return addFamily({ store, consensus, cluster, nodes }, request);
+      const used = (await readSiteNetworks()).map(({ cidr }) => cidr);
+      return addFamily({ store, consensus, cluster, nodes, used }, request);
     },
   };
 }

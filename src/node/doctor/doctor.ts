@@ -1,5 +1,6 @@
 /** The checks of `skein doctor`. */
 
+import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
 import { callControl } from '../../control/client.ts';
 import type { ManifestStatus, MemberClock, NodeStatusReport } from '../../control/types.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -8,19 +9,14 @@ import { dataPaths, readClusterFile } from '../disk/data-dir.ts';
 import { withRecordedSettings } from '../machine/host-changes.ts';
 import { findLeftovers } from '../machine/leftovers.ts';
 import { removedError } from '../members/removal.ts';
+import { guardedRanges, rangesOfNewCluster } from '../members/site-overlaps.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { checkDocker } from './docker-checks.ts';
 import { type Finding, failure, fromMessage, orElse, warning } from './finding.ts';
 import { checkKernel } from './kernel-checks.ts';
 import { checkCgroups, checkDisk, isClockSynchronized, judgeClock } from './machine-checks.ts';
-import {
-  checkFirewall,
-  checkFreePorts,
-  checkNames,
-  judgeRoutes,
-  readRoutes,
-} from './network-checks.ts';
+import { checkFirewall, checkFreePorts, checkNames, judgeRoutes } from './network-checks.ts';
 import { checkPrograms } from './program-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
 
@@ -52,7 +48,7 @@ export async function diagnose(
   } catch (error) {
     return [{ check: 'settings', ...failure(messageOf(error), 'correct it: skein up --help') }];
   }
-  for (const [check, run] of Object.entries(await checksFor(config))) {
+  for (const [check, run] of Object.entries(await checksFor(config, (await settings).given))) {
     const findings = await run().catch((error: unknown) => [
       warning(`not checked: ${messageOf(error)}`, 'mend the errors, and run this again as root'),
     ]);
@@ -61,13 +57,16 @@ export async function diagnose(
   return diagnoses;
 }
 
-async function checksFor(config: NodeConfig): Promise<Record<string, () => Promise<Finding[]>>> {
+async function checksFor(
+  config: NodeConfig,
+  given: ReadonlySet<string>,
+): Promise<Record<string, () => Promise<Finding[]>>> {
   const paths = dataPaths(config.dataDir);
   const ask = <T>(path: string) => callControl<T>(paths.socket, { method: 'GET', path });
   const status = await ask<NodeStatusReport>('/status').catch(() => undefined);
   const cluster = await readClusterFile(paths.cluster).catch(() => undefined);
-  const { clusterCidrs, serviceCidrs } = cidrsOf(cluster ?? config);
-  const cidrs = [...clusterCidrs, ...serviceCidrs];
+  const ranges = cluster ?? (await rangesOfNewCluster(config, given));
+  const { clusterCidrs } = cidrsOf(ranges);
   return {
     programs: () => checkPrograms(config),
     docker: () => checkDocker(config, process.env),
@@ -77,7 +76,8 @@ async function checksFor(config: NodeConfig): Promise<Record<string, () => Promi
     firewall: () => checkFirewall(config, clusterCidrs),
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),
-    routes: async () => judgeRoutes(await readRoutes(cidrs), cidrs),
+    routes: async () =>
+      judgeRoutes(await readSiteNetworks(), await guardedRanges(ranges, config.cniConfDir)),
     names: () => checkNames(config),
     clock: async () =>
       judgeClock(isClockSynchronized(), status ? await ask<MemberClock[]>('/clocks') : []),

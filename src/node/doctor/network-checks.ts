@@ -5,29 +5,18 @@ import { portKey } from '../../../agents/cluster/common/load-balancers.ts';
 import { listeningPorts } from '../../../agents/node/announcer/host.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import type { NftObject } from '../../../agents/node/common/nftables/port.ts';
-import {
-  DEVICE_PREFIX,
-  ROUTE_PROTOCOL,
-  readInterfaces,
-  VXLAN_PORT,
-} from '../../../agents/node/network/links.ts';
+import { DEVICE_PREFIX, readInterfaces, VXLAN_PORT } from '../../../agents/node/network/links.ts';
+import { describeOverlaps, type SiteNetwork } from '../../../agents/node/network/site-networks.ts';
 import { endsInReject, forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
 import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
 import type { OwnPort } from '../../lib/cluster-addresses.ts';
-import { runCommand } from '../../lib/command.ts';
-import { cidrsOverlap, familyOf, parseRange } from '../../lib/ip.ts';
+import { familyOf } from '../../lib/ip.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { portProblems } from '../machine/free-ports.ts';
 import { ownPorts } from '../members/cluster-addresses.ts';
 import { NO_ADDRESS } from '../settings/default-address.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { type Finding, fromMessage, orElse, warning } from './finding.ts';
-
-/** An entry of `ip -json route`. */
-export type Route = { readonly dst: string; readonly dev?: string; readonly protocol?: string };
-
-/** Shorter prefixes replace the default route, as those of VPNs do. */
-const NETWORK_BITS_MIN = 8;
 
 /** Finds other firewalls that block pods, or the ports between nodes. Changes no rule. */
 export async function checkFirewall(
@@ -97,30 +86,10 @@ export async function checkFreePorts(config: NodeConfig): Promise<Finding[]> {
   );
 }
 
-/** The host's routes in the families of `cidrs`. */
-export async function readRoutes(cidrs: readonly string[]): Promise<Route[]> {
-  const flags = new Set(cidrs.map((cidr) => (familyOf(cidr) === 'IPv4' ? '-4' : '-6')));
-  const texts = await Promise.all(
-    [...flags].map((flag) => runCommand('ip', [flag, '-j', 'route'])),
-  );
-  return texts.flatMap((text) => JSON.parse(text));
-}
-
 /** Warns of networks of the host that the cluster's ranges would hide. */
-export function judgeRoutes(routes: readonly Route[], cidrs: readonly string[]): Finding[] {
-  const networks = routes.filter(
-    ({ dst, protocol }) =>
-      protocol !== ROUTE_PROTOCOL && (parseRange(dst)?.bits ?? 0) >= NETWORK_BITS_MIN,
-  );
-  const overlaps = networks.flatMap(({ dst, dev = 'no device' }) =>
-    cidrs
-      .filter((cidr) => cidrsOverlap(cidr, dst))
-      .map((cidr) =>
-        warning(
-          `the route to ${dst} (${dev}) overlaps the cluster's ${cidr}`,
-          'remove the route, or create the cluster with another --cluster-cidr or --service-cidr',
-        ),
-      ),
+export function judgeRoutes(networks: readonly SiteNetwork[], cidrs: readonly string[]): Finding[] {
+  const overlaps = describeOverlaps(networks, cidrs).map((text) =>
+    fromMessage('warning', text, ''),
   );
   return orElse(overlaps, `no network of the host overlaps ${cidrs.join(', ')}`);
 }

@@ -29,6 +29,7 @@ import {
   writeMachineRecord,
 } from '../disk/machine-record.ts';
 import { refuseOtherCidrs } from '../members/second-family.ts';
+import { rangesOfNewCluster } from '../members/site-overlaps.ts';
 import { apiEndpoint } from '../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 import { type JoinGrant, parseGrant } from './join-grant.ts';
@@ -128,15 +129,15 @@ export async function resolveMembership(
 async function createCluster(
   mesh: JoinableMesh,
   log: Logger,
-  { config }: PlaceOptions,
+  { config, given }: PlaceOptions,
 ): Promise<ClusterFile> {
   const [authority, tokenKeyPem] = await Promise.all([createAuthority(), createTokenKey()]);
   const clusterId = randomUUID();
-  log.info({ clusterId }, 'creating a new cluster');
+  const ranges = await rangesOfNewCluster(config, given);
+  log.info({ clusterId, ...ranges }, 'creating a new cluster');
   return {
     clusterId,
-    clusterCidr: config.clusterCidr,
-    serviceCidr: config.serviceCidr,
+    ...ranges,
     caCertificatePem: authority.certificatePem,
     caKeyPem: authority.keyPem,
     tokenKeyPem,

@@ -22,6 +22,8 @@ type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
   readonly nodeAddresses: readonly string[];
   /** Taken to be the same on all nodes. Default 0: none. */
   readonly kubeletPort?: number;
+  /** Default: no network of the site lies in the cluster's ranges. */
+  readonly site?: { readonly cidrs: readonly string[] };
   /** Default off. */
   readonly podNetworkEncryption?: NodeConfig['podNetworkEncryption'];
 };
@@ -67,7 +69,7 @@ export function clusterAddressesOf(
   let known: { readonly at: number; readonly addresses: ClusterAddresses } | undefined;
   return () => {
     const at = Math.max(store.changedAt(MEMBERS_PREFIX), store.changedAt(API_NAMES_PREFIX));
-    if (known?.at !== at) {
+    if (known?.at !== at || known.addresses.site !== config.site?.cidrs) {
       known = {
         at,
         addresses: describeCluster(store as StoreReader, config, cluster),
@@ -108,6 +110,7 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
       ...clusterCidrs.map((cidr) => ({ cidr, of: 'pods' })),
       ...(endpoint ? [{ cidr: hostCidr(endpoint.address), of: 'API' }] : []),
     ],
+    ...(config.site && { site: config.site.cidrs }),
   };
 }
 

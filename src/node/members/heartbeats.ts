@@ -4,7 +4,6 @@
  * only on changes.
  */
 
-import { connect } from 'node:net';
 import { loadavg } from 'node:os';
 import {
   HEARTBEAT_MS,
@@ -16,6 +15,7 @@ import { singletonPath } from '../../actors/singleton.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { Consensus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { kernelAnswers } from '../../lib/kernel-answers.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { Store } from '../../store/types.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
@@ -23,7 +23,6 @@ import { readMembers } from './members.ts';
 import type { VotersFreeSpace } from './voters-free-space.ts';
 
 const TOPIC = 'skein/beat/1';
-const PROBE_DEADLINE_MS = 2000;
 
 export type HeartbeatComponents = {
   readonly store: Store;
@@ -83,14 +82,5 @@ export function probeHost(store: Store, nodeName: string): Promise<boolean> {
   const api = readMembers(store).find(({ node }) => node === nodeName)?.api ?? '';
   const { host, port } = splitHostPort(api);
   if (port === undefined) return Promise.resolve(false);
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: PROBE_DEADLINE_MS }).unref();
-    const end = (answered: boolean): void => {
-      socket.destroy();
-      resolve(answered);
-    };
-    socket.once('connect', () => end(true));
-    socket.once('timeout', () => end(false));
-    socket.on('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED'));
-  });
+  return kernelAnswers(host, port);
 }

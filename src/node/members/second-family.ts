@@ -16,7 +16,7 @@ import {
   checkCidrs,
   cidrList,
   cidrsOf,
-  completeCidrs,
+  freeRange,
 } from '../settings/cluster-cidrs.ts';
 import { flagOf } from '../settings/settings.ts';
 import { readMembers } from './members.ts';
@@ -27,6 +27,8 @@ export type SecondFamilyComponents = {
   /** The ranges with which this node started. */
   readonly cluster: CidrSettings;
   readonly nodes: readonly NodeAddresses[];
+  /** The blocks that the site uses, which default ranges avoid. Default none. */
+  readonly used?: readonly string[];
 };
 
 /** The ranges of the new family, unchecked. Default: that family's defaults. */
@@ -86,10 +88,10 @@ export async function addFamily(
   components: SecondFamilyComponents,
   request: FamilyRequest,
 ): Promise<CidrSettings> {
-  const { store, cluster, nodes } = components;
+  const { store, cluster, nodes, used = [] } = components;
   await store.readBarrier();
   const before = currentCidrs(store, cluster);
-  const wanted = withSecondFamily(before, request);
+  const wanted = withSecondFamily(before, request, used);
   if (cidrsOf(before).clusterCidrs.length === 1) {
     refuseOlderMembers(components);
     refuseNodeAddresses(wanted, nodes);
@@ -108,11 +110,15 @@ export async function addFamily(
 }
 
 /** The primary ranges of `current`, followed by the requested ones. */
-function withSecondFamily(current: CidrSettings, request: FamilyRequest): CidrSettings {
+function withSecondFamily(
+  current: CidrSettings,
+  request: FamilyRequest,
+  used: readonly string[],
+): CidrSettings {
   const extend = (key: keyof CidrSettings): string => {
     const [primary = ''] = current[key].split(',');
     const family = familyOf(primary) === 'IPv4' ? 'IPv6' : 'IPv4';
-    const added = String(request[key] ?? completeCidrs({}, family)[key]);
+    const added = String(request[key] ?? freeRange(key, family, used));
     if (added.includes(',') || familyOf(added) !== family) {
       throw refusal(
         `${flagOf(key)}: expected one ${family} range to add to ${primary}, got "${added}"`,

@@ -45,7 +45,7 @@ import { openIdOf, permissionsOf, tokenLookups } from './access.ts';
 import { servingCertificate } from './certificates.ts';
 import { maybeConsoleGate } from './console.ts';
 
-export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddresses'> & {
+export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddresses' | 'site'> & {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -150,7 +150,8 @@ export async function startApi(
 
 /** The verbs, with the token issuer and the permissions that they share with the server. */
 async function openVerbs(components: ApiComponents, config: NodeConfig) {
-  const { cluster, store, clock, random, log, metrics, isUnreachable, nodeAddresses } = components;
+  const { cluster, store, clock, random, log, metrics, isUnreachable } = components;
+  const { nodeAddresses, site } = components;
   const keys = replicatedTokenKeys(store, cluster.tokenKeyPem);
   const tokens = createServiceAccountTokens(
     { clock, live: createLiveObjects(store, clock) },
@@ -172,7 +173,7 @@ async function openVerbs(components: ApiComponents, config: NodeConfig) {
     },
     {
       serviceCidrs: cidrsOf(cluster).serviceCidrs,
-      clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses }, cluster),
+      clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
       evictionTolerationSeconds: config.defaultTolerationSeconds,
       mountServiceAccountTokens: true,
       enableAdmissionPlugins: config.enableAdmissionPlugins,

@@ -38,6 +38,21 @@ const RANGES = {
   },
 } as const;
 
+/**
+ * For a site that uses a default. The last IPv4 ones are reserved for benchmarks (RFC 2544), and are
+ * outside Docker's address pools, unlike most of 172.16.0.0/12 and 192.168.0.0/16.
+ */
+const ALTERNATIVES = {
+  clusterCidr: {
+    IPv4: ['10.245.0.0/16', '10.246.0.0/16', '10.144.0.0/16', '198.18.0.0/16'],
+    IPv6: ['fd00:10:245::/56', 'fd53:6b65:696e:100::/56'],
+  },
+  serviceCidr: {
+    IPv4: ['10.97.0.0/16', '10.98.0.0/16', '10.196.0.0/16', '198.19.0.0/16'],
+    IPv6: ['fd00:10:97::/112', 'fd53:6b65:696e:96::/112'],
+  },
+} as const;
+
 /** Loopback, IPv4-mapped, link-local and multicast addresses: the kernel does not forward them. */
 const UNROUTABLE_IPV6 = ['::/8', 'fe80::/10', 'ff00::/8'];
 
@@ -67,6 +82,33 @@ export function completeCidrs(given: Partial<CidrSettings>, family: IpFamily): C
   const complete = (key: CidrKey): string =>
     given[key] ?? families.map((one) => RANGES[key][one].standard).join(',');
   return checkCidrs({ clusterCidr: complete('clusterCidr'), serviceCidr: complete('serviceCidr') });
+}
+
+/** The first default of a setting that overlaps none of `used`; the usual one if all do. */
+export function freeRange(key: CidrKey, family: IpFamily, used: readonly string[]): string {
+  const { standard } = RANGES[key][family];
+  const isFree = (cidr: string) => !used.some((other) => cidrsOverlap(cidr, other));
+  return [standard, ...ALTERNATIVES[key][family]].find(isFree) ?? standard;
+}
+
+/** The ranges of a new cluster: `settings`, with those not `given` moved away from the blocks `used`. */
+export function freeCidrs(
+  settings: CidrSettings,
+  given: ReadonlySet<string>,
+  used: readonly string[],
+): CidrSettings {
+  const choose = (key: CidrKey, other: CidrKey): string => {
+    if (given.has(key)) return settings[key];
+    const avoided = [...used, ...settings[other].split(',')];
+    return settings[key]
+      .split(',')
+      .map((cidr) => freeRange(key, familyOf(cidr), avoided))
+      .join();
+  };
+  return {
+    clusterCidr: choose('clusterCidr', 'serviceCidr'),
+    serviceCidr: choose('serviceCidr', 'clusterCidr'),
+  };
 }
 
 /** Returns the settings. Throws config-invalid if they contradict each other. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { failing, type Harness, parse, service, setUp } from './harness.ts';
+import { failing, type Harness, type Loose, parse, service, setUp } from './harness.ts';
 
 const RANGE = { serviceCidrs: ['10.96.0.0/24'], nodePorts: { first: 30_000, last: 30_009 } };
 
@@ -263,3 +263,22 @@ t.test('services: a full range leaves the addresses of kubernetes and kube-dns',
   await remove(harness, 'dns');
   t.notOk(taken(harness).includes('cluster-ip-fd00::a'));
 });
+
+t.test(
+  "cluster IPs: the site's networks and the nodes' addresses are allocated last",
+  async (t) => {
+    const nodes = [{ name: 'node1', addresses: ['10.96.0.30'], ports: [] }];
+    const cluster = { nodes, ranges: [], site: ['10.0.0.0/8', '10.96.0.0/28', '10.96.0.16/29'] };
+    const { create } = await setUp({
+      serviceCidrs: ['10.96.0.0/27'],
+      clusterAddresses: () => cluster,
+    });
+    const hosts: number[] = [];
+    for (let index = 0; index < 7; index++) {
+      const { spec } = (await create('services', 'default', service(`s${index}`))) as Loose;
+      hosts.push(Number(spec.clusterIP.split('.')[3]));
+    }
+    t.strictSame(hosts.slice(0, 6).sort(), [24, 25, 26, 27, 28, 29]);
+    t.ok(hosts[6], 'then any free address');
+  },
+);

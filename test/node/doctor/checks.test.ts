@@ -29,10 +29,9 @@ t.test('doctor: clocks, routes and names', async (t) => {
     { detail: 'no time service' },
     { detail: 'b is 90 s behind' },
   ]);
-  const harmless = ['default', '0.0.0.0/1', '10.244.0.7'].map((dst) => ({ dst }));
-  const ours = { dst: '10.244.1.0/24', protocol: '119' };
-  t.match(judgeRoutes([...harmless, ours], ['10.244.0.0/16']), [{ level: 'ok' }]);
-  t.match(judgeRoutes([{ dst: '10.0.0.0/8' }], ['10.244.0.0/16']), [{ level: 'warning' }]);
+  const vpn = [{ cidr: '10.0.0.0/8', kind: 'route' }] as const;
+  t.match(judgeRoutes(vpn, ['198.18.0.0/16']), [{ level: 'ok' }]);
+  t.match(judgeRoutes(vpn, ['10.244.0.0/16']), [{ level: 'warning', remedy: '--cluster-cidr' }]);
   const resolvConf = `${t.testdir({ conf: '# nameserver ::1' })}/conf`;
   t.match(await checkNames({ nodeName: 'debian', advertiseAddress: ['127.0.0.1'], resolvConf }), [
     { remedy: '--node-name' },

@@ -76,3 +76,10 @@ t.test('second family: flags may omit it, but cannot add it', async (t) => {
   const other = { ...IPV4, serviceCidr: '10.2.0.0/16' };
   t.throws(() => refuseOtherCidrs(DUAL, other, given), { message: /cannot be used$/ });
 });
+
+t.test("second family: its default ranges avoid the site's networks", async (t) => {
+  t.match(await addFamily({ ...world(), used: ['fd00:10:96::/64'] }, {}), {
+    clusterCidr: DUAL.clusterCidr,
+    serviceCidr: '10.96.0.0/16,fd00:10:97::/112',
+  });
+});

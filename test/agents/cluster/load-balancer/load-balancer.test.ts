@@ -241,3 +241,37 @@ t.test('load balancer: the status is not read again for each port', async (t) =>
   };
   t.equal(readsFor(100), readsFor(1));
 });
+
+t.test(
+  'load balancer: a node without its pod network has addresses only if no other can',
+  async (t) => {
+    const { client, add, addEndpoint, announced, ips, patch, settle } = await start(t);
+    const report = (name: string, status: string) => {
+      const conditions = [
+        ...(node(name).status?.conditions ?? []),
+        { type: 'NetworkUnavailable', status },
+      ];
+      return patch('Node', name, { status: { conditions } });
+    };
+    await add('web', 80);
+    await add('local', 81, { externalTrafficPolicy: 'Local' });
+    await addEndpoint('local', 'b');
+    await report('b', 'Unknown');
+    t.same(ips('web'), [A, B], 'nobody is blamed');
+    await report('b', 'True');
+    t.same([ips('web'), ips('local')], [[A], [B]]);
+    await report('a', 'True');
+    t.same(ips('web'), [A, B]);
+
+    await settle(writeDefaultPool(client, ['192.0.2.9']));
+    for (const name of ['web', 'local']) await settle(client.delete('Service', key(name)));
+    const pooled = await add('pooled', 82);
+    t.same(announced, { a: ['192.0.2.9'], b: pooled });
+    await report('a', 'False');
+    t.same(announced, { a: pooled, b: [] });
+    await patch(POOL_KIND, 'default', {
+      spec: { nodeSelector: { 'kubernetes.io/hostname': 'b' } },
+    });
+    t.same(announced, { a: [], b: pooled });
+  },
+);

@@ -13,6 +13,15 @@ t.test('node ipam: allocates the first subnet without overlap', async (t) => {
   t.strictSame(decideSubnets(['10.1.0.0/24'], [], IPV4), { podCidrs: ['10.1.0.0/24'] });
 });
 
+t.test("node ipam: subnets with the site's machines are allocated last", async (t) => {
+  const nodes = [{ name: 'a', addresses: ['10.244.2.7'], ports: [] }];
+  const next = (site: string[], ...taken: string[]) =>
+    decideSubnets([], taken, ['10.244.0.0/22'], { nodes, ranges: [], site }).podCidrs.join();
+  t.equal(next(['10.244.0.0/23']), '10.244.3.0/24');
+  t.equal(next(['10.0.0.0/8', '10.244.0.1/32']), '10.244.1.0/24');
+  t.equal(next(['10.244.0.0/23'], '10.244.3.0/24'), '10.244.0.0/24');
+});
+
 t.test('node ipam: allocates one subnet per family, the primary first', async (t) => {
   t.strictSame(decideSubnets([], ['fd00:10:244::/61'], DUAL.toReversed()), {
     podCidrs: ['fd00:10:244:8::/64', '10.244.0.0/24'],

@@ -16,6 +16,7 @@ import { planNetwork } from '../../../../agents/node/network/plan.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
 import { applyServiceRoutes } from '../../../../agents/node/network/service-routes.ts';
+import { overlapping, readSiteNetworks } from '../../../../agents/node/network/site-networks.ts';
 import { enableForwarding } from '../../../../agents/node/network/sysctls.ts';
 import { kernelConntrack } from '../../../../agents/node/proxy/conntrack.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/host-ports.ts';
@@ -47,6 +48,8 @@ export type HostAction =
       readonly hostPorts: readonly HostPortRule[];
       readonly bandwidth?: { readonly ingressBits?: number; readonly egressBits?: number };
     }
+  /** Has the proxy read the host's networks again. */
+  | { readonly do: 'site' }
   /** Looks after what is attached, from now on. */
   | { readonly do: 'upkeep' }
   | { readonly do: 'collect'; readonly alive: readonly string[] }
@@ -72,6 +75,7 @@ const isOfHost = (cidr: string) => podCidrs.map(familyOf).includes(familyOf(cidr
 const serviceCidrs = ['10.96.0.0/16', 'fd00:10:96::/112'].filter(isOfHost);
 const informers = new FakeInformers();
 let outOfReach: ReadonlySet<string> = new Set();
+let cluster: ClusterAddresses = { nodes: [], ranges: [] };
 let proxy: ServiceProxy | undefined;
 const pods = createPodNetwork({
   cni: createCniRunner(['/opt/cni/bin', '/usr/lib/cni']),
@@ -141,7 +145,7 @@ async function perform(action: HostAction): Promise<unknown> {
     case 'collect':
       return pods.collect(new Set(action.alive), signal);
     case 'proxy': {
-      const cluster = { nodes: action.nodes ?? [], ranges: [] };
+      cluster = { nodes: action.nodes ?? [], ranges: [] };
       proxy = createProxy(
         {
           client: informers.client,
@@ -161,6 +165,13 @@ async function perform(action: HostAction): Promise<unknown> {
         },
       );
       return proxy.start();
+    }
+    case 'site': {
+      const networks = await readSiteNetworks();
+      const found = [...podCidrs, ...serviceCidrs].flatMap((range) => overlapping(networks, range));
+      cluster = { ...cluster, site: found.map(({ cidr }) => cidr) };
+      await perform({ do: 'cluster' });
+      return cluster.site;
     }
     case 'cluster':
       for (const service of action.services ?? []) informers.put('Service', service);

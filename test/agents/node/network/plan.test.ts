@@ -70,3 +70,14 @@ t.test('plan: only valid addresses and subnets of a Node are given to commands',
     t.strictSame(nodeNetwork(object('10.0.0.2', bad), both).podCidrs, [], JSON.stringify(bad));
   }
 });
+
+t.test(
+  "plan: another node's podCIDR does not replace the route to the local network",
+  async (t) => {
+    const { routes } = planNetwork(node(1, ['10.244.2.9']), [node(2), node(3)], OPTIONS);
+    t.strictSame(
+      routes.map(({ dst }) => dst),
+      ['10.244.3.0/24'],
+    );
+  },
+);

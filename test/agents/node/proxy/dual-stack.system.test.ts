@@ -107,3 +107,46 @@ t.test('proxy: a host without a default route reaches cluster IPs of both famili
       await t.rejects(hosts.ask(from, `${prefix}9`, 80), /refused/, `${from}: no such Service`);
   }
 });
+
+t.test(
+  "proxy: where the site's network lies in the Service range, only cluster IPs are refused",
+  async (t) => {
+    const hosts = new TwoHosts();
+    t.teardown(() => hosts.end());
+    await hosts.start('vxlan', ['IPv4', 'IPv6']);
+    await hosts.act('a', { do: 'proxy', nodeName: 'a' });
+    const pod = await hosts.addPodIps('a', 'pod');
+    for (const label of ['pod', 'b']) await hosts.serve(label, 8080);
+    const site = () => hosts.act<string[]>('a', { do: 'site' });
+    for (const [index, addressType, prefix, suffix] of [
+      [0, 'IPv4', '10.96.0.', '/24 dev eth0'],
+      [1, 'IPv6', 'fd00:10:96::', '/120 dev eth0 nodad'],
+    ] as const) {
+      t.strictSame(await site(), [], 'pods, tunnels and the route to Services are not the site');
+      const [gateway, neighbour, web] = [`${prefix}1`, `${prefix}3`, `${prefix}4`];
+      const backends = [{ ip: pod[index] ?? '', node: 'a' }];
+      await hosts.act('a', {
+        do: 'cluster',
+        services: [service('api', gateway, { port: 443 }), service('web', web, { port: 80 })],
+        slices: ['api', 'web'].map((name) => ({ ...slice(name, backends), addressType })),
+      });
+      for (const ip of [gateway, neighbour, web])
+        await hosts.namespaces.ip('b', `addr add ${ip}${suffix}`);
+      await hosts.namespaces.ip('a', `addr add ${prefix}2${suffix}`);
+      await hosts.namespaces.ip('a', `route replace default via ${gateway}`);
+      await t.rejects(hosts.ask('a', neighbour, 8080), /refused/, 'before the proxy knows');
+      await site();
+      for (const from of ['a', 'pod']) {
+        t.equal(await hosts.ask(from, neighbour, 8080), 'b', `${from} reaches a neighbour`);
+        t.equal(await hosts.ask(from, gateway, 8080), 'b', 'and the gateway, at a cluster IP');
+        t.equal(await hosts.ask(from, gateway, 443), 'pod');
+        t.equal(await hosts.ask(from, web, 80), 'pod');
+        await t.rejects(hosts.ask(from, web, 8080), /refused/, "a Service's other ports");
+      }
+      await hosts.namespaces.ip('a', `route del default via ${gateway}`);
+      await hosts.namespaces.ip('a', `addr del ${prefix}2${suffix.replace(' nodad', '')}`);
+      await site();
+      await t.rejects(hosts.ask('a', neighbour, 8080), /refused/, 'the whole range again');
+    }
+  },
+);

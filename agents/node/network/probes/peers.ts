@@ -1,0 +1,58 @@
+/** Chooses the nodes whose tunnels a node probes. Pure. */
+
+import { cidrAddress, type IpFamily } from '../../../../src/lib/ip.ts';
+import type { Node } from '../../../../src/resources/generated/kinds.ts';
+import { isNodeReady, lacksPodNetwork } from '../../../cluster/common/host-state.ts';
+import { byName } from '../../../cluster/common/owners.ts';
+import { nodeNetwork } from '../plan.ts';
+
+/** One end of a tunnel. */
+export type Peer = {
+  readonly name: string;
+  /** Where its tunnels start. */
+  readonly address: string;
+  /** The address of its tunnel device. */
+  readonly tunnel: string;
+  /** Neither cordoned nor tainted, except for its pod network. */
+  readonly takesPods: boolean;
+};
+
+/** The peers of one round, whatever the cluster's size. */
+const PEERS_MAX = 3;
+const OWN_TAINT = 'node.kubernetes.io/network-unavailable';
+
+/** Undefined while the node lacks an address or a podCIDR. */
+export function peerOf(node: Node, families: readonly IpFamily[]): Peer | undefined {
+  const { name, addresses, podCidrs } = nodeNetwork(node, families);
+  const [address, podCidr] = [addresses[0], podCidrs[0]];
+  if (address === undefined || podCidr === undefined) return undefined;
+  const { unschedulable = false, taints = [] } = node.spec ?? {};
+  const repels = taints.some(
+    ({ key, effect }) => key !== OWN_TAINT && effect !== 'PreferNoSchedule',
+  );
+  return { name, address, tunnel: cidrAddress(podCidr), takesPods: !unschedulable && !repels };
+}
+
+/** The other nodes that should answer, by name, beginning after `self`. */
+export function ringOf(nodes: readonly Node[], self: string): Node[] {
+  const others = nodes
+    .filter((node) => node.metadata.name !== self && isNodeReady(node) && !lacksPodNetwork(node))
+    .sort(byName);
+  return [
+    ...others.filter(({ metadata }) => metadata.name > self),
+    ...others.filter(({ metadata }) => metadata.name < self),
+  ];
+}
+
+/**
+ * The nodes of a round: the one that `answered` last, so that a node with a working tunnel never takes
+ * itself for isolated, and others in turn, so that every pair is probed in time.
+ */
+export function choosePeers(ring: readonly Node[], round: number, answered?: string): Node[] {
+  const start = (round * (PEERS_MAX - 1)) % ring.length;
+  const known = ring.filter(({ metadata }) => metadata.name === answered);
+  return [...new Set([...known, ...ring.slice(start), ...ring.slice(0, start)])].slice(
+    0,
+    PEERS_MAX,
+  );
+}

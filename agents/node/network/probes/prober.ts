@@ -1,0 +1,122 @@
+/** Runs the rounds of probes, and keeps this node's condition NetworkUnavailable up to date. */
+
+import type { Client, Informer } from '../../../../src/client/types.ts';
+import { abortableWait, sleep } from '../../../../src/lib/async.ts';
+import { SkeinError } from '../../../../src/lib/errors.ts';
+import type { IpFamily } from '../../../../src/lib/ip.ts';
+import type { Node } from '../../../../src/resources/generated/kinds.ts';
+import { NETWORK_UNAVAILABLE } from '../../../cluster/common/host-state.ts';
+import { type ConditionWriter, writeCondition } from '../../common/node-condition.ts';
+import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
+import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
+import { OWN_REASONS, type PeerView, type TunnelSettings, Verdicts, WORKS } from './verdict.ts';
+
+export type ProberDeps = CheckDeps &
+  ConditionWriter & {
+    readonly client: Pick<Client, 'informer'>;
+    /** True while another CNI configuration replaces the built-in one. */
+    readonly hasOwnCni: () => Promise<boolean>;
+  };
+
+export type ProberOptions = TunnelSettings & {
+  readonly nodeName: string;
+  /** The cluster's, the primary one first. */
+  readonly families: readonly IpFamily[];
+};
+
+const ROUND_INTERVAL_MS = 10_000;
+/** Before the first round, which gives routes time to appear, and before one that confirms a failure. */
+const SHORT_INTERVAL_MS = 1000;
+
+export class Prober {
+  readonly #deps: ProberDeps;
+  readonly #options: ProberOptions;
+  readonly #nodes: Informer<Node>;
+  readonly #verdicts: Verdicts;
+  #rounds = 0;
+  #answered: string | undefined;
+
+  constructor(deps: ProberDeps, options: ProberOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#nodes = deps.client.informer('Node');
+    this.#verdicts = new Verdicts(options);
+  }
+
+  /** `cause; remedy` while probes fail. */
+  get problem(): string | undefined {
+    return this.#verdicts.problem;
+  }
+
+  /** Probes until the signal fires, and then rejects with aborted. */
+  async run(signal: AbortSignal): Promise<never> {
+    await this.#nodes.whenSynced(signal);
+    let waitMs = SHORT_INTERVAL_MS;
+    for (;;) {
+      await sleep(waitMs, this.#deps.clock, signal);
+      await this.#round(signal);
+      signal.throwIfAborted();
+      const isWritten = await this.#publish();
+      waitMs = this.#verdicts.isPending ? SHORT_INTERVAL_MS : ROUND_INTERVAL_MS;
+      if (!isWritten || this.#verdicts.verdict !== WORKS || this.#ring().length > 0) continue;
+      await this.#untilPeerAppears(signal);
+      waitMs = SHORT_INTERVAL_MS;
+    }
+  }
+
+  /** Serves the node `name`, which does not reach this one. Rejects with network-failed if it is unknown. */
+  async answer(name: string, signal: AbortSignal): Promise<PeerView> {
+    const asker = this.#peer(name);
+    if (asker === undefined)
+      throw new SkeinError('network-failed', `node ${name} has no tunnel yet`);
+    const ring = this.#ring().filter(({ metadata }) => metadata.name !== name);
+    return probeBack(this.#deps, { asker, others: this.#choose(ring) }, signal);
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    const self = this.#peer(this.#options.nodeName);
+    if (self === undefined) return;
+    const ring = (await this.#deps.hasOwnCni()) ? [] : this.#ring();
+    const peers = this.#choose(ring);
+    const results = await Promise.all(peers.map((peer) => checkPeer(this.#deps, peer, signal)));
+    this.#rounds++;
+    this.#answered = results.find(({ kind }) => kind === 'reached')?.peer.name;
+    this.#verdicts.judge(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
+  }
+
+  /** Resolves with false if a write has failed; the next round repeats it. */
+  async #publish(): Promise<boolean> {
+    const { verdict } = this.#verdicts;
+    const node = this.#nodes.get({ name: this.#options.nodeName });
+    if (node === undefined || verdict === undefined) return true;
+    const present = node.status?.conditions?.find(({ type }) => type === NETWORK_UNAVAILABLE);
+    const { status, reason = '', message } = present ?? WORKS;
+    if (status === verdict.status && message === verdict.message) return true;
+    // Another program's condition is replaced only by worse news.
+    if (!OWN_REASONS.includes(reason) && (status === 'True' || verdict === WORKS)) return true;
+    const condition = { type: NETWORK_UNAVAILABLE, ...verdict };
+    return writeCondition(this.#deps, node, { condition, isWarning: verdict !== WORKS });
+  }
+
+  async #untilPeerAppears(signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const look = ({ object }: { object: Node }) =>
+      ringOf([object], this.#options.nodeName).length > 0 && resolve();
+    const unsubscribe = this.#nodes.subscribe(look);
+    await abortableWait(promise, signal).finally(unsubscribe);
+  }
+
+  #ring(): Node[] {
+    return ringOf(this.#nodes.list(), this.#options.nodeName);
+  }
+
+  #choose(ring: readonly Node[]): Peer[] {
+    const chosen = choosePeers(ring, this.#rounds, this.#answered);
+    return chosen.flatMap((node) => peerOf(node, this.#options.families) ?? []);
+  }
+
+  #peer(name: string): Peer | undefined {
+    const node = this.#nodes.get({ name });
+    return node && peerOf(node, this.#options.families);
+  }
+}

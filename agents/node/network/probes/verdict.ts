@@ -1,0 +1,157 @@
+/** Turns rounds of probes into the node's condition NetworkUnavailable. Pure; the README has the rules. */
+
+import type { ConditionState } from '../../common/node-condition.ts';
+import { type EncryptionMode, WIREGUARD_PORTS } from '../encryption.ts';
+import { VXLAN_PORT } from '../links.ts';
+import type { PodNetworkMode } from '../plan.ts';
+import type { Peer } from './peers.ts';
+
+/** What a peer found when it was asked to probe back. */
+export type PeerView = {
+  readonly reachesTunnel: boolean;
+  readonly reachesAddress: boolean;
+  /** The tunnel of a third node. */
+  readonly reachesOthers: boolean;
+};
+
+/** A live peer whose tunnel does not answer. */
+export type Failure = {
+  readonly kind: 'failed';
+  readonly peer: Peer;
+  /** Undefined if its release cannot be asked. */
+  readonly view: PeerView | undefined;
+  /** Whether its own address answers. */
+  readonly answersOutside: boolean;
+  /** The address from which this host sends to it. */
+  readonly source: string | undefined;
+};
+
+/** `silent`: the mesh does not reach the peer either. */
+export type Result = Failure | { readonly kind: 'reached' | 'silent'; readonly peer: Peer };
+
+export type TunnelSettings = { readonly mode: PodNetworkMode; readonly encryption: EncryptionMode };
+
+export const WORKS: ConditionState = {
+  status: 'False',
+  reason: 'PodNetworkWorks',
+  message: 'no probe of the pod network fails',
+};
+/** Any other reason is another program's. */
+export const OWN_REASONS = [
+  WORKS.reason,
+  'AddressUnreachable',
+  'TunnelBlocked',
+  'SomeNodesUnreachable',
+];
+
+/** One more than for an isolated node, so that this has reported itself before its peers do. */
+const BROKEN_PAIR_ROUNDS = 3;
+const NAMES_SHOWN_MAX = 3;
+
+export class Verdicts {
+  readonly #settings: TunnelSettings;
+  /** By name: peers that failed this many rounds in a row, while this node was not isolated. */
+  readonly #broken = new Map<string, { readonly peer: Peer; readonly rounds: number }>();
+  /** The finding of the last round, if that found the node isolated. */
+  #suspicion: ConditionState | undefined;
+  #verdict: ConditionState | undefined;
+
+  constructor(settings: TunnelSettings) {
+    this.#settings = settings;
+  }
+
+  /** Undefined until a round has been conclusive. */
+  get verdict(): ConditionState | undefined {
+    return this.#verdict;
+  }
+
+  /** True while the last round's finding waits for the next round to confirm it. */
+  get isPending(): boolean {
+    return this.#suspicion !== undefined && this.#suspicion !== this.#verdict;
+  }
+
+  /** `cause; remedy`, also if it is not confirmed yet. */
+  get problem(): string | undefined {
+    const known = this.#suspicion ?? this.#verdict;
+    return known === WORKS ? undefined : known?.message;
+  }
+
+  /** Takes the results of a round; `names` are those of all nodes that could have been probed. */
+  judge(self: Peer, results: readonly Result[], names: ReadonlySet<string>): void {
+    for (const name of this.#broken.keys()) if (!names.has(name)) this.#broken.delete(name);
+    const failures = results.filter((result) => result.kind === 'failed');
+    const reached = results.filter(({ kind }) => kind === 'reached');
+    const previous = this.#suspicion;
+    this.#suspicion = undefined;
+    if (reached.length > 0 || results.length === 0) {
+      // A peer that reaches nobody reports that itself.
+      const pairs = failures.filter(({ view }) => view?.reachesOthers ?? true);
+      for (const { kind, peer } of results) {
+        if (kind !== 'silent' && !pairs.some((one) => one.peer === peer))
+          this.#broken.delete(peer.name);
+      }
+      this.#judgePairs(pairs);
+    } else if (failures.length === 0) return;
+    else if (failures.every(hasWrongAddress)) this.#judgePairs(failures);
+    else {
+      this.#suspicion = isolation(self, failures, this.#settings);
+      const { status, message } = this.#suspicion;
+      if (previous?.status === status && previous.message === message)
+        this.#verdict = this.#suspicion;
+    }
+  }
+
+  #judgePairs(failures: readonly Failure[]): void {
+    for (const { peer } of failures) {
+      this.#broken.set(peer.name, { peer, rounds: (this.#broken.get(peer.name)?.rounds ?? 0) + 1 });
+    }
+    const lasting = [...this.#broken.values()]
+      .filter(({ rounds }) => rounds >= BROKEN_PAIR_ROUNDS)
+      .map(({ peer }) => `${peer.name} (${peer.address})`)
+      .sort();
+    const more = lasting.length > NAMES_SHOWN_MAX ? ' and others' : '';
+    const names = `${lasting.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
+    const message = `pods of this node do not reach those of ${names}; check the --advertise-address there, and ${tunnelRemedy(this.#settings)}`;
+    this.#verdict =
+      lasting.length === 0 ? WORKS : { status: 'False', reason: 'SomeNodesUnreachable', message };
+  }
+}
+
+/** The peer's address is at fault, not this node's. */
+const hasWrongAddress = ({ view, answersOutside }: Failure): boolean =>
+  !answersOutside && view?.reachesAddress === true;
+
+/** The condition of a node that reaches none of its live peers. It names none, since they change by round. */
+function isolation(
+  self: Peer,
+  failures: readonly Failure[],
+  settings: TunnelSettings,
+): ConditionState {
+  const views = failures.flatMap(({ view }) => view ?? []);
+  const isAddressWrong = views.length > 0 && views.every(({ reachesAddress }) => !reachesAddress);
+  const sendsFromAnother = ({ source, answersOutside }: Failure) =>
+    answersOutside && source !== undefined && source !== self.address;
+  const hasWitness = failures
+    .filter(({ peer, view }) => view !== undefined && (peer.takesPods || !self.takesPods))
+    .some((one) => one.view?.reachesOthers || (isAddressWrong && sendsFromAnother(one)));
+  const status = hasWitness ? 'True' : 'Unknown';
+  const cause = "pods of this node reach no other node's pods";
+  if (!isAddressWrong) {
+    const message = `${cause}, because the tunnel from ${self.address} carries nothing; ${tunnelRemedy(settings)}`;
+    return { status, reason: 'TunnelBlocked', message };
+  }
+  const better = failures.find(sendsFromAnother)?.source;
+  const flag = better ? `--advertise-address=${better}` : 'an --advertise-address that they reach';
+  const message = `${cause}, because the other nodes cannot reach its address ${self.address}; restart Skein there with ${flag}`;
+  return { status, reason: 'AddressUnreachable', message };
+}
+
+function tunnelRemedy({ mode, encryption }: TunnelSettings): string {
+  const ports = [
+    ...(encryption === 'required' ? [] : [VXLAN_PORT]),
+    ...(encryption === 'off' ? [] : WIREGUARD_PORTS),
+  ];
+  const firewalls = `let firewalls on and between the nodes pass UDP ${ports.join(', ')}`;
+  if (encryption !== 'off') return `${firewalls}, and run all nodes with --pod-network-encryption`;
+  return mode === 'auto' ? `${firewalls}, and try --pod-network=vxlan` : firewalls;
+}

@@ -1,0 +1,141 @@
+/** Probers on virtual time, with a network whose faults the test sets. Node 1 is `n1` at 10.0.0.1. */
+
+import type { Test } from 'tap';
+import { Prober, type ProberDeps } from '../../../../../agents/node/network/probes/prober.ts';
+import type { TunnelSettings } from '../../../../../agents/node/network/probes/verdict.ts';
+import { sleep } from '../../../../../src/lib/async.ts';
+import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
+import { silentLogger as log } from '../../../../../src/lib/logger.ts';
+import type { Node, NodeCondition } from '../../../../../src/resources/generated/kinds.ts';
+import { FakeInformers } from '../../../../support/fake-informers.ts';
+
+type Fault = (from: number, to: number) => boolean;
+
+const never: Fault = () => false;
+
+export class SimulatedSite {
+  readonly clock = new VirtualClock();
+  /** Each written condition, as `n3 True TunnelBlocked`. */
+  readonly writes: string[] = [];
+  /** Nodes that do not serve the request to probe back. */
+  readonly older = new Set<number>();
+  syns = 0;
+  tunnelDrops = never;
+  meshDrops = never;
+  refusesWrites = false;
+  readonly #informers = new FakeInformers();
+  readonly #running = new Map<number, { prober: Prober; stop: AbortController }>();
+
+  constructor(t: Test, size: number, settings: Partial<TunnelSettings> = {}) {
+    t.teardown(() => [...this.#running.keys()].forEach((number) => void this.stop(number)));
+    for (let number = 1; number <= size; number++) this.join(number, settings);
+  }
+
+  join(number: number, settings: Partial<TunnelSettings> = {}): void {
+    this.#informers.put('Node', {
+      metadata: { name: `n${number}` },
+      spec: { podCIDRs: [`10.244.${number}.0/24`] },
+      status: { conditions: [{ type: 'Ready', status: 'True' }] },
+    });
+    this.advertise(number, `10.0.0.${number}`);
+    this.start(number, settings);
+  }
+
+  /** Starts the node's process, after ending the one that runs. */
+  start(number: number, settings: Partial<TunnelSettings> = {}): void {
+    this.stop(number);
+    const options = { mode: 'vxlan', encryption: 'off', families: ['IPv4'], ...settings } as const;
+    const prober = new Prober(this.#depsOf(number), { ...options, nodeName: `n${number}` });
+    const stop = new AbortController();
+    this.#running.set(number, { prober, stop });
+    prober.run(stop.signal).catch((error: unknown) => {
+      if (!stop.signal.aborted) throw error;
+    });
+  }
+
+  stop(number: number): void {
+    this.#running.get(number)?.stop.abort();
+    this.#running.delete(number);
+  }
+
+  /** Only 10.0.0.<number> leads to a node. */
+  advertise(number: number, address: string): void {
+    const node = this.#node(number);
+    const addresses = [{ type: 'InternalIP', address }];
+    this.#informers.put('Node', { ...node, status: { ...node.status, addresses } });
+  }
+
+  cordon(number: number): void {
+    const node = this.#node(number);
+    this.#informers.put('Node', { ...node, spec: { ...node.spec, unschedulable: true } });
+  }
+
+  report(number: number, condition: NodeCondition): void {
+    const node = this.#node(number);
+    const others = (node.status?.conditions ?? []).filter(({ type }) => type !== condition.type);
+    const status = { ...node.status, conditions: [...others, condition] };
+    this.#informers.put('Node', { ...node, status });
+  }
+
+  messageOf(number: number): string | undefined {
+    return this.#node(number).status?.conditions?.find(({ type }) => type !== 'Ready')?.message;
+  }
+
+  problemOf(number: number): string | undefined {
+    return this.#running.get(number)?.prober.problem;
+  }
+
+  /** Lets time pass, and returns the writes meanwhile, sorted. */
+  async pass(seconds: number): Promise<string[]> {
+    for (let step = 0; step < seconds * 2; step++) {
+      await new Promise(setImmediate);
+      this.clock.advance(500);
+    }
+    return this.writes.splice(0).sort();
+  }
+
+  #node(number: number): Node {
+    return this.#informers.client.informer('Node').get({ name: `n${number}` }) as Node;
+  }
+
+  #depsOf(self: number): ProberDeps {
+    const { clock } = this;
+    const addressOf = (number: number) => this.#node(number).status?.addresses?.[0]?.address;
+    const isRight = (number: number) => addressOf(number) === `10.0.0.${number}`;
+    const patch = async (_: string, __: object, { body }: { body: Node }) => {
+      if (this.refusesWrites) throw new Error('no quorum');
+      const condition = body.status?.conditions?.[0] as NodeCondition;
+      this.writes.push(`n${self} ${condition.status} ${condition.reason}`);
+      this.report(self, condition);
+    };
+    return {
+      client: { ...this.#informers.client, patch } as unknown as ProberDeps['client'],
+      events: { event() {} },
+      clock,
+      log,
+      hasOwnCni: async () => false,
+      apiPortOf: () => 6443,
+      network: {
+        answers: async (address) => {
+          this.syns++;
+          const [, second, third = 0, fourth = 0] = address.split('.').map(Number);
+          const passes =
+            second === 244
+              ? isRight(self) && isRight(third) && !this.tunnelDrops(self, third)
+              : address === addressOf(self) || (third === 0 && !this.meshDrops(self, fourth));
+          return passes || sleep(2000, clock).then(() => false);
+        },
+        sourceFor: async () => `10.0.0.${self}`,
+        isLocal: (address) => address === addressOf(self),
+      },
+      ask: async (name, signal) => {
+        const number = Number(name.slice(1));
+        const peer = this.#running.get(number);
+        if (this.older.has(number)) throw new SkeinError('remote-failed', 'not served');
+        if (!peer || this.meshDrops(self, number)) throw new SkeinError('peer-unreachable', name);
+        return peer.prober.answer(`n${self}`, signal);
+      },
+    };
+  }
+}
