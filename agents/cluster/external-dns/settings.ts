@@ -1,6 +1,8 @@
 /** Reads the controller's Secret. Problems name the key and the remedy, and never quote a value. */
 
 import { isIP } from 'node:net';
+import { decodeBase64Text } from '../../../src/lib/decode-text.ts';
+import { didYouMean } from '../../../src/lib/near-miss.ts';
 import type { Secret } from '../../../src/resources/generated/kinds.ts';
 import { type Naming, ownerName, TYPE_TEMPLATE } from './registry.ts';
 import type { ServerSettings } from './rfc2136/name-server.ts';
@@ -45,10 +47,7 @@ export function parseSettings(
   { data = {} }: Secret,
   defaultOwner: string,
 ): Settings | { readonly problems: readonly string[] } {
-  const text = (key: Key) =>
-    Buffer.from(data[key] ?? '', 'base64')
-      .toString()
-      .trim();
+  const text = (key: Key) => decodeBase64Text(data[key]).trim();
   const address = parseServer(text('server'));
   const zones = [
     ...new Set(
@@ -93,7 +92,9 @@ export function parseSettings(
     // With a misspelt owner-id or policy, the default would delete or disown records.
     ...Object.keys(data)
       .filter((one) => !Object.hasOwn(REMEDIES, one))
-      .map((one) => `The key ${one} is unknown: use only ${keys.join(', ')}`),
+      .map(
+        (one) => `The key ${one} is unknown${didYouMean(one, keys)}: use only ${keys.join(', ')}`,
+      ),
   ];
   if (problems.length > 0 || !address || !policy || !ttl) return { problems };
   zones.sort((a, b) => b.length - a.length);

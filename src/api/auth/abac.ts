@@ -5,6 +5,7 @@
  */
 
 import { SkeinError } from '../../lib/errors.ts';
+import { didYouMean } from '../../lib/near-miss.ts';
 import type { Attributes, Authorizer } from './authorizer.ts';
 
 type Policy = {
@@ -18,14 +19,23 @@ type Policy = {
 };
 
 const API_VERSION = 'abac.authorization.kubernetes.io/v1beta1';
-const TEXTS = ['user', 'group', 'apiGroup', 'resource', 'namespace', 'nonResourcePath'];
+const FIELDS = [
+  'user',
+  'group',
+  'readonly',
+  'apiGroup',
+  'resource',
+  'namespace',
+  'nonResourcePath',
+];
 const READS = ['get', 'list', 'watch'];
 
 /** Creates the authorizer of a policy file. Throws config-invalid, naming the line. */
 export function readPolicyFile(text: string): Authorizer {
   const policies = text.split('\n').flatMap((line, index) => {
     if (line.trim() === '' || line.trimStart().startsWith('#')) return [];
-    return policyOf(line) ?? fail(index + 1);
+    const policy = policyOf(line);
+    return typeof policy === 'string' ? fail(index + 1, policy) : policy;
   });
   return {
     authorize: (attributes) => {
@@ -85,26 +95,26 @@ function matches(wanted = '', value: string): boolean {
   return wanted === '*' || wanted === value;
 }
 
-function policyOf(line: string): Policy | undefined {
+/** The policy, or what is wrong with the line. */
+function policyOf(line: string): Policy | string {
+  const expected = `expected {"apiVersion":"${API_VERSION}","kind":"Policy","spec":{...}}`;
   let parsed: unknown;
   try {
     parsed = JSON.parse(line);
   } catch {
-    return undefined;
+    return expected;
   }
-  if (typeof parsed !== 'object' || parsed === null) return undefined;
-  const { apiVersion, kind, spec } = parsed as Record<string, unknown>;
-  if (apiVersion !== API_VERSION || kind !== 'Policy') return undefined;
-  if (typeof spec !== 'object' || spec === null) return undefined;
-  const fits = Object.entries(spec).every(([name, value]) =>
-    name === 'readonly'
-      ? typeof value === 'boolean'
-      : TEXTS.includes(name) && typeof value === 'string',
-  );
-  return fits ? spec : undefined;
+  const { apiVersion, kind, spec } = (parsed ?? {}) as Record<string, unknown>;
+  if (apiVersion !== API_VERSION || kind !== 'Policy') return expected;
+  if (typeof spec !== 'object' || spec === null) return expected;
+  for (const [name, value] of Object.entries(spec)) {
+    if (!FIELDS.includes(name)) return `spec.${name} is unknown${didYouMean(name, FIELDS)}`;
+    const type = name === 'readonly' ? 'boolean' : 'string';
+    if (typeof value !== type) return `spec.${name} must be a ${type}`;
+  }
+  return spec;
 }
 
-function fail(line: number): never {
-  const expected = `expected {"apiVersion":"${API_VERSION}","kind":"Policy","spec":{...}}`;
-  throw new SkeinError('config-invalid', `authorization policy file, line ${line}: ${expected}`);
+function fail(line: number, problem: string): never {
+  throw new SkeinError('config-invalid', `authorization policy file, line ${line}: ${problem}`);
 }

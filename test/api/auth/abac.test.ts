@@ -50,4 +50,5 @@ t.test('abac: an invalid line is reported with its number', async (t) => {
       message: /line 2/,
     });
   }
+  t.throws(() => readPolicyFile(line({ readOnly: true })), /did you mean readonly/);
 });

@@ -1,6 +1,7 @@
 /** Checks users' certificates, regular expressions and header fields before they enter the model. */
 
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
+import { decodeBase64Text } from '../../../../src/lib/decode-text.ts';
 import type { Secret } from '../../../../src/resources/generated/kinds.ts';
 import { estimateInstructions, patternError } from '../../../../src/resources/patterns/pattern.ts';
 import { cachedByVersion } from './cache.ts';
@@ -43,7 +44,7 @@ export const isToken = (text: string): boolean => /^[\w!#$%&'*+.^`|~-]+$/.test(t
 export const isFieldValue = (text: string): boolean => !/[^\t\P{Cc}]/u.test(text);
 
 function parseCertificate({ metadata, data }: Secret): Certificate | Unfit {
-  const decode = (key: string) => Buffer.from(data?.[key] ?? '', 'base64').toString('latin1');
+  const decode = (key: string) => decodeBase64Text(data?.[key]);
   const chain = parseChain(decode('tls.crt'));
   if ('problem' in chain) return { problem: `has a tls.crt that ${chain.problem}` };
   const [leaf] = chain;

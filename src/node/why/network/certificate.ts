@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
 import { certificateOf } from '../../../../agents/cluster/common/routing/references.ts';
 import type { ObjectKey } from '../../../client/types.ts';
+import { decodeBase64Text } from '../../../lib/decode-text.ts';
 import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Secret } from '../../../resources/generated/kinds.ts';
@@ -114,7 +115,7 @@ function judgeValidity(secret: Secret, { nowMs }: World): Finding {
 
 function leafOf({ data }: Secret): X509Certificate | undefined {
   try {
-    return new X509Certificate(Buffer.from(data?.['tls.crt'] ?? '', 'base64'));
+    return new X509Certificate(decodeBase64Text(data?.['tls.crt']));
   } catch {
     return undefined;
   }

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { ownedBy, ownerName } from '../../../../agents/cluster/external-dns/registry.ts';
 import { parseSettings } from '../../../../agents/cluster/external-dns/settings.ts';
+import { savedForms } from '../../../support/saved-forms.ts';
 import { settingsSecret } from './objects.ts';
 
 const parse = (keys: Record<string, string>) => parseSettings(settingsSecret(keys), 'derived');
@@ -63,4 +64,13 @@ t.test('external-dns registry: names of owner records, both ways', async (t) => 
     t.equal(ownerName(naming, name, type), expected);
     t.same(ownedBy(naming, expected), { name, type });
   }
+});
+
+t.test('external-dns settings: values may come from files as editors save them', async (t) => {
+  const plain = settingsSecret({ zones: 'a.test\nb.test\n' });
+  for (const [name, bytes] of savedForms('a.test\nb.test\n')) {
+    const data = { ...plain.data, zones: bytes.toString('base64') };
+    t.strictSame(parseSettings({ ...plain, data }, 'a'), parseSettings(plain, 'a'), name);
+  }
+  t.match(parse({ ownerid: 'a' }), { problems: [/did you mean owner-id/] });
 });

@@ -2,6 +2,7 @@
 
 import { formatKey } from '../../../../../src/client/keys.ts';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
+import { decodeBase64Text } from '../../../../../src/lib/decode-text.ts';
 import { isOneLine } from '../../../../../src/lib/one-line.ts';
 import type { Secret } from '../../../../../src/resources/generated/kinds.ts';
 import { cachedByVersion } from '../cache.ts';
@@ -50,19 +51,21 @@ function find<T extends object>(
 }
 
 const parseAuthorities = cachedByVersion(({ data }: Secret): Authorities | Unfit => {
-  const bundle = authoritiesOf(decode(data?.['ca.crt']));
+  const bundle = authoritiesOf(decodeBase64Text(data?.['ca.crt']));
   if ('problem' in bundle) return { problem: `has a ca.crt that ${bundle.problem}` };
   return { pem: bundle.pem, hasKey: data?.['tls.key'] !== undefined };
 });
 
 const parseUserFile = cachedByVersion(({ data }: Secret): Users | Unfit => {
   if (data?.['auth'] === undefined) return { problem: 'has no key "auth"' };
-  const lines = decode(data['auth']).split('\n');
+  const lines = decodeBase64Text(data['auth']).split('\n');
   return parseUsers(lines.map((line) => line.trim()).filter((line) => /^[^#]/.test(line)));
 });
 
 const parseUserMap = cachedByVersion(({ data = {} }: Secret) =>
-  parseUsers(Object.entries(data).map(([name, hash]) => `${name}:${decode(hash).trim()}`)),
+  parseUsers(
+    Object.entries(data).map(([name, hash]) => `${name}:${decodeBase64Text(hash).trim()}`),
+  ),
 );
 
 /** Messages count entries and never quote them: events are read by more people than Secrets. */
@@ -79,8 +82,4 @@ function parseUsers(lines: readonly string[]): Users | Unfit {
     users.push([name, hash]);
   }
   return { users };
-}
-
-function decode(base64 = ''): string {
-  return Buffer.from(base64, 'base64').toString();
 }

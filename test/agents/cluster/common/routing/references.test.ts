@@ -9,6 +9,7 @@ import {
 } from '../../../../../agents/cluster/common/routing/references.ts';
 import { createAuthority, issueServing } from '../../../../../src/api/auth/pki.ts';
 import { atOnce } from '../../../../../src/lib/slices.ts';
+import { savedForms } from '../../../../support/saved-forms.ts';
 
 const authority = await createAuthority();
 const leaf = await issueServing(authority, { nodeName: 'Shop.test', addresses: ['*.shop.test'] });
@@ -26,6 +27,18 @@ t.test('certificateOf: keeps chain and key, and no other text of the Secret', as
     pem: /^(-----BEGIN [A-Z ]+-----\n[^-]+-----END [A-Z ]+-----\n){3}$/,
   });
   t.ok('names' in found && ['shop.test', '*.shop.test'].every((one) => found.names.includes(one)));
+});
+
+t.test('certificateOf: every saved form of the files is the same certificate', async (t) => {
+  const plain = secret(leaf.certificatePem, leaf.keyPem);
+  const keys = new Map(savedForms(leaf.keyPem));
+  for (const [name, bytes] of savedForms(leaf.certificatePem)) {
+    const data = {
+      'tls.crt': bytes.toString('base64'),
+      'tls.key': keys.get(name)?.toString('base64') ?? '',
+    };
+    t.strictSame(certificateOf({ ...plain, data }), certificateOf(plain), name);
+  }
 });
 
 t.test('certificateOf: names the key of the Secret that is unfit', async (t) => {
