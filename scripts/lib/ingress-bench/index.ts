@@ -18,6 +18,7 @@ import {
   secretOf,
   serviceOf,
   sliceOf,
+  traefikIngressOf,
 } from './sites.ts';
 import { compareTraffic, type Load } from './traffic.ts';
 
@@ -69,6 +70,7 @@ async function measure(rig: Rig, size: typeof FULL, traefik: string): Promise<Ro
   });
 
   await rig.write('PUT', [rewritingIngressOf(rewriting, REWRITE.path)]);
+  await rig.write('POST', [traefikIngressOf(rewriting)]);
   const peers = [await startBare(rig, sites, 'same'), await startTraefik(rig, traefik)];
   const plainer = await startBare(rig, sites, 'default');
   const rewritten = `http://${rewriting.host}${REWRITE.request}`;

@@ -70,12 +70,23 @@ export function ingressOf(
   return { path: `/apis/networking.k8s.io/v1/${NAMESPACE}/ingresses`, object };
 }
 
-/** The site's Ingress with the rule REWRITE, in the words of both controllers. */
+/** The site's Ingress with the rule REWRITE. */
 export function rewritingIngressOf(site: Site, path: string): Placed {
+  const annotations = { [`${NGINX}/rewrite-target`]: REWRITE.target };
+  return ingressOf(site, { path, pathType: 'ImplementationSpecific', annotations });
+}
+
+/**
+ * The same rule for Traefik. Skein closes an Ingress with a middleware, so this is a second one, whose
+ * shorter path Skein never reaches.
+ */
+export function traefikIngressOf(site: Site): Placed {
   const annotations = {
-    [`${NGINX}/rewrite-target`]: REWRITE.target,
     [`${TRAEFIK}/router.pathmatcher`]: 'PathRegexp',
     [`${TRAEFIK}/router.middlewares`]: 'rewrite@file',
   };
-  return ingressOf(site, { path, pathType: 'ImplementationSpecific', annotations });
+  const rule = { path: '/api/.', pathType: 'ImplementationSpecific', annotations };
+  const { path, object } = ingressOf(site, rule);
+  const metadata = { ...object.metadata, name: `${site.name}-traefik` };
+  return { path, object: { ...object, metadata } };
 }

@@ -3,6 +3,7 @@
 import { LOCAL_PROVISIONER, storageClassOf } from '../../resources/core/volumes/storage.ts';
 import { findForeignSetting, type Place } from '../../resources/foreign/object-settings.ts';
 import type {
+  IngressClass,
   PersistentVolumeClaim,
   Service,
   StatefulSet,
@@ -33,6 +34,10 @@ const CHECKS: Readonly<Record<string, Check>> = {
   ConfigMap(request) {
     const { namespace, name } = request.object.metadata;
     check(request, 'ConfigMap name', ['ConfigMap', `${namespace}/${name}`]);
+  },
+  IngressClass(request) {
+    const { controller = '' } = (request.object as IngressClass).spec;
+    check(request, 'IngressClass controller', ['spec.controller', controller]);
   },
   Service(request) {
     const { metadata, spec } = request.object as Service;

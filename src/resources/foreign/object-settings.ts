@@ -17,7 +17,8 @@ export type Place =
   | 'ConfigMap name'
   | 'storageClassName'
   | 'provisioner'
-  | 'loadBalancerClass';
+  | 'loadBalancerClass'
+  | 'IngressClass controller';
 
 export type ForeignSetting = {
   readonly place: Place;
@@ -47,6 +48,10 @@ const CILIUM = { name: 'Cilium', traces: [definition('ciliumnodes.cilium.io')] }
 const LONGHORN = { name: 'Longhorn', traces: [definition('volumes.longhorn.io')] };
 const FLANNEL = { name: 'Flannel', traces: [role('flannel')] };
 const INGRESS_NGINX = { name: 'ingress-nginx', traces: [role('ingress-nginx')] };
+const TRAEFIK = {
+  name: 'Traefik',
+  traces: ['traefik.io', 'traefik.containo.us'].map((group) => definition(`middlewares.${group}`)),
+};
 const MULTUS = {
   name: 'Multus',
   traces: [definition('network-attachment-definitions.k8s.cni.cncf.io')],
@@ -94,6 +99,12 @@ const SETTINGS = (
       /^ingress-nginx\/(tcp|udp)-services$/,
       INGRESS_NGINX,
       'use a LoadBalancer Service, a TCPRoute or a UDPRoute',
+    ],
+    [
+      'IngressClass controller',
+      /^traefik\.io\//,
+      TRAEFIK,
+      'create the class with skein.io/ingress',
     ],
 
     ['storageClassName', /^local-path$/, LOCAL_PATH, LOCAL_CLASS],

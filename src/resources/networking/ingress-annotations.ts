@@ -4,6 +4,7 @@
  */
 
 import { isOneLine } from '../../lib/one-line.ts';
+import { readForeignAnnotations } from '../foreign/ingress-annotations.ts';
 import { type Finding, faultOf, ignored, nameOf, remark } from './ingress-annotation-faults.ts';
 import {
   AUTH_URL,
@@ -193,8 +194,9 @@ export const RENAMED: ReadonlyMap<string, keyof Settings> = new Map([
 ] as const);
 
 /**
- * Reads the annotations of both prefixes; the current prefix wins. `defaults` are those of the
- * class, which may switch on a feature whose details the annotations set.
+ * Reads the annotations of both prefixes, of which the current one wins, and those of other
+ * controllers. `defaults` are those of the class, which may switch on a feature whose details the
+ * annotations set.
  */
 export function readAnnotations(
   annotations: Readonly<Record<string, string>> = {},
@@ -208,7 +210,12 @@ export function readAnnotations(
     const value = texts.get(name) ?? defaults[name as keyof Settings] ?? false;
     return !OFF.test(`${value}`);
   };
-  return readSettings(entries, isOn);
+  const own = readSettings(entries, isOn);
+  const foreign = readForeignAnnotations(annotations, own.settings);
+  return {
+    settings: { ...(foreign.isHttpsOnly && { 'force-ssl-redirect': true }), ...own.settings },
+    findings: [...own.findings, ...foreign.findings],
+  };
 }
 
 /**

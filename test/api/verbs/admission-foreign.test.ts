@@ -27,7 +27,7 @@ async function start() {
   const api = await setUp();
   const warningsOf = async (resource: string, body: object) => {
     const request = api.context({ dryRun: true });
-    const namespace = resource === CLASSES ? undefined : 'default';
+    const namespace = resource.endsWith('classes') ? undefined : 'default';
     await api.verbs.create(request, api.target(resource, namespace), body);
     return request.warnings;
   };
@@ -43,6 +43,11 @@ t.test('foreign settings: each is named, with what replaces it', async (t) => {
       'services',
       balancer({ 'service.beta.kubernetes.io/azure-load-balancer-internal': 'true' }),
       /loadBalancerSourceRanges/,
+    ],
+    [
+      'networking.k8s.io/ingressclasses',
+      { metadata: named(), spec: { controller: 'traefik.io/ingress-controller' } },
+      /is for Traefik.*skein.io\/ingress/,
     ],
     ['configmaps', { metadata: { name: 'local-path-config' } }, /create a PersistentVolume/],
     ['persistentvolumeclaims', claim('local-path'), /^storageClassName local-path .*"local"/],

@@ -84,6 +84,27 @@ t.test(
   },
 );
 
+t.test('ingress: a change to a class that nobody serves gets a warning', async (t) => {
+  const { addClass, create, verbs, context, target } = await start();
+  await addClass('skein', OURS);
+  const stored = await create(INGRESSES, 'default', ingress('skein'));
+  const request = context();
+  const changed = { ...stored, spec: ingress('traefik').spec };
+  await verbs.update(request, target(INGRESSES, 'default', 'a'), changed);
+  t.match(request.warnings, [/there is no IngressClass "traefik"/]);
+});
+
+t.test("ingress: other controllers' annotations are named, for our classes only", async (t) => {
+  const { addClass, warningsOf } = await start();
+  await addClass('skein', OURS, IS_DEFAULT);
+  await addClass('haproxy', THEIRS);
+  const annotations = { 'haproxy.org/allow-list': '10.0.0.0/8', 'example.com/auth': 'x' };
+  t.same(await warningsOf(ingress(undefined, annotations)), [
+    `annotation haproxy.org/allow-list: meant for HAProxy Technologies (use ${NGINX}allowlist-source-range); requests get 503 until it is removed`,
+  ]);
+  t.same(await warningsOf(ingress('haproxy', annotations)), []);
+});
+
 t.test('ingress: a snippet is refused for our classes, unless it is already stored', async (t) => {
   const { addClass, create, update } = await start();
   const snippet = (text: string) => ({ [`${NGINX}configuration-snippet`]: text });

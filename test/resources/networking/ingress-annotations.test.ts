@@ -91,7 +91,7 @@ t.test(
       'ingress.kubernetes.io/limit-rpm': '3',
       [`${ANNOTATION_PREFIX}allowlist-source-range`]: '10.0.0.0/8',
       [`${ANNOTATION_PREFIX}whitelist-source-range`]: '0.0.0.0/0',
-      'traefik.ingress.kubernetes.io/router.tls': 'true',
+      'example.com/limit-connections': '4',
     });
     const settings = { 'limit-rps': 1, 'limit-rpm': 3, 'allowlist-source-range': ['10.0.0.0/8'] };
     t.same(reading.settings, settings);
