@@ -156,12 +156,12 @@ function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions
 
 /** The headers that a backend takes for facts from the proxy. */
 const OWN_HEADERS =
-  'x-(real-ip|scheme|request-id|(original-)?forwarded-(for|host|port|proto|scheme|prefix))';
+  'x-(real-ip|scheme|request-id|(original-)?forwarded-(for|host|port|proto|scheme|prefix))|ssl-client-.*';
 
 /** Removes headers by which a client could pose as the proxy, or steer its connection to a backend. */
 const DROP_LINES = [
   // Many servers take `x_real_ip` for `x-real-ip`.
-  `http-request del-header '^(?=.*[^a-z-])${OWN_HEADERS.replaceAll('-', '[^a-z0-9]')}$' -m reg if odd_names`,
+  `http-request del-header '^(?=.*[^a-z-])(${OWN_HEADERS.replaceAll('-', '[^a-z0-9]')})$' -m reg if odd_names`,
   // After such an upgrade the client's requests would reach the backend past all rules.
   'http-request del-header upgrade if { req.hdr(upgrade) -i h2c h2 }',
   // A proxy behind this one would remove the headers that `connection` names.
@@ -189,8 +189,9 @@ function misdirectedLines(port: number): string[] {
 function forwardedLines({ socket, forwardedHeadersFrom }: Listener): string[] {
   const trusted = blocksOf(forwardedHeadersFrom);
   const scheme = socket.protocol === 'TLS' ? 'https' : 'http';
+  const unlessForwarder = trusted.length === 0 ? '' : ' unless forwarder';
   const unlessForwarded = (name: string) =>
-    trusted.length === 0 ? '' : ` unless forwarder { req.fhdr(${name}) -m found }`;
+    unlessForwarder && `${unlessForwarder} { req.fhdr(${name}) -m found }`;
   const believable = (name: string, value: string) =>
     `http-request set-header ${name} ${value}${unlessForwarded(name)}`;
   // From the right, the first address that is not a trusted proxy's is the client's.
@@ -214,7 +215,8 @@ function forwardedLines({ socket, forwardedHeadersFrom }: Listener): string[] {
     believable('x-forwarded-proto', scheme),
     believable('x-forwarded-host', '%[req.fhdr(host)]'),
     believable('x-forwarded-port', `${socket.port}`),
-    `http-request del-header forwarded${trusted.length === 0 ? '' : ' unless forwarder'}`,
+    `http-request del-header forwarded${unlessForwarder}`,
+    `http-request del-header ssl-client- -m beg${unlessForwarder}`,
     'http-request set-header x-forwarded-scheme %[req.fhdr(x-forwarded-proto)]',
     'http-request set-header x-scheme %[req.fhdr(x-forwarded-proto)]',
     'http-request add-header x-request-id %[uuid] unless { req.fhdr(x-request-id) -m found }',

@@ -30,8 +30,9 @@ export function splitsOf({ owner, canary }: Route, primary: Backend): readonly S
     { conditions: [{ on, name, match: { type: 'exact', value: 'never' } }], targets: toPrimary },
   ];
   const splits: Split[] = [];
-  const name = settings['canary-by-header']?.toLowerCase();
-  if (name !== undefined) {
+  const given = settings['canary-by-header']?.toLowerCase();
+  // For nginx `x_canary` also names `x-canary`, the only spelling that passes by default.
+  for (const name of new Set(given === undefined ? [] : [given, given.replaceAll('_', '-')])) {
     const match = headerMatchOf(canary.owner);
     if (match === undefined) splits.push(...alwaysOrNever('header', name));
     else splits.push({ conditions: [{ on: 'header', name, match }], targets: toCanary });

@@ -28,8 +28,11 @@ export function ingressFiltersOf(owner: ServedIngress, place: Place): readonly F
   if ('problem' in authentication) return authentication;
   const { settings } = owner;
   const { 'proxy-body-size': bytes, 'x-forwarded-prefix': prefix } = settings;
+  const authenticates = authentication.some(
+    ({ type }) => type === 'basic-auth' || type === 'external-auth',
+  );
   const filters: (Filter | undefined)[] = [
-    sourcesOf(settings, settings.satisfy === 'any' && authentication.length > 0),
+    sourcesOf(settings, settings.satisfy === 'any' && authenticates),
     customHeadersOf(owner),
     // Browsers send preflight requests without credentials.
     corsOf(settings),

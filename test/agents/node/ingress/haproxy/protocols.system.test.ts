@@ -313,6 +313,7 @@ t.test('haproxy: X-Forwarded-* headers are believed only from the named proxies'
     'x-forwarded-host': 'front.test',
     'x-forwarded-port': '8443',
     forwarded: 'for=198.51.100.1',
+    'ssl-client-verify': 'SUCCESS',
   };
   const direct = (await get('a.test', '/', { headers })).echo?.headers;
   t.has(direct, {
@@ -322,11 +323,13 @@ t.test('haproxy: X-Forwarded-* headers are believed only from the named proxies'
     'x-forwarded-host': `a.test:${HTTP}`,
     'x-forwarded-port': '80',
     forwarded: undefined,
+    'ssl-client-verify': undefined,
   });
   t.match(direct?.['x-request-id'], /^[0-9a-f-]{36}$/);
   const behind = await ask(LOOPBACK, `http://a.test:${BEHIND}`, { headers });
   t.has(behind.echo?.headers, {
     ...headers,
+    'x-scheme': 'https',
     'x-forwarded-for': '192.0.2.7',
     'x-real-ip': '192.0.2.7',
   });

@@ -147,7 +147,13 @@ export function screenCases(t: Test, fixture: Fixture): void {
   t.test('Ingresses drop headers with underscores; routes only those that forge', async (t) => {
     const app = await fixture.service();
     const site = await fixture.site(ruleAt('/ingress', app), { action: forward(app) });
-    const headers = { api_key: '1', 'a.b': '1', X_Real_IP: '1', 'x-forwarded.for': '1' };
+    const headers = {
+      api_key: '1',
+      'a.b': '1',
+      X_Real_IP: '1',
+      'x-forwarded.for': '1',
+      'ssl_client-verify': '1',
+    };
     const oddNames = async (path: string) =>
       Object.keys(echoOf(await site.ask({ path, headers })).headers).filter((name) =>
         /[_.]/.test(name),

@@ -253,6 +253,7 @@ t.test('annotations: a canary gets requests by header, then cookie, then weight'
       { 'x-c': 'v2' },
       'b',
     ],
+    [[canary({ 'canary-by-header': 'X_C' })], { 'x-c': 'always' }, 'b'],
     [[canary({ 'canary-weight': '150' })], {}, 'b'],
     [[canary(all, 'none')], {}, 'a'],
     [[canary(all), unready], {}, 'a'],
