@@ -3,6 +3,7 @@
  * are too far apart for. An unreferenced immediate runs once in every turn and never wakes the loop.
  */
 
+import { threadCpuMs } from './loop-meter.ts';
 import { Gauge, Histogram, type Registry } from './metrics.ts';
 
 /** Turns within this time are measured together, as reading the CPU time is a system call. */
@@ -34,8 +35,7 @@ export function observeTurns(metrics: Registry, loop: string): void {
     const nowMs = performance.now();
     if (nowMs - readAtMs < RESOLUTION_MS) return;
     readAtMs = nowMs;
-    const { user, system } = process.threadCpuUsage();
-    const cpuMs = (user + system) / 1000;
+    const cpuMs = threadCpuMs();
     const turnMs = cpuMs - (lastCpuMs ?? cpuMs);
     lastCpuMs = cpuMs;
     if (turnMs >= LONG_MS) long.observe({ loop }, turnMs / 1000);

@@ -1,6 +1,7 @@
 /** Runs a task on the event loop if it is short, and in the worker thread if not. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { threadCpuMs } from '../../lib/loop-meter.ts';
 import { withinBudget } from '../../lib/work-budget.ts';
 import { isPreinstalling } from '../../resources/apiextensions/preinstalled.ts';
 import type { FieldError } from '../../resources/types.ts';
@@ -74,9 +75,10 @@ export function evaluateExpressions<N extends CompilerName>(
 export async function attempt<T>(work: () => T, inThread: () => Promise<T>): Promise<T> {
   for (let count = 0; count < ATTEMPTS_MAX; count += 1) {
     while (spentMs >= ATTEMPT_MS) await yieldLoop();
-    const startMs = threadMs();
-    const result = withinBudget(work, () => threadMs() - startMs >= ATTEMPT_MS);
-    spentMs += threadMs() - startMs;
+    // Not the wall clock: a busy machine is no reason to start a thread.
+    const startMs = threadCpuMs();
+    const result = withinBudget(work, () => threadCpuMs() - startMs >= ATTEMPT_MS);
+    spentMs += threadCpuMs() - startMs;
     if (result.kind === 'done') return result.value;
     if (result.kind === 'too-large') break;
   }
@@ -91,10 +93,4 @@ function yieldLoop(): Promise<void> {
     spentMs = 0;
   });
   return pause;
-}
-
-/** Not the wall clock: a busy machine is no reason to start a thread. */
-function threadMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }
