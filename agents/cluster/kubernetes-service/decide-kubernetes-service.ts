@@ -4,7 +4,7 @@
  */
 
 import { type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import { isNodeReady } from '../common/host-state.ts';
+import { isNodeReady, preferPodNetwork } from '../common/host-state.ts';
 import type { EndpointSlice, Endpoints, Node, Service } from '../common/kinds.ts';
 
 const NAME = 'kubernetes';
@@ -19,11 +19,14 @@ export type ApiAddresses = {
   readonly port: number;
 };
 
-/** Every node serves the API: returns the ready ones, in a stable order. */
+/**
+ * Every node serves the API: returns the ready ones, in a stable order. One without its pod network is
+ * left out, since its address may be at fault.
+ */
 export function apiAddresses(nodes: readonly Node[], port: number, family: IpFamily): ApiAddresses {
-  const addresses = nodes
-    .filter(isNodeReady)
-    .flatMap((node) => ofFamily(internalAddresses(node), family) ?? []);
+  const addresses = preferPodNetwork(nodes.filter(isNodeReady)).flatMap(
+    (node) => ofFamily(internalAddresses(node), family) ?? [],
+  );
   return { family, addresses: [...new Set(addresses)].sort(), port };
 }
 

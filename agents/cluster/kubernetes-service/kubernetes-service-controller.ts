@@ -9,6 +9,7 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
+import { lacksPodNetwork } from '../common/host-state.ts';
 import type { Node } from '../common/kinds.ts';
 import { sameStatus } from '../common/writes.ts';
 import {
@@ -115,5 +116,5 @@ async function writeSlice(
 
 function endpointFields(node: Node): string {
   const ready = node.status?.conditions?.find((condition) => condition.type === 'Ready')?.status;
-  return JSON.stringify([ready, node.status?.addresses]);
+  return JSON.stringify([ready, lacksPodNetwork(node), node.status?.addresses]);
 }

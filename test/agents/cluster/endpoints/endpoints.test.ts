@@ -238,3 +238,21 @@ t.test('endpoint slices: a headless Service without ports names its unready pods
   t.same(slice?.ports, []);
   t.match(slice?.endpoints, [{ hostname: 'db-0', conditions: { ready: true, serving: false } }]);
 });
+
+t.test('kubernetes Service: a node without its pod network is no endpoint', async (t) => {
+  const { cluster } = await start(t);
+  const count = () =>
+    cluster.client.informer('Endpoints').get({ ...KEY, name: 'kubernetes' })?.subsets?.[0]
+      ?.addresses?.length;
+  const names = cluster.list('Node').map(({ metadata }) => metadata.name);
+  await cluster.until('all nodes serve', () => count() === names.length);
+  const body = { status: { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] } };
+  await cluster.client.patch(
+    'Node',
+    { name: names[0] ?? '' },
+    { type: 'strategic', body },
+    { subresource: 'status' },
+  );
+  await cluster.pass(200);
+  t.equal(count(), names.length - 1);
+});

@@ -15,7 +15,10 @@ import type { NodeNetwork, PodNetworkMode } from '../../../../agents/node/networ
 import { planNetwork } from '../../../../agents/node/network/plan.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
-import { applyServiceRoutes } from '../../../../agents/node/network/service-routes.ts';
+import {
+  applyServiceRoutes,
+  removeServiceRoutes,
+} from '../../../../agents/node/network/service-routes.ts';
 import { overlapping, readSiteNetworks } from '../../../../agents/node/network/site-networks.ts';
 import { enableForwarding } from '../../../../agents/node/network/sysctls.ts';
 import { kernelConntrack } from '../../../../agents/node/proxy/conntrack.ts';
@@ -27,6 +30,8 @@ import type { ClusterAddresses } from '../../../../src/lib/cluster-addresses.ts'
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { familyOf } from '../../../../src/lib/ip.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
+import { rangesOfNewCluster } from '../../../../src/node/members/site-overlaps.ts';
+import { completeCidrs } from '../../../../src/node/settings/cluster-cidrs.ts';
 import type { EndpointSlice, Service } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 
@@ -50,6 +55,9 @@ export type HostAction =
     }
   /** Has the proxy read the host's networks again. */
   | { readonly do: 'site' }
+  /** Answers with the ranges of a cluster made here. */
+  | { readonly do: 'new ranges' }
+  | { readonly do: 'remove service routes' }
   /** Looks after what is attached, from now on. */
   | { readonly do: 'upkeep' }
   | { readonly do: 'collect'; readonly alive: readonly string[] }
@@ -166,6 +174,15 @@ async function perform(action: HostAction): Promise<unknown> {
       );
       return proxy.start();
     }
+    case 'new ranges': {
+      const defaults = completeCidrs({}, 'IPv4');
+      return rangesOfNewCluster(
+        { ...defaults, advertiseAddress: ['10.78.0.1'], cniConfDir: '' },
+        new Set(),
+      );
+    }
+    case 'remove service routes':
+      return removeServiceRoutes();
     case 'site': {
       const networks = await readSiteNetworks();
       const found = [...podCidrs, ...serviceCidrs].flatMap((range) => overlapping(networks, range));

@@ -106,6 +106,8 @@ t.test('proxy: a host without a default route reaches cluster IPs of both famili
     for (const from of ['a', 'near'])
       await t.rejects(hosts.ask(from, `${prefix}9`, 80), /refused/, `${from}: no such Service`);
   }
+  await hosts.act('a', { do: 'remove service routes' });
+  t.notMatch(await hosts.namespaces.ip('a', '-6 rule'), 'default', 'cleanup leaves no rule');
 });
 
 t.test(
@@ -148,5 +150,10 @@ t.test(
       await site();
       await t.rejects(hosts.ask('a', neighbour, 8080), /refused/, 'the whole range again');
     }
+    const { clusterCidr, serviceCidr } = await hosts.act<Record<string, string>>('b', {
+      do: 'new ranges',
+    });
+    t.equal(clusterCidr, '10.244.0.0/16', 'a new cluster ignores what a former one has left');
+    t.not(serviceCidr, '10.96.0.0/16', "and avoids the host's network");
   },
 );
