@@ -23,6 +23,13 @@ export type HttpResult =
     }
   | { readonly kind: 'failed'; readonly message: string };
 
+/** In the failure of an HTTPS request that was answered in plain HTTP; Go's words. */
+export const SPEAKS_HTTP = 'http: server gave HTTP response to HTTPS client';
+/** In the failure of a plain request to a server that has shown that it expects TLS. */
+export const SPEAKS_TLS = 'the server expects HTTPS';
+
+/** The first byte of a TLS record with an alert. */
+const TLS_ALERT = 0x15;
 /** The response body is truncated here. */
 const BODY_BYTES_MAX = 10 * 1024;
 
@@ -102,9 +109,16 @@ async function read(message: IncomingMessage): Promise<HttpResult> {
 }
 
 /** Formats connection errors like Go's net/http. */
-function failureText(target: HttpTarget, error: Error & { code?: string }): string {
+function failureText(
+  target: HttpTarget,
+  error: Error & { code?: string; rawPacket?: Buffer },
+): string {
   const prefix = `Get "${urlOf(target)}"`;
   const dial = `dial tcp ${joinHostPort(target.host, target.port)}`;
+  if (error.rawPacket?.[0] === TLS_ALERT)
+    return `${prefix}: malformed HTTP response: ${SPEAKS_TLS}`;
+  if (/wrong version number|packet length too long/.test(error.message))
+    return `${prefix}: ${SPEAKS_HTTP}`;
   switch (error.code) {
     case 'ECONNREFUSED':
       return `${prefix}: ${dial}: connect: connection refused`;

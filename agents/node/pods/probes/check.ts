@@ -6,7 +6,7 @@ import { joinHostPort } from '../../../../src/lib/ip.ts';
 import { KUBERNETES_VERSION } from '../../../../src/lib/version.ts';
 import { expand } from '../common/downward-api.ts';
 import { type HookTarget, podIPOf, portNumber } from '../containers/hooks.ts';
-import { type HttpTarget, httpGet, httpTarget, urlOf } from '../containers/http-get.ts';
+import { type HttpTarget, httpGet, httpTarget, SPEAKS_TLS, urlOf } from '../containers/http-get.ts';
 import type { PodServices } from '../deps.ts';
 import type { HttpGetAction, Probe } from '../kinds.ts';
 import type { CheckResult } from '../state/containers.ts';
@@ -15,6 +15,8 @@ import { timeoutMs } from './thresholds.ts';
 
 const USER_AGENT = `kube-probe/${KUBERNETES_VERSION.major}.${KUBERNETES_VERSION.minor}`;
 const REDIRECTS_MAX = 10;
+/** The answers of Go, nginx, Apache and Tomcat to plain HTTP at a port with TLS. */
+const ASKS_FOR_TLS = /HTTP request (to an|was sent to) HTTPS|to an SSL-enabled|requires TLS/;
 
 /** The result of one probe; never rejects unless `signal` fires. */
 export async function check(
@@ -79,7 +81,8 @@ async function checkHttp(target: HttpTarget, signal: AbortSignal): Promise<Check
         return { kind: 'success', message, warns: true };
       }
       if (status >= 200 && status < 300) return { kind: 'success', message: body };
-      return { kind: 'failure', message: `HTTP probe failed with statuscode: ${status}` };
+      const hint = status === 400 && ASKS_FOR_TLS.test(body) ? ` (${SPEAKS_TLS})` : '';
+      return { kind: 'failure', message: `HTTP probe failed with statuscode: ${status}${hint}` };
     }
     where = next;
   }

@@ -104,6 +104,20 @@ t.test('probes: HTTPS does not verify the certificate', async (t) => {
   t.match(await probe({ httpGet: { port, scheme: 'HTTP' } }), { kind: 'failure' });
 });
 
+t.test('probes: a wrong scheme is named', async (t) => {
+  t.match(await probe({ httpGet: { port: httpPort, scheme: 'HTTPS' } }), {
+    message: /: http: server gave HTTP response to HTTPS client$/,
+  });
+  const answers = [
+    'HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n',
+    Buffer.from('15030300020250', 'hex'),
+  ];
+  for (const answer of answers) {
+    const port = await listen(createTcp((socket) => socket.once('data', () => socket.end(answer))));
+    t.match(await probe({ httpGet: { port } }), { message: /the server expects HTTPS/ });
+  }
+});
+
 t.test('probes: a refused connection and a timeout have upstream’s messages', async (t) => {
   t.match(await probe({ httpGet: { path: '/', port: deadPort } }), {
     kind: 'failure',
