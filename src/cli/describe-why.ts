@@ -18,11 +18,12 @@ export function describeExplanation({ cause, evidence, remedies }: Explanation):
 }
 
 /** Each problem with what it affects and its first remedy. */
-export function describeProblems({
-  problems,
-  problemCount,
-}: Pick<Overview, 'problems' | 'problemCount'>): string {
-  if (problemCount === 0) return 'No problems found.';
+export function describeProblems(
+  { problems, problemCount }: Pick<Overview, 'problems' | 'problemCount'>,
+  { isFiltered }: { readonly isFiltered: boolean },
+): string {
+  if (problemCount === 0)
+    return `No problems found${isFiltered ? ' among the objects that you may get' : ''}.`;
   const more = problemCount - problems.length;
   const blocks = [...problems.map(problemLines), ...(more > 0 ? [[`and ${more} more`]] : [])];
   return blocks.map(print).join('\n\n');
@@ -57,7 +58,8 @@ function print(lines: readonly string[]): string {
   return lines.map(escapeControls).join('\n');
 }
 
-function escapeControls(text: string): string {
+/** Makes the text of others safe for a terminal. */
+export function escapeControls(text: string): string {
   return text.replace(
     UNPRINTABLE,
     (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,

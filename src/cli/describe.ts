@@ -2,7 +2,9 @@
 
 import type { ActorInfo } from '../actors/types.ts';
 import type { NodeStatusReport, SecretsStatus } from '../control/types.ts';
+import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
+import { describeVerdict } from './status-verdict.ts';
 
 /** `skein status`. */
 export function describeStatus(status: NodeStatusReport): string {
@@ -32,6 +34,7 @@ export function describeStatus(status: NodeStatusReport): string {
     formatTable(['NODE', 'ROLE', 'LEADS', 'CONNECTED', 'READY', 'ADDRESS', 'PEER'], rows),
     '',
     ...health,
+    escapeControls(describeVerdict(status)),
   ].join('\n');
 }
 

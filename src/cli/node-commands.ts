@@ -9,10 +9,12 @@ import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
+import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
 import { formatTable, printSecret } from './output.ts';
 import { isServiceDefault, PROGRAM, pendingJoinToken, serviceUnit } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
+import { faultsIn } from './status-verdict.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
@@ -131,24 +133,18 @@ const ask = <T>(dataDir: string, path: string): Promise<T> =>
   callControl<T>(controlSocketPath(dataDir), { method: 'GET', path });
 
 function addStatusCommands(program: Command): void {
-  localCommand(
-    program,
-    'status',
-    'the cluster as this node sees it: members, leader, term, revision, health',
-  )
+  const about = 'the cluster as a node sees it: members, leader, term, revision, health';
+  withKubeconfig(localCommand(program, 'status', about))
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
+    .option(
+      '--check',
+      `exit with ${EXIT_UNWELL} also for a lost voter, a failing node or a warning`,
+    )
     .addHelpText(
       'after',
-      `\nExit code: 0 all is well, ${EXIT_UNWELL} a check failed, ${EXIT_NOT_RUNNING} no node runs here.`,
+      `\nExit code: 0 the node's own checks pass, ${EXIT_UNWELL} one failed, ${EXIT_NOT_RUNNING} no node runs here or answers kubectl.`,
     )
-    .action(async ({ dataDir, output }: AtNode) => {
-      const status = await ask<NodeStatusReport>(dataDir, '/status').catch((error: unknown) => {
-        if (hasCode(error, 'peer-unreachable')) process.exitCode = EXIT_NOT_RUNNING;
-        throw error;
-      });
-      say(output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
-      if (status.health.some(({ ok }) => !ok)) process.exitCode = EXIT_UNWELL;
-    });
+    .action(showStatus);
   localCommand(
     program,
     'actors',
@@ -159,6 +155,22 @@ function addStatusCommands(program: Command): void {
       const tree = await ask<ActorInfo>(dataDir, '/actors');
       say(output === 'json' ? JSON.stringify(tree, null, 2) : describeActors(tree));
     });
+}
+
+async function showStatus(
+  flags: AtNode & AccessFlags & { readonly check?: true },
+  command: Command,
+) {
+  const asking = usesKubeconfig(command, { isOfThisNode: true })
+    ? askApi<NodeStatusReport>(flags, 'status')
+    : ask<NodeStatusReport>(flags.dataDir, '/status');
+  const status = await asking.catch((error: unknown) => {
+    if (hasCode(error, 'peer-unreachable')) process.exitCode = EXIT_NOT_RUNNING;
+    throw error;
+  });
+  say(flags.output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
+  const isUnwell = flags.check ? faultsIn(status).length > 0 : status.health.some(({ ok }) => !ok);
+  if (isUnwell) process.exitCode = EXIT_UNWELL;
 }
 
 type Removal = { readonly node: string; readonly untold?: string };

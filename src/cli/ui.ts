@@ -2,22 +2,18 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { access, constants } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
-import { runCommand } from '../lib/command.ts';
 import type { LoginCode } from '../lib/console-session.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { type AccessFlags, mayUseSocket, runKubectl } from './cluster-access.ts';
 import { printSecret } from './output.ts';
 
-export type UiFlags = {
-  readonly dataDir: string;
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export type UiFlags = AccessFlags & {
   readonly open: boolean;
   readonly ca?: boolean;
 };
@@ -35,8 +31,6 @@ type Kubeconfig = { clusters?: { cluster: Fields }[]; users?: { user: Fields }[]
 
 const CODES_PATH = '/skein/v1/sessions/codes';
 const REQUEST_MS = 10_000;
-/** A credential plugin of kubectl may wait for its user. */
-const KUBECTL_MS = 180_000;
 const NO_CONSOLE = 'a node of release 0.2.0, or with --console=false, has no console';
 
 const decoded = (data = ''): string => Buffer.from(data, 'base64').toString();
@@ -44,7 +38,7 @@ const decoded = (data = ''): string => Buffer.from(data, 'base64').toString();
 /** Prints the link on standard output, and what to expect on standard error. */
 export async function runUi(flags: UiFlags): Promise<void> {
   const socket = controlSocketPath(flags.dataDir);
-  const isLocal = !flags.kubeconfig && !flags.context && (await mayUse(socket));
+  const isLocal = !flags.kubeconfig && !flags.context && mayUseSocket(flags.dataDir);
   const { server, authority, askForCode } = await (isLocal ? ofNode(socket) : ofKubectl(flags));
   if (flags.ca) {
     if (authority === '') throw new SkeinError('config-invalid', 'the kubeconfig names no CA');
@@ -65,12 +59,6 @@ To trust all nodes, import the output of "skein ui --ca" into a browser profile 
 `);
   if (flags.open) maybeOpenBrowser(url);
 }
-
-const mayUse = (path: string): Promise<boolean> =>
-  access(path, constants.W_OK).then(
-    () => true,
-    () => false,
-  );
 
 /** The node itself, not `--api-address`: that may be gone with the quorum. */
 async function ofNode(socket: string): Promise<Access> {
@@ -100,14 +88,8 @@ async function ofNode(socket: string): Promise<Access> {
   return { server, authority, askForCode };
 }
 
-/** kubectl knows every kind of credential, and how kubeconfigs are merged. */
-async function ofKubectl({ kubeconfig, context }: UiFlags): Promise<Access> {
-  const flags = [
-    ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),
-    ...(context ? [`--context=${context}`] : []),
-  ];
-  const kubectl = (...args: string[]) =>
-    runCommand('kubectl', [...flags, ...args], { deadlineMs: KUBECTL_MS });
+async function ofKubectl(flags: UiFlags): Promise<Access> {
+  const kubectl = (...args: string[]) => runKubectl(flags, ...args);
   const view = await kubectl('config', 'view', '--minify', '--flatten', '-o=json').catch(
     (cause) => {
       const remedy = 'run this as root on a node, or where kubectl reaches the cluster';

@@ -6,16 +6,36 @@ import type { ConnectionAnswer } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Explanation, Overview } from '../lib/insight.ts';
 import { localCommand, oneOf } from './arguments.ts';
+import {
+  type AccessFlags,
+  askApi,
+  contextNamespace,
+  usesKubeconfig,
+  withKubeconfig,
+} from './cluster-access.ts';
 import { describeExplanation, describeProblems, toJson } from './describe-why.ts';
 
-type Flags = { readonly dataDir: string; readonly namespace: string; readonly output: string };
+type Flags = AccessFlags & { readonly namespace?: string; readonly output: string };
+
+/** The flags, with the choice between the control socket and kubectl. */
+type Asking = Flags & { readonly isRemote: boolean };
+
+/** Each question's route on the control socket, and its path below /skein/v1. */
+const QUESTIONS = {
+  overview: { method: 'GET', path: '/overview', api: 'overview' },
+  leader: { method: 'GET', path: '/why/leader', api: 'leader/why' },
+  object: { method: 'POST', path: '/why/object', api: 'why/object' },
+  connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
+} as const;
+const NAMESPACE_DEFAULT = "(default: that of the kubeconfig's context, or default)";
 
 const EXAMPLES = `
 Examples:
   skein why                       all that is wrong now, the most urgent first
   skein why pod web-0 -n shop     any kind, also as plural or short name
   skein why svc/web
-  skein why leader                why the leader changed`;
+  skein why leader                why the leader changed
+  skein why --context shop        from another machine, through kubectl`;
 
 const CONNECTION_EXAMPLES = `
 Examples:
@@ -33,60 +53,81 @@ export function addWhyCommands(program: Command): void {
   )
     .argument('[kind]', 'a kind, <kind>/<name>, or leader; without it, all problems are listed')
     .argument('[name]', "the object's name")
-    .option('-n, --namespace <name>', 'the namespace of the object', 'default')
+    .option('-n, --namespace <name>', `the namespace of the object ${NAMESPACE_DEFAULT}`)
     .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
     // Options after `connection` are that command's.
     .enablePositionalOptions()
     .addHelpText('after', EXAMPLES)
-    .action((kind: string | undefined, name: string | undefined, flags: Flags) =>
-      kind === undefined ? listProblems(flags) : explain(kind, name, flags),
+    .action((kind: string | undefined, name: string | undefined, _flags, command: Command) =>
+      kind === undefined ? listProblems(askingOf(command)) : explain(kind, name, askingOf(command)),
     );
-  localCommand(
+  const connection = localCommand(
     why,
     'connection',
     'name the NetworkPolicy, Service or missing endpoint that decides a connection; exits with 1 if it is refused',
   )
     .argument('<pod>', 'the pod that connects: [namespace/]name')
     .argument('<target>', '<pod, Service or address>:<port>[/tcp, /udp or /sctp]')
-    .option('-n, --namespace <name>', 'the namespace of the pod', 'default')
+    .option('-n, --namespace <name>', `the namespace of the pod ${NAMESPACE_DEFAULT}`)
     .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
     .addHelpText('after', CONNECTION_EXAMPLES)
-    .action(async (pod: string, to: string, { dataDir, namespace, output }: Flags) => {
-      const answer = await callControl<ConnectionAnswer>(controlSocketPath(dataDir), {
-        method: 'POST',
-        path: '/why/connection',
-        body: { from: pod.includes('/') ? pod : `${namespace}/${pod}`, to },
-      });
-      const line = `${answer.allowed ? 'allowed' : 'refused'}: ${answer.reason}`;
-      process.stdout.write(`${output === 'json' ? JSON.stringify(answer) : line}\n`);
-      if (!answer.allowed) process.exitCode = 1;
-    });
+    .action((pod: string, to: string, _flags, command: Command) =>
+      explainConnection(pod, to, askingOf(command)),
+    );
+  for (const command of [why, connection]) withKubeconfig(command);
 }
 
-async function listProblems({ dataDir, output }: Flags): Promise<void> {
-  const { problems, problemCount } = await callControl<Overview>(controlSocketPath(dataDir), {
-    method: 'GET',
-    path: '/overview',
-  });
+/** Flags may also stand between `why` and `connection`. */
+function askingOf(command: Command): Asking {
+  for (const [name, value] of Object.entries(command.parent?.opts() ?? {})) {
+    if (command.parent?.getOptionValueSource(name) !== 'cli') continue;
+    if (command.getOptionValueSource(name) !== 'cli')
+      command.setOptionValueWithSource(name, value, 'cli');
+  }
+  return { ...command.opts<Flags>(), isRemote: usesKubeconfig(command) };
+}
+
+function ask<T>(
+  asking: Asking,
+  question: keyof typeof QUESTIONS,
+  body?: Record<string, string>,
+): Promise<T> {
+  const { api, ...route } = QUESTIONS[question];
+  if (asking.isRemote) return askApi<T>(asking, api, body);
+  return callControl<T>(controlSocketPath(asking.dataDir), { ...route, ...(body && { body }) });
+}
+
+async function namespaceOf(asking: Asking): Promise<string> {
+  return asking.namespace ?? (asking.isRemote ? contextNamespace(asking) : 'default');
+}
+
+async function listProblems(asking: Asking): Promise<void> {
+  const { problems, problemCount } = await ask<Overview>(asking, 'overview');
   const answer = { problems, problemCount };
-  process.stdout.write(`${output === 'json' ? toJson(answer) : describeProblems(answer)}\n`);
+  const text = describeProblems(answer, { isFiltered: asking.isRemote });
+  process.stdout.write(`${asking.output === 'json' ? toJson(answer) : text}\n`);
   if (problemCount > 0) process.exitCode = 1;
 }
 
-async function explain(word: string, name: string | undefined, flags: Flags): Promise<void> {
-  const request =
-    word === 'leader' && name === undefined
-      ? ({ method: 'GET', path: '/why/leader' } as const)
-      : ({
-          method: 'POST',
-          path: '/why/object',
-          body: { ...parseObject(word, name), namespace: flags.namespace },
-        } as const);
-  const answer = await callControl<Explanation>(controlSocketPath(flags.dataDir), request);
+async function explain(word: string, name: string | undefined, asking: Asking): Promise<void> {
+  const answer = await (word === 'leader' && name === undefined
+    ? ask<Explanation>(asking, 'leader')
+    : ask<Explanation>(asking, 'object', {
+        ...parseObject(word, name),
+        namespace: await namespaceOf(asking),
+      }));
   process.stdout.write(
-    `${flags.output === 'json' ? toJson(answer) : describeExplanation(answer)}\n`,
+    `${asking.output === 'json' ? toJson(answer) : describeExplanation(answer)}\n`,
   );
   if (answer.severity !== 'ok') process.exitCode = 1;
+}
+
+async function explainConnection(pod: string, to: string, asking: Asking): Promise<void> {
+  const from = pod.includes('/') ? pod : `${await namespaceOf(asking)}/${pod}`;
+  const answer = await ask<ConnectionAnswer>(asking, 'connection', { from, to });
+  const line = `${answer.allowed ? 'allowed' : 'refused'}: ${answer.reason}`;
+  process.stdout.write(`${asking.output === 'json' ? JSON.stringify(answer) : line}\n`);
+  if (!answer.allowed) process.exitCode = 1;
 }
 
 function parseObject(word: string, second: string | undefined): { kind: string; name: string } {

@@ -12,6 +12,8 @@ export type MemberStatus = {
   readonly connected: boolean;
   readonly addresses: readonly string[];
   readonly ready: 'True' | 'False' | 'Unknown';
+  /** Other conditions of its Node that report a fault, as `type: message`; omitted without any. */
+  readonly faults?: readonly string[];
   /**
    * The member's version and the feature levels it supports; omitted until it has reported them.
    */

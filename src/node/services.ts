@@ -89,13 +89,13 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const details = withVolumeUsage(nodeDetails({ clock, random, paths }, config), () => pods);
   const inside = serveNodeInside({ mesh, store, details, metrics }, config);
   const status = () => reportStatus(core, config, { version: VERSION, health: health.report() });
-  const insight = startInsight({ core, clock, random, stops, status }, config.nodeName);
+  const insight = startInsight({ core, clock, random, stops, status }, config);
   const { journal, load } = insight;
   const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
   const handlers = startHistory({ ...shared, ...context, actors, client: insight.client }, config);
   const sources = { health: health.checks, usage, inside, insight: { load, handlers }, journal };
   const api = await serveApi(context, sources, () => pods);
-  insight.readWith(api.client);
+  insight.readWith(api);
   const { client, tokens, authorizer, aggregator, customMetrics, kubeletPort } = api;
   stops.add('actors', () => actors.shutdown());
   await begin('network');
@@ -174,7 +174,7 @@ async function serveApi(
   { core, config, shared, stops }: ServiceContext,
   sources: Pick<ApiComponents, 'health' | 'usage' | 'inside' | 'insight' | 'journal'>,
   localPods: () => PodsAgent | undefined,
-): Promise<NodeApi> {
+): Promise<NodeApi & Pick<ApiComponents, 'streamsFor'>> {
   const { mesh, store, cluster, nodeAddresses, site } = core;
   const { clock, random, log, metrics } = shared;
   const audit = await auditLogOf({ clock, random, log, metrics }, config);
@@ -210,7 +210,7 @@ async function serveApi(
     VERSION,
   );
   stops.add('api', () => api.close());
-  return api;
+  return { ...api, streamsFor };
 }
 
 /** Admits machines that present a join token, and removes members that ask for it. */

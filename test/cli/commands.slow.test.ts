@@ -88,6 +88,35 @@ t.test('cli: status shows the cluster, and its exit code the health', async (t) 
   t.match(unwell.out, /FAILED quorum/);
 });
 
+t.test('cli: the last line of status names each fault, and --check fails on any', async (t) => {
+  const [own] = STATUS.members;
+  const other = { ...own, node: 'node2', leader: false };
+  const cases: readonly (readonly [object, RegExp])[] = [
+    [{}, /^ok +cluster: /],
+    [{ health: [{ check: 'priority', ok: true, detail: 'not raised' }] }, /^ok +cluster: /],
+    [{ health: [{ check: 'dns', ok: true, detail: 'it is down' }] }, /^WARN .*the check dns warns/],
+    [
+      { members: [own, other, { ...other, node: 'node3', connected: false }] },
+      /^WARN .*voter node3 is not connected \(one more failure ends the quorum\)/,
+    ],
+    [
+      { members: [own, { ...other, faults: ['NetworkUnavailable: UDP is blocked'] }] },
+      /^WARN .*node node2 has NetworkUnavailable: UDP is blocked/,
+    ],
+  ];
+  for (const [changes, line] of cases) {
+    const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, ...changes }) });
+    const { code, out } = await skein(['status', '--check', '--data-dir', dir]);
+    t.match(out.trimEnd().split('\n').at(-1), line);
+    t.equal(code, out.includes('WARN') ? 1 : 0);
+  }
+});
+
+t.test('cli: status does not hide a stopped node behind KUBECONFIG', async (t) => {
+  const env = { SKEIN_DATA_DIR: t.testdir({ 'identity.json': '' }), KUBECONFIG: '/nowhere' };
+  t.match(await skein(['status'], env), { code: 3, err: /no Skein process answers/ });
+});
+
 t.test('cli: without a node, status prints the remedy and exits with 3', async (t) => {
   const { code, out, err } = await skein(['status', '--data-dir', '/nowhere']);
   t.equal(code, 3);

@@ -38,7 +38,12 @@ export function deploymentChange(deployment: Deployment, previous: Deployment): 
   }
   if (isNew) return `${name} began to roll out revision ${revision}`;
   const isFinished = progress?.reason === 'NewReplicaSetAvailable';
-  return isFinished ? `${name} finished rolling out revision ${revision}` : undefined;
+  return isFinished ? finishedRollout(name, revision) : undefined;
+}
+
+/** The text of the entry by which `why` knows that a revision has run. */
+export function finishedRollout(name: string, revision: string): string {
+  return `${name} finished rolling out revision ${revision}`;
 }
 
 /** The revision to which the ReplicaSet's Deployment was rolled back. */

@@ -12,6 +12,7 @@ import { REVISION_HISTORY } from '../common/revisions.ts';
 import {
   autoscalerChange,
   deploymentChange,
+  finishedRollout,
   isRolledOut,
   nodeChange,
   podChange,
@@ -94,7 +95,7 @@ function followRevisions(client: Client, journal: Recorder): Unsubscribe[] {
     if (event.type === 'deleted') rolling.delete(metadata.uid);
     else if (revision !== undefined && isRolledOut(event.object)) {
       rolling.delete(metadata.uid);
-      const text = `${metadata.name} finished rolling out revision ${revision}`;
+      const text = finishedRollout(metadata.name, revision);
       journal.record({
         topic: 'rollout',
         subject: journalSubject('apps/v1', kind, metadata),

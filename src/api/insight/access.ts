@@ -37,6 +37,13 @@ export function accessOf(
       if (!decision.allowed) throw refusal(asked, decision);
     },
     mayRead: (object) => mayOn('get', object, object.name),
+    mayReadLog: ({ namespace = '', name }) =>
+      may('get', { group: '', resource: 'pods', subresource: 'log', namespace, name }),
     mayList: (collection) => mayOn('list', collection, ''),
   };
+}
+
+/** `Pod "web" in the namespace "shop"`, for the refusal of a question about it. */
+export function describeRef({ kind, namespace, name }: ObjectRef): string {
+  return `${kind} "${name}"${namespace ? ` in the namespace "${namespace}"` : ''}`;
 }

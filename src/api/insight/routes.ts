@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import type { Clock } from '../../lib/clock.ts';
+import { hasCode, messageOf } from '../../lib/errors.ts';
 import { type Authorizer, refusal } from '../auth/authorizer.ts';
 import type { KindCatalog, Serving } from '../discovery/catalog.ts';
 import { unknownPath, wrongMethod } from '../http/errors.ts';
@@ -9,10 +10,10 @@ import { type Exchange, observerOf } from '../http/exchange.ts';
 import type { HealthCheck } from '../http/health.ts';
 import type { ResourcePath } from '../http/path.ts';
 import { commonHeaders, send } from '../http/respond.ts';
-import { notFound, subjectOf } from '../status.ts';
-import { accessOf } from './access.ts';
+import { badRequest, failure, notFound, subjectOf } from '../status.ts';
+import { accessOf, describeRef } from './access.ts';
 import { heartbeats } from './heartbeat.ts';
-import type { Insight, InsightSource } from './types.ts';
+import type { Insight, InsightHandler, InsightSource } from './types.ts';
 
 type Components = {
   readonly insight: InsightSource;
@@ -68,12 +69,40 @@ export async function serveInsight(components: Components, exchange: Exchange): 
   if (name === 'leader' && rest === 'why') {
     // The answer is about nodes throughout.
     access.require('get', { group: '', resource: 'nodes' });
-    return sendJson(exchange, await (await load(components)).explainLeader(access));
+    return sendJson(exchange, await (await load(components)).explainLeader());
+  }
+  if (name === 'status' && rest === '') {
+    access.require('list', { group: '', resource: 'nodes' });
+    return sendJson(exchange, (await load(components)).status());
+  }
+  if (name === 'why' && (rest === 'object' || rest === 'connection')) {
+    const answer = answerWhy(await load(components), { rest, query, access });
+    return sendJson(exchange, await answer.catch(asBadRequest));
   }
   const { handlers = {} } = components.insight;
   const handler = Object.hasOwn(handlers, name) ? handlers[name] : undefined;
   if (handler === undefined) throw unknownPath();
   return sendJson(exchange, await handler({ rest, query, access, signal }));
+}
+
+/** The questions of `skein why` that name no path of the API. */
+async function answerWhy(
+  insight: Insight,
+  { rest, query, access }: Omit<Parameters<InsightHandler>[0], 'signal'>,
+): Promise<object> {
+  if (rest === 'connection')
+    return insight.explainConnection({ from: query.text('from'), to: query.text('to') }, access);
+  const [kind, namespace, name] = ['kind', 'namespace', 'name'].map((one) => query.text(one));
+  const object = insight.resolve({ kind, namespace, name });
+  if (!access.mayRead(object))
+    throw failure(403, 'Forbidden', `you may not get the ${describeRef(object)}`);
+  const explanation = await insight.explain(object, access);
+  if (explanation !== undefined) return explanation;
+  throw failure(404, 'NotFound', `there is no ${describeRef(object)}`);
+}
+
+function asBadRequest(error: unknown): never {
+  throw hasCode(error, 'config-invalid') ? badRequest(messageOf(error)) : error;
 }
 
 function load({ insight }: Components): Promise<Insight> {

@@ -21,16 +21,26 @@ export type Access = {
   require(verb: string, resource: Resource): void;
   /** `get` on the object; with an empty name, on every object of the kind and namespace. */
   mayRead(object: ObjectRef): boolean;
+  /** `get` on the log of the pod; an empty name is as for `mayRead`. */
+  mayReadLog(pod: ObjectRef): boolean;
   mayList(collection: Omit<ObjectRef, 'name'>): boolean;
 };
 
-export type ReadAccess = Pick<Access, 'mayRead' | 'mayList'>;
+export type ReadAccess = Pick<Access, 'mayRead' | 'mayReadLog' | 'mayList'>;
+
+type Question = Readonly<Record<string, unknown>>;
 
 /** Answers from the local replica. Each holds only what `access` allows. */
 export interface Insight {
   /** Undefined if the object does not exist. */
   explain(object: ObjectRef, access: ReadAccess): Promise<Explanation | undefined>;
-  explainLeader(access: ReadAccess): Promise<Explanation>;
+  /** Reads `{kind, namespace?, name}`, with the kind as kubectl spells it. Throws config-invalid. */
+  resolve(question: Question): ObjectRef;
+  /** Answers `{from, to}`. Rejects with config-invalid, and with 403 if `access` does not suffice. */
+  explainConnection(question: Question, access: ReadAccess): Promise<object>;
+  /** The report of `skein status`. */
+  status(): object;
+  explainLeader(): Promise<Explanation>;
   /**
    * Yields the Overview as a line of JSON, and then the newest one whenever it differs. Ends when
    * `signal` fires.

@@ -4,7 +4,9 @@ import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts'
 import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
+import type { Client } from '../../client/types.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { encodeToken } from '../../mesh/join-token.ts';
@@ -28,6 +30,10 @@ import { type NodeHealth, reportStatus } from './status-report.ts';
 import { type WhyComponents, whyRoutes } from './why-routes.ts';
 
 export type ControlComponents = WhyComponents & {
+  readonly core: ClusterCore;
+  readonly config: NodeConfig;
+  readonly clock: Clock;
+  readonly client: Client;
   readonly actors: ActorSystem;
   readonly secrets: SecretsAtRest;
   readonly images: ClusterImages;

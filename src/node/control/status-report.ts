@@ -1,5 +1,6 @@
 /** The report of `skein status`: the cluster from this node's view. */
 
+import { faultsOf } from '../../../agents/node/common/node-faults.ts';
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
 import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
@@ -71,7 +72,7 @@ export function reportStatus(
       connected: member.peer === mesh.self || connected.has(member.peer),
       addresses: member.addresses,
       ...levelsOf(understood.get(member.peer)),
-      ready: readiness(
+      ...conditionsOf(
         store.get(objectKey({ group: '', plural: 'nodes', name: member.node }))?.object,
       ),
     })),
@@ -93,8 +94,12 @@ function levelsOf(known: MemberLevels | undefined): Pick<MemberStatus, 'levels' 
   return { levels: { min, max }, ...(product === '' ? {} : { version: product }) };
 }
 
-function readiness(node: unknown): 'True' | 'False' | 'Unknown' {
-  const conditions = (node as Node | undefined)?.status?.conditions ?? [];
-  const status = conditions.find(({ type }) => type === 'Ready')?.status;
-  return status === 'True' || status === 'False' ? status : 'Unknown';
+function conditionsOf(object: unknown): Pick<MemberStatus, 'ready' | 'faults'> {
+  const node = object as Node | undefined;
+  const status = node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
+  const faults = faultsOf(node);
+  return {
+    ready: status === 'True' || status === 'False' ? status : 'Unknown',
+    ...(faults.length > 0 && { faults }),
+  };
 }

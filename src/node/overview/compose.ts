@@ -5,6 +5,7 @@ import type { NodeStatusReport } from '../../control/types.ts';
 import type { Explanation, JournalEntry, Member, Overview, Problem } from '../../lib/insight.ts';
 import { kubectl } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
+import { lostVoter } from './last-known.ts';
 import type { Survey } from './surveys.ts';
 
 /** The cluster as the answering node sees it, whoever asks. */
@@ -73,7 +74,6 @@ function leadershipProblems({ status, leadership }: ClusterState, access: ReadAc
   ];
 }
 
-/** A Node's status tells of a loss only after some seconds, and never without a quorum. */
 function lostVoters(self: string, members: readonly Member[], survey: Survey): Problem[] {
   const isReported = (node: string) =>
     survey.problems.some(
@@ -84,10 +84,7 @@ function lostVoters(self: string, members: readonly Member[], survey: Survey): P
     .filter(({ node, role, connected }) => role === 'voter' && !connected && !isReported(node))
     .map(({ node }) => ({
       subject: nodeRef(node),
-      severity: 'error',
-      reason: 'VoterUnreachable',
-      cause: `The voter ${node} cannot be reached from ${self}`,
-      remedies: [{ text: `Check on ${node} that Skein runs`, command: 'skein status' }],
+      ...lostVoter(self, node),
       affected: [],
       affectedCount: 0,
     }));

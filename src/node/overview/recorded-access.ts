@@ -25,6 +25,9 @@ export class RecordedAccess implements ReadAccess {
   readonly mayRead = (object: ObjectRef): boolean =>
     this.#askWidely('mayRead', object) || this.#ask('mayRead', object);
 
+  readonly mayReadLog = (pod: ObjectRef): boolean =>
+    this.#askWidely('mayReadLog', pod) || this.#ask('mayReadLog', pod);
+
   readonly mayList = (collection: Omit<ObjectRef, 'name'>): boolean =>
     this.#askWidely('mayList', collection);
 

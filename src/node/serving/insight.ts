@@ -1,6 +1,7 @@
 /** Starts the journal, and provides `why` and the overview, whose code is loaded at first use. */
 
 import type { Insight, InsightSource } from '../../api/insight/types.ts';
+import type { StreamsFor } from '../../api/streams/pod-target.ts';
 import type { Client } from '../../client/types.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -11,6 +12,8 @@ import type { ClusterCore } from '../cluster-core.ts';
 import { recordElections } from '../journal/elections.ts';
 import { SharedJournal } from '../journal/shared-journal.ts';
 import { readMembers } from '../members/members.ts';
+import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 type Components = {
@@ -21,16 +24,21 @@ type Components = {
   readonly status: () => NodeStatusReport;
 };
 
+type Readers = { readonly client: Client; readonly streamsFor: StreamsFor };
+
 export type NodeInsight = Required<Pick<InsightSource, 'load'>> & {
   readonly journal: Journal;
-  /** Sets the client, which comes with the API server. */
-  readWith(client: Client): void;
+  /** Sets the readers that come with the API server. */
+  readWith(readers: Readers): void;
   /** Throws overloaded before `readWith`. */
   client(): Client;
 };
 
 /** Starts before the API, which records evictions and serves the answers. */
-export function startInsight(components: Components, nodeName: string): NodeInsight {
+export function startInsight(
+  components: Components,
+  { nodeName, networkPolicy }: Pick<NodeConfig, 'nodeName' | 'networkPolicy'>,
+): NodeInsight {
   const { core, clock, random, stops, status } = components;
   const { mesh, consensus, store } = core;
   const journal = new SharedJournal({ mesh, clock, random });
@@ -41,22 +49,31 @@ export function startInsight(components: Components, nodeName: string): NodeInsi
     endElections();
     journal.stop();
   });
-  let client: Client | undefined;
+  let readers: Readers | undefined;
   let insight: Insight | undefined;
-  const startedClient = () => {
-    if (client === undefined) throw new SkeinError('overloaded', 'the node is starting');
-    return client;
+  const started = () => {
+    if (readers === undefined) throw new SkeinError('overloaded', 'the node is starting');
+    return readers;
   };
   return {
     journal,
-    client: startedClient,
-    readWith(started) {
-      client = started;
+    client: () => started().client,
+    readWith({ client, streamsFor }) {
+      readers = { client, streamsFor };
     },
     async load() {
       const { createInsight } = await import('../overview/node-insight.ts');
-      const client = startedClient();
-      insight ??= createInsight({ client, store, consensus, mesh, journal, clock, status });
+      const network = { networkPolicy, ...cidrsOf(core.cluster) };
+      insight ??= createInsight({
+        ...started(),
+        network,
+        store,
+        consensus,
+        mesh,
+        journal,
+        clock,
+        status,
+      });
       return insight;
     },
   };

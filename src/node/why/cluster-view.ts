@@ -12,11 +12,16 @@ export type ClusterView = {
   readonly services: readonly Service[];
   /** Pods of the pod network by each of their IPs. */
   readonly podsByIp: ReadonlyMap<string, Pod>;
+  /** Throws 403 unless the user may learn of the namespace's pods, Services and policies. */
+  readonly reveal: (namespace: string | undefined) => void;
   readonly slicesOf: (service: Service) => readonly EndpointSlice[];
 };
 
 /** Reads the view; yields after each object. */
-export function* readClusterView(client: Client): Generator<void, ClusterView> {
+export function* readClusterView(
+  client: Client,
+  reveal: ClusterView['reveal'],
+): Generator<void, ClusterView> {
   const podsByIp = new Map<string, Pod>();
   for (const pod of yield* readAll(client, 'Pod')) {
     for (const ip of podEndpoint(pod).ips) podsByIp.set(ip, pod);
@@ -25,6 +30,7 @@ export function* readClusterView(client: Client): Generator<void, ClusterView> {
   const slices = yield* readAll(client, 'EndpointSlice');
   return {
     client,
+    reveal,
     podsByIp,
     nodes: yield* readAll(client, 'Node'),
     services: yield* readAll(client, 'Service'),

@@ -16,6 +16,8 @@ import {
   type Party,
   type VerdictInput,
 } from '../../../agents/node/policy/verdict.ts';
+import type { ReadAccess } from '../../api/insight/types.ts';
+import { failure } from '../../api/status.ts';
 import { keyOf, parseKey } from '../../client/keys.ts';
 import type { Client } from '../../client/types.ts';
 import type { ConnectionAnswer } from '../../control/types.ts';
@@ -24,6 +26,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { cidrContains, familyOf, nthAddress, ofFamily } from '../../lib/ip.ts';
 import { inSlices } from '../../lib/slices.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
+import { lacksPodNetwork } from './cluster/node.ts';
 import {
   type ClusterView,
   nodeIps,
@@ -32,25 +35,33 @@ import {
   readAll,
   readClusterView,
 } from './cluster-view.ts';
-import { listOf } from './common/refs.ts';
+import { listOf, refTo } from './common/refs.ts';
 import { findRoutes, type Route } from './route.ts';
 import { type Address, resolveTarget } from './target.ts';
 
-export type WhyComponents = {
-  readonly client: Client;
-  readonly clock: Clock;
+export type ConnectionSettings = {
   readonly clusterCidrs: readonly string[];
   readonly serviceCidrs: readonly string[];
   /** False if this node leaves policies to a CNI plugin. */
   readonly networkPolicy: boolean;
 };
 
+export type WhyComponents = ConnectionSettings &
+  Pick<ReadAccess, 'mayList'> & {
+    readonly client: Client;
+    readonly clock: Clock;
+  };
+
 type Context = WhyComponents & VerdictInput & { readonly view: ClusterView; readonly source: Pod };
 type TitledParty = Party & { readonly title: string };
 
+/** An answer quotes these kinds of each namespace that the connection touches. */
+const QUOTED_KINDS = ['Pod', 'Service', 'NetworkPolicy'] as const;
+
 /**
  * Answers `{from: 'namespace/pod', to: 'db:5432'}`. A connection is allowed if it is to every
- * backend. Rejects with config-invalid if the question is malformed or names nothing.
+ * backend. Rejects with config-invalid if the question is malformed or names nothing, and with 403
+ * if it touches a namespace that is hidden from the user.
  */
 export async function explainConnection(
   components: WhyComponents,
@@ -59,6 +70,7 @@ export async function explainConnection(
   if (typeof from !== 'string' || typeof to !== 'string') {
     throw new SkeinError('config-invalid', 'expected a pod in "from" and a target in "to"');
   }
+  reveal(components, parseKey(from).namespace);
   const source = components.client.informer('Pod').get(parseKey(from));
   if (!source)
     throw new SkeinError(
@@ -79,7 +91,7 @@ function* explain(
   target: string,
 ): Generator<void, ConnectionAnswer> {
   const { client, serviceCidrs } = components;
-  const view = yield* readClusterView(client);
+  const view = yield* readClusterView(client, (namespace) => reveal(components, namespace));
   const addresses = resolveTarget(view, source, target);
   if (podIps(view, source).length === 0)
     return refuse(`pod ${keyOf(source)} has no IP: it is ${source.status?.phase ?? 'Pending'}`);
@@ -105,6 +117,13 @@ function* explain(
   return { allowed, reason: `${alike[0]?.reason}${share}` };
 }
 
+/** The refusal does not name the namespace, which may have been found by an address. */
+function reveal({ mayList }: WhyComponents, namespace: string | undefined): void {
+  if (QUOTED_KINDS.every((kind) => mayList(refTo(kind, namespace, '')))) return;
+  const needed = 'list pods, services and networkpolicies in the namespaces of both of its ends';
+  throw failure(403, 'Forbidden', `to ask about a connection you must be allowed to ${needed}`);
+}
+
 const refuse = (reason: string): ConnectionAnswer => ({ allowed: false, reason });
 
 function explainRoute(context: Context, route: Route): ConnectionAnswer {
@@ -113,6 +132,8 @@ function explainRoute(context: Context, route: Route): ConnectionAnswer {
   const vacancy = describeVacancy(context, destination.ip);
   const via = route.via ? ` through ${route.via}` : '';
   if (vacancy) return refuse(`${vacancy}${via}`);
+  const receiver = view.podsByIp.get(destination.ip);
+  if (receiver) view.reveal(receiver.metadata.namespace);
   const sender = partyAt(view, {
     ...dialled,
     ip: ofFamily(podIps(view, source), familyOf(dialled.ip)) ?? '',
@@ -121,7 +142,10 @@ function explainRoute(context: Context, route: Route): ConnectionAnswer {
   const checks: [Direction, TitledParty, Address][] = [
     ['egress', sender, isTranslatedHere ? destination : dialled],
   ];
-  const isSameNode = view.podsByIp.get(destination.ip)?.spec.nodeName === source.spec.nodeName;
+  const isSameNode = receiver?.spec.nodeName === source.spec.nodeName;
+  const ends = receiver && !isSameNode ? [source, receiver] : [];
+  const cutOff = ends.find((pod) => lacksPodNetwork(nodeOf(view, pod)))?.spec.nodeName;
+  if (cutOff) return refuse(`node ${cutOff} has no pod network; see: skein why node/${cutOff}`);
   const reasons: string[] = [];
   if (source.spec.hostNetwork && isTranslatedHere && isSameNode)
     reasons.push('a node always reaches its own pods');

@@ -15,7 +15,9 @@ const ELECTIONS_MAX = 10;
 const UNSTABLE = { elections: 5, windowMs: 600_000 };
 
 /** Explains from the journal's elections and the members as the answering node sees them. */
-export function explainLeader(context: WhyContext & { readonly status: Status }): Explanation {
+export function explainLeader(
+  context: Pick<WhyContext, 'journal' | 'nowMs'> & { readonly status: Status },
+): Explanation {
   const { status, journal } = context;
   const elections = journal.read({ topic: 'election' }).slice(0, ELECTIONS_MAX);
   const voters = status.members.filter(({ role }) => role === 'voter');

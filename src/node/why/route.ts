@@ -36,6 +36,7 @@ export function findRoutes(view: ClusterView, source: Pod, dialled: Address): Ro
   const through = (kind: Frontend['kind'], service: Service, entry = nodeOf(view, source)) =>
     serviceRoutes(view, source, { kind, service, dialled, entry });
   const internal = view.services.find(({ spec }) => spec.clusterIPs?.includes(ip));
+  if (internal) view.reveal(internal.metadata.namespace);
   if (internal && !hasPort(internal, 'port')) {
     const ports = internal.spec.ports?.map((one) => `${one.port}/${one.protocol}`).join(', ');
     return { refusal: `Service ${keyOf(internal)} has no port ${port}/${protocol}, only ${ports}` };
@@ -65,6 +66,7 @@ function serviceRoutes(
   source: Pod,
   { kind, service, dialled, entry }: Frontend,
 ): Route[] | Refusal {
+  view.reveal(service.metadata.namespace);
   const via = `Service ${keyOf(service)}`;
   const family = familyOf(dialled.ip);
   const { name: nodeName = '', labels } = entry?.metadata ?? {};

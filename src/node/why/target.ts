@@ -69,6 +69,7 @@ export function describeNoEndpoint(view: ClusterView, service: Service): string 
 function findHost(view: ClusterView, text: string, namespace: string): Host {
   if (isIP(text)) return { title: text, ips: [text], ports: [], none: '' };
   const key = { namespace, ...parseKey(text) };
+  view.reveal(key.namespace);
   const pod = view.client.informer('Pod').get(key);
   if (pod) {
     const none = `has no IP: it is ${pod.status?.phase ?? 'Pending'}`;
@@ -80,6 +81,7 @@ function findHost(view: ClusterView, text: string, namespace: string): Host {
     };
   }
   const [, name = key.name, inside = key.namespace] = SERVICE_NAME.exec(text) ?? [];
+  view.reveal(inside);
   const service = view.client.informer('Service').get({ namespace: inside, name });
   if (service) return serviceHost(view, service);
   const missing = formatKey({ namespace: inside, name });

@@ -1,6 +1,7 @@
 /** `why` and /skein/v1 over HTTPS, with the node's real answers and users of RBAC. */
 
 import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import t from 'tap';
 import type { Insight, InsightHandler } from '../../../src/api/insight/types.ts';
 import { createLocalClient } from '../../../src/client/local-client.ts';
@@ -91,6 +92,66 @@ await t.test('/skein/v1: it is closed to anonymous users, and handlers authorize
   t.match((await api.ask('/skein/v1/leader/why')).body, { cause: /b leads in term 4/ });
   t.equal(await codeOf('/skein/v1/constructor'), 404);
   t.equal(await codeOf(OVERVIEW, { method: 'POST' }), 405);
+});
+
+await t.test('/skein/v1: the questions of skein why and status need permissions', async (t) => {
+  const object = (namespace: string) =>
+    `/skein/v1/why/object?kind=po&namespace=${namespace}&name=${namespace}-pod`;
+  t.equal(await codeOf(object('shop'), { as: viewer }), 200);
+  t.equal(await codeOf(object('bank'), { as: viewer }), 403);
+  t.equal(await codeOf(object('none'), { as: viewer }), 403);
+  t.equal(await codeOf('/skein/v1/why/object?kind=pdo&name=a'), 400);
+  t.equal(await codeOf('/skein/v1/why/connection?from=shop/shop-pod&to=db:1', { as: viewer }), 403);
+  t.equal(await codeOf('/skein/v1/status', { as: viewer }), 403);
+});
+
+await t.test('why: without a quorum a node out of reach is not called ready', async (t) => {
+  const status = { conditions: [{ type: 'Ready', status: 'True' }] };
+  for (const name of ['a', 'b']) await api.create('/api/v1/nodes', { metadata: { name }, status });
+  const ask = async (name: string) => (await api.ask(`/api/v1/nodes/${name}/why`)).body;
+  t.match(await ask('b'), { severity: 'ok', cause: /is ready and takes pods$/ });
+  member.lost = ['b', 'c'];
+  t.match(await ask('b'), { severity: 'error', reason: 'VoterUnreachable' });
+  t.match(await ask('a'), { severity: 'ok', cause: /as last known: node a has no quorum/ });
+  member.lost = [];
+});
+
+await t.test("why: a crash's output is read once, and only for who may read logs", async (t) => {
+  const pods = '/api/v1/namespaces/shop/pods';
+  const main = { name: 'c', image: 'i' };
+  await api.create(pods, {
+    metadata: { name: 'crash' },
+    spec: { nodeName: 'a', containers: [main] },
+  });
+  t.teardown(() => api.ask(`${pods}/crash?gracePeriodSeconds=0`, { method: 'DELETE' }));
+  const crash = (containerID: string) => {
+    const lastState = { terminated: { exitCode: 3, containerID } };
+    const state = { waiting: { reason: 'CrashLoopBackOff' } };
+    const containerStatuses = [
+      { ...main, imageID: '', ready: false, restartCount: 1, state, lastState },
+    ];
+    const change = { type: 'merge', body: { status: { containerStatuses } } } as const;
+    return client.patch('Pod', { namespace: 'shop', name: 'crash' }, change, {
+      subresource: 'status',
+    });
+  };
+  const asked: unknown[] = [];
+  const logs = async (_target: unknown, options: unknown) => {
+    asked.push(options);
+    return Readable.from([Buffer.from('starting\nno database\n')]);
+  };
+  member.streams = { logs } as never;
+  await crash('docker://1');
+  await api.ask(`${pods}/crash/why`);
+  t.match((await api.ask(`${pods}/crash/why`)).body, {
+    cause: /exits with code 3: no database$/,
+    evidence: [{}, { text: 'output: starting' }, { text: 'output: no database' }],
+  });
+  t.match(asked, { length: 1, 0: { previous: true } });
+  t.notMatch((await api.ask(`${pods}/crash/why`, { as: viewer })).text, /database/);
+  member.streams = { logs: () => Promise.reject(new Error('the node is gone')) } as never;
+  await crash('docker://2');
+  t.match((await api.ask(`${pods}/crash/why`)).body, { cause: /exits with code 3$/ });
 });
 
 await t.test('overview: each user sees only what the roles allow', async (t) => {

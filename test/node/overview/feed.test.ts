@@ -12,6 +12,7 @@ import { Surveys } from '../../../src/node/overview/surveys.ts';
 
 const inNamespace = (own: string): ReadAccess => ({
   mayRead: ({ namespace }) => namespace === own,
+  mayReadLog: ({ namespace }) => namespace === own,
   mayList: ({ namespace }) => namespace === own,
 });
 

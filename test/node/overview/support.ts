@@ -5,6 +5,7 @@ import type { Client } from '../../../src/client/types.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import type { NodeStatusReport } from '../../../src/control/types.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
+import type { ContainerStreams } from '../../../src/lib/container-streams.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { SharedJournal } from '../../../src/node/journal/shared-journal.ts';
 import { createInsight } from '../../../src/node/overview/node-insight.ts';
@@ -18,6 +19,7 @@ export class FakeMember {
   readonly journal: SharedJournal;
   lost: readonly string[] = [];
   health: NodeStatusReport['health'] = [];
+  streams: ContainerStreams | undefined;
   readonly #network = new MemoryNetwork();
   readonly #mesh = this.#network.start('a');
   readonly #clock: Clock;
@@ -35,6 +37,8 @@ export class FakeMember {
     const consensus = { status: () => ({ commit: 0, progress: [] }) as unknown as ConsensusStatus };
     return createInsight({
       ...{ client, store, consensus, mesh: this.#mesh, journal: this.journal, clock: this.#clock },
+      network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
+      streamsFor: () => this.streams,
       status: () => this.#status(),
     });
   }
@@ -42,12 +46,12 @@ export class FakeMember {
   #status(): NodeStatusReport {
     const quorum = this.lost.length < 2;
     const members = VOTERS.map((node) => ({
-      ...{ node, peer: node, role: 'voter', ready: 'True', version: '0.3.0' },
+      ...{ node, peer: node, role: 'voter', ready: 'True', version: '0.3.0', addresses: [] },
       connected: !this.lost.includes(node),
     }));
     const leader = quorum ? { node: 'b', peer: 'b' } : undefined;
     const { health } = this;
-    return { node: 'a', peer: 'a', term: 4, quorum, leader, members, health } as never;
+    return { node: 'a', peer: 'a', term: 4, quorum, leader, members, health, store: {} } as never;
   }
 }
 

@@ -93,6 +93,7 @@ const components = {
   clusterCidrs: CLUSTER_CIDRS,
   serviceCidrs: ['10.96.0.0/16'],
   networkPolicy: true,
+  mayList: () => true,
 };
 
 const ANSWERS = `
@@ -148,6 +149,29 @@ t.test('why connection: a bad question is an error with the remedy', async (t) =
       message,
     });
   }
+});
+
+t.test('why connection: a user is answered only about the namespaces that are open', async (t) => {
+  const mayList = ({ namespace }: { namespace?: string }) => namespace === 'y';
+  const ask = (from: string, to: string) =>
+    explainConnection({ ...components, mayList }, { from, to });
+  t.match(await ask('y/ya', 'yb:80'), { reason: /pod y\/yb/ });
+  const [address] =
+    informers.client.informer('Pod').get({ namespace: 'x', name: 'xa' })?.status?.podIPs ?? [];
+  for (const to of ['x/xa:80', 'x/none:80', 'web.x:80', '10.78.0.2:30080', `${address?.ip}:80`])
+    await t.rejects(ask('y/ya', to), { message: /must be allowed to list/ }, to);
+  await t.rejects(ask('x/none', 'y/ya:80'), { message: /must be allowed to list/ });
+});
+
+t.test('why connection: a node without a pod network reaches only its own pods', async (t) => {
+  const node = informers.client.informer('Node').get({ name: 'a' });
+  if (!node) return t.fail('there is no node a');
+  t.teardown(() => informers.put('Node', node));
+  const conditions = [{ type: 'NetworkUnavailable', status: 'True' }];
+  informers.put('Node', { ...node, status: { ...node.status, conditions } });
+  const ask = (from: string) => explainConnection(components, { from, to: 'x/xa:80' });
+  t.match(await ask('y/ya'), { allowed: false, reason: /^node a has no pod network/ });
+  t.match(await ask('y/yb'), { allowed: true });
 });
 
 t.test('why connection: a node that cannot enforce policies cuts off isolated pods', async (t) => {

@@ -1,7 +1,9 @@
 /** Explains why a node is not ready, or takes no new pods. */
 
 import { isHostUp } from '../../../../agents/cluster/common/host-state.ts';
+import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
+import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import {
@@ -35,11 +37,6 @@ const PRESSURES = {
     advice: 'find the process with the most threads',
     command: 'ps -eo nlwp,pid,comm --sort=-nlwp',
   },
-  NetworkUnavailable: {
-    state: 'has no pod network',
-    advice: 'check the network agent or CNI plugin',
-    command: 'skein status',
-  },
 } as const;
 
 export const nodeExplainer: Explainer<Node> = {
@@ -48,7 +45,7 @@ export const nodeExplainer: Explainer<Node> = {
     yield;
     const history = world.journal.read({ topic: 'node', subject: refOf(node) });
     const notable = (node.status?.conditions ?? []).filter(
-      ({ type, status }) => type === 'Ready' || status === 'True',
+      ({ type, status }) => type === 'Ready' || status !== 'False',
     );
     const evidence = [
       ...notable.map(conditionEvidence),
@@ -60,6 +57,11 @@ export const nodeExplainer: Explainer<Node> = {
   },
 };
 
+/** True if the node's pods and those of other nodes do not reach each other, by its own fault. */
+export function lacksPodNetwork(node: Node | undefined): boolean {
+  return networkFaultOf(node)?.status === 'True';
+}
+
 function judge(node: Node, world: World): Finding {
   const { name } = node.metadata;
   const conditions = node.status?.conditions ?? [];
@@ -67,6 +69,8 @@ function judge(node: Node, world: World): Finding {
   if (!ready && isNew(world, node)) return fine('Joining', `Node ${name} is joining the cluster`);
   if (ready?.status === 'False') return notReady(name, ready);
   if (ready?.status !== 'True') return isHostUp(node) ? processDown(name) : hostDown(node);
+  const network = networkFaultOf(node);
+  if (network?.status === 'True') return networkFails(name, network);
   for (const [reason, { state, advice, command }] of Object.entries(PRESSURES)) {
     if (!conditions.some(({ type, status }) => type === reason && status === 'True')) continue;
     const remedies = [{ text: `On ${name}, ${advice}`, command }];
@@ -74,6 +78,7 @@ function judge(node: Node, world: World): Finding {
   }
   const refused = refusedRulesOf(node);
   if (refused) return rulesRefused(name, refused);
+  if (network) return networkFails(name, network);
   if (!node.spec?.unschedulable) return fine('Ready', `Node ${name} is ready and takes pods`);
   return {
     severity: 'warning',
@@ -85,8 +90,13 @@ function judge(node: Node, world: World): Finding {
   };
 }
 
-/** A node reports itself as not ready only for its container runtime. */
+/** A node reports itself as not ready for its container runtime, and while its machine shuts down. */
 function notReady(name: string, { message, reason }: Condition): Finding {
+  if (message === NODE_SHUTTING_DOWN) {
+    const cause = `Node ${name} is shutting down, and stops its pods`;
+    const remedies = [{ text: 'Start the machine again; it rejoins by itself' }];
+    return { severity: 'error', reason: 'ShuttingDown', cause, remedies };
+  }
   return {
     severity: 'critical',
     reason: 'RuntimeDown',
@@ -97,6 +107,21 @@ function notReady(name: string, { message, reason }: Condition): Finding {
         command: 'systemctl status containerd docker',
       },
       { text: `On ${name}, check what else it needs`, command: 'skein doctor' },
+    ],
+  };
+}
+
+/** The probes of the pod network write `cause; remedy`. A CNI plugin writes what it likes. */
+function networkFails(name: string, { status, message, reason }: Condition): Finding {
+  const [why, remedy] = (message || reason || 'no reason is given').split('; ');
+  const state = status === 'True' ? 'has no pod network' : 'does not reach the pods of all nodes';
+  return {
+    severity: status === 'True' ? 'error' : 'warning',
+    reason: 'NetworkUnavailable',
+    cause: `Node ${name} ${state}: ${why}`,
+    remedies: [
+      ...(remedy ? [{ text: remedy.charAt(0).toUpperCase() + remedy.slice(1) }] : []),
+      { text: `On ${name}, check its network`, command: 'skein doctor' },
     ],
   };
 }

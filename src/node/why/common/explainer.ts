@@ -4,7 +4,17 @@ import type { Client } from '../../../client/types.ts';
 import type { Explanation, ObjectRef } from '../../../lib/insight.ts';
 import type { Journal } from '../../../lib/journal.ts';
 import type { Steps } from '../../../lib/slices.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+
+/** A run of a container that has ended. */
+export type EndedRun = {
+  readonly pod: Pod;
+  readonly container: string;
+  readonly containerId: string;
+  /** It is in `lastState`, not in `state`. */
+  readonly isPrevious: boolean;
+};
 
 /** The local replica and journal. Explainers never wait for another node. */
 export type World = {
@@ -13,6 +23,8 @@ export type World = {
   readonly nowMs: number;
   /** False if the user may not get the object, whose content must then stay out of the answer. */
   mayRead(object: ObjectRef): boolean;
+  /** The last lines of a run; undefined if they are not at hand, or the user may not read logs. */
+  outputOf(run: EndedRun): string | undefined;
   /** Explains another object, such as a pod of a Deployment. Undefined if it is missing or hidden. */
   explain(object: ObjectRef): Steps<Diagnosis | undefined>;
 };

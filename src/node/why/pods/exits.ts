@@ -13,13 +13,13 @@ import type {
 import { type Finding, msSince } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { countOf } from '../common/refs.ts';
-import { type ContainerCase, excerpt, lastEvent } from './pod-case.ts';
-import { describeProbe } from './readiness.ts';
+import { outputEvidence, outputOf, tellingLine } from './output.ts';
+import { type ContainerCase, excerpt, lastEvent, type Reading } from './pod-case.ts';
+import { explainProbe } from './probes.ts';
 import { changeContainer, editCommand, readLogs } from './remedies.ts';
+import { explainScript } from './scripts.ts';
 
 type Exit = ContainerStateTerminated;
-/** `cause` continues after the container's name. */
-type Reading = Pick<Finding, 'reason' | 'cause' | 'remedies'>;
 
 /** A container that has run this long counts as recovered, as it does for the restart backoff. */
 const RECOVERED_MS = 600_000;
@@ -65,6 +65,7 @@ export function explainExit(of: ContainerCase): Finding | undefined {
     cause: `${title} ${effect}: ${noun} ${reading.cause}`,
     evidence: [
       { text, ...(exit.finishedAt && { time: exit.finishedAt }) },
+      ...(reading.evidence ?? []),
       ...(waiting?.message ? [{ text: waiting.message }] : []),
     ],
   };
@@ -73,7 +74,8 @@ export function explainExit(of: ContainerCase): Finding | undefined {
 function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
   const { exitCode, reason, message } = exit;
   if (reason === 'OOMKilled') return outOfMemory(of);
-  if (reason === 'ContainerCannotRun') return cannotRun(of, message ?? '');
+  if (reason === 'ContainerCannotRun')
+    return explainScript(of, message ?? '', exitCode) ?? cannotRun(of, message ?? '');
   // The node's runtime was restarted, which the node's explanation reports.
   if (reason === 'ContainerStatusUnknown' && of.status.state?.running) return undefined;
   const killing = killingOf(of, exit);
@@ -91,11 +93,21 @@ function readExit(of: ContainerCase, exit: Exit): Reading | undefined {
   // A new image, a resize or a new sandbox: the node has stopped it on purpose.
   if (killing !== undefined && of.pod.status?.phase !== 'Failed') return undefined;
   if (exitCode === 0) return completed(of);
+  return failed(of, exit);
+}
+
+function failed(of: ContainerCase, exit: Exit): Reading {
+  const { exitCode } = exit;
+  const output = outputOf(of, exit);
+  const evidence = outputEvidence(output);
+  const script = explainScript(of, output, exitCode);
+  if (script) return { ...script, evidence };
   const meaning = MEANINGS[exitCode] ? ` (${MEANINGS[exitCode]})` : '';
-  const lastWords = message ? `: ${excerpt(message.trimEnd().split('\n').at(-1))}` : '';
+  const lastWords = tellingLine(output);
   return {
     reason: of.list === 'initContainers' ? 'InitContainerFailed' : 'ContainerFailed',
-    cause: `exits with code ${exitCode}${meaning}${lastWords}`,
+    cause: `exits with code ${exitCode}${meaning}${lastWords && `: ${lastWords}`}`,
+    evidence,
     remedies: [readLogs(of)],
   };
 }
@@ -147,10 +159,12 @@ function cannotRun(of: ContainerCase, message: string): Reading {
 function failedProbe(of: ContainerCase, kind: 'Liveness' | 'Startup'): Reading {
   const field = kind === 'Startup' ? 'startupProbe' : 'livenessProbe';
   const failureThreshold = 10 * (of.spec[field]?.failureThreshold ?? 3);
+  const { text, remedies } = explainProbe(of, kind);
   return {
     reason: `${kind}ProbeFailed`,
-    cause: `is killed because ${describeProbe(of, kind)}`,
+    cause: `is killed because ${text}`,
     remedies: [
+      ...remedies,
       readLogs(of),
       changeContainer(of, 'If it is only slow, give it more time', {
         [field]: { failureThreshold },

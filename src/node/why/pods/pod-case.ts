@@ -4,6 +4,7 @@ import { controllerOf } from '../../../../agents/cluster/common/owners.ts';
 import type { ObjectRef } from '../../../lib/insight.ts';
 import type { Container, ContainerStatus, Event, Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { eventsOf, lookUp } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
@@ -26,6 +27,9 @@ export type ContainerCase = PodCase & {
   /** `container web`, `init container migrate`. */
   readonly noun: string;
 };
+
+/** The fault of a container; `cause` continues after its name. */
+export type Reading = Pick<Finding, 'reason' | 'cause' | 'remedies' | 'evidence'>;
 
 /** Output of programs and runtimes is cut to this length within a cause. */
 const EXCERPT_LENGTH_MAX = 200;

@@ -4,6 +4,7 @@ import { controllerOf } from '../../../../agents/cluster/common/owners.ts';
 import { isPodFinished, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
+import { lacksPodNetwork } from '../cluster/node.ts';
 import { causedBy, diagnose, type Finding, msSince } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
@@ -13,11 +14,26 @@ import { explainExit, hasRestartedLately } from './exits.ts';
 import { explainPlacement } from './placement.ts';
 import { containerCases, type PodCase, podCase } from './pod-case.ts';
 import { explainReadiness } from './readiness.ts';
+import { changeSpec } from './remedies.ts';
 import { explainSetUp, explainStarting, explainWaiting } from './start.ts';
+import { findTypo, type Resource } from './units.ts';
 import { explainUnscheduled } from './unscheduled.ts';
 
 /** A pod that was evicted or rejected, and has been replaced, is listed for this long. */
 const REPLACED_SHOWN_MS = 3_600_000;
+
+/** By the reason of a failure, the resource whose wrong unit would cause it. */
+const CAUSED_BY_UNIT: Readonly<Record<string, Resource>> = {
+  InsufficientResources: 'cpu',
+  RejectedByNode: 'cpu',
+  Starting: 'memory',
+  SlowStart: 'memory',
+  SandboxFailed: 'memory',
+  CreateContainerError: 'memory',
+  ContainerCannotRun: 'memory',
+  OOMKilled: 'memory',
+  Evicted: 'ephemeral-storage',
+};
 
 export const podExplainer: Explainer<Pod> = {
   mayHaveProblem(pod, world) {
@@ -30,7 +46,8 @@ export const podExplainer: Explainer<Pod> = {
   },
   *explain(pod, world) {
     const of = podCase(pod, world);
-    const finding = yield* findCause(of);
+    const found = yield* findCause(of);
+    const finding = (yield* explainTypo(of, found)) ?? found;
     if (finding.severity === 'ok') return diagnose(pod, finding);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, pod)];
     return diagnose(pod, { culprit: of.source, ...finding, evidence });
@@ -62,8 +79,31 @@ function* findCause(of: PodCase): Steps<Finding> {
     if (finding) findings.push(finding);
     yield;
   }
-  const found = explainReadiness(of) ?? findings[0];
+  const found = explainReadiness(of) ?? (yield* explainNetwork(of)) ?? findings[0];
   return found ?? (isPodReady(pod) ? explainPlacement(of) : explainStarting(of));
+}
+
+/** The finding of a pod whose failure is the effect of an amount with a wrong unit. */
+function* explainTypo(of: PodCase, effect: Finding): Steps<Finding | undefined> {
+  const resource = CAUSED_BY_UNIT[effect.reason];
+  const typo = resource && (yield* findTypo(of.pod.spec, resource, of.world));
+  if (!typo) return undefined;
+  return {
+    severity: 'error',
+    reason: 'WrongUnit',
+    cause: `${of.title} cannot run: ${typo.text}`,
+    evidence: effect.evidence ?? [],
+    remedies: [changeSpec(of, typo.advice, typo.patch)],
+  };
+}
+
+/** The finding of a pod that other nodes cannot reach. */
+function* explainNetwork({ world, pod, title }: PodCase): Steps<Finding | undefined> {
+  const { nodeName: name = '', hostNetwork } = pod.spec;
+  if (hostNetwork || !lacksPodNetwork(world.client.informer('Node').get({ name })))
+    return undefined;
+  const root = yield* world.explain(refTo('Node', undefined, name));
+  return root && causedBy(root, `${title} is cut off from the pods of other nodes`);
 }
 
 /** The finding of a pod whose node is gone or not ready. */

@@ -1,55 +1,23 @@
+/** Explains a pod whose containers run, and that is not ready. */
+
 import { podCondition } from '../../../../agents/cluster/common/pods.ts';
-import type { Probe } from '../../../resources/generated/kinds.ts';
 import { type Finding, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { listOf } from '../common/refs.ts';
-import {
-  type ContainerCase,
-  containerCases,
-  excerpt,
-  lastEvent,
-  type PodCase,
-} from './pod-case.ts';
-import { changeContainer, changeSpec, readLogs } from './remedies.ts';
-
-const PROBE_FIELDS = {
-  Liveness: 'livenessProbe',
-  Readiness: 'readinessProbe',
-  Startup: 'startupProbe',
-} as const;
+import { type ContainerCase, containerCases, type PodCase } from './pod-case.ts';
+import { explainProbe } from './probes.ts';
+import { changeSpec, readLogs } from './remedies.ts';
 
 /** Undefined if the pod is ready, or may still become so in the time that its probes allow. */
 export function explainReadiness(of: PodCase): Finding | undefined {
   const failing = containerCases(of).find(isOverdue);
   if (!failing) return explainGates(of);
-  const { spec } = failing;
-  const handler = spec.readinessProbe?.httpGet ? 'httpGet' : 'tcpSocket';
-  const probed = spec.readinessProbe?.[handler]?.port;
-  const ports = (spec.ports ?? []).map(({ containerPort }) => containerPort);
-  const [port] = typeof probed === 'number' && !ports.includes(probed) ? ports : [];
-  const hint = port ? ` (the container declares port ${port})` : '';
-  const readinessProbe = { [handler]: { port } };
+  const { text, remedies } = explainProbe(failing, 'Readiness');
   return {
     severity: 'error',
     reason: 'ReadinessProbeFailed',
-    cause: `${of.title} is not ready: ${failing.noun} runs, but ${describeProbe(failing, 'Readiness')}${hint}`,
-    remedies: [
-      ...(port ? [changeContainer(failing, `Probe port ${port}`, { readinessProbe })] : []),
-      readLogs(failing),
-    ],
+    cause: `${of.title} is not ready: ${failing.noun} runs, but ${text}`,
+    remedies: [...remedies, readLogs(failing)],
   };
-}
-
-/** `its liveness probe (GET /healthz on port 80) fails: <the last output>`. */
-export function describeProbe(of: ContainerCase, kind: keyof typeof PROBE_FIELDS): string {
-  const message = lastEvent(of, 'Unhealthy', `${kind} probe `)?.message;
-  const output = excerpt(message?.replace(/^.*? probe \w+:/, ''));
-  return `its ${kind.toLowerCase()} probe (${actionOf(of.spec[PROBE_FIELDS[kind]])}) fails${output && `: ${output}`}`;
-}
-
-function actionOf({ httpGet, tcpSocket, grpc, exec }: Probe = {}): string {
-  if (httpGet) return `GET ${httpGet.path ?? '/'} on port ${httpGet.port}`;
-  if (tcpSocket) return `TCP port ${tcpSocket.port}`;
-  return grpc ? `gRPC on port ${grpc.port}` : excerpt(exec?.command?.join(' '));
 }
 
 function isOverdue({ world, spec, status }: ContainerCase): boolean {

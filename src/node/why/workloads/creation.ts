@@ -1,12 +1,15 @@
 /** Explains why the API refuses the pods of a workload. Controllers keep the refusal only as text. */
 
 import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
+import type { Steps } from '../../../lib/slices.ts';
 import { addQuantities, formatQuantity, quantityOf } from '../../../resources/common/quantity.ts';
 import type { PodSpec } from '../../../resources/generated/kinds.ts';
 import { kubectlPatch, shell } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
+import type { World } from '../common/explainer.ts';
 import { refTo, titleOf } from '../common/refs.ts';
 import { changeTemplate, editCommand, kubectlIn } from '../pods/remedies.ts';
+import { findTypo } from '../pods/units.ts';
 
 export type Refused = {
   readonly workload: ObjectRef;
@@ -34,8 +37,9 @@ const READERS: readonly (readonly [RegExp, Reader])[] = [
 ];
 
 /** The finding of a workload whose controller got `message` when it created a pod. */
-export function explainRefusal(message: string, refused: Refused): Finding {
-  const { reason, text, remedies } = read(message.slice(0, MESSAGE_LENGTH_MAX), refused);
+export function* explainRefusal(message: string, refused: Refused, world: World): Steps<Finding> {
+  const reading = read(message.slice(0, MESSAGE_LENGTH_MAX), refused);
+  const { reason, text, remedies } = (yield* readTypo(reading, refused, world)) ?? reading;
   const cause = `${titleOf(refused.workload)} cannot create pods: ${text}`;
   return { severity: 'error', reason, cause, evidence: [{ text: message }], remedies };
 }
@@ -47,6 +51,22 @@ function read(message: string, refused: Refused): Reading {
   }
   const text = message.replace(/^.*? is (forbidden|invalid): /, '');
   return { reason: 'FailedCreate', text, remedies: [edit(refused, 'Correct the template')] };
+}
+
+/** A quota or range is not to be widened for an amount with a wrong unit. */
+function* readTypo(
+  { reason, text }: Reading,
+  { spec, source }: Refused,
+  world: World,
+): Steps<Reading | undefined> {
+  if (reason !== 'QuotaExceeded' && reason !== 'LimitRangeViolated') return undefined;
+  for (const resource of ['cpu', 'memory'] as const) {
+    const typo = text.includes(resource) && (yield* findTypo(spec, resource, world));
+    if (!typo) continue;
+    const remedies = [changeTemplate(source, typo.advice, typo.patch)];
+    return { reason: 'WrongUnit', text: typo.text, remedies };
+  }
+  return undefined;
 }
 
 function edit({ source }: Refused, text: string): Remedy {

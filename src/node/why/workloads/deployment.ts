@@ -2,14 +2,14 @@
 
 import { findCurrent } from '../../../../agents/cluster/deployment/decide-deployment.ts';
 import { revisionOf } from '../../../../agents/cluster/deployment/metadata.ts';
-import type { Remedy } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
-import type { Deployment, Pod, ReplicaSet } from '../../../resources/generated/kinds.ts';
+import type { Deployment, Pod } from '../../../resources/generated/kinds.ts';
 import { kubectl } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import { fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
+import { findRollBack, type Revision, withRollBack } from './roll-back.ts';
 import { conditionOf, diagnoseWorkload, explainPods, ownedOf, progressOf } from './workload.ts';
 
 export const deploymentExplainer: Explainer<Deployment> = {
@@ -33,9 +33,13 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
   const current = findCurrent(deployment, replicaSets);
   const old = replicaSets.filter((one) => one !== current);
   // The pods of the new template come first: only a limited number is examined.
-  let pods: Pod[] = [];
-  for (const one of [current ?? [], old].flat())
-    pods = pods.concat(yield* ownedOf(world, 'Pod', one));
+  let pods: Pod[] = current ? yield* ownedOf(world, 'Pod', current) : [];
+  const earlier: Revision[] = [];
+  for (const one of old) {
+    const own = yield* ownedOf(world, 'Pod', one);
+    earlier.push({ number: revisionOf(one), pods: own, podPrefix: `${one.metadata.name}-` });
+    pods = pods.concat(own);
+  }
   const { replicas: wanted = 1, template, paused } = spec;
   const workload = {
     object: deployment,
@@ -49,18 +53,21 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
     text: 'Resume the roll-out',
     command: kubectl('rollout resume', refOf(deployment)),
   };
-  const undo = paused ? [] : rollBack(deployment, old);
   const found = yield* explainPods(workload, world);
+  const stalled = conditionOf(deployment, 'Progressing', 'False');
+  const needsUndo = !paused && (found ?? stalled) !== undefined;
+  const undo = needsUndo ? yield* findRollBack(deployment, earlier, world) : undefined;
   if (found) {
     const remedies = [...(found.remedies ?? []), ...(paused ? [resume] : [])];
     // A roll-back mends neither a node nor a claim.
     const isOwn = (found.culprit?.kind ?? 'Deployment') === 'Deployment';
-    if (!isOwn || undo.length === 0) return { ...found, remedies };
+    if (!isOwn) return { ...found, remedies };
+    if (!undo?.isRunning) return { ...found, remedies: withRollBack(remedies, undo) };
     const cause = found.cause.replace(
       /^.*? ready: /,
       `${title} is stuck in its roll-out, with ${updated}: `,
     );
-    return { ...found, cause, remedies: [...undo, ...remedies] };
+    return { ...found, cause, remedies: withRollBack(remedies, undo) };
   }
   const isRolling = (status.updatedReplicas ?? 0) < Math.max(wanted, status.replicas ?? 0);
   if (paused) {
@@ -72,24 +79,15 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
       remedies: [resume],
     };
   }
-  const stalled = conditionOf(deployment, 'Progressing', 'False');
   if (stalled) {
     const cause = `${title} makes no progress, with ${updated}: ${stalled.message}`;
-    return { severity: 'error', reason: stalled.reason ?? 'NoProgress', cause, remedies: undo };
+    return {
+      severity: 'error',
+      reason: stalled.reason ?? 'NoProgress',
+      cause,
+      remedies: withRollBack([], undo),
+    };
   }
   if (!isRolling || old.length === 0) return progressOf(workload);
   return fine('RollingOut', `${title} is rolling out, with ${updated}`);
-}
-
-/** A roll-back to the newest old revision that still has ready pods: the previous one may be broken too. */
-function rollBack(deployment: Deployment, old: readonly ReplicaSet[]): Remedy[] {
-  const working = old.filter(({ status }) => (status?.readyReplicas ?? 0) > 0);
-  // Recreate stops the old pods first, so nothing shows whether they worked.
-  const isRecreate = deployment.spec.strategy?.type === 'Recreate';
-  const isComplete = conditionOf(deployment, 'Progressing')?.reason === 'NewReplicaSetAvailable';
-  const revisions = (isRecreate && !isComplete ? old : working).map(revisionOf);
-  const [revision] = revisions.sort((a, b) => Number(b - a));
-  if (revision === undefined) return [];
-  const command = kubectl('rollout undo', refOf(deployment), `--to-revision=${revision}`);
-  return [{ text: `Roll back to revision ${revision}`, command }];
 }

@@ -15,6 +15,7 @@ import type { Finding } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 import { explainVerdicts } from '../pods/unscheduled.ts';
+import { earlierRevisions, findRollBack, withRollBack } from './roll-back.ts';
 import { diagnoseWorkload, explainPods, ownedOf, progressOf, type Workload } from './workload.ts';
 
 type Replicated = ReplicaSet | ReplicationController | StatefulSet;
@@ -41,7 +42,7 @@ export const statefulSetExplainer: Explainer<StatefulSet> = {
     const workload = yield* workloadOf(object, world);
     const found = yield* explainPods(workload, world);
     const finding = found
-      ? withStuckUpdate(object, workload, found)
+      ? yield* withStuckUpdate(object, workload, { found, world })
       : (heldUpdate(object) ?? progressOf(workload));
     return diagnoseWorkload(object, finding, world);
   },
@@ -66,18 +67,23 @@ function* workloadOf(object: Replicated, world: World): Steps<Workload> {
 }
 
 /** A StatefulSet waits for a broken pod even after its template was mended, so the pod has to go. */
-function withStuckUpdate(object: StatefulSet, { pods }: Workload, found: Finding): Finding {
-  const { currentRevision, updateRevision } = object.status ?? {};
+function* withStuckUpdate(
+  object: StatefulSet,
+  { pods }: Workload,
+  { found, world }: { readonly found: Finding; readonly world: World },
+): Steps<Finding> {
+  const { updateRevision } = object.status ?? {};
   const name = found.evidence?.[0]?.object?.name;
   const pod = pods.find(({ metadata }) => metadata.name === name);
   if (!pod || found.culprit?.kind !== 'StatefulSet') return found;
   const remove = kubectl('delete', refOf(pod));
-  const isOutdated = pod.metadata.labels?.[REVISION_LABEL] !== updateRevision;
-  if (!isOutdated && currentRevision === updateRevision) return found;
-  const remedy = isOutdated
-    ? { text: 'The template has changed since; replace the pod', command: remove }
-    : { text: 'Roll back', command: `${kubectl('rollout undo', refOf(object))} && ${remove}` };
-  return { ...found, remedies: [remedy, ...(found.remedies ?? [])] };
+  if (pod.metadata.labels?.[REVISION_LABEL] !== updateRevision) {
+    const remedy = { text: 'The template has changed since; replace the pod', command: remove };
+    return { ...found, remedies: [remedy, ...(found.remedies ?? [])] };
+  }
+  const undo = yield* findRollBack(object, yield* earlierRevisions(object, pods, world), world);
+  const replacing = undo && { ...undo, command: `${undo.command} && ${remove}` };
+  return { ...found, remedies: withRollBack(found.remedies, replacing) };
 }
 
 function heldUpdate(object: StatefulSet): Finding | undefined {
@@ -99,18 +105,14 @@ function heldUpdate(object: StatefulSet): Finding | undefined {
 }
 
 function* explainDaemons(object: DaemonSet, world: World): Steps<Finding> {
-  const {
-    desiredNumberScheduled: wanted = 0,
-    numberReady: ready = 0,
-    updatedNumberScheduled: updated = 0,
-  } = object.status ?? {};
+  const { desiredNumberScheduled: wanted = 0, numberReady: ready = 0 } = object.status ?? {};
   const pods = yield* ownedOf(world, 'Pod', object);
   const workload = { object, spec: object.spec.template.spec, pods, wanted, ready };
   const found = yield* explainPods(workload, world);
   if (found) {
-    const isUpdating = found.culprit?.kind === 'DaemonSet' && updated < pods.length;
-    const undo = { text: 'Roll back', command: kubectl('rollout undo', refOf(object)) };
-    return isUpdating ? { ...found, remedies: [undo, ...(found.remedies ?? [])] } : found;
+    if (found.culprit?.kind !== 'DaemonSet') return found;
+    const undo = yield* findRollBack(object, yield* earlierRevisions(object, pods, world), world);
+    return { ...found, remedies: withRollBack(found.remedies, undo) };
   }
   if (wanted > 0) return progressOf(workload);
   // No problem: DaemonSets for special hardware are often installed where there is none.

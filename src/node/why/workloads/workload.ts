@@ -37,7 +37,7 @@ const PODS_EXAMINED_MAX = 30;
 const ROLLOUTS_SHOWN_MAX = 3;
 
 /** The objects of a kind that `owner` controls, whether or not the user may get them. */
-export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job'>(
+export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job' | 'ControllerRevision'>(
   world: World,
   kind: K,
   owner: KubeObject,
@@ -70,11 +70,14 @@ export function diagnoseWorkload(object: Conditioned, finding: Finding, world: W
 /** Undefined if all pods exist that can, and none has a problem. */
 export function* explainPods(workload: Workload, world: World): Steps<Finding | undefined> {
   const { object, pods, wanted, ready } = workload;
-  const refusal = explainCreation(workload, world);
+  const refusal = yield* explainCreation(workload, world);
   if (refusal) return refusal;
   const troubled: Pod[] = [];
+  // A pod that cannot end keeps its successor from being created, in all kinds but ReplicaSets.
+  const isWaiting = pods.filter(isPodActive).length < wanted;
   for (const pod of pods) {
-    if (isPodActive(pod) && isPodTroubled(pod, world)) troubled.push(pod);
+    const isInTheWay = isWaiting && pod.metadata.deletionTimestamp !== undefined;
+    if (isInTheWay || (isPodActive(pod) && isPodTroubled(pod, world))) troubled.push(pod);
     if (endsStep()) yield;
   }
   return yield* commonestCause(
@@ -121,10 +124,10 @@ export function progressOf({ object, wanted, ready }: Workload): Finding {
   return fine('Progressing', `${cause}, and no failure is known of the others`);
 }
 
-function explainCreation(
+function* explainCreation(
   { object, spec, pods, wanted }: Workload,
   world: World,
-): Finding | undefined {
+): Steps<Finding | undefined> {
   const missing = wanted - pods.filter(isPodActive).length;
   const failure = conditionOf(object, 'ReplicaFailure');
   // Other kinds than ReplicaSets and Deployments have no such condition.
@@ -137,10 +140,6 @@ function explainCreation(
         );
   const { reason, message } = failure ?? last ?? {};
   if (reason !== 'FailedCreate' || message === undefined) return undefined;
-  return explainRefusal(message, {
-    workload: refOf(object),
-    source: sourceOf(object, world),
-    spec,
-    missing,
-  });
+  const refused = { workload: refOf(object), source: sourceOf(object, world), spec, missing };
+  return yield* explainRefusal(message, refused, world);
 }

@@ -6,6 +6,7 @@ import {
   type NodeHeartbeat,
   type ReportedReadiness,
 } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
+import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
@@ -84,7 +85,34 @@ const widgetStatus = (status: string) => ({
   },
 });
 
+function network(status: string, reason: string, cause: RegExp): Situation {
+  const report = (condition: object) => (scene: Scene) => {
+    const own = { type: 'NetworkUnavailable', message: 'UDP is dropped; open it', ...condition };
+    const conditions = [...(node('b').status?.conditions ?? []), own];
+    return patch(scene, 'Node', 'b', { status: { conditions } });
+  };
+  return {
+    name: `a node whose NetworkUnavailable is ${status} for ${reason}`,
+    setUp: report({ status, reason }),
+    subject: B,
+    reason: 'NetworkUnavailable',
+    cause,
+    mend: report({ status: 'False', reason: 'PodNetworkWorks' }),
+  };
+}
+
 export const CLUSTER: readonly Situation[] = [
+  network('True', 'TunnelBlocked', /Node b has no pod network: UDP is dropped$/),
+  network('Unknown', 'TunnelBlocked', /does not reach the pods of all nodes: UDP is dropped$/),
+  network('False', 'SomeNodesUnreachable', /does not reach the pods of all nodes/),
+  {
+    name: 'a node shuts down',
+    ...failing({
+      ready: { status: 'False', reason: 'KubeletNotReady', message: NODE_SHUTTING_DOWN },
+    }),
+    reason: 'ShuttingDown',
+    cause: /Node b is shutting down/,
+  },
   {
     name: 'a host is down',
     ...failing({}),

@@ -1,10 +1,11 @@
 /** Pods that the real pod agent cannot start, restarts, or does not report as ready. */
 
 import t from 'tap';
+import { SPEAKS_HTTP, SPEAKS_TLS } from '../../../../agents/node/pods/containers/http-get.ts';
 import type { Container, PodSpec } from '../../../../src/resources/generated/kinds.ts';
-import { Scene, type Situation, testSituations } from './harness.ts';
+import { inDefault, Scene, type Situation, testSituations } from './harness.ts';
 import { type Machine, runUntil, startPodAgent } from './pod-agent.ts';
-import { key } from './steps.ts';
+import { create, key, patch } from './steps.ts';
 import { applyPatchRemedy, deploy, merge, podSpec, WEB } from './workload-support.ts';
 
 type Broken = Pick<Situation, 'name' | 'reason' | 'cause' | 'command'> & {
@@ -136,6 +137,30 @@ const BROKEN: readonly Broken[] = [
     reason: 'SandboxFailed',
     cause: /node a cannot create its sandbox: .*no IP addresses available/,
   },
+  ...[
+    ['128m', '0.128 bytes', '128Mi'],
+    ['512', '512 bytes', '512Mi'],
+    ['2', '2 bytes', '2Gi'],
+  ].map(
+    ([memory = '', is, meant]): Broken => ({
+      name: `the memory limit ${memory} has a wrong unit`,
+      spec: podSpec({ resources: { limits: { memory }, requests: { memory } } }),
+      prepare: ({ network }) => (network.failure = 'mkdir /sys/fs/cgroup: cannot allocate memory'),
+      reason: 'WrongUnit',
+      cause: new RegExp(`memory limit ${memory}, which is ${is} \\(did you mean ${meant}\\?\\)`),
+      command: new RegExp(`"limits":{"memory":"${meant}"},"requests":{"memory":"${meant}"}`),
+    }),
+  ),
+  {
+    name: 'a tiny memory request is not blamed for a sandbox that fails',
+    spec: podSpec({ resources: { requests: { memory: '128m' } } }),
+    prepare({ network }, scene) {
+      network.failure = 'no IP addresses available in range set';
+      scene.laterMs = 15_000;
+    },
+    reason: 'SandboxFailed',
+    cause: /no IP addresses available/,
+  },
   {
     name: 'an init container fails',
     spec: podSpec(
@@ -203,6 +228,39 @@ const BROKEN: readonly Broken[] = [
 ];
 
 testSituations(BROKEN.map(onRealAgent));
+
+t.test('why: a probe with the wrong scheme gets the other one', async (t) => {
+  const scene = await Scene.start(t);
+  scene.nodes.stop();
+  const cases = [
+    ['HTTPS', SPEAKS_HTTP, /scheme HTTPS, and the port speaks plain HTTP$/, 'HTTP'],
+    ['HTTPS', 'write EPROTO SSL routines:wrong version number', /speaks plain HTTP$/, 'HTTP'],
+    ['HTTP', `statuscode: 400 (${SPEAKS_TLS})`, /scheme HTTP, and the port speaks HTTPS$/, 'HTTPS'],
+    ['HTTP', 'read: connection reset by peer', /fails: read: connection reset by peer$/, 'HTTPS'],
+  ] as const;
+  for (const [index, [scheme, output, cause, other]] of cases.entries()) {
+    const name = `pod-${index}`;
+    const spec = podSpec(
+      { readinessProbe: { httpGet: { port: 8080, scheme } } },
+      { nodeName: 'a' },
+    );
+    await create(scene, 'Pod', name, { spec });
+    const state = { running: { startedAt: '2019-01-01T00:00:00Z' } };
+    const main = { name: 'main', image: 'i', imageID: '', ready: false, restartCount: 0 };
+    await patch(scene, 'Pod', name, {
+      status: { containerStatuses: [{ ...main, started: true, state }] },
+    });
+    await create(scene, 'Event', name, {
+      involvedObject: { kind: 'Pod', ...key(name), fieldPath: 'spec.containers{main}' },
+      reason: 'Unhealthy',
+      message: `Readiness probe failed: ${output}`,
+    });
+    await scene.cluster.pass(10);
+    const answer = scene.explain(inDefault('Pod', name));
+    t.match(answer?.cause, cause);
+    t.match(answer?.remedies[0]?.command, `"readinessProbe":{"httpGet":{"scheme":"${other}"}}`);
+  }
+});
 
 t.test('why: the keys of a Secret are named only to a user who may get it', async (t) => {
   const scene = await Scene.start(t, { nodes: [] });

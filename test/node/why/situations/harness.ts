@@ -52,6 +52,8 @@ export class Scene {
   readonly journal: Journal;
   /** Added to the time of questions: ages a situation without running the cluster. */
   laterMs = 0;
+  /** The last output of every container that has failed. */
+  output: string | undefined;
   mayRead: WhyContext['mayRead'] = () => true;
 
   private constructor(cluster: TestCluster, journal: Journal) {
@@ -79,7 +81,8 @@ export class Scene {
 
   get context(): WhyContext {
     const { client, journal, mayRead } = this;
-    return { client, journal, mayRead, nowMs: this.cluster.clock.nowMs() + this.laterMs };
+    const nowMs = this.cluster.clock.nowMs() + this.laterMs;
+    return { client, journal, mayRead, nowMs, outputOf: () => this.output };
   }
 
   explain(subject: ObjectRef): Explanation | undefined {

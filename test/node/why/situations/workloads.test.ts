@@ -1,8 +1,9 @@
 /** Workloads whose real controllers cannot create pods, roll out, or finish. */
 
+import t from 'tap';
 import { refOf, refTo } from '../../../../src/node/why/common/refs.ts';
 import type { Job, Pod, PodSpec } from '../../../../src/resources/generated/kinds.ts';
-import { inDefault, type Scene, testSituations } from './harness.ts';
+import { inDefault, Scene, testSituations } from './harness.ts';
 import { key } from './steps.ts';
 import { applyPatchRemedy, deploy, merge, podSpec, templated, WEB } from './workload-support.ts';
 
@@ -79,6 +80,42 @@ testSituations([
     reason: 'QuotaExceeded',
     cause: /ResourceQuota team has 800m of 1 requests.cpu used, and a pod needs 400m/,
     command: /"requests.cpu":"1600m"/,
+  },
+  {
+    ...web,
+    name: 'a request of 500 CPUs fits nowhere',
+    setUp: (scene) => deploy(scene, podSpec({ resources: { requests: { cpu: '500' } } })),
+    reason: 'WrongUnit',
+    cause: /has the cpu request 500, which is 500 whole CPUs \(did you mean 500m\?\)/,
+  },
+  {
+    ...web,
+    name: 'a quota is not to be raised for a limit of 1000 CPUs',
+    controllers: ['quota'],
+    async setUp(scene) {
+      await quota(scene, { 'requests.cpu': '1' });
+      await deploy(scene, podSpec({ resources: { limits: { cpu: '1000' } } }));
+    },
+    reason: 'WrongUnit',
+    cause: /cannot create pods: .*1000 whole CPUs \(did you mean 1000m\?\)/,
+  },
+  {
+    name: 'a StatefulSet waits for a pod that cannot end',
+    controllers: ['statefulset'],
+    async setUp(scene) {
+      await scene.client.create('StatefulSet', {
+        metadata: key('db'),
+        spec: templated('db', podSpec()),
+      });
+      const pod = await runningPod(scene);
+      scene.nodes.kill(pod.spec.nodeName ?? '');
+      await scene.client.delete('Pod', pod.metadata);
+      scene.laterMs = 120_000;
+    },
+    subject: DB,
+    reason: 'StuckTerminating',
+    cause: /Pod default\/db-0 is stuck terminating/,
+    mend: ({ client }) => client.delete('Pod', key('db-0'), { gracePeriodSeconds: 0 }),
   },
   {
     ...web,
@@ -258,3 +295,31 @@ testSituations([
     mend: (scene) => merge(scene, CRON, { spec: { concurrencyPolicy: 'Allow' } }),
   },
 ]);
+
+for (const kind of ['Deployment', 'StatefulSet', 'DaemonSet'] as const) {
+  for (const hasRun of [true, false]) {
+    t.test(`why: a ${kind} is rolled back only to a revision that ran (${hasRun})`, async (t) => {
+      const controllers = ['statefulset', 'daemonset', 'journal'];
+      const scene = await Scene.start(t, { controllers, nodes: ['a'] });
+      const subject = inDefault(kind, 'web');
+      const needing = (cpu: string) => podSpec({ resources: { requests: { cpu } } });
+      const strategy = kind === 'Deployment' ? { strategy: { type: 'Recreate' } } : {};
+      const spec = { ...templated('web', needing(hasRun ? '1m' : '41')), ...strategy };
+      await scene.client.create(kind, { metadata: key('web'), spec });
+      for (const cpu of ['42', '43']) {
+        await scene.cluster.pass(500);
+        await merge(scene, subject, { spec: { template: { spec: needing(cpu) } } });
+        await scene.cluster.pass(500);
+        if (kind === 'StatefulSet') await scene.client.delete('Pod', key('web-0'));
+      }
+      await scene.settle(() => /requests 43/.test(scene.explain(subject)?.cause ?? ''));
+      const { cause, remedies = [] } = scene.explain(subject) ?? {};
+      t.match(cause, /requests 43/);
+      t.notMatch(remedies[0]?.command, /rollout undo/, 'no pod shows that it would work');
+      const undone = remedies.flatMap(
+        ({ command }) => /rollout undo \S+ ?(\S*)/.exec(command ?? '')?.[1] ?? [],
+      );
+      t.strictSame(undone, hasRun ? ['--to-revision=1'] : []);
+    });
+  }
+}

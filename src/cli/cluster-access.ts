@@ -1,0 +1,116 @@
+/** Chooses how a command reaches the cluster: by this machine's node, or through kubectl. */
+
+import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { type Command, Option } from 'commander';
+import { controlSocketPath } from '../control/client.ts';
+import { runCommand } from '../lib/command.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+
+export type KubeconfigFlags = { readonly kubeconfig?: string; readonly context?: string };
+export type AccessFlags = KubeconfigFlags & { readonly dataDir: string };
+
+/** A credential plugin of kubectl may wait for its user. */
+const KUBECTL_MS = 180_000;
+/** kubectl's words for a Status of the server. */
+const SERVER_ERROR = /Error from server(?: \(\w+\))?: (.*)/s;
+const UNKNOWN_PATH = 'the server could not find the requested resource';
+
+/** Adds `--kubeconfig` and `--context` to a command of `localCommand`. */
+export function withKubeconfig(command: Command): Command {
+  return command
+    .addOption(new Option('--kubeconfig <path>', 'ask through kubectl, as the user of this file'))
+    .addOption(new Option('--context <name>', 'ask through kubectl, as the user of this context'));
+}
+
+/**
+ * True if the command is to go through kubectl: by its flags, or because there is a kubeconfig and no
+ * node to ask. With `isOfThisNode` a stopped node counts as one to ask, and `~/.kube/config` as no
+ * kubeconfig: scripts learn from the failure that no node runs here.
+ */
+export function usesKubeconfig(command: Command, { isOfThisNode = false } = {}): boolean {
+  const { kubeconfig, context, dataDir } = command.opts<AccessFlags>();
+  const hasDataDir = command.getOptionValueSource('dataDir') === 'cli';
+  if (kubeconfig !== undefined || context !== undefined) {
+    if (!hasDataDir) return true;
+    const problem = '--data-dir names the node of this machine, and a kubeconfig any cluster';
+    throw new SkeinError('config-invalid', `${problem}; give only one of them`);
+  }
+  if (hasDataDir || mayUseSocket(dataDir)) return false;
+  if (isOfThisNode) return Boolean(process.env['KUBECONFIG']) && !holdsNode(dataDir);
+  return Boolean(process.env['KUBECONFIG']) || existsSync(join(homedir(), '.kube', 'config'));
+}
+
+/** True if this user may open the control socket in the data directory. */
+export function mayUseSocket(dataDir: string): boolean {
+  try {
+    accessSync(controlSocketPath(dataDir), constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Runs kubectl, which knows every kind of credential, and how kubeconfigs are merged. */
+export function runKubectl({ kubeconfig, context }: KubeconfigFlags, ...args: string[]) {
+  const flags = [
+    ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),
+    ...(context ? [`--context=${context}`] : []),
+  ];
+  return runCommand('kubectl', [...flags, ...args], { deadlineMs: KUBECTL_MS });
+}
+
+/**
+ * Resolves with the JSON at a path below /skein/v1. Rejects with remote-failed if the server refuses,
+ * and with peer-unreachable if kubectl gets no answer.
+ */
+export async function askApi<T>(
+  flags: KubeconfigFlags,
+  path: string,
+  query: Readonly<Record<string, string>> = {},
+): Promise<T> {
+  const url = `/skein/v1/${path}?${new URLSearchParams(query)}`.replace(/\?$/, '');
+  const answer = await runKubectl(flags, 'get', '--raw', url).catch((cause: unknown) => {
+    throw failureOf(cause, url);
+  });
+  try {
+    return JSON.parse(answer) as T;
+  } catch (cause) {
+    const problem = `the server of the kubeconfig is no Skein node: ${url} gives no JSON`;
+    throw new SkeinError('remote-failed', problem, { cause });
+  }
+}
+
+/** The namespace of the kubeconfig's context. */
+export async function contextNamespace(flags: KubeconfigFlags): Promise<string> {
+  const view = ['config', 'view', '--minify', '-o=jsonpath={.contexts[0].context.namespace}'];
+  const namespace = await runKubectl(flags, ...view).catch((cause: unknown) => {
+    throw failureOf(cause, view.join(' '));
+  });
+  return namespace.trim() || 'default';
+}
+
+/** `lastWord` ends the command line, which the message of `runCommand` begins with. */
+function failureOf(cause: unknown, lastWord: string): SkeinError {
+  const said = messageOf(cause).split(`${lastWord}: `).at(-1) ?? '';
+  const [, refusal] = SERVER_ERROR.exec(said) ?? [];
+  if (refusal?.includes(UNKNOWN_PATH)) {
+    const problem = 'the server of the kubeconfig is no Skein node, or one of 0.3.0 or earlier';
+    return new SkeinError('remote-failed', `${problem}; run this as root on a node`, { cause });
+  }
+  if (refusal !== undefined) return new SkeinError('remote-failed', refusal, { cause });
+  const remedy =
+    'run this as root on a node, or where kubectl is installed and reaches the cluster';
+  const why = said.trim().split('\n').at(-1);
+  return new SkeinError('peer-unreachable', `kubectl failed: ${why}; ${remedy}`, { cause });
+}
+
+/** The package creates the directory empty. A user who may not list it cannot ask its node either. */
+function holdsNode(dataDir: string): boolean {
+  try {
+    return readdirSync(dataDir).length > 0;
+  } catch {
+    return false;
+  }
+}
