@@ -2,26 +2,41 @@
 
 local template = require("template")
 
--- Of one path. Only a path made for the purpose has more.
+-- Of one path, and their sum. Only a path made for the purpose has more.
 local READINGS_MAX = 64
-local UNRESERVED = "[%w._~-]"
+local READING_BYTES_MAX = 64 * 1024
+
+-- Gives each escape one spelling: its character if that is of `class`, otherwise upper case.
+local function spellings_of(class)
+  local spellings, digits = {}, "0123456789abcdefABCDEF"
+  for high in digits:gmatch(".") do
+    for low in digits:gmatch(".") do
+      local escape, character = "%" .. high .. low, string.char(tonumber(high .. low, 16))
+      spellings[escape] = character:find(class) and character or escape:upper()
+    end
+  end
+  return spellings
+end
+
+local DECODED = spellings_of(".")
+local UPPER_CASE = spellings_of("^$")
+local UNRESERVED = spellings_of("[%w._~-]")
 -- Visible ASCII, but for the characters that would change the structure of a URL.
-local NO_DELIMITER = '[!"$&-.0-9:->@-Z%[%]^_`a-~]'
+local NO_DELIMITER = spellings_of('[!"$&-.0-9:->@-Z%[%]^_`a-~]')
 
--- Gives each byte one spelling: itself if it is of `class`, otherwise its escape in upper case.
-local function spell(path, class)
-  return template.escape((path:gsub("%%(%x%x)", function(hex)
-    local character = string.char(tonumber(hex, 16))
-    return character:find(class) and character or "%" .. hex:upper()
-  end)))
+local function spell(path, spellings)
+  return (path:gsub("%%%x%x", spellings))
 end
 
-local function replacing(pattern, replacement)
-  return function(path) return (path:gsub(pattern, replacement)) end
+-- A search for the plain text `start` of every match spares most paths the far slower pattern.
+local function replacing(start, pattern, replacement)
+  return function(path)
+    return path:find(start, 1, true) and path:gsub(pattern, replacement) or path
+  end
 end
 
-local merge_slashes = replacing("//+", "/")
-local drop_parameters = replacing(";[^/]*", "")
+local merge_slashes = replacing("//", "//+", "/")
+local drop_parameters = replacing(";", ";[^/]*", "")
 
 -- RFC 3986, 5.2.4. Nil for a path that climbs above the root.
 local function resolve_dots(path)
@@ -44,14 +59,15 @@ end
 
 -- What servers do to a path, in this order. Each does some of it, before or after it decodes.
 local STEPS = {
-  replacing("\\", "/"),
+  replacing("\\", "\\", "/"),
   drop_parameters,
   merge_slashes,
   resolve_dots,
-  replacing("%%2[Ee]", "."),
-  replacing("%%2[Ff]", "/"),
-  replacing("%%5[Cc]", "/"),
-  function(path) return drop_parameters((path:gsub("%%3[Bb]", ";"))) end,
+  replacing("%2E", "%%2E", "."),
+  replacing("%2F", "%%2F", "/"),
+  replacing("%5C", "%%5C", "/"),
+  replacing("%3B", "%%3B[^/]*", ""),
+  drop_parameters,
   merge_slashes,
   resolve_dots,
   drop_host,
@@ -62,28 +78,33 @@ local paths = {}
 -- The form that rules match, as `withNormalPath` spells theirs. Nil if the path is malformed.
 function paths.normal(path)
   if path:gsub("%%%x%x", ""):find("%", 1, true) or path:find("%00", 1, true) then return nil end
-  return resolve_dots(merge_slashes(spell(path, NO_DELIMITER)))
+  return resolve_dots(merge_slashes(spell(template.escape(path), NO_DELIMITER)))
 end
 
 -- The normal form with the escapes that may have a meaning, such as `%2B`: the one to pass on.
 function paths.tidy(path)
-  return resolve_dots(merge_slashes(spell(path, UNRESERVED)))
+  return resolve_dots(merge_slashes(spell(template.escape(path), UNRESERVED)))
 end
 
 -- True if some server finds a `..` segment in the path.
 function paths.climbs(path)
-  return (template.unescape(path) .. "/"):find("[/\\]%.%.[/\\;]") ~= nil
+  local decoded = spell(path, DECODED) .. "/"
+  return decoded:find("..", 1, true) ~= nil and decoded:find("[/\\]%.%.[/\\;]") ~= nil
 end
 
 -- The set of paths that servers may take this one for, spelled as the normal form. Nil if one of
 -- them climbs above the root, or they are too many.
 function paths.readings(path)
-  local found, known = { path }, { [path] = true }
+  local first = spell(template.escape(path), UPPER_CASE)
+  local found, known, bytes = { first }, { [first] = true }, #first
   for _, step in ipairs(STEPS) do
     for index = 1, #found do
       local reading = step(found[index])
-      if not reading or #found > READINGS_MAX then return nil end
-      if not known[reading] then found[#found + 1], known[reading] = reading, true end
+      if not reading then return nil end
+      if not known[reading] then
+        found[#found + 1], known[reading], bytes = reading, true, bytes + #reading
+        if #found > READINGS_MAX or bytes > READING_BYTES_MAX then return nil end
+      end
     end
   end
   local readings = {}
