@@ -6,6 +6,11 @@
 
 import { readFile } from 'node:fs/promises';
 
+type ConfigMapValues = {
+  readonly data?: Readonly<Record<string, string>> | undefined;
+  readonly binaryData?: Readonly<Record<string, string>> | undefined;
+};
+
 /**
  * Stands for bytes that are no character. Unlike U+FFFD, this lone surrogate occurs in no valid
  * text; it is written as U+FFFD.
@@ -48,9 +53,20 @@ export async function readTextFile(path: string): Promise<string> {
   return decodeText(await readFile(path));
 }
 
-/** Decodes a value of a Secret's `data` or a ConfigMap's `binaryData`; a missing one is empty. */
+/** Decodes a value of a Secret's `data`; a missing one is empty. */
 export function decodeBase64Text(base64 = ''): string {
   return decodeText(Buffer.from(base64, 'base64'));
+}
+
+/** The decoded values of a ConfigMap. kubectl puts a file in UTF-16 into `binaryData`. */
+export function configMapTexts({
+  data = {},
+  binaryData = {},
+}: ConfigMapValues): Record<string, string> {
+  return Object.fromEntries([
+    ...Object.entries(data).map(([key, text]) => [key, decodeText(text)]),
+    ...Object.entries(binaryData).map(([key, base64]) => [key, decodeBase64Text(base64)]),
+  ]);
 }
 
 /** Without a mark, UTF-16 shows by the zero byte of a first character in ASCII (YAML 1.2, 5.2). */

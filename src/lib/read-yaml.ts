@@ -37,6 +37,12 @@ const ALIAS = `a value that begins with * is an alias, and this one has no ancho
 /** What web pages and word processors put in place of a space. */
 const NO_BREAK_SPACE = /[\u00a0\u2007\u202f]/;
 
+/** Whatever the parser makes of such a line, this is the cause. */
+const PASTED = [
+  [NO_BREAK_SPACE, PLAIN_SPACES],
+  [/^```/, 'it is a code fence of Markdown; remove it and the closing one'],
+] as const;
+
 /**
  * The value of the only document that is not empty; null without one. Throws an Error whose message
  * begins with the line.
@@ -75,7 +81,7 @@ function checkedDocument({ text, line }: DocumentText, { scalars }: YamlOptions)
     const at = lineAt(Math.min(offset, text.trimEnd().length));
     const source = text.split('\n')[at - 1] ?? '';
     refuseUndecoded(source, line + at - 1);
-    const why = NO_BREAK_SPACE.test(source) ? PLAIN_SPACES : remedy;
+    const why = PASTED.find(([sign]) => sign.test(source))?.[1] ?? remedy;
     throw new Error(`line ${line + at - 1}: invalid YAML: ${why}`);
   };
   // Kubernetes drops an unknown tag; of the password `!secret` that would leave nothing.

@@ -20,14 +20,19 @@ export type ParsedDocument = {
   lineAt(offset: number): number;
 };
 
-const BETWEEN_DOCUMENTS = /(?<=\n)(?=---(?:\s|$))|(?<=\n\.\.\.\n)/;
+/** A document ends before the line `---`, or after the line `...`. */
+const DOCUMENT_END = /\n(?:(?=---(?:\s|$))|\.\.\.\n)/g;
 /** A line that is neither blank, a comment, a directive nor a bare separator. */
 const CONTENT = /^(?!(?:---|\.\.\.)(?:[ \t]+#.*|[ \t]*)$)[ \t]*[^\s#%]/m;
 
-/** The documents of a decoded text, without those that hold only comments. */
+/**
+ * The documents of a decoded text, without those that hold only comments. Lazy, so that a caller
+ * can pause between those of a large file.
+ */
 export function* splitDocuments(whole: string): Generator<DocumentText> {
-  let [offset, line] = [0, 1];
-  for (const text of whole.split(BETWEEN_DOCUMENTS)) {
+  const ends = whole.matchAll(DOCUMENT_END).map((match) => match.index + match[0].length);
+  for (let [offset, line] = [0, 1]; offset < whole.length; ) {
+    const text = whole.slice(offset, ends.next().value);
     if (CONTENT.test(text)) yield { text, offset, line };
     offset += text.length;
     line += text.split('\n').length - 1;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { decodeBase64Text, decodeText, isDecoded } from '../../src/lib/decode-text.ts';
+import { configMapTexts, decodeText, isDecoded } from '../../src/lib/decode-text.ts';
 import { readYaml, readYamlFile } from '../../src/lib/read-yaml.ts';
 import { savedForms } from '../support/saved-forms.ts';
 
@@ -7,7 +7,8 @@ t.test('decoder: every saved form of a text is that text', async (t) => {
   const text = 'Küche 🍳 \ufffd\n\nend\n';
   for (const [name, bytes] of savedForms(text)) {
     t.equal(decodeText(bytes), text, name);
-    t.equal(decodeBase64Text(bytes.toString('base64')), text, name);
+    const values = { data: { a: 'a\r\n' }, binaryData: { b: bytes.toString('base64') } };
+    t.strictSame(configMapTexts(values), { a: 'a\n', b: text }, name);
   }
   t.ok(isDecoded(text));
   t.equal(decodeText('\ufeffa\r\n\ufeffb\ufeff'), 'a\nb\ufeff', 'joined files');
@@ -49,6 +50,7 @@ t.test('YAML files: an error names the line and the remedy, and quotes nothing',
     ['a: "hush\n', /^line 3: .*quote/],
     ['a: "C:\\hush"', /^line 3: .*single quotes/],
     ['a: hush: b', /^line 3: .*in quotes/],
+    ['```yaml\na: hush\n```', /^line 3: .*code fence/],
     ['a: @hush', /^line 3: .*in quotes/],
     ['a: *hush', /^line 3: .*alias/],
     ['a: !hush', /^line 3: .*tag/],

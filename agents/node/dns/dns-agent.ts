@@ -6,7 +6,7 @@ import type { EventRecorder } from '../../../src/client/events.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { abortableWait, sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
-import { readTextFile } from '../../../src/lib/decode-text.ts';
+import { configMapTexts, readTextFile } from '../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { inSlices } from '../../../src/lib/slices.ts';
@@ -206,7 +206,10 @@ export class DnsAgent {
   #readConfigMaps(): CustomConfig {
     const { client, events, log } = this.#deps;
     const get = (name: string) => client.informer('ConfigMap').get({ ...DNS_SERVICE, name });
-    const custom = readCustomConfig((name) => get(name)?.data, this.#options.domain);
+    const custom = readCustomConfig(
+      (name) => configMapTexts(get(name) ?? {}),
+      this.#options.domain,
+    );
     this.#files.setCustom(custom);
     for (const name of CONFIG_MAPS) {
       const metadata = get(name)?.metadata;

@@ -1,6 +1,5 @@
 /** Checks of firewall, ports, routes and names. Each `judge` function is pure. */
 
-import { readFile } from 'node:fs/promises';
 import { portKey } from '../../../agents/cluster/common/load-balancers.ts';
 import { listeningPorts } from '../../../agents/node/announcer/host.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
@@ -10,6 +9,7 @@ import { describeOverlaps, type SiteNetwork } from '../../../agents/node/network
 import { endsInReject, forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
 import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
 import type { OwnPort } from '../../lib/cluster-addresses.ts';
+import { readTextFile } from '../../lib/decode-text.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { portProblems } from '../machine/free-ports.ts';
@@ -100,7 +100,7 @@ export async function checkNames(
 ): Promise<Finding[]> {
   const { nodeName, advertiseAddress, resolvConf } = config;
   const [address] = advertiseAddress;
-  const servers = await readFile(resolvConf, 'utf8').catch(() => '');
+  const servers = await readTextFile(resolvConf).catch(() => '');
   return orElse(
     [
       /^(localhost|debian|ubuntu|raspberrypi)(\.|$)/.test(nodeName) &&

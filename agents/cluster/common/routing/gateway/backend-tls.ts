@@ -1,8 +1,8 @@
 /** BackendTLSPolicies: the TLS towards a port of a Service, and the policies' statuses. */
 
-import { decodeBase64Text, decodeText } from '../../../../../src/lib/decode-text.ts';
+import { configMapTexts, decodeBase64Text } from '../../../../../src/lib/decode-text.ts';
 import type { Steps } from '../../../../../src/lib/slices.ts';
-import type { ConfigMap, Service } from '../../../../../src/resources/generated/kinds.ts';
+import type { Service } from '../../../../../src/resources/generated/kinds.ts';
 import type { BackendTls } from '../model.ts';
 import { authoritiesOf } from '../references.ts';
 import { fieldOf, holds, itemsOf, mergeEntries, Problem, type Stored } from './conditions.ts';
@@ -144,10 +144,8 @@ function readBundle(
     new Problem('InvalidCACertificateRef', `${kind} ${namespace}/${name} ${why}.`);
   const holder = view.get(kind, { namespace, name });
   if (holder === undefined) return invalid('does not exist');
-  const stored = holder.data?.['ca.crt'];
-  // kubectl puts a file in UTF-16 into binaryData.
-  const encoded = kind === 'Secret' ? stored : (holder as ConfigMap).binaryData?.['ca.crt'];
-  if ((stored ?? encoded) === undefined) return invalid('has no key ca.crt');
-  const bundle = authoritiesOf(encoded ? decodeBase64Text(encoded) : decodeText(stored ?? ''));
+  const stored = (kind === 'Secret' ? holder.data : configMapTexts(holder))?.['ca.crt'];
+  if (stored === undefined) return invalid('has no key ca.crt');
+  const bundle = authoritiesOf(kind === 'Secret' ? decodeBase64Text(stored) : stored);
   return 'problem' in bundle ? invalid(`has a ca.crt that ${bundle.problem}`) : bundle.pem;
 }
