@@ -11,6 +11,7 @@ export type ImagesReport = {
           readonly tags: readonly string[];
           readonly digests: readonly string[];
           readonly sizeBytes: number;
+          readonly pinned?: boolean;
         }[];
       }
     | { readonly node: string; readonly error: string }
@@ -22,6 +23,15 @@ type Row = { readonly name: string; readonly id: string; sizeBytes: number; node
 const ID_LENGTH = 12;
 /** The tag with the digest of an image that did not come from a registry. */
 const DIGEST_TAG = /:sha256-([0-9a-f]{64})$/;
+
+/** The report with only the pinned images of each node. */
+export function onlyPinned({ nodes }: ImagesReport): ImagesReport {
+  return {
+    nodes: nodes.map((one) =>
+      'error' in one ? one : { ...one, images: one.images.filter(({ pinned }) => pinned) },
+    ),
+  };
+}
 
 /**
  * Returns a line per name and digest: a name that refers to different images on different nodes has

@@ -1,6 +1,6 @@
 /**
- * `skein images` and `skein image`: lists the images of all nodes, and loads images without a
- * registry.
+ * `skein images` and `skein image`: lists the images of all nodes, loads images without a registry,
+ * and removes them.
  */
 
 import { createReadStream } from 'node:fs';
@@ -8,8 +8,9 @@ import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath, uploadControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import type { RemovalOnNode } from '../node/agents/node-images.ts';
 import { localCommand, oneOf } from './arguments.ts';
-import { describeImages, type ImagesReport } from './describe-images.ts';
+import { describeImages, type ImagesReport, onlyPinned } from './describe-images.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -17,10 +18,11 @@ const outputFormat = oneOf('text', 'json');
 
 /** Includes the time for nodes that do not answer. */
 const LIST_DEADLINE_MS = 20_000;
+const REMOVE_DEADLINE_MS = 130_000;
 /** Enough for a large image over a slow link. */
 const SPREAD_DEADLINE_MS = 3_600_000;
 
-type Listing = { readonly dataDir: string; readonly output: string };
+type Listing = { readonly dataDir: string; readonly output: string; readonly pinned?: boolean };
 type Loading = { readonly dataDir: string; readonly allNodes?: boolean };
 
 /** Adds the commands to `program`. */
@@ -30,19 +32,21 @@ export function addImageCommands(program: Command): void {
     'images [name]',
     'the images of all nodes: who has which, and how large they are',
   )
+    .option('--pinned', 'only those from skein image load, which are never collected')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText(
       'after',
       '\n[name] shows only images whose name contains it. A node without an image brings it from one that has it, when no registry gives it.',
     )
-    .action(async (name: string | undefined, { dataDir, output }: Listing) => {
-      const report = await listImages(dataDir);
+    .action(async (name: string | undefined, { dataDir, output, pinned }: Listing) => {
+      const all = await listImages(dataDir);
+      const report = pinned ? onlyPinned(all) : all;
       say(output === 'json' ? JSON.stringify(report, null, 2) : describeImages(report, name));
       for (const one of report.nodes) {
         if ('error' in one) sayAside(`skein: ${one.node} does not answer: ${one.error}`);
       }
     });
-  const image = program.command('image').description('put images into the cluster');
+  const image = program.command('image').description('put images into the cluster, or remove them');
   localCommand(
     image,
     'load <file>',
@@ -51,9 +55,19 @@ export function addImageCommands(program: Command): void {
     .option('--all-nodes', 'have every node bring them now')
     .addHelpText(
       'after',
-      '\nAs in: docker save app:1 | skein image load -\nPods use it at once with a tag other than latest, or with imagePullPolicy: IfNotPresent.',
+      '\nAs in: docker save app:1 | skein image load -\nPods use it at once with a tag other than latest, or with imagePullPolicy: IfNotPresent.\nThe images are pinned: nodes keep them until skein image remove.',
     )
     .action(async (path: string, flags: Loading) => load(path, flags));
+  localCommand(
+    image,
+    'remove <image...>',
+    'unpin images, by name or id, and remove them from every node',
+  )
+    .addHelpText(
+      'after',
+      '\nA node keeps an image that a container uses, and collects it later like any other.',
+    )
+    .action(async (names: string[], { dataDir }: Loading) => remove(names, dataDir));
 }
 
 const listImages = (dataDir: string): Promise<ImagesReport> =>
@@ -95,4 +109,29 @@ async function copyToNode(socket: string, name: string, node: string): Promise<b
     sayAside(`skein: ${node}: ${messageOf(error)}`);
     return true;
   }
+}
+
+async function remove(names: readonly string[], dataDir: string): Promise<void> {
+  const problems: string[] = [];
+  for (const name of names) {
+    const { nodes } = await callControl<{ nodes: RemovalOnNode[] }>(controlSocketPath(dataDir), {
+      method: 'POST',
+      path: '/images/remove',
+      body: { name },
+      deadlineMs: REMOVE_DEADLINE_MS,
+    });
+    for (const one of nodes) {
+      if ('error' in one) {
+        problems.push(
+          `${one.node} may still have ${name} (${one.error}): run this again when it is up and upgraded`,
+        );
+      } else if (one.removal === 'removed') say(`${one.node}: removed ${name}`);
+      else if (one.removal === 'in-use')
+        say(`${one.node}: unpinned ${name}, which a container uses`);
+    }
+    if (nodes.every((one) => 'removal' in one && one.removal === 'absent')) {
+      problems.push(`no node has ${name}: skein images lists names and ids`);
+    }
+  }
+  if (problems.length > 0) throw new SkeinError('remote-failed', problems.join('; '));
 }

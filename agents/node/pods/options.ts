@@ -16,6 +16,7 @@ import { RESTART_BACKOFF_DEFAULTS } from './containers/restart-policy.ts';
 import type { CollectionPolicy } from './images/gc-policy.ts';
 import type { ImagePullFallback } from './images/images.ts';
 import type { PeerImages } from './images/peer-images.ts';
+import type { ImagePins } from './images/pins.ts';
 import type { ImageStore } from './images/store.ts';
 import type { NodeFacts } from './node-object/facts.ts';
 import { nodeLabels } from './node-object/node-object.ts';
@@ -34,6 +35,8 @@ export type PodsAgentDeps = {
   readonly imageStore?: ImageStore;
   /** Images of other nodes. Default none: registries only. */
   readonly peerImages?: PeerImages;
+  /** Images that are never collected. Default none. */
+  readonly imagePins?: ImagePins;
   /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
   readonly clock: Clock;

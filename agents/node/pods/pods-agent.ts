@@ -302,6 +302,7 @@ class Agent implements PodsAgent {
         store,
         clock,
         log,
+        pins: this.#deps.imagePins,
         disk: (signal) => imageDisk(runtime, signal),
         wanted: () => {
           const pods = this.#supervisor?.pods();

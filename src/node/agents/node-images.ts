@@ -5,6 +5,7 @@
 
 import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
 import { PeerImages } from '../../../agents/node/pods/images/peer-images.ts';
+import { type Removal, removeImage } from '../../../agents/node/pods/images/removal.ts';
 import type { ImageStore, StoredImage } from '../../../agents/node/pods/images/store.ts';
 import { imageDisk } from '../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
@@ -15,7 +16,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import type { DataPaths } from '../disk/data-dir.ts';
+import type { DataPaths, MemberRecord } from '../disk/data-dir.ts';
 import { memberOfNode, readMembers } from '../members/members.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
@@ -29,18 +30,25 @@ export type ClusterImagesComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
 };
 
 /** Its `id` is the same on all nodes, whatever their image store. */
-type ListedImage = Omit<StoredImage, 'configId'>;
+type ListedImage = Omit<StoredImage, 'configId'> & { readonly pinned?: boolean };
 
 /** The images of one node; `error` is set if they are unknown. */
 export type ImagesOfNode =
   | { readonly node: string; readonly images: readonly ListedImage[] }
   | { readonly node: string; readonly error: string };
 
+/** What a removal did on one node; `error` is set if that is unknown. */
+export type RemovalOnNode =
+  | { readonly node: string; readonly removal: Removal }
+  | { readonly node: string; readonly error: string };
+
 const FIND = 'images.find';
 const LIST = 'images.list';
+const REMOVE = 'images.remove';
 const TAKE = 'images.take';
 const FIND_DEADLINE_MS = 2_000;
 const LIST_DEADLINE_MS = 10_000;
+const REMOVE_DEADLINE_MS = 120_000;
 /** Enough for a large image over a slow link. */
 const TAKE_DEADLINE_MS = 3_600_000;
 /** Gossip topic on which new images are announced: pods that wait for one try again. */
@@ -98,6 +106,7 @@ export class ClusterImages {
       return (await this.nodes.offer(nameIn(body), signal)) ?? null;
     });
     mesh.serve(LIST, (_body, _from, signal) => this.#own(signal));
+    mesh.serve(REMOVE, (body, _from, signal) => this.#remove(nameIn(body), signal));
     mesh.serve(TAKE, (body, _from, signal) => this.#take(nameIn(body), signal));
     serveBlobs(mesh, this.nodes.own, clock);
     void this.nodes.run();
@@ -108,25 +117,30 @@ export class ClusterImages {
   }
 
   /** Returns every node with its images, sorted by name. */
-  async list(): Promise<readonly ImagesOfNode[]> {
-    const { store, mesh } = this.#components;
-    const members = [...readMembers(store)].sort((a, b) => (a.node < b.node ? -1 : 1));
-    return Promise.all(
-      members.map(async ({ node, peer }) => {
-        try {
-          const own = node === this.#nodeName;
-          const images = own
-            ? await this.#own(AbortSignal.timeout(LIST_DEADLINE_MS))
-            : await mesh.request(peer, LIST, {}, { deadlineMs: LIST_DEADLINE_MS });
-          return { node, images: images as readonly ListedImage[] };
-        } catch (error) {
-          return { node, error: messageOf(error) };
-        }
-      }),
-    );
+  list(): Promise<readonly ImagesOfNode[]> {
+    const { mesh } = this.#components;
+    return this.#onEveryNode(async (peer) => {
+      const images =
+        peer === undefined
+          ? await this.#own(AbortSignal.timeout(LIST_DEADLINE_MS))
+          : await mesh.request(peer, LIST, {}, { deadlineMs: LIST_DEADLINE_MS });
+      return { images: images as readonly ListedImage[] };
+    });
   }
 
-  /** Loads a docker-archive (`docker save`) on this node, and returns the names of its images. */
+  /** Unpins and removes an image, by name or id, on every node that answers. */
+  remove(name: string): Promise<readonly RemovalOnNode[]> {
+    const { mesh } = this.#components;
+    return this.#onEveryNode(async (peer) => {
+      const removal =
+        peer === undefined
+          ? await this.#remove(name, AbortSignal.timeout(REMOVE_DEADLINE_MS))
+          : await mesh.request(peer, REMOVE, { name }, { deadlineMs: REMOVE_DEADLINE_MS });
+      return { removal: removal as Removal };
+    });
+  }
+
+  /** Loads a docker-archive (`docker save`) on this node, pins its images, and returns their names. */
   async load(archive: AsyncIterable<Uint8Array>): Promise<readonly string[]> {
     const { mesh } = this.#components;
     const { signal } = this.#stopping;
@@ -148,7 +162,9 @@ export class ClusterImages {
     this.#onArrived = listener;
     this.#components.mesh.subscribe(ARRIVED_TOPIC, (told) => {
       const names: unknown = JSON.parse(Buffer.from(told).toString('utf8'));
-      if (Array.isArray(names)) listener(names.map(String));
+      if (!Array.isArray(names)) return;
+      listener(names.map(String));
+      void this.#adoptPins(names.map(String));
     });
   }
 
@@ -164,17 +180,55 @@ export class ClusterImages {
     const local = await this.nodes.offer(name, signal);
     const options = { which: 'any', localId: local?.id } as const;
     const outcome = await this.nodes.fetch(name, options, signal);
-    if (outcome.kind === 'fetched') return { from: outcome.from };
-    if (outcome.kind === 'none' && local !== undefined) return { from: this.#nodeName };
+    // Only `skein image load --all-nodes` asks for this, also on a node that has no pins yet.
+    if (outcome.kind === 'fetched') {
+      await this.nodes.pins.add(name, outcome.id);
+      return { from: outcome.from };
+    }
+    if (outcome.kind === 'none' && local !== undefined) {
+      await this.nodes.pins.add(name, local.id);
+      return { from: this.#nodeName };
+    }
     const why = outcome.kind === 'failed' ? outcome.message : 'no node within reach has it';
     throw new SkeinError('runtime-failed', `image ${name}: ${why}`);
   }
 
+  #remove(name: string, signal: AbortSignal): Promise<Removal> {
+    return removeImage({ store: this.imageStore, pins: this.nodes.pins }, name, signal);
+  }
+
+  async #adoptPins(names: readonly string[]): Promise<void> {
+    try {
+      for (const name of names) await this.nodes.adoptPin(name, this.#stopping.signal);
+    } catch (error) {
+      if (this.#stopping.signal.aborted) return;
+      this.#components.log.warn({ error: messageOf(error) }, 'pinning a loaded image failed');
+    }
+  }
+
   async #own(signal: AbortSignal): Promise<readonly ListedImage[]> {
     const all = await this.imageStore.list(signal);
-    return all.slice(0, IMAGES_SHOWN_MAX).map(({ configId, tags, digests, sizeBytes }) => {
-      return { id: configId, tags, digests, sizeBytes };
+    const isPinned = await this.nodes.pins.read();
+    return all.slice(0, IMAGES_SHOWN_MAX).map((image) => {
+      const { configId, tags, digests, sizeBytes } = image;
+      return { id: configId, tags, digests, sizeBytes, pinned: isPinned(image) };
     });
+  }
+
+  /** Runs `ask` for each member at once, sorted by name; without a peer for this node. */
+  #onEveryNode<T extends object>(
+    ask: (peer: MemberRecord['peer'] | undefined) => Promise<T>,
+  ): Promise<({ readonly node: string } & (T | { readonly error: string }))[]> {
+    const members = [...readMembers(this.#components.store)];
+    members.sort((a, b) => (a.node < b.node ? -1 : 1));
+    return Promise.all(
+      members.map(({ node, peer }) =>
+        ask(node === this.#nodeName ? undefined : peer).then(
+          (answer) => ({ node, ...answer }),
+          (error: unknown) => ({ node, error: messageOf(error) }),
+        ),
+      ),
+    );
   }
 
   #others(): ImagePeers {

@@ -103,6 +103,7 @@ export async function startNodePods(
       actors,
       runtime,
       imageStore: images.imageStore,
+      imagePins: images.nodes.pins,
       ...(config.peerImages === 'on' ? { peerImages: images.nodes } : {}),
       network,
       random,

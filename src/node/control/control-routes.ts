@@ -148,6 +148,10 @@ function imageRoutes(images: ClusterImages): ControlRoutes {
   return {
     'GET /images': async () => ({ nodes: await images.list() }),
     'POST /images': new ControlUpload(async (archive) => ({ names: await images.load(archive) })),
+    'POST /images/remove': async ({ name }) => {
+      if (typeof name === 'string' && name !== '') return { nodes: await images.remove(name) };
+      throw new SkeinError('config-invalid', 'expected the name or id of an image');
+    },
     'POST /images/spread': async ({ name, node }) => {
       if (typeof name !== 'string' || typeof node !== 'string') {
         throw new SkeinError('config-invalid', 'expected the name of an image and of a node');

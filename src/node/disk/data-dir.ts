@@ -108,6 +108,7 @@ export type DataPaths = {
 /** The entries that do not belong to one cluster: `skein reset --keep-pods` keeps them. */
 export const KEPT_WITH_PODS: readonly string[] = [
   'pods',
+  'images',
   'kubelet',
   'manifests',
   'network',

@@ -108,6 +108,17 @@ spec:
     t.match(await skein(cluster, 'node1', 'images', 'soon'), /soon:1 .* all 3$/m);
   });
 
+  t.test('images: loaded ones are pinned on all that have them, until removed', async (t) => {
+    const pinned = () => skein(cluster, 'node2', 'images', '--pinned');
+    t.match(await pinned(), /own:1 .* all 3\nsoon:1 .* all 3$/m);
+    const told = await skein(cluster, 'node3', 'image', 'remove', 'soon:1', 'own:1');
+    t.equal(told.match(/removed soon:1/g)?.length, 3);
+    t.equal(told.match(/unpinned own:1/g)?.length, 3);
+    t.notMatch(await pinned(), /own:1|soon:1/);
+    t.notMatch(await skein(cluster, 'node1', 'images'), /soon:1/);
+    await t.rejects(skein(cluster, 'node1', 'image', 'remove', 'soon:1'), /no node has soon:1/);
+  });
+
   t.test('images: a transfer goes on after its link was cut', async (t) => {
     await load('node1', 'large:1', 60);
     const earlier = await blobsOn(cluster, 'node2');

@@ -1,7 +1,7 @@
 /**
  * Image garbage collection: removes unused images when their disk fills up, or after a maximum age.
- * An image stays while any container uses it, while a pod of this node names it, and for its first
- * minutes.
+ * An image stays while any container uses it, while a pod of this node names it, while it is
+ * pinned, and for its first minutes.
  */
 
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
@@ -19,6 +19,7 @@ import {
   removalOrder,
 } from './gc-policy.ts';
 import { canonicalName } from './names.ts';
+import type { ImagePins } from './pins.ts';
 import type { ImageStore, StoredImage } from './store.ts';
 
 export type ImageCollectorDeps = {
@@ -27,6 +28,8 @@ export type ImageCollectorDeps = {
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   /** Images that pods of this node name; undefined while these are not known. */
   readonly wanted: () => Iterable<string> | undefined;
+  /** Default: no image is pinned. */
+  readonly pins?: Pick<ImagePins, 'read'> | undefined;
   /** Removes old dead containers, which keep their images in use. */
   readonly removeOldContainers: (signal: AbortSignal) => Promise<void>;
   /** Records an event of the Node. */
@@ -55,6 +58,8 @@ export class ImageCollector {
   #seen = new Map<string, Seen>();
   #last: Promise<unknown> = Promise.resolve();
   #failures = 0;
+  /** The size of the images that only their pin kept in the last round. */
+  #pinnedBytes = 0;
 
   constructor(deps: ImageCollectorDeps, policy: Partial<CollectionPolicy> = {}) {
     this.#deps = deps;
@@ -90,7 +95,7 @@ export class ImageCollector {
       // Also for 0 bytes: this records when images were first seen and last used.
       const freed = await this.#free(wanted, signal);
       if (freed.bytes >= wanted) return freed;
-      const message = `Failed to garbage collect required amount of images. Attempted to free ${wanted} bytes, but only found ${freed.bytes} bytes eligible to free.`;
+      const message = `Failed to garbage collect required amount of images. Attempted to free ${wanted} bytes, but only found ${freed.bytes} bytes eligible to free.${this.#pinnedHint()}`;
       this.#warn('FreeDiskSpaceFailed', message);
       throw new Error(message);
     });
@@ -137,10 +142,11 @@ export class ImageCollector {
 
   /** Unused images; undefined while the node's pods are not known. */
   async #listUnused(signal: AbortSignal): Promise<readonly ImageUse[] | undefined> {
-    const { store, clock, wanted } = this.#deps;
+    const { store, clock, wanted, pins } = this.#deps;
     const [images, used] = await this.#withDeadline('listing images', signal, (inner) =>
       Promise.all([store.list(inner), store.inUse(inner)]),
     );
+    const isPinned = (await pins?.read()) ?? (() => false);
     const nowMs = clock.monotonicMs();
     const seen = new Map<string, Seen>();
     for (const { id } of images) {
@@ -152,13 +158,20 @@ export class ImageCollector {
     const named = wanted();
     if (named === undefined) return undefined;
     const names = new Set([...named].map(canonicalName));
-    return images
-      .filter((image) => !used.has(image.id) && !isNamed(image, names))
+    const unused = images.filter((image) => !used.has(image.id) && !isNamed(image, names));
+    this.#pinnedBytes = unused.filter(isPinned).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    return unused
+      .filter((image) => !isPinned(image))
       .map(({ id, sizeBytes }) => ({
         id,
         sizeBytes,
         ...(seen.get(id) ?? { firstSeenMs: nowMs, usedMs: nowMs }),
       }));
+  }
+
+  #pinnedHint(): string {
+    if (this.#pinnedBytes === 0) return '';
+    return ` Unused pinned images have ${this.#pinnedBytes} bytes: see "skein images --pinned" and "skein image remove".`;
   }
 
   #remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'> {

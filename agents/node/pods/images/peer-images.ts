@@ -15,6 +15,7 @@ import { BlobServer } from './blob-server.ts';
 import { BlobStore } from './blob-store.ts';
 import type { DiskUse } from './gc-policy.ts';
 import { digestOfTag, digestTag, taggedName } from './names.ts';
+import { ImagePins, type Pin } from './pins.ts';
 import type { ImageContent, ImageStore } from './store.ts';
 import { TagTimes } from './tag-times.ts';
 import { Transfer } from './transfer.ts';
@@ -29,6 +30,8 @@ export type Offer = {
   readonly names: readonly string[];
   /** Sideloaded: built, or loaded from an archive. The field's name is part of the wire format. */
   readonly isHandmade: boolean;
+  /** A copy inherits the pin. Release 0.3.0 does not send it. */
+  readonly isPinned?: boolean;
   /** Wall time at which the image got the name that was asked for; 0: unknown. */
   readonly sinceMs: number;
 };
@@ -37,6 +40,7 @@ export type Choice = {
   readonly id: string;
   readonly sizeBytes: number;
   readonly isHandmade: boolean;
+  readonly isPinned: boolean;
   readonly sinceMs: number;
   readonly names: readonly string[];
   readonly nodes: readonly string[];
@@ -95,12 +99,14 @@ export class PeerImages {
   readonly #transfers = new Map<string, Promise<FetchOutcome>>();
   /** The content of this node's images, for others. */
   readonly own: BlobServer;
+  readonly pins: ImagePins;
 
-  /** @param directory holds blobs in transit, and the times of tags. */
+  /** @param directory holds blobs in transit, the times of tags, and the pins. */
   constructor(deps: PeerImagesDeps, directory: string) {
     this.#deps = deps;
     this.#blobs = new BlobStore(`${directory}/blobs`, deps.clock);
     this.#times = new TagTimes(`${directory}/names.json`);
+    this.pins = new ImagePins(`${directory}/pins.json`, () => this.#inferPins());
     this.own = new BlobServer({ ...deps, blobs: this.#blobs });
   }
 
@@ -124,13 +130,11 @@ export class PeerImages {
   async offer(name: string, signal: AbortSignal): Promise<Omit<Offer, 'node'> | undefined> {
     const image = await this.#find(name, signal);
     if (image === undefined) return undefined;
-    const { configId: id, sizeBytes, tags, taggedMs } = image;
-    const digests = (await this.#deps.store.hasRegistry(image, signal)) ? image.digests : [];
+    const { configId: id, sizeBytes, taggedMs } = image;
     const nowMs = this.#deps.clock.nowMs();
     const sinceMs = (await this.#times.since(name, id, nowMs)) ?? taggedMs;
-    const exact = digests.flatMap((digest) => digestTag(digest) ?? []);
-    const isHandmade = exact.length === 0 && !tags.some((tag) => digestOfTag(tag));
-    return { id, sizeBytes, names: [...new Set([...tags, ...exact])], isHandmade, sinceMs };
+    const isPinned = (await this.pins.read())(image);
+    return { id, sizeBytes, ...(await this.#originOf(image, signal)), isPinned, sinceMs };
   }
 
   /** Fetches the image from peers. Rejects only when the signal fires. */
@@ -149,14 +153,47 @@ export class PeerImages {
     return running.finally(() => this.#transfers.delete(key));
   }
 
-  /** Records that images were loaded under these names now. */
+  /** Pins images that were loaded under these names, and records that they got them now. */
   async loaded(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const name of names) {
       const image = await this.#find(name, signal);
-      if (image !== undefined && image.id !== name) {
-        await this.#times.note(name, image.configId, this.#deps.clock.nowMs());
-      }
+      if (image === undefined) continue;
+      await this.pins.add(name, image.configId);
+      if (image.id !== name) await this.#times.note(name, image.configId, this.#deps.clock.nowMs());
     }
+  }
+
+  /** Pins this node's copy, if it had one before the same image was loaded on a peer. */
+  async adoptPin(name: string, signal: AbortSignal): Promise<void> {
+    const local = await this.offer(name, signal);
+    if (local === undefined || local.isPinned) return;
+    const offers = await this.#offers(name, signal);
+    if (offers.some(({ id, isPinned }) => id === local.id && isPinned)) {
+      await this.pins.add(name, local.id);
+    }
+  }
+
+  async #originOf(
+    image: ImageContent,
+    signal: AbortSignal,
+  ): Promise<Pick<Offer, 'names' | 'isHandmade'>> {
+    const digests = (await this.#deps.store.hasRegistry(image, signal)) ? image.digests : [];
+    const exact = digests.flatMap((digest) => digestTag(digest) ?? []);
+    const isHandmade = exact.length === 0 && !image.tags.some((tag) => digestOfTag(tag));
+    return { names: [...new Set([...image.tags, ...exact])], isHandmade };
+  }
+
+  /** Releases without pins recorded a time for each image that they loaded or copied. */
+  async #inferPins(): Promise<readonly Pin[]> {
+    const { stopping } = this.#deps;
+    const pins: Pin[] = [];
+    for (const [name, id] of await this.#times.names()) {
+      const image = await this.#find(name, stopping);
+      const isSideloaded =
+        image?.configId === id && (await this.#originOf(image, stopping)).isHandmade;
+      if (isSideloaded) pins.push([name, id]);
+    }
+    return pins;
   }
 
   async #begin(choice: Choice, name: string, { onProgress }: FetchOptions): Promise<FetchOutcome> {
@@ -208,6 +245,7 @@ export class PeerImages {
       what: `loading image ${name}`,
       signal: stopping,
     });
+    if (choice.isPinned) await this.pins.add(name, id);
     await this.#times.note(name, id, choice.sinceMs);
     const transferMs = Math.round(arrivedMs - startedMs);
     const loadMs = Math.round(clock.monotonicMs() - arrivedMs);
@@ -295,6 +333,7 @@ function chooseOffer(offers: readonly Offer[]): Choice | undefined {
     sizeBytes: Math.max(...same.map(({ sizeBytes }) => sizeBytes)),
     // One node that pulled it is enough to know that a registry has it.
     isHandmade: same.every(({ isHandmade }) => isHandmade),
+    isPinned: same.some(({ isPinned }) => isPinned),
     sinceMs: Math.max(...same.map(({ sinceMs }) => sinceMs)),
     names: [...new Set(same.flatMap(({ names }) => names))],
     nodes: same.map(({ node }) => node),

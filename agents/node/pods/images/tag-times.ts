@@ -32,6 +32,11 @@ export class TagTimes {
     return nowMs;
   }
 
+  /** The recorded names, each with its image's id. */
+  async names(): Promise<[name: string, id: string][]> {
+    return [...(await this.#load())].map(([name, { id }]) => [name, id]);
+  }
+
   async note(name: string, id: string, sinceMs: number): Promise<void> {
     const names = await this.#load();
     const key = canonicalName(name);

@@ -1,10 +1,12 @@
 /** Images between nodes whose stores are in memory and whose links break, lie and are slow as told. */
 
 import { randomBytes } from 'node:crypto';
-import { readdir } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import t, { type Test } from 'tap';
+import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
 import type { Offer } from '../../../../../agents/node/pods/images/peer-images.ts';
 import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
+import { removeImage } from '../../../../../agents/node/pods/images/removal.ts';
 import type { BlobRequest, BlobSource } from '../../../../../src/lib/blobs.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
@@ -256,4 +258,64 @@ t.test('images of nodes: what is here stays unless another one is known to be ne
   const moved = b.store.add('app:latest', { contents: ['three'] });
   t.match(await b.images.fetch('app', { ...any, localId: moved }, never), { kind: 'none' });
   t.match(await a.images.fetch('app', { ...any, localId: 'x' }, never), { id: moved });
+});
+
+/** Collects as under DiskPressure; returns the names that are left, or `<none>`. */
+async function afterPressure({ store, images }: Node): Promise<string[]> {
+  const disk = async () => ({ capacityBytes: 1, availableBytes: 0 });
+  const idle = { wanted: () => [], recordEvent() {}, async removeOldContainers() {} };
+  const deps = { store, pins: images.pins, disk, clock: systemClock, log: silentLogger, ...idle };
+  await new ImageCollector(deps, { ageMsMin: 0 }).collectNow(never);
+  return (await store.list(never))
+    .flatMap(({ tags }) => (tags.length > 0 ? tags : '<none>'))
+    .sort();
+}
+
+t.test('pins: a loaded image and its copies outlast disk pressure and restarts', async (t) => {
+  const cluster = new Cluster(t);
+  const [a, b, c] = [cluster.add('a'), cluster.add('b'), cluster.add('c')];
+  for (const name of ['app:1', 'built:1']) a.store.add(name);
+  c.store.add('app:1');
+  await a.images.loaded(['app:1'], never);
+  for (const name of ['app:1', 'built:1']) await b.images.fetch(name, any, never);
+  await c.images.adoptPin('app:1', never);
+  for (const name of ['a', 'b', 'c'])
+    t.same(await afterPressure(cluster.add(name)), ['app:1'], name);
+});
+
+t.test('pins: an image that lost its name to a newer one is collected', async (t) => {
+  const a = new Cluster(t).add('a');
+  for (const content of ['old', 'new']) {
+    a.store.add('app:latest', { contents: [content] });
+    await a.images.loaded(['app'], never);
+  }
+  await a.images.loaded([a.store.add('nameless', { tags: [] })], never);
+  t.same(await afterPressure(a), ['<none>', 'app:latest']);
+});
+
+t.test('pins: what a release without pins loaded is pinned, but no pulled image', async (t) => {
+  const cluster = new Cluster(t);
+  const a = cluster.add('a');
+  a.store.add('docker.io/library/app:1');
+  a.store.add('docker.io/library/web:1', { digests: [`web@sha256:${'a'.repeat(64)}`] });
+  await a.images.loaded(['docker.io/library/app:1', 'docker.io/library/web:1'], never);
+  await rm(`${a.directory}/pins.json`);
+  t.same(await afterPressure(cluster.add('a')), ['docker.io/library/app:1']);
+});
+
+t.test('pins: a removal takes one name or the image, and unpins one in use', async (t) => {
+  const cluster = new Cluster(t);
+  const { store, images } = cluster.add('a');
+  const remove = (name: string) => removeImage({ store, pins: images.pins }, name, never);
+  store.add('app', { tags: ['app:1', 'app:stable'] });
+  const [busy, byId] = [store.add('busy:1'), store.add('other:1')];
+  await images.loaded(['app:1', 'app:stable', 'busy:1', 'other:1'], never);
+  store.used.add(busy);
+  t.equal(await remove('docker.io/library/app:1'), 'removed');
+  t.equal(await remove('app:1'), 'absent');
+  t.equal(await remove(byId.slice(7, 19)), 'removed');
+  t.equal(await remove('busy:1'), 'in-use');
+  t.equal((await store.list(never)).length, 2);
+  store.used.clear();
+  t.same(await afterPressure(cluster.add('a')), ['app:stable']);
 });

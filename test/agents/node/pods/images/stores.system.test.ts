@@ -4,14 +4,18 @@ import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import t from 'tap';
 import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
 import { Images, imageIdOf } from '../../../../../agents/node/pods/images/images.ts';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
+import { removeImage } from '../../../../../agents/node/pods/images/removal.ts';
 import { imageDisk } from '../../../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { busyboxImage, readBusybox } from '../../../../../scripts/lib/images.ts';
+import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
@@ -193,7 +197,7 @@ for (const [from, to] of [
   });
 }
 
-for (const { daemon, dockerd, runtime, store, pull } of [classic, containerd]) {
+for (const { daemon, dockerd, runtime, store, peers, pull } of [classic, containerd]) {
   t.test(`image GC, ${daemon}: only used and wanted images stay`, async (t) => {
     const { rootDir } = await runtime.info(signal);
     t.ok(
@@ -217,5 +221,36 @@ for (const { daemon, dockerd, runtime, store, pull } of [classic, containerd]) {
     t.ok((await collector.collectNow(signal)).bytes > 2_000_000);
     const left = (await store.list(signal)).map(({ tags }) => tags.toSorted()[0]);
     t.same(left.sort(), ['app:1', `${daemon}:1`]);
+  });
+
+  t.test(`image GC, ${daemon}: a loaded image stays until its last name is removed`, async (t) => {
+    const busybox = await readBusybox();
+    const archive = await buildImageArchive([
+      busyboxImage('kept:1', busybox, { command: ['kept'] }),
+    ]);
+    const names = await store.load(Readable.from([archive]), signal);
+    await dockerd.docker.getImage('kept:1').tag({ repo: 'kept', tag: '2' });
+    await peers.loaded([...names, 'kept:2'], signal);
+    const { pins } = peers;
+    const disk = () => imageDisk(runtime, signal);
+    const deps = {
+      store,
+      pins,
+      disk,
+      clock,
+      log,
+      recordEvent() {},
+      async removeOldContainers() {},
+    };
+    const collector = new ImageCollector({ ...deps, wanted: () => [] }, { ageMsMin: 0 });
+    t.equal(await removeImage({ store, pins }, 'kept:1', signal), 'removed');
+    await collector.collectNow(signal);
+    const left = await store.find('kept:2', signal);
+    t.same(left?.tags, ['kept:2']);
+    t.equal(
+      await removeImage({ store, pins }, left?.configId.slice(7, 19) ?? '', signal),
+      'removed',
+    );
+    t.equal(await store.find('kept:2', signal), undefined);
   });
 }

@@ -1,0 +1,44 @@
+/** What `skein image remove` does on one node. */
+
+import { canonicalName, digestOfTag } from './names.ts';
+import type { ImagePins } from './pins.ts';
+import type { ImageStore, StoredImage } from './store.ts';
+
+/** `in-use`: a container has the image, which stays without its pin. */
+export type Removal = 'removed' | 'in-use' | 'absent';
+
+/** As `skein images` shows an id, or longer. */
+const ID = /^(?:sha256:)?([0-9a-f]{12,64})$/;
+
+/**
+ * Unpins and removes the image with a name or id. An image that has other names loses only this
+ * one. Rejects if the runtime or the disk fails.
+ */
+export async function removeImage(
+  { store, pins }: { readonly store: ImageStore; readonly pins: ImagePins },
+  name: string,
+  signal: AbortSignal,
+): Promise<Removal> {
+  const isMeant = (own: string) => canonicalName(own) === canonicalName(name);
+  const image = (await store.list(signal)).find(
+    (one) => hasId(one, name) || [...one.tags, ...one.digests].some(isMeant),
+  );
+  if (image === undefined) {
+    await pins.delete([name]);
+    return 'absent';
+  }
+  const tags = image.tags.filter((tag) => digestOfTag(tag) === undefined);
+  const oneOfSeveral = tags.length > 1 ? tags.find(isMeant) : undefined;
+  let removal: Removal = 'removed';
+  if ((await store.inUse(signal)).has(image.id)) removal = 'in-use';
+  else if (oneOfSeveral === undefined) removal = await store.remove(image.id, signal);
+  else await store.rename(oneOfSeveral, [], signal);
+  // Last: on a full disk the file can be written only after the image is gone.
+  await pins.delete(oneOfSeveral ? [name] : [image.configId, ...image.tags, ...image.digests]);
+  return removal;
+}
+
+function hasId({ configId }: StoredImage, name: string): boolean {
+  const hex = ID.exec(name)?.[1];
+  return hex !== undefined && configId.startsWith(`sha256:${hex}`);
+}
