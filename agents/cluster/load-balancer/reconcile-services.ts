@@ -5,6 +5,7 @@ import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/clien
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
 import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
 import { hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
+import { BALANCER_FINALIZERS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../common/address-pools.ts';
 import type { ControllerContext } from '../common/controller.ts';
@@ -98,6 +99,7 @@ async function reconcileService(
 ): Promise<void> {
   const service = client.informer('Service').get(parseKey(key));
   if (service === undefined || !(isManaged(service) || balancerCondition(service))) return;
+  if (await maybeFinalize(client, service)) return;
   const assignment = decideAssignment(service, viewOf(client, service, cluster));
   const status = statusWith(service, assignment, clock.nowMs());
   if (sameStatus(status, service.status ?? {})) return;
@@ -111,6 +113,17 @@ async function reconcileService(
   } else if (condition !== undefined) {
     events.event(subject, 'Normal', 'EnsuringLoadBalancer', condition.message);
   }
+}
+
+/** Lets the deletion of a Service that this controller serves pass other load balancers' finalizers. */
+async function maybeFinalize(client: Client, service: Service): Promise<boolean> {
+  const { deletionTimestamp, finalizers = [] } = service.metadata;
+  const kept = finalizers.filter((name) => !BALANCER_FINALIZERS.has(name));
+  if (deletionTimestamp === undefined || kept.length === finalizers.length) return false;
+  if (!isManaged(service) || balancerCondition(service) === undefined) return false;
+  const metadata = { ...service.metadata, finalizers: kept };
+  await client.updateStatus('Service', { ...service, metadata });
+  return true;
 }
 
 function viewOf(client: Client, service: Service, cluster: ClusterAddresses): View {

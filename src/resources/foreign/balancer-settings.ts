@@ -23,3 +23,9 @@ export const SERVICELB_LABELS = {
   select: 'svccontroller.k3s.cattle.io/enablelb',
   group: 'svccontroller.k3s.cattle.io/lbpool',
 } as const;
+
+/** Services that were exported from k3s or a cloud have these, and no controller for them here. */
+export const BALANCER_FINALIZERS: ReadonlySet<string> = new Set([
+  'service.kubernetes.io/load-balancer-cleanup',
+  'svccontroller.k3s.cattle.io/daemonset',
+]);

@@ -131,6 +131,20 @@ t.test("aliases: ServiceLB's labels select the nodes", async (t) => {
   t.same(ips('web'), [B]);
 });
 
+t.test("load balancer: k3s's finalizer holds back only others' Services", async (t) => {
+  const { add, patch, get, client, settle } = await start(t);
+  await add('ours', 80);
+  await add('theirs', 81);
+  await patch('Service', 'theirs', { status: { loadBalancer: { ingress: [{ ip: IP }] } } });
+  for (const name of ['ours', 'theirs']) {
+    const finalizers = ['service.kubernetes.io/load-balancer-cleanup'];
+    await patch('Service', name, { metadata: { finalizers } });
+    await settle(client.delete('Service', key(name)));
+  }
+  t.equal(get('ours'), undefined);
+  t.ok(get('theirs'));
+});
+
 t.test('load balancer: a class that nobody serves is reported', async (t) => {
   const { add, patch, cluster } = await start(t);
   const warned = () =>
