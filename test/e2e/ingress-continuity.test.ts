@@ -88,6 +88,7 @@ async function deployment() {
 
 /** The documented rules for isolated pods: from the proxies, and to Ingresses. */
 function isolation() {
+  const controller = { 'kubernetes.io/metadata.name': 'ingress-nginx' };
   const nodes = hosts.map((one) => ({ ipBlock: { cidr: hostCidr(cluster.address(one)) } }));
   return {
     apiVersion: 'networking.k8s.io/v1',
@@ -95,7 +96,10 @@ function isolation() {
     metadata: { name: 'only-ingress' },
     spec: {
       podSelector: {},
-      ingress: [{ from: nodes }, { ports: [{ protocol: 'UDP' }] }],
+      ingress: [
+        { from: [{ namespaceSelector: { matchLabels: controller } }] },
+        { ports: [{ protocol: 'UDP' }] },
+      ],
       egress: [{ to: nodes, ports: [{ port: 28_000, endPort: 29_999 }] }],
     },
   };

@@ -169,7 +169,12 @@ export class IngressAgent {
           : this.#endpoints.of(backend),
     });
     this.#warnOfRefusals([...refused, ...this.#external.endRound()]);
-    report({ addresses, ports: ports.toSorted((a, b) => a - b) });
+    const { uid } = proxy;
+    report({
+      addresses,
+      ports: ports.toSorted((a, b) => a - b),
+      ...(uid !== undefined && { uid }),
+    });
     await this.#leaveDeadHosts();
     return true;
   }

@@ -39,6 +39,8 @@ export type SyncResult = {
 export interface IngressProxy {
   /** True if a proxy runs, also one that an earlier process started. */
   readonly isRunning: boolean;
+  /** Of the user that it connects as. Known after the first sync. */
+  readonly uid: number | undefined;
   /** Starts or adopts the proxy. If it rejects, the proxy serves on; the next call repairs. */
   sync(state: ProxyState): Promise<SyncResult>;
   /** Stops the proxy and removes its files. Idempotent. */

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import type { Clock } from '../../../../src/lib/clock.ts';
+import { runCommand } from '../../../../src/lib/command.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { inSlices, type Steps } from '../../../../src/lib/slices.ts';
@@ -12,7 +13,14 @@ import { deleteServer } from './commands.ts';
 import { FileStore } from './file-store.ts';
 import { Grace } from './grace.ts';
 import { Master, type Worker } from './master.ts';
-import { ADMIN_SOCKET, CONFIG_FILE, FALLBACK_CERTIFICATE, TRIAL_LIST, textOf } from './names.ts';
+import {
+  ADMIN_SOCKET,
+  CONFIG_FILE,
+  FALLBACK_CERTIFICATE,
+  TRIAL_LIST,
+  textOf,
+  WORKER_USER,
+} from './names.ts';
 import { type Compiled, compile, GRACE_MS, type Image, imageOf, render } from './render.ts';
 import { RuntimeApi } from './runtime-api.ts';
 import { CertificateTrials, screenPorts } from './screening.ts';
@@ -53,6 +61,7 @@ export class Haproxy implements IngressProxy {
   #image: Image | undefined;
   #last: (Wanted & { readonly compiled: Compiled }) | undefined;
   #changedAtMs = 0;
+  #uid: number | undefined;
   /** The time of the last `#deleteDrained`, and the servers that were draining then. */
   #draining = { atMs: Number.NEGATIVE_INFINITY, servers: new Set<string>() };
 
@@ -66,6 +75,10 @@ export class Haproxy implements IngressProxy {
 
   get isRunning(): boolean {
     return this.#components.daemon.pid() !== undefined;
+  }
+
+  get uid(): number | undefined {
+    return this.#uid;
   }
 
   /** Also frees the things whose grace has passed and renews spare slots, so it should be repeated now and then. */
@@ -103,6 +116,7 @@ export class Haproxy implements IngressProxy {
 
   async #sync(state: ProxyState, mustReload: boolean): Promise<SyncResult> {
     using worker = await this.#start();
+    this.#uid ??= Number(await runCommand('id', ['--user', WORKER_USER]));
     const before = await this.#read();
     await this.#deleteDrained(worker);
     const ports = await screenPorts(state, before.layout);

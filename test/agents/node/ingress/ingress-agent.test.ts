@@ -27,6 +27,7 @@ const INGRESS = {
 
 class MemoryProxy implements IngressProxy {
   state: ProxyState | undefined;
+  readonly uid = 99;
   /** The endpoints of the first rule at the last sync. */
   endpoints = '';
   failure: Error | undefined;
@@ -133,7 +134,7 @@ t.test(
   'ingress agent: listens at the recorded ports, and stops with the last Ingress',
   async (t) => {
     const { client, proxy, seen, until } = await setUp(t);
-    t.same(seen.report, { addresses: ['10.244.1.0'], ports: [28_000] });
+    t.same(seen.report, { addresses: ['10.244.1.0'], ports: [28_000], uid: 99 });
     const body = { data: { 'kube-system.skein-ingress.443': '28001' } };
     await client.patch('ConfigMap', PORTS_RECORD, { type: 'merge', body });
     await until('the second port', () => seen.report?.ports.length === 2);
@@ -185,7 +186,7 @@ t.test('ingress agent: reports a proxy that fails to start, until it runs', asyn
   t.strictSame(seen.report, { addresses: [], ports: [], failure: 'start-failed' });
   failing.failure = undefined;
   await cluster.until('the retry', () => agent.problem === undefined);
-  t.strictSame(Object.keys(seen.report ?? {}), ['addresses', 'ports']);
+  t.strictSame(Object.keys(seen.report ?? {}), ['addresses', 'ports', 'uid']);
 });
 
 t.test('ingress agent: a deleted record of ports stops no proxy', async (t) => {
