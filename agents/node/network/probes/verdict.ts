@@ -91,13 +91,14 @@ export class Verdicts {
           this.#broken.delete(peer.name);
       }
       this.#judgePairs(pairs);
-    } else if (failures.length === 0) return;
-    else if (failures.every(hasWrongAddress)) this.#judgePairs(failures);
-    else {
-      this.#suspicion = isolation(self, failures, this.#settings);
-      const { status, message } = this.#suspicion;
-      if (previous?.status === status && previous.message === message)
-        this.#verdict = this.#suspicion;
+    } else if (!failures.every(hasWrongAddress)) {
+      const found = isolation(self, failures, this.#settings);
+      // The first wording stays: the suggested address may differ from peer to peer.
+      const isConfirmed = previous?.status === found.status && previous.reason === found.reason;
+      this.#suspicion = isConfirmed ? previous : found;
+      if (isConfirmed) this.#verdict = previous;
+    } else if (failures.length > 0) {
+      this.#judgePairs(failures);
     }
   }
 
