@@ -1,6 +1,7 @@
 /**
  * Resolves conflicts between node ports, host ports and external IPs, which are allocated
- * independently: the older object wins. Objects of one namespace do not exclude each other. Pure.
+ * independently: what a load balancer has granted wins, then the older object. Objects of one
+ * namespace do not exclude each other. Pure.
  */
 
 export type Claimant = {
@@ -10,11 +11,14 @@ export type Claimant = {
   readonly namespace: string;
   /** The creationTimestamp; an unknown one counts as the newest. */
   readonly since: string | undefined;
+  /** Those of its keys that a load balancer has given it. Default none. */
+  readonly granted?: ReadonlySet<string>;
 };
 
 type Held = { readonly claimant: Claimant; readonly keys: ReadonlySet<string> };
 
 const LATEST = '~';
+const NONE: ReadonlySet<string> = new Set();
 
 /** All claims of one node. */
 export class Claims {
@@ -38,7 +42,12 @@ export class Claims {
     }
     for (const key of keys) {
       note(key);
-      this.#byKey.set(key, [...(this.#byKey.get(key) ?? []), claimant].sort(byAge));
+      const rank = ({ granted }: Claimant) => (granted?.has(key) ? 0 : 1);
+      const all = [...(this.#byKey.get(key) ?? []), claimant];
+      this.#byKey.set(
+        key,
+        all.sort((a, b) => rank(a) - rank(b) || byAge(a, b)),
+      );
     }
     if (keys.size > 0) this.#held.set(claimant.id, { claimant, keys });
     else this.#held.delete(claimant.id);
@@ -72,6 +81,12 @@ function byAge(a: Claimant, b: Claimant): number {
 }
 
 function isSame(a: Held, b: Held): boolean {
-  if (a.claimant.since !== b.claimant.since || a.keys.size !== b.keys.size) return false;
-  return [...a.keys].every((key) => b.keys.has(key));
+  const [one, other] = [a.claimant, b.claimant];
+  return (
+    one.since === other.since && isSameSet(a.keys, b.keys) && isSameSet(one.granted, other.granted)
+  );
+}
+
+function isSameSet(a: ReadonlySet<string> = NONE, b: ReadonlySet<string> = NONE): boolean {
+  return a.size === b.size && [...a].every((key) => b.has(key));
 }

@@ -17,6 +17,7 @@ import {
   claimsOfHostPorts,
   claimsOfService,
   type Finding,
+  grantedClaims,
   limitHostPorts,
   withoutReservedAddresses,
   withoutTakenAddresses,
@@ -316,7 +317,8 @@ export class DesiredRules {
     const since = service?.metadata.creationTimestamp ?? undefined;
     const [namespace = ''] = key.split('/');
     const claims = claimsOfService(own.allowed, context);
-    this.#claim({ id: context.id, kind: 'Service', namespace, since }, claims);
+    const granted = grantedClaims(service, models, context);
+    this.#claim({ id: context.id, kind: 'Service', namespace, since, granted }, claims);
     const { allowed, findings } = withoutTakenAddresses(own.allowed, context);
     const all = [...own.findings, ...findings, ...this.#sctpFindings(models)];
     const text = service && whyTooLarge(service, slices);

@@ -10,6 +10,8 @@ import {
   whyNoServiceAddress,
   whyNoServicePort,
 } from '../../../src/lib/cluster-addresses.ts';
+import type { Service } from '../../../src/resources/generated/kinds.ts';
+import { balancerCondition, ingressIps } from '../../cluster/common/load-balancers.ts';
 import type { Claims } from './claims.ts';
 import type { HostPortRule } from './host-ports.ts';
 import type { ServicePortModel } from './service-model.ts';
@@ -88,6 +90,21 @@ export function claimsOfService(
       for (const key of externalKeys(model, ip, context)) keys.add(key);
   }
   return keys;
+}
+
+/** The keys of the addresses in a Service's status, which its author cannot choose. */
+export function grantedClaims(
+  service: Service | undefined,
+  models: readonly ServicePortModel[],
+  context: Pick<ExposureContext, 'cluster' | 'nodeName'>,
+): ReadonlySet<string> {
+  // Skein's own load balancer grants each port singly.
+  const foreign = service && !balancerCondition(service) ? ingressIps(service) : [];
+  return new Set(
+    models.flatMap((model) =>
+      [...model.poolIps, ...foreign].flatMap((ip) => externalKeys(model, ip, context)),
+    ),
+  );
 }
 
 /**

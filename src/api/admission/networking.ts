@@ -5,20 +5,26 @@ import { invalid } from '../../resources/common/field-errors.ts';
 import type { Service } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { invalid as refusal, subjectOf } from '../status.ts';
+import { takenAddressErrors } from './taken-addresses.ts';
 import { type AdmissionPlugin, type AdmissionRequest, refuse, writing } from './types.ts';
 
 type AddressField = { readonly field: string; readonly address: string };
 
 /**
  * External addresses of Services (externalIPs, load balancer ingress): every node sends traffic for
- * them to the Service's pods, so they must not be addresses of the cluster or its machines.
- * Addresses that a Service already has do not block other updates.
+ * them to the Service's pods, so they must not be addresses of the cluster or its machines, nor
+ * another namespace's. Addresses that a Service already has do not block other updates.
  */
 export const serviceAddresses: AdmissionPlugin = {
   name: 'ServiceAddresses',
   handles: ({ kind }, operation) =>
     kind.kind === 'Service' && kind.group === '' && operation !== 'delete',
-  validate: (request) => validateAddresses(request, addressesInSpec),
+  async validate(request) {
+    validateAddresses(request, addressesInSpec);
+    const errors = await takenAddressErrors(request);
+    if (errors.length > 0)
+      throw refusal(subjectOf(request.target), request.object.metadata.name, errors);
+  },
   validateSubresource(request) {
     if (request.target.subresource === 'status') validateAddresses(request, addressesInStatus);
   },

@@ -135,3 +135,38 @@ t.test('service addresses: stored ones do not block other updates', async (t) =>
   t.match(message, /externalIPs\[1\]/);
   t.notMatch(message, /externalIPs\[0\]/);
 });
+
+t.test('service addresses: externalIPs take nothing that another namespace serves', async (t) => {
+  const { create, update } = await open();
+  await create('namespaces', undefined, { metadata: { name: 'other' } });
+  const at = (address: string, port: number) => ({ externalIPs: [address], ports: [{ port }] });
+  let old = await create('services', 'other', service('old', { ports: [{ port: 1 }] }));
+  const edit = async (spec: Loose) => {
+    old = await update('services', { ...old, spec: { ...old.spec, ...spec } });
+  };
+  const ports = [{ port: 80, nodePort: 30_080 }];
+  const made = await create('services', 'default', service('a', { type: 'LoadBalancer', ports }));
+  const status = { loadBalancer: { ingress: [{ ip: '203.0.113.1' }, { ip: '10.0.0.1' }] } };
+  const balancer = await update('services', { ...made, status }, 'status');
+  await create('services', 'default', service('b', at('203.0.113.2', 80)));
+  await create('pods', 'default', podWith('c', { hostPort: 8080 }, { nodeName: 'node1' }));
+  const table = [
+    ['203.0.113.1', 81, /belongs to a load balancer of another namespace/],
+    ['203.0.113.2', 80, /externalIPs\[0\]: .*another namespace serves its port TCP\/80;/],
+    ['10.0.0.1', 80, /port TCP\/80;/],
+    ['10.0.0.1', 30_080, /port TCP\/30080/],
+    ['10.0.0.1', 8080, /port TCP\/8080/],
+  ] as const;
+  for (const [address, port, message] of table)
+    t.match(await failing(edit(at(address, port))), { code: 422, message });
+  await edit(at('10.0.0.1', 81));
+  t.match(await failing(edit(at('10.0.0.1', 80))), { code: 422 }, 'nor by a new port');
+
+  const beside = () => create('services', 'other', service('new', at('203.0.113.1', 81)));
+  t.match(await failing(beside()), { message: /skein.io\/share-with/ });
+  const annotations = { 'skein.io/share-with': 'other' };
+  await update('services', { ...balancer, metadata: { ...balancer.metadata, annotations } });
+  await beside();
+  t.match(await failing(edit(at('203.0.113.1', 80))), { code: 422 }, 'consent gives no used port');
+  await create('services', 'other', service('younger', at('203.0.113.2', 80)));
+});

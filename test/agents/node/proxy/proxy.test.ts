@@ -462,6 +462,22 @@ t.test('proxy: a port goes to the next when whoever had it first is gone', async
   t.notOk((await elements())?.includes(hostPort));
 });
 
+t.test("proxy: an older Service's externalIPs yield to a load balancer", async (t) => {
+  const { informers, told, proxy } = world(t);
+  const older = service('older', '10.96.0.11');
+  Object.assign(older.metadata, { namespace: 'other', creationTimestamp: '2026-01-01T00:00:00Z' });
+  older.spec.externalIPs = ['203.0.113.1'];
+  const web = service('web', '10.96.0.10');
+  web.metadata.creationTimestamp = '2026-01-02T00:00:00Z';
+  informers.put('Service', older);
+  informers.put('Service', {
+    ...web,
+    status: { loadBalancer: { ingress: [{ ip: '203.0.113.1' }] } },
+  });
+  await proxy.start();
+  t.strictSame(told, ['Service older AddressIgnored']);
+});
+
 t.test('proxy: a pod that is written down later is told then', async (t) => {
   const { informers, told, proxy, pass } = world(t);
   await proxy.start();
