@@ -13,12 +13,14 @@ import type { ControllerContext } from '../common/controller.ts';
 import { addBalancerIndexes, serviceKeysOf } from '../common/load-balancers.ts';
 import { GATEWAY_KINDS } from '../common/routing/gateway/kinds.ts';
 import { PORTS_RECORD } from '../common/routing/proxy-ports.ts';
+import type { WholeTranslation } from '../common/routing/translate.ts';
 import type { Translation } from '../common/routing/translation.ts';
 import { Translator } from '../common/routing/translator.ts';
 import { sameStatus } from '../common/writes.ts';
 import { allocatePorts } from './allocate-ports.ts';
 import { refusal } from './diagnose.ts';
 import { ENTRANCE_LABEL, isEntrance } from './entrance-service.ts';
+import { LedgerWriter } from './ledger-writer.ts';
 import { type Plan, planEntrances, udpBackendsOf } from './plan.ts';
 import { type ProxyNode, proxyNodeOf, proxyNodesOf } from './proxies.ts';
 import { reconcileEntrance } from './reconcile-entrance.ts';
@@ -48,10 +50,11 @@ export async function reconcileRouting(context: ControllerContext): Promise<void
 class Routing {
   readonly #context: ControllerContext;
   readonly #translator: Translator;
+  readonly #ledger: LedgerWriter;
   readonly #statuses: StatusWriter;
   readonly #warnings: WarningReporter;
   readonly #reconciler: Reconciler;
-  #translation: Translation | undefined;
+  #translation: WholeTranslation | undefined;
   #nodes: readonly ProxyNode[] = [];
   #plans: ReadonlyMap<string, Plan> | undefined;
   /** The keys of entrances that were found before the first plan. */
@@ -61,6 +64,7 @@ class Routing {
 
   constructor(context: ControllerContext) {
     this.#context = context;
+    this.#ledger = new LedgerWriter(context, (ms) => this.#reconciler.addAfter(PLAN, ms));
     this.#statuses = new StatusWriter(context);
     this.#warnings = new WarningReporter(context);
     this.#translator = new Translator(context.client, context.clock, () =>
@@ -129,12 +133,13 @@ class Routing {
     await this.#statuses.set(translation.statuses);
   }
 
-  /** Ports are recorded before any Service shows them. */
+  /** Owners are recorded before ports, and ports before any Service shows them. */
   async #plan(): Promise<void> {
     const translation = this.#translation;
     if (translation === undefined) return;
     this.#nodes = proxyNodesOf(this.#context.client.informer('Node').list());
     try {
+      await this.#ledger.write(translation.ledger);
       await this.#recordPorts(translation);
     } catch (error) {
       // The ports that are recorded already must go on following the nodes.

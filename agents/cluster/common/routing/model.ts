@@ -29,7 +29,11 @@ export type Socket = {
 export type HostPattern = string;
 
 /** The handling of TLS connections by their server name indication. */
-export type ServerName = { readonly name: HostPattern } & (
+export type ServerName = {
+  readonly name: HostPattern;
+  /** The Ingress or Gateway that it comes from, as `Rule.source`. Absent for a class's default. */
+  readonly provider?: string;
+} & (
   | {
       readonly mode: 'https';
       readonly certificates: readonly Certificate[];

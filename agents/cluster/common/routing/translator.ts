@@ -3,12 +3,10 @@
 import { formatKey } from '../../../../src/client/keys.ts';
 import type { Client, KindMap, KindName, ObjectKey } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import { inSlices, type Steps } from '../../../../src/lib/slices.ts';
+import { inSlices } from '../../../../src/lib/slices.ts';
 import { withCaches } from './cache.ts';
-import { translateGateways } from './gateway/translate-gateways.ts';
-import { translateIngresses } from './ingress/translate-ingresses.ts';
-import { mergeTranslations } from './merge.ts';
-import type { RoutingView, Translation } from './translation.ts';
+import { translateAll, type WholeTranslation } from './translate.ts';
+import type { RoutingView } from './translation.ts';
 
 /** The objects of one kind that a translation has asked for, whether or not they existed. */
 type Reads = { all: boolean; readonly keys: Set<string> };
@@ -30,7 +28,7 @@ export class Translator {
   }
 
   /** Translates the local replica, in time slices. Calls must not overlap. */
-  translate(): Promise<Translation> {
+  translate(): Promise<WholeTranslation> {
     this.#reads = new Map();
     const view: RoutingView = {
       get: (kind, key) => this.#get(kind, key),
@@ -75,11 +73,4 @@ export class Translator {
     const informer = this.#client.informer(kind);
     this.#unsubscribes.set(kind, informer.subscribe(listener, undefined, { changesOnly: true }));
   }
-}
-
-/** One translation, for a reader that watches nothing. */
-export function* translateAll(view: RoutingView): Steps<Translation> {
-  const gateways = yield* translateGateways(view);
-  const ingresses = yield* translateIngresses(view);
-  return yield* mergeTranslations(gateways, ingresses);
 }

@@ -33,7 +33,10 @@ export function* crtListFiles(
     const usable =
       serverName.mode === 'passthrough' ? [] : serverName.certificates.filter(isUsable);
     if (serverName.name === '') defaultPem = usable[0]?.pem ?? fallback;
-    for (const [{ id, pem }, filters] of filtersOf(serverName.name, usable, patterns)) {
+    // The default may be another namespace's, which a name without certificates is meant to avoid.
+    const isBare = serverName.mode === 'https' && serverName.certificates.length === 0;
+    const own = isBare ? [{ id: 'fallback', pem: fallback, names: [], secret: '' }] : usable;
+    for (const [{ id, pem }, filters] of filtersOf(serverName.name, own, patterns)) {
       const entry = served.get(id) ?? { pem, filters: [] };
       entry.filters.push(...filters);
       served.set(id, entry);

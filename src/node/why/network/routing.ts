@@ -8,12 +8,12 @@ import type {
   Socket,
 } from '../../../../agents/cluster/common/routing/model.ts';
 import { PORTS_RECORD } from '../../../../agents/cluster/common/routing/proxy-ports.ts';
+import { translateAll } from '../../../../agents/cluster/common/routing/translate.ts';
 import type {
   RoutingView,
   Translation,
   Warning,
 } from '../../../../agents/cluster/common/routing/translation.ts';
-import { translateAll } from '../../../../agents/cluster/common/routing/translator.ts';
 import { diagnose } from '../../../../agents/cluster/ingress/diagnose.ts';
 import { type Plan, planEntrances } from '../../../../agents/cluster/ingress/plan.ts';
 import {

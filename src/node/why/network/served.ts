@@ -1,6 +1,5 @@
 /** Judges what the proxies do with the requests of an Ingress or a route. */
 
-import { coveringPatterns } from '../../../../agents/cluster/common/routing/gateway/hostnames.ts';
 import { wildcardOf } from '../../../../agents/cluster/common/routing/ingress/server-names.ts';
 import type {
   Backend,
@@ -9,6 +8,7 @@ import type {
   Rule,
   Socket,
 } from '../../../../agents/cluster/common/routing/model.ts';
+import { widerHosts } from '../../../../agents/cluster/common/routing/precedence.ts';
 import type { Warning } from '../../../../agents/cluster/common/routing/translation.ts';
 import { parseKey } from '../../../client/keys.ts';
 import type { Evidence, Remedy } from '../../../lib/insight.ts';
@@ -148,7 +148,7 @@ export function* judgeUses(of: Served, uses: Iterable<Use>): Steps<Finding | und
 /** Why clients that ask a socket for `host` cannot trust the certificate that they get. */
 export function judgeHandshake(of: Served, socket: Socket, host: HostPattern): Finding | undefined {
   if (socket.protocol !== 'TLS' || host === '') return undefined;
-  const patterns = [host, wildcardOf(host), ...coveringPatterns(host)];
+  const patterns = widerHosts(host);
   const serverName = patterns
     .values()
     .map((pattern) => socket.serverNames.find(({ name }) => name === pattern))

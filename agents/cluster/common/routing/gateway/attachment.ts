@@ -31,6 +31,7 @@ import {
   struct,
   text,
 } from './shapes.ts';
+import { type Binding, withoutForeignNames } from './uses.ts';
 
 /** A parent, and the number of rules that its Gateway may still get. */
 type Site = {
@@ -39,14 +40,28 @@ type Site = {
   readonly room: { rules: number };
 };
 type ParentRef = Shaped<typeof PARENT_REF>;
-/** A listener, and the intersections of a route's hostnames with its own. */
-type Binding = { readonly listener: Listener; readonly patterns: readonly HostPattern[] };
 type Candidate = {
   readonly route: Route;
   readonly namespace: string;
   readonly patterns: readonly HostPattern[];
-  /** Several references may select one listener. */
-  readonly bound: Set<Listener>;
+};
+
+/** A route with the listeners that it selects, before it is known who owns their names. */
+export type ReadRoute = {
+  readonly kind: RouteKind;
+  readonly object: Stored;
+  readonly route: Route;
+  readonly dropped: readonly Problem[];
+  /** Set if no rule can be read. */
+  readonly unfit: Problem | undefined;
+  readonly backends: Backends;
+  /** One for each parent that is ours. */
+  readonly references: readonly Reference[];
+};
+type Reference = {
+  readonly ref: ParentRef;
+  readonly site: Site;
+  readonly selected: readonly Binding[] | Problem;
 };
 
 /** Matches times hostnames times listeners, with the copies that flattening makes. */
@@ -70,24 +85,37 @@ const TOO_MANY_RULES = new Problem(
 );
 const UNSERVED = 'No listener that admits the route is valid: see the status of the parent.';
 
-/** Fills the listeners' tables, the oldest route first: an older route never loses its place. */
-export function* attachRoutes(
+/** The routes that name our parents, the oldest first. Sets the statuses of the others. */
+export function* readRoutes(
   objects: Objects,
   gateways: readonly Gateway[],
   policies: Policies,
-): Steps<void> {
+): Steps<ReadRoute[]> {
   const sites = new Map<string, Site>();
   for (const gateway of gateways) {
     const room = { rules: RULES_PER_GATEWAY_MAX };
     for (const parent of parentsOf(gateway))
       sites.set(keyOfParent(parent), { parent, gateway, room });
   }
+  const routes: ReadRoute[] = [];
   for (const { kind, object } of yield* objects.oldestFirst(...ROUTE_KINDS)) {
     const { namespace = '' } = object.metadata;
     const named = namedSites(object, sites);
     const backends = new Backends(objects, policies, { kind, namespace });
-    const entries = named.size > 0 ? yield* attachRoute({ kind, object }, named, backends) : [];
-    objects.setStatus(kind, object, mergeEntries(object, 'parents', entries));
+    const found = named.size > 0 ? yield* readRoute({ kind, object }, named, backends) : [];
+    if (Array.isArray(found))
+      objects.setStatus(kind, object, mergeEntries(object, 'parents', found));
+    else routes.push(found);
+    yield;
+  }
+  return routes;
+}
+
+/** Fills the listeners' tables in this order: an older route never loses its place. */
+export function* attachRoutes(objects: Objects, routes: readonly ReadRoute[]): Steps<void> {
+  for (const one of routes) {
+    const entries = yield* attachRoute(objects, one);
+    objects.setStatus(one.kind, one.object, mergeEntries(one.object, 'parents', entries));
     yield;
   }
 }
@@ -102,11 +130,12 @@ function namedSites(route: Stored, sites: ReadonlyMap<string, Site>): Map<number
   return named;
 }
 
-function* attachRoute(
+/** For a route that cannot be read, the entries of its status. */
+function* readRoute(
   { kind, object }: { readonly kind: RouteKind; readonly object: Stored },
   named: ReadonlyMap<number, Site>,
   backends: Backends,
-): Steps<Entry[]> {
+): Steps<ReadRoute | Entry[]> {
   const spec = read(ROUTE, object.spec, 'spec');
   if (spec instanceof Problem) {
     const refs = itemsOf(object.spec, 'parentRefs').filter((_, index) => named.has(index));
@@ -120,14 +149,28 @@ function* attachRoute(
     route,
     namespace: object.metadata.namespace ?? '',
     patterns: hostnames.length > 0 ? hostnames.map(patternOf) : [''],
-    bound: new Set(),
   };
-  const entries: Entry[] = [];
+  const references: Reference[] = [];
   for (const [index, ref] of spec.parentRefs.entries()) {
     const site = named.get(index);
-    if (site === undefined) continue;
-    const selected = yield* selectListeners(candidate, ref, site.parent);
-    const unbound = selected instanceof Problem ? selected : yield* bind(candidate, selected, site);
+    if (site !== undefined)
+      references.push({ ref, site, selected: yield* selectListeners(candidate, ref, site.parent) });
+  }
+  return { kind, object, route, dropped, unfit, backends, references };
+}
+
+function* attachRoute({ owners }: Objects, read: ReadRoute): Steps<Entry[]> {
+  const { route, dropped, unfit, backends } = read;
+  /** Several references may select one listener. */
+  const bound = new Set<Listener>();
+  const entries: Entry[] = [];
+  for (const { ref, site, selected: bindings } of read.references) {
+    const selected =
+      bindings instanceof Problem
+        ? bindings
+        : yield* withoutForeignNames(owners, read, { gateway: site.gateway, bindings });
+    const unbound =
+      selected instanceof Problem ? selected : yield* bind({ route, bound }, selected, site);
     const refused = unbound ?? unfit;
     const listeners =
       refused || selected instanceof Problem ? [] : selected.map((one) => one.listener);
@@ -141,7 +184,7 @@ function* attachRoute(
     ];
     entries.push({ ref, conditions });
   }
-  if (!unfit) for (const listener of candidate.bound) listener.attachedRoutes++;
+  if (!unfit) for (const listener of bound) listener.attachedRoutes++;
   return entries;
 }
 
@@ -180,7 +223,7 @@ function* selectListeners(
 
 /** Enters the route into the tables of all these listeners, or of none. */
 function* bind(
-  { route, bound }: Candidate,
+  { route, bound }: { readonly route: Route; readonly bound: Set<Listener> },
   bindings: readonly Binding[],
   { room }: Site,
 ): Steps<Problem | undefined> {

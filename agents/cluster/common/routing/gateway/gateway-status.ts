@@ -3,6 +3,7 @@
 import { formatKey } from '../../../../../src/client/keys.ts';
 import type { Steps } from '../../../../../src/lib/slices.ts';
 import { balancerCondition, portKey } from '../../load-balancers.ts';
+import { coveringPatterns } from '../precedence.ts';
 import type { Entrance } from '../translation.ts';
 import {
   fieldOf,
@@ -14,7 +15,6 @@ import {
   type StatusCondition,
 } from './conditions.ts';
 import { type Gateway, type Parent, parentsOf, wantedAddresses } from './gateways.ts';
-import { coveringPatterns } from './hostnames.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
 import { type Listener, whyInvalid } from './listeners.ts';
 import type { Objects } from './objects.ts';

@@ -8,6 +8,7 @@ import {
   validateAnnotations,
   validateLabels,
 } from '../../../../../src/resources/common/metadata-validation.ts';
+import { SHARED_ENTRANCE } from '../entrances.ts';
 import type { Entrance } from '../translation.ts';
 import type { Classes } from './classes.ts';
 import { fieldOf, itemsOf, Problem, type Stored } from './conditions.ts';
@@ -48,7 +49,7 @@ export type Gateway = Parent & {
   readonly spec: Partial<Spec>;
   /** The oldest first, refused ones included. */
   readonly sets: Parent[];
-  /** Set by placement, unless the Gateway is refused. */
+  /** Set by `chooseEntrances`, unless the Gateway is refused. */
   entrance?: Entrance;
 };
 
@@ -121,6 +122,9 @@ export function* readGateways(objects: Objects, classes: Classes): Steps<Gateway
 
 /** The Gateway and its ListenerSets, in the order of precedence. */
 export const parentsOf = (gateway: Gateway): readonly Parent[] => [gateway, ...gateway.sets];
+
+/** True if the Gateway has no address of its own. */
+export const isSharing = ({ entrance }: Gateway): boolean => entrance === SHARED_ENTRANCE;
 
 /** Equals the `parentKeyOf` of references to the parent. */
 export function keyOfParent({ kind, object }: Pick<Parent, 'kind' | 'object'>): string {

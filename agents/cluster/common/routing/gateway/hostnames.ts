@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { dnsSubdomainProblems } from '../../../../../src/resources/common/names-validation.ts';
 import type { HostPattern } from '../model.ts';
+import { coveringPatterns } from '../precedence.ts';
 import { textThat } from './shapes.ts';
 
 const isDnsName = (name: string): boolean => dnsSubdomainProblems(name).length === 0;
@@ -22,14 +23,6 @@ export function patternOf(name: string | undefined): HostPattern {
 export function intersect(one: HostPattern, other: HostPattern): HostPattern | undefined {
   if (covers(one, other)) return other;
   return covers(other, one) ? one : undefined;
-}
-
-/** The pattern and all that cover it, the most specific first: `a.b`, `.b`, the empty one. */
-export function coveringPatterns(pattern: HostPattern): HostPattern[] {
-  const patterns = [pattern];
-  for (let dot = pattern.indexOf('.', 1); dot > 0; dot = pattern.indexOf('.', dot + 1))
-    patterns.push(pattern.slice(dot));
-  return pattern === '' ? patterns : [...patterns, ''];
 }
 
 function covers(wide: HostPattern, narrow: HostPattern): boolean {

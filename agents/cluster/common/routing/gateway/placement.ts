@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { formatKey } from '../../../../../src/client/keys.ts';
 import type { Steps } from '../../../../../src/lib/slices.ts';
 import { labelValueProblems } from '../../../../../src/resources/common/names-validation.ts';
+import type { KubeObject } from '../../../../../src/resources/types.ts';
 import {
   ADDRESSES_ANNOTATION,
   type AddressPool,
@@ -14,10 +15,20 @@ import { SHARED_ENTRANCE } from '../entrances.ts';
 import type { HostPattern, Socket } from '../model.ts';
 import type { Entrance } from '../translation.ts';
 import { Problem } from './conditions.ts';
-import { type Gateway, type Parent, parentsOf, wantedAddresses } from './gateways.ts';
+import { type Gateway, isSharing, type Parent, parentsOf, wantedAddresses } from './gateways.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
 import { type Listener, MODES } from './listeners.ts';
 import type { Objects } from './objects.ts';
+import {
+  INGRESS_PORTS,
+  listenerConflict,
+  POOL_REMEDY,
+  recordPorts,
+  refuseBeyondQuota,
+  refuseRecordedPorts,
+  takenAtSharedPort,
+} from './shared-ports.ts';
+import { refuseForeignListeners } from './uses.ts';
 
 /** A port of an entrance, with the listeners that hold it. */
 export type Port = {
@@ -27,34 +38,38 @@ export type Port = {
   /** True if Ingresses may use it too. */
   readonly hasIngresses: boolean;
   readonly listeners: Map<HostPattern, Listener>;
+  readonly gateways: Map<Listener, KubeObject>;
 };
 
 type Site = {
   readonly ports: Map<string, Port>;
   readonly entrance: Entrance;
+  readonly gateway: KubeObject;
   /** The Gateway's ports so far. */
   readonly used: Set<Port>;
 };
 
-/** The TCP ports that the shared entrance has for Ingresses. */
-const INGRESS_PORTS: ReadonlyMap<number, Socket['protocol']> = new Map([
-  [80, 'HTTP'],
-  [443, 'TLS'],
-]);
 /** With its ListenerSets: the proxies' ports are few, and all Gateways draw on them. */
 const PORTS_PER_GATEWAY_MAX = 64;
-const POOL_REMEDY = 'An AddressPool gives each Gateway an address of its own.';
 
-/** Sets each Gateway's `entrance`, and `refused` of listeners that lose. The first Gateway wins. */
+/** Sets the `entrance` of each Gateway that is not refused. */
+export function chooseEntrances({ view }: Objects, gateways: readonly Gateway[]): void {
+  const pools = [...view.list(POOL_KIND)] as readonly AddressPool[];
+  for (const gateway of gateways.filter(({ refused }) => !refused))
+    gateway.entrance = hasOwnAddress(gateway, pools) ? ownEntrance(gateway) : SHARED_ENTRANCE;
+}
+
+/** Sets `refused` of listeners that lose: to another namespace, to a quota, or to an older Gateway. */
 export function* placeListeners(objects: Objects, gateways: readonly Gateway[]): Steps<Port[]> {
-  const pools = [...objects.view.list(POOL_KIND)] as readonly AddressPool[];
+  const sharing = gateways.filter(isSharing);
+  yield* refuseForeignListeners(objects.owners, sharing);
+  yield* refuseRecordedPorts(objects, sharing);
+  yield* refuseBeyondQuota(objects, sharing);
   const ports = new Map<string, Port>();
   for (const gateway of gateways) {
-    if (gateway.refused) continue;
-    const isSharing = !hasOwnAddress(gateway, pools);
-    const entrance = isSharing ? SHARED_ENTRANCE : ownEntrance(gateway);
-    gateway.entrance = entrance;
-    const site = { ports, entrance, used: new Set<Port>() };
+    const { entrance } = gateway;
+    if (entrance === undefined) continue;
+    const site = { ports, entrance, gateway: gateway.object, used: new Set<Port>() };
     for (const parent of parentsOf(gateway)) {
       refuseIndistinct(contendersOf(parent, site));
       for (const listener of parent.listeners)
@@ -62,11 +77,12 @@ export function* placeListeners(objects: Objects, gateways: readonly Gateway[]):
       yield;
     }
     const { labels, annotations } = gateway.spec.infrastructure ?? {};
-    if (isSharing && Object.keys({ ...labels, ...annotations }).length > 0) {
+    if (isSharing(gateway) && Object.keys({ ...labels, ...annotations }).length > 0) {
       const message = `spec.infrastructure has no effect: the Gateway shares the Service ${formatKey(entrance)}. ${POOL_REMEDY}`;
       objects.warn(gateway.object, new Problem('SharedService', message));
     }
   }
+  recordPorts(objects, sharing);
   return [...ports.values()].filter(({ entrance }) => !isForeign(objects, entrance));
 }
 
@@ -127,7 +143,11 @@ function refuseIndistinct(listeners: readonly Listener[]): void {
       if (other.listener === listener || port !== listener.port) continue;
       if ((protocol === 'UDP') !== (other.protocol === 'UDP')) continue;
       if (protocol !== other.protocol || pattern === listener.pattern)
-        listener.refused ??= conflict(`Listener ${name}`, port, protocol === other.protocol);
+        listener.refused ??= listenerConflict(
+          `Listener ${name}`,
+          port,
+          protocol === other.protocol,
+        );
     }
   }
 }
@@ -143,10 +163,10 @@ function whyTaken(listener: Listener, site: Site): Problem | undefined {
     return new Problem('PortUnavailable', message);
   }
   if (held.protocol === protocol && !held.listeners.has(pattern)) return undefined;
-  // The message does not name the holder: it may be another tenant's.
-  const { reason, message } = conflict('An older listener', port, held.protocol === protocol);
-  const isShared = site.entrance === SHARED_ENTRANCE;
-  return new Problem(reason, isShared ? `${message} ${POOL_REMEDY}` : message);
+  const isSameProtocol = held.protocol === protocol;
+  return site.entrance === SHARED_ENTRANCE
+    ? takenAtSharedPort(port, isSameProtocol)
+    : listenerConflict('An older listener', port, isSameProtocol);
 }
 
 /** The entrance's port as it is held, or as it would be by a first listener of this protocol. */
@@ -164,6 +184,7 @@ function portFor(
     protocol: reserved ?? protocol,
     hasIngresses: reserved !== undefined,
     listeners: new Map(),
+    gateways: new Map(),
   };
   return { key, held };
 }
@@ -181,12 +202,6 @@ function place(listener: Listener, site: Site): Problem | undefined {
   ports.set(key, held);
   used.add(held);
   held.listeners.set(pattern, listener);
+  held.gateways.set(listener, site.gateway);
   return undefined;
-}
-
-function conflict(holder: string, port: number, isSameProtocol: boolean): Problem {
-  const [reason, how] = isSameProtocol
-    ? ['HostnameConflict', 'the same hostname']
-    : ['ProtocolConflict', 'another protocol'];
-  return new Problem(reason, `${holder} has port ${port} with ${how}. Change one of them.`);
 }

@@ -1,9 +1,9 @@
 /** Flattens the listeners of a port, with their routes, into a socket of the model. */
 
-import { formatKey } from '../../../../../src/client/keys.ts';
+import { formatKey, keyOf } from '../../../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { HostPattern, Rule, ServerName, Socket, VirtualHost } from '../model.ts';
-import { coveringPatterns } from './hostnames.ts';
+import { coveringPatterns } from '../precedence.ts';
 import { type Listener, whyInvalid } from './listeners.ts';
 import type { Port } from './placement.ts';
 import type { Rank, Route } from './route.ts';
@@ -22,14 +22,19 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
   const hosts: VirtualHost[] = [];
   const serverNames: ServerName[] = [];
   for (const listener of valid.values()) {
-    const { mode, pattern, certificates } = listener;
-    if (mode === 'https') serverNames.push({ name: pattern, mode, certificates, strictHost: true });
+    const { mode, certificates } = listener;
+    const gateway = held.gateways.get(listener);
+    const provider = `Gateway/${gateway && keyOf(gateway)}`;
     const sorted = new Map<HostPattern, readonly Rule[]>();
-    for (const name of namesOf(listener, valid)) {
+    const isStranger = (other: Listener) =>
+      held.gateways.get(other)?.metadata.namespace !== gateway?.metadata.namespace;
+    for (const { name, hasOwnServerName } of namesOf(listener, valid, isStranger)) {
+      if (mode === 'https' && hasOwnServerName)
+        serverNames.push({ name, mode, certificates, strictHost: true, provider });
       if (mode === 'http' || mode === 'https')
         hosts.push({ name, rules: yield* rulesOf(listener, name, sorted) });
       else if (name !== '' || listener.table.routesAt(name).length > 0)
-        serverNames.push(serverNameOf(listener, name));
+        serverNames.push({ ...serverNameOf(listener, name), provider });
       if (endsStep()) yield;
     }
   }
@@ -43,13 +48,22 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
 
 /**
  * Listener isolation: a name belongs to the most specific listener that covers it. So a listener's
- * own hostname is a host even without routes.
+ * own hostname is a host even without routes. A listener of another namespace's Gateway takes only
+ * names that it uses; a name that passes it by needs a server name of its own.
  */
-function* namesOf(listener: Listener, all: Listeners): Iterable<HostPattern> {
-  yield listener.pattern;
+function* namesOf(
+  listener: Listener,
+  all: Listeners,
+  isStranger: (other: Listener) => boolean,
+): Iterable<{ name: HostPattern; hasOwnServerName: boolean }> {
+  yield { name: listener.pattern, hasOwnServerName: true };
   for (const name of listener.table.patterns()) {
-    const owner = coveringPatterns(name).find((pattern) => all.has(pattern));
-    if (name !== listener.pattern && owner === listener.pattern) yield name;
+    if (name === listener.pattern) continue;
+    const covering = coveringPatterns(name).flatMap((pattern) => all.get(pattern) ?? []);
+    const owner = covering.find(
+      (one) => !isStranger(one) || one.pattern === name || one.table.routesAt(name).length > 0,
+    );
+    if (owner === listener) yield { name, hasOwnServerName: owner !== covering[0] };
   }
 }
 

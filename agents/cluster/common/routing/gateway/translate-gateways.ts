@@ -2,26 +2,39 @@
 
 import type { Steps } from '../../../../../src/lib/slices.ts';
 import type { Socket } from '../model.ts';
+import type { Owners, Reading } from '../ownership/owners.ts';
 import type { Entrance, RoutingView, Translation } from '../translation.ts';
-import { attachRoutes } from './attachment.ts';
+import { attachRoutes, type ReadRoute, readRoutes } from './attachment.ts';
 import { Policies } from './backend-tls.ts';
 import { readClasses } from './classes.ts';
 import { setGatewayStatuses } from './gateway-status.ts';
-import { readGateways } from './gateways.ts';
+import { type Gateway, readGateways } from './gateways.ts';
 import { Objects } from './objects.ts';
-import { placeListeners } from './placement.ts';
+import { chooseEntrances, placeListeners } from './placement.ts';
 import { socketOf } from './sockets.ts';
+import { usesOf } from './uses.ts';
 
-/** The result depends on the objects alone, not on the order in which the view lists them. */
-export function* translateGateways(view: RoutingView): Steps<Translation> {
-  const objects = new Objects(view);
+/** Reads the objects that are ours, and the names of the shared entrance that they use. */
+export function* readGatewayApi(view: RoutingView, owners: Owners): Steps<Reading> {
+  const objects = new Objects(view, owners);
   const policies = new Policies(objects);
   const classes = yield* readClasses(objects);
-  yield* objects.readGrants();
   yield* policies.read();
   const gateways = yield* readGateways(objects, classes);
+  chooseEntrances(objects, gateways);
+  const routes = yield* readRoutes(objects, gateways, policies);
+  return {
+    uses: yield* usesOf(gateways, routes),
+    translate: () => translate(objects, { gateways, routes, policies }),
+  };
+}
+
+function* translate(
+  objects: Objects,
+  { gateways, routes, policies }: { gateways: Gateway[]; routes: ReadRoute[]; policies: Policies },
+): Steps<Translation> {
   const ports = yield* placeListeners(objects, gateways);
-  yield* attachRoutes(objects, gateways, policies);
+  yield* attachRoutes(objects, routes);
 
   const entrances = new Set<Entrance>();
   const sockets: Socket[] = [];

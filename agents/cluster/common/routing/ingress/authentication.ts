@@ -3,10 +3,10 @@
 import type { AuthUrl } from '../../../../../src/resources/networking/ingress-annotation-values.ts';
 import type { Backend, Filter } from '../model.ts';
 import type { Unfit } from '../references.ts';
-import { configureBackend, findPort, resolvePort } from './backends.ts';
+import { configureBackend, findPort, resolvePort, serviceOrItsName } from './backends.ts';
 import { authHeadersOf } from './header-maps.ts';
-import type { Host } from './hosts.ts';
-import { matchesPath, mostSpecificFirst } from './paths.ts';
+import type { Host, Route } from './hosts.ts';
+import { matchesPath, mostSpecificFirst, plainMatchOf } from './paths.ts';
 import { findUsers, isKnownHash } from './secrets.ts';
 import { isRestricted, referenceOf, type ServedIngress } from './served-ingress.ts';
 
@@ -89,9 +89,25 @@ function findAuthBackend(owner: ServedIngress, url: AuthUrl, place: Place): Back
   const matching = [...(host?.routes.values() ?? [])].filter(({ match }) =>
     matchesPath(match, path),
   );
-  const [route] = matching.sort((a, b) => mostSpecificFirst(a.match, b.match));
+  matching.sort((a, b) => mostSpecificFirst(a.match, b.match));
   // Any namespace could claim the name of a server elsewhere, and then admit whom it likes.
-  if (!isOwnHost && route?.owner.namespace !== owner.namespace) return findService(owner, url);
+  if (!isOwnHost && matching[0]?.owner.namespace !== owner.namespace)
+    return findService(owner, url);
+  const route = matching.find((one) => isTrusted(one, owner, host?.name ?? ''));
+  if (host !== undefined && (route === undefined || route.match.value === '/')) {
+    const refused = host.refused.filter((one) =>
+      matchesPath(plainMatchOf(one.path, one.owner), path),
+    );
+    const [stranger] = [...matching, ...refused].filter(
+      (one) => one.owner.namespace !== owner.namespace,
+    );
+    const why = stranger && owner.owners.consent.whyNotGiven(stranger.owner.ingress, owner.ingress);
+    if (why !== undefined && stranger !== route)
+      owner.warn(
+        'NotShared',
+        `auth-url: ${stranger?.owner.source} is not asked for ${path}, since ${why}`,
+      );
+  }
   // The protected application itself, or a rewritten path of it, might answer 200 to anybody.
   if (!route?.backend || isRestricted(route.owner) || route.owner.settings['rewrite-target'])
     return { problem: `no Ingress without restrictions or rewrites serves ${host?.name}${path}` };
@@ -100,13 +116,29 @@ function findAuthBackend(owner: ServedIngress, url: AuthUrl, place: Place): Back
   return backend ?? { problem: `the backend of ${host?.name}${path} is invalid` };
 }
 
-function findService({ view }: ServedIngress, { host, port, isTls }: AuthUrl): Backend | Unfit {
+/** Those who share a host by its owner's consent need not trust each other, nor do those without one. */
+function isTrusted({ owner: other }: Route, owner: ServedIngress, host: string): boolean {
+  const holder = owner.owners.holdingOf(host)?.namespace;
+  return (
+    holder === owner.namespace ||
+    holder === other.namespace ||
+    owner.owners.whyNotReferable(other.ingress, owner.ingress) === undefined
+  );
+}
+
+function findService(owner: ServedIngress, url: AuthUrl): Backend | Unfit {
+  const { view, owners, ingress, defaults } = owner;
+  const { host, port, isTls } = url;
   const [, name, namespace] = SERVICE_NAME.exec(host) ?? [];
   if (name === undefined || namespace === undefined)
     return {
       problem: `${host} is neither a Service (name.namespace.svc) nor the host of an Ingress in this namespace`,
     };
+  const service = serviceOrItsName(view, { namespace, name });
+  const problem =
+    url === defaults['auth-url'] ? undefined : owners.whyNotReferable(ingress, service);
+  if (problem !== undefined) return { problem };
   const number = port ?? (isTls ? 443 : 80);
-  const found = findPort(view, namespace, { service: { name, port: { number } } });
+  const found = findPort(owner, namespace, { service: { name, port: { number } } });
   return 'problem' in found || !isTls ? found : { ...found, tls: { serverName: host } };
 }

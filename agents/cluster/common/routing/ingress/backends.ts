@@ -1,6 +1,7 @@
 /** Resolves the backends of Ingresses to ports of Services, and says how to talk to them. */
 
-import { formatKey, keyOf } from '../../../../../src/client/keys.ts';
+import { keyOf } from '../../../../../src/client/keys.ts';
+import type { ObjectKey } from '../../../../../src/client/types.ts';
 import { readForeignAnnotations } from '../../../../../src/resources/foreign/ingress-annotations.ts';
 import type {
   IngressBackend,
@@ -8,6 +9,7 @@ import type {
   ServicePort,
 } from '../../../../../src/resources/generated/kinds.ts';
 import type { Settings } from '../../../../../src/resources/networking/ingress-annotations.ts';
+import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { cachedByVersion } from '../cache.ts';
 import { backendOf, followExternalNames } from '../external-names.ts';
 import { type Backend, type BackendTls, RETRY_STATUSES, type Retry } from '../model.ts';
@@ -28,7 +30,7 @@ const foreignFindingsOf = cachedByVersion(({ metadata }: Service) =>
 
 /** The port that `backend` names, the first if it names none. The `problem` is a whole sentence. */
 export function findPort(
-  view: RoutingView,
+  { view, owners, ingress }: ServedIngress,
   namespace: string,
   { service: reference }: IngressBackend,
 ): Backend | Unfit {
@@ -38,9 +40,10 @@ export function findPort(
   const named = view.get('Service', { namespace, name });
   if (named === undefined) return { problem: `Service ${namespace}/${name} does not exist` };
   const start = { service: named, port: given?.name || given?.number };
-  const found = followExternalNames(view, start, (target) => ({
-    problem: `Service ${formatKey(target)} is in another namespace`,
-  }));
+  const found = followExternalNames(view, start, (target) => {
+    const problem = owners.consent.whyNotGiven(ingress, serviceOrItsName(view, target));
+    return problem === undefined ? undefined : { problem };
+  });
   if ('problem' in found) return found;
   const { service, port: wanted, outside } = found;
   const ports = (service.spec.ports ?? []).filter(({ protocol = 'TCP' }) => protocol === 'TCP');
@@ -51,9 +54,14 @@ export function findPort(
   return port?.appProtocol === 'kubernetes.io/h2c' ? { ...backend, protocol: 'h2' } : backend;
 }
 
+/** For questions of consent, whose answers must not show whether the Service exists. */
+export function serviceOrItsName(view: RoutingView, key: ObjectKey): KubeObject {
+  return view.get('Service', key) ?? { kind: 'Service', metadata: key };
+}
+
 /** As `findPort` in the Ingress's namespace; undefined after a warning. */
 export function resolvePort(owner: ServedIngress, backend: IngressBackend): Backend | undefined {
-  const found = findPort(owner.view, owner.namespace, backend);
+  const found = findPort(owner, owner.namespace, backend);
   if (!('problem' in found)) return isClosedByService(owner, backend) ? undefined : found;
   owner.warn('InvalidBackend', found.problem);
   return undefined;

@@ -23,12 +23,12 @@ import {
   classNameOf,
   DEFAULT_CLASS_ANNOTATION,
 } from '../../../../../src/resources/networking/ingress-class.ts';
-import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { INGRESS_CONTROLLER, SHARED_ENTRANCE } from '../entrances.ts';
 import type { Certificate } from '../model.ts';
+import { createdAt, oldestFirst } from '../precedence.ts';
 import type { Entrance, RoutingView } from '../translation.ts';
+import type { Warnings } from '../warnings.ts';
 import { findCertificate } from './secrets.ts';
-import type { Warnings } from './warnings.ts';
 
 export type OwnClass = {
   /** For Ingresses that do not set them. */
@@ -93,17 +93,6 @@ export function readClasses(view: RoutingView, warnings: Warnings): Classes {
     defaultCertificate,
     classOf: (ingress) => own.get(classNameOf(ingress) ?? defaultName),
   };
-}
-
-/** Orders by creation, and within a second by namespace and name. */
-export function oldestFirst(a: KubeObject, b: KubeObject): number {
-  const [left, right] = [createdAt(a), createdAt(b)];
-  if (left !== right) return left < right ? -1 : 1;
-  return keyOf(a) < keyOf(b) ? -1 : 1;
-}
-
-function createdAt({ metadata }: KubeObject): string {
-  return metadata.creationTimestamp ?? '';
 }
 
 /** As admission chooses: of those created in the same second, the first by name. */

@@ -1,4 +1,4 @@
-/** Merges the rules of all Ingresses by host and path. The oldest Ingress wins each conflict. */
+/** Merges the rules of all Ingresses by host and path. The host's owner, then the oldest wins. */
 
 import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type {
@@ -10,11 +10,13 @@ import {
   EVERY_PATH,
   isSolverPath,
   literalStartOf,
+  matchesPath,
   type PlainMatch,
   plainMatchOf,
   whyNoPathRegex,
 } from './paths.ts';
 import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
+import { type IngressUses, isGuest, ROOT } from './uses.ts';
 
 export type Route = {
   readonly owner: ServedIngress;
@@ -26,16 +28,27 @@ export type Route = {
   canary?: { readonly owner: ServedIngress; readonly backend: IngressBackend };
 };
 
+export type Refusal = {
+  readonly owner: ServedIngress;
+  readonly path: HTTPIngressPath;
+  readonly why: string;
+};
+
 export type Host = {
   /** Empty for rules without a host. */
   readonly name: string;
-  /** The oldest first. */
+  /** The oldest first, and guests last. */
   readonly ingresses: Set<ServedIngress>;
   /** By the type and value of their match, the oldest first. */
   readonly routes: Map<string, Route>;
   /** For requests that no route matches. */
   fallback?: Route;
-  usesRegex: boolean;
+  /** The namespaces whose paths are regular expressions here. */
+  readonly withRegex: Set<string>;
+  /** The number of routes of each namespace. */
+  readonly counts: Map<string, number>;
+  /** The paths that are left out for want of consent. */
+  readonly refused: Refusal[];
 };
 
 export type HostTable = {
@@ -44,23 +57,36 @@ export type HostTable = {
   readonly challenges: Map<string, Route[]>;
 };
 
+type Merging = HostTable & {
+  readonly uses: IngressUses;
+  readonly refused: { readonly host: string; readonly refusal: Refusal }[];
+};
+
+/** Of one namespace. */
 export const HOST_PATHS_MAX = 5000;
 /** A request is tried against each expression in turn. */
 const HOST_REGEX_PATHS_MAX = 500;
 const HOST_CHALLENGES_MAX = 100;
 /** Leaves room for quoting and anchoring within the length of a regular expression. */
 const PATH_CHARACTERS_MAX = 500;
+const TAKES_UNKNOWN_HOSTS = 'answers unknown hosts';
 
 /** Takes the Ingresses, the oldest first, and warns those that lose. */
-export function* mergeHosts(ingresses: readonly ServedIngress[]): Steps<HostTable> {
-  const table: HostTable = { hosts: new Map(), challenges: new Map() };
+export function* mergeHosts(
+  ingresses: readonly ServedIngress[],
+  uses: IngressUses,
+): Steps<HostTable> {
+  const table: Merging = { hosts: new Map(), challenges: new Map(), uses, refused: [] };
   const primaries = ingresses.filter(({ settings }) => !settings.canary);
-  for (const owner of primaries) yield* addRules(table, owner);
-  // Unknown hosts go to an Ingress that exists for them, or else to any default backend.
-  for (const owner of primaries) {
-    const backend = owner.ingress.spec.defaultBackend;
-    if (backend !== undefined && table.hosts.get('')?.fallback === undefined)
-      setFallback(hostOf(table, '', owner), owner, backend);
+  for (const asGuest of [false, true])
+    for (const owner of primaries) yield* addRules(table, owner, asGuest);
+  if (table.hosts.get('')?.fallback === undefined) takeUnknownHosts(table, primaries);
+  for (const { host: name, refusal } of table.refused) {
+    const host = table.hosts.get(name);
+    host?.refused.push(refusal);
+    if (host === undefined || !isRestricted(refusal.owner)) continue;
+    closeWiderPaths(host, refusal);
+    yield;
   }
   for (const canary of ingresses) if (canary.settings.canary) yield* addCanary(table, canary);
   return table;
@@ -71,23 +97,65 @@ export function describeHost(name: string): string {
   return name === '' ? 'any host' : `host ${name}`;
 }
 
-function* addRules(table: HostTable, owner: ServedIngress): Steps<void> {
+function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Steps<void> {
+  const { uses } = table;
   const { rules = [], defaultBackend } = owner.ingress.spec;
   const name = owner.settings['default-backend'];
   const fallback = defaultBackend ?? (name === undefined ? undefined : { service: { name } });
-  if (rules.length === 0 && fallback) setFallback(hostOf(table, '', owner), owner, fallback);
-  for (const { host: hostName = '', http } of rules) {
+  if (rules.length === 0 && fallback && !asGuest && !uses.whyRefused(owner, { host: '' }))
+    setFallback(hostOf(table, '', owner), owner, fallback);
+  for (const { host = '', http } of rules) {
+    if (endsStep()) yield;
+    if (isGuest(owner, host) !== asGuest) continue;
     const paths = http?.paths ?? [];
     const others = paths.filter((path) => !isSolverPath(path));
-    for (const path of paths.filter(isSolverPath)) addChallenge(table, hostName, { path, owner });
+    for (const path of paths.filter(isSolverPath)) addChallenge(table, host, { path, owner });
     if (paths.length > 0 && others.length === 0) continue;
-    const host = hostOf(table, hostName, owner);
-    if (fallback) setFallback(host, owner, fallback);
+    const isHostWide = host !== '' || fallback || owner.settings['app-root'];
+    const ofHost = isHostWide ? uses.whyRefused(owner, { host }) : undefined;
+    if (ofHost === undefined && (isHostWide || paths.length === 0)) hostOf(table, host, owner);
+    if (ofHost === undefined && fallback) setFallback(hostOf(table, host, owner), owner, fallback);
     for (const path of others) {
-      addPath(host, path, owner);
-      if (asksForRegex(path.path ?? '', owner) || endsStep()) yield;
+      const why = (host !== '' && ofHost) || uses.whyRefused(owner, { host, path });
+      if (why === undefined) addPath(hostOf(table, host, owner), path, owner);
+      else table.refused.push({ host, refusal: { owner, path, why } });
+      if (why || asksForRegex(path.path ?? '', owner) || endsStep()) yield;
     }
   }
+}
+
+/** Without an Ingress that exists for them, unknown hosts go to any default backend, and stay there. */
+function takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]): void {
+  const willing = primaries.filter(
+    ({ ingress, owners }) =>
+      ingress.spec.defaultBackend && owners.allows({ object: ingress, name: ROOT }),
+  );
+  const owner =
+    willing.find(({ owners, namespace }) => owners.ledger.had(namespace, TAKES_UNKNOWN_HOSTS)) ??
+    willing[0];
+  const backend = owner?.ingress.spec.defaultBackend;
+  if (owner === undefined || backend === undefined) return;
+  owner.owners.ledger.note(owner.namespace, TAKES_UNKNOWN_HOSTS);
+  setFallback(hostOf(table, '', owner), owner, backend);
+}
+
+/** The requests of a restricted path that is left out must not reach its backend by a wider one. */
+function closeWiderPaths(host: Host, { owner, path: { path = '/' } }: Refusal): void {
+  const close = (route: Route): Route => {
+    if (route.owner.namespace !== owner.namespace || isRestricted(route.owner)) return route;
+    const isWider = host.withRegex.has(owner.namespace)
+      ? path.toLowerCase().startsWith(literalStartOf(route.path).toLowerCase())
+      : matchesPath(route.match, path);
+    if (!isWider) return route;
+    const why = `would also serve the restricted path ${path.slice(0, 100)} of ${owner.source}, which is not served`;
+    route.owner.warn(
+      'NotShared',
+      `path ${route.path || '/'} of ${describeHost(host.name)} ${why}; ${GETS_503}`,
+    );
+    return { owner: route.owner, path: route.path, match: route.match };
+  };
+  for (const [key, route] of host.routes) host.routes.set(key, close(route));
+  if (host.fallback !== undefined) host.fallback = close(host.fallback);
 }
 
 function hostOf({ hosts }: HostTable, name: string, owner: ServedIngress): Host {
@@ -95,7 +163,9 @@ function hostOf({ hosts }: HostTable, name: string, owner: ServedIngress): Host 
     name,
     ingresses: new Set(),
     routes: new Map(),
-    usesRegex: false,
+    withRegex: new Set(),
+    counts: new Map(),
+    refused: [],
   };
   hosts.set(name, host);
   host.ingresses.add(owner);
@@ -107,12 +177,17 @@ function addPath(host: Host, given: HTTPIngressPath, owner: ServedIngress): void
   const warn = (reason: string, why: string) =>
     owner.warn(reason, `path ${path.slice(0, 100)} of ${describeHost(host.name)} ${why}`);
   const isRegex = asksForRegex(path, owner);
-  const most = isRegex || host.usesRegex ? HOST_REGEX_PATHS_MAX : HOST_PATHS_MAX;
+  const { namespace } = owner;
+  const count = host.counts.get(namespace) ?? 0;
+  const most = isRegex || host.withRegex.has(namespace) ? HOST_REGEX_PATHS_MAX : HOST_PATHS_MAX;
   const add = (route: Route): boolean => {
     const holder = host.routes.get(keyOf(route.match))?.owner;
     if (holder !== undefined) warn('Conflict', `is already served by ${holder.source}`);
-    else if (host.routes.size >= most) warn('TooLarge', `is left out: the host has ${most} paths`);
-    else host.routes.set(keyOf(route.match), route);
+    else if (count >= most) warn('TooLarge', `is left out: the host has ${most} paths`);
+    else {
+      host.routes.set(keyOf(route.match), route);
+      host.counts.set(namespace, count + 1);
+    }
     return host.routes.get(keyOf(route.match)) === route;
   };
   const isLong = path.length > PATH_CHARACTERS_MAX;
@@ -120,7 +195,7 @@ function addPath(host: Host, given: HTTPIngressPath, owner: ServedIngress): void
   const problem = tooLong ?? (isRegex ? whyNoPathRegex(path) : undefined);
   if (problem === undefined) {
     const isAdded = add({ owner, path, match: plainMatchOf(given, owner), backend: given.backend });
-    host.usesRegex ||= isAdded && isRegex;
+    if (isAdded && isRegex) host.withRegex.add(namespace);
   } else if (isRestricted(owner)) {
     // Left out, its requests could reach the same backend through an unrestricted path.
     const start = literalStartOf(path).slice(0, PATH_CHARACTERS_MAX);
@@ -140,11 +215,14 @@ function setFallback(host: Host, owner: ServedIngress, backend: IngressBackend):
   );
 }
 
+/** Whoever answers a challenge gets a certificate for the host, so it takes consent like any path. */
 function addChallenge(
-  { challenges }: HostTable,
+  { challenges, uses }: Merging,
   host: string,
-  { path: { path = '', backend }, owner }: { path: HTTPIngressPath; owner: ServedIngress },
+  { path: given, owner }: { path: HTTPIngressPath; owner: ServedIngress },
 ): void {
+  if (uses.whyRefused(owner, host === '' ? { host, path: given } : { host })) return;
+  const { path = '', backend } = given;
   const routes = challenges.get(host) ?? [];
   challenges.set(host, routes);
   if (routes.length < HOST_CHALLENGES_MAX)
@@ -152,11 +230,13 @@ function addChallenge(
   else owner.warn('TooLarge', `${describeHost(host)} has ${HOST_CHALLENGES_MAX} ACME challenges`);
 }
 
-function* addCanary(table: HostTable, owner: ServedIngress): Steps<void> {
+function* addCanary(table: Merging, owner: ServedIngress): Steps<void> {
   const { rules = [], defaultBackend } = owner.ingress.spec;
   const attach = (route: Route | undefined, backend: IngressBackend, place: string) => {
     if (route === undefined)
       return owner.warn('NoPrimary', `no Ingress without canary serves ${place}`);
+    const why = owner.owners.whyNotReferable(owner.ingress, route.owner.ingress);
+    if (why !== undefined) return owner.warn('NotShared', `this canary gets no requests: ${why}`);
     if (isRestricted(owner) && !isRestricted(route.owner))
       owner.warn(
         'UnsupportedAnnotation',

@@ -2,6 +2,7 @@
 
 import { HOST_PATHS_MAX, type Host } from './hosts.ts';
 import type { ServedIngress } from './served-ingress.ts';
+import { type IngressUses, twinOf } from './uses.ts';
 
 export type OtherName = {
   readonly host: Host;
@@ -11,7 +12,10 @@ export type OtherName = {
 };
 
 /** By name. A host of any rule wins over them, and of two the one of the older host. */
-export function otherNamesOf(hosts: ReadonlyMap<string, Host>): ReadonlyMap<string, OtherName> {
+export function otherNamesOf(
+  hosts: ReadonlyMap<string, Host>,
+  uses: IngressUses,
+): ReadonlyMap<string, OtherName> {
   const names = new Map<string, OtherName>();
   /** The aliases of an Ingress belong to its first host. */
   const aliased = new Set<ServedIngress>();
@@ -21,14 +25,15 @@ export function otherNamesOf(hosts: ReadonlyMap<string, Host>): ReadonlyMap<stri
     for (const owner of host.ingresses) {
       const { 'server-alias': aliases = [], 'from-to-www-redirect': redirects } = owner.settings;
       const twin = redirects ? twinOf(host.name) : undefined;
+      const mayUse = (name: string) => !uses.whyRefused(owner, { host: name });
       // An Ingress often lists both names, to get a certificate for both.
-      if (twin !== undefined && !hosts.has(twin) && !names.has(twin))
+      if (twin !== undefined && mayUse(twin) && !hosts.has(twin) && !names.has(twin))
         names.set(twin, { host, owner, redirects: true });
       if (aliases.length === 0 || aliased.has(owner)) continue;
       aliased.add(owner);
       for (const alias of aliases) {
         const holder = hosts.get(alias) ?? names.get(alias)?.host;
-        if (holder === host) continue;
+        if (holder === host || !mayUse(alias)) continue;
         paths += host.routes.size;
         if (holder !== undefined)
           owner.warn('Conflict', `server-alias: ${alias} is already served`);
@@ -42,9 +47,4 @@ export function otherNamesOf(hosts: ReadonlyMap<string, Host>): ReadonlyMap<stri
     }
   }
   return names;
-}
-
-function twinOf(name: string): string | undefined {
-  if (name.startsWith('*')) return undefined;
-  return name.startsWith('www.') ? name.slice('www.'.length) : `www.${name}`;
 }

@@ -4,6 +4,7 @@ import type { Action, Rule, Template } from '../model.ts';
 import { isUrl } from './filters.ts';
 import { describeHost, type Host } from './hosts.ts';
 import type { ServedIngress } from './served-ingress.ts';
+import { ROOT } from './uses.ts';
 
 const ORIGIN: Template = [{ variable: 'scheme' }, '://', { variable: 'authority' }];
 
@@ -25,7 +26,10 @@ export function redirectOf({ settings }: ServedIngress): Action | undefined {
 
 /** `app-root` applies to the whole host, whichever paths its Ingress has. */
 export function appRootOf({ name, ingresses }: Host): Rule[] {
-  const [owner, ...others] = [...ingresses].filter(({ settings }) => settings['app-root']);
+  const [owner, ...others] = [...ingresses].filter(
+    ({ settings, owners, ingress }) =>
+      settings['app-root'] && (name !== '' || owners.allows({ object: ingress, name: ROOT })),
+  );
   const root = owner?.settings['app-root'];
   if (owner === undefined || root === undefined) return [];
   for (const other of others)
@@ -36,14 +40,15 @@ export function appRootOf({ name, ingresses }: Host): Rule[] {
 
 /**
  * nginx redirects `/a` to the path `/a/`, unless `/a` is a path too. Only ImplementationSpecific
- * leaves room for that, and only within a namespace: `/a` may be another's by a shorter path.
+ * leaves room for that. Another namespace cannot end the redirect by a path that begins alike.
  */
-export function slashRedirectsOf({ routes, usesRegex, ingresses }: Host): Rule[] {
-  if (usesRegex || new Set([...ingresses].map(({ namespace }) => namespace)).size > 1) return [];
+export function slashRedirectsOf({ routes, withRegex }: Host): Rule[] {
   return [...routes.values()].flatMap(({ owner, match: { type, value }, backend }) => {
     if (type !== 'begins' || !/[^/]\/$/.test(value) || backend === undefined) return [];
+    if (withRegex.has(owner.namespace)) return [];
     const bare = value.slice(0, -1);
-    if (['exact', 'prefix', 'begins'].some((other) => routes.has(`${other} ${bare}`))) return [];
+    if (routes.has(`exact ${bare}`) || routes.has(`prefix ${bare}`)) return [];
+    if (routes.get(`begins ${bare}`)?.owner.namespace === owner.namespace) return [];
     const location = [...ORIGIN, value];
     return [ruleOf(owner, bare, { type: 'redirect-to', status: 301, location, keepsQuery: true })];
   });

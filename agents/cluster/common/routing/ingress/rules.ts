@@ -7,7 +7,7 @@ import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
 import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
 import { describeHost, type Host, type Route } from './hosts.ts';
-import { CHALLENGES, mostSpecificFirst, regexMatchOf } from './paths.ts';
+import { CHALLENGES, regexMatchOf } from './paths.ts';
 import { appRootOf, redirectOf, slashRedirectsOf } from './redirects.ts';
 import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
 
@@ -20,6 +20,8 @@ export type RuleOptions = Place & {
   readonly trustsForwardedHeaders: boolean;
 };
 
+/** Above that of the longest path. */
+const EXACT_RANK = 1_000_000;
 const UNAVAILABLE: Action = { type: 'respond', status: 503 };
 const TO_HTTPS: Action = { type: 'redirect', status: 308, scheme: 'https' };
 const WAS_HTTPS: Condition = {
@@ -41,7 +43,8 @@ export function* rulesOf(options: RuleOptions): Steps<HostRules> {
     if (!filtersByOwner.has(owner))
       filtersByOwner.set(owner, filtersOf(owner, options, closer.get(owner.namespace)));
     const filters = filtersByOwner.get(owner);
-    const isRegex = host.usesRegex && route !== host.fallback && !owner.rewritesPrefix;
+    const isRegex =
+      host.withRegex.has(owner.namespace) && route !== host.fallback && !owner.rewritesPrefix;
     const path = isRegex ? regexMatchOf(route.path) : route.match;
     const rules = routeRules(route, path, filters);
     https.push(...rules.https);
@@ -69,15 +72,18 @@ export function plainRule({ source }: ServedIngress, path: PathMatch, action: Ac
   return { source, path, conditions: [], filters: [], action };
 }
 
-/** Of routes that match alike the oldest comes first, unless another stands for an invalid path. */
-function orderedRoutes({ routes, usesRegex, fallback }: Host): readonly Route[] {
-  const closedFirst = (a: Route, b: Route) => Number(!b.backend) - Number(!a.backend);
-  const ordered = [...routes.values()].sort((a, b) => {
-    if (usesRegex) return b.path.length - a.path.length || closedFirst(a, b);
-    const isTie =
-      a.match.value === b.match.value && a.match.type !== 'exact' && b.match.type !== 'exact';
-    return (isTie && closedFirst(a, b)) || mostSpecificFirst(a.match, b.match);
-  });
+/**
+ * Exact paths first, then the longest; among regular expressions only length counts. Of routes that
+ * match alike the oldest comes first, unless another stands for an invalid path.
+ */
+function orderedRoutes({ routes, withRegex, fallback }: Host): readonly Route[] {
+  const rankOf = ({ owner, path, match, backend }: Route): number => {
+    const isClosed = backend === undefined;
+    if (withRegex.has(owner.namespace)) return path.length * 4 + (isClosed ? 2 : 0);
+    if (match.type === 'exact') return EXACT_RANK + match.value.length;
+    return match.value.length * 4 + (isClosed ? 2 : 0) + (match.type === 'prefix' ? 1 : 0);
+  };
+  const ordered = [...routes.values()].sort((a, b) => rankOf(b) - rankOf(a));
   return fallback === undefined || routes.has('prefix /') ? ordered : [...ordered, fallback];
 }
 

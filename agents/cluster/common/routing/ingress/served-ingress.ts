@@ -9,13 +9,15 @@ import {
   type Settings,
 } from '../../../../../src/resources/networking/ingress-annotations.ts';
 import { cachedByVersion } from '../cache.ts';
+import type { Owners } from '../ownership/owners.ts';
 import type { Unfit } from '../references.ts';
 import type { RoutingView } from '../translation.ts';
+import type { Warnings } from '../warnings.ts';
 import type { OwnClass } from './classes.ts';
-import type { Warnings } from './warnings.ts';
 
 export type ServedIngress = {
   readonly view: RoutingView;
+  readonly owners: Owners;
   readonly ingress: Ingress;
   readonly namespace: string;
   /** `Ingress/<namespace>/<name>`. */
@@ -50,7 +52,11 @@ const readingOf = cachedByVersion(({ metadata }: Ingress) => readAnnotations(met
 export function readIngress(
   ingress: Ingress,
   { defaults, whyClosed }: OwnClass,
-  { view, warnings }: { readonly view: RoutingView; readonly warnings: Warnings },
+  {
+    view,
+    owners,
+    warnings,
+  }: Pick<ServedIngress, 'view' | 'owners'> & { readonly warnings: Warnings },
 ): ServedIngress | undefined {
   const warn = (reason: string, message: string) => warnings.add(ingress, reason, message);
   const size = sizeOf(ingress);
@@ -76,6 +82,7 @@ export function readIngress(
   const { 'auth-url': _, ...withoutAuth } = defaults;
   return {
     view,
+    owners,
     ingress,
     namespace: ingress.metadata.namespace ?? '',
     source: `Ingress/${keyOf(ingress)}`,

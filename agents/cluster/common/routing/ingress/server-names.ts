@@ -1,7 +1,9 @@
 /** Chooses the certificate of each host, or the backend that gets its TLS connections whole. */
 
-import type { Steps } from '../../../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { Certificate, ServerName } from '../model.ts';
+import { wasProvider } from '../ownership/certificates.ts';
+import { hostName } from '../ownership/names.ts';
 import { resolvePort } from './backends.ts';
 import type { Host } from './hosts.ts';
 import type { OtherName } from './other-names.ts';
@@ -31,7 +33,15 @@ type Offers = {
   unnamed?: Certificate;
 };
 
+type Spare = {
+  readonly owner: ServedIngress;
+  readonly name: string;
+  readonly certificate: Certificate;
+};
+
 type Claim = { readonly owner: ServedIngress; readonly serverName: ServerName };
+
+export const HTTPS_PORT = 443;
 
 /** Of a host's Ingresses the oldest with a usable certificate wins; the others are warned. */
 export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
@@ -51,7 +61,7 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
     if (certificate || listed.has(name) || listed.has(wildcard)) secured.add(name);
     if (certificate === undefined) return;
     if (certificate.names.includes(name) || certificate.names.includes(wildcard))
-      claim(claims, owner, terminating(name, certificate));
+      claim(claims, owner, { ...terminating(name, certificate), provider: owner.source });
     else
       owner.warn(
         'InvalidCertificate',
@@ -68,17 +78,22 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
   for (const [name, { owner }] of otherNames) choose(name, owner);
 
   const names = new Map([...claims].map(([name, { serverName }]) => [name, serverName]));
-  const offer = (name: string, certificate: Certificate | undefined) => {
-    if (certificate && !names.has(name)) names.set(name, terminating(name, certificate));
-  };
-  offer('', defaultCertificate);
+  if (defaultCertificate) names.set('', terminating('', defaultCertificate));
   // Names without a rule of their own, as for rules without a host, yield to all others. So does a
   // certificate for another name, which is still better than a self-signed one.
+  const spare: Spare[] = [];
   for (const [owner, { listed, unnamed }] of offers) {
     for (const [name, certificate] of listed)
-      if (!defaultCertificate || !hosts.has(name)) offer(name, certificate);
+      if (certificate && (!defaultCertificate || !hosts.has(name)))
+        spare.push({ owner, name, certificate });
     if (unnamed && hosts.get('')?.ingresses.has(owner))
-      for (const name of ['', ...unnamed.names.filter(isHostPattern)]) offer(name, unnamed);
+      for (const name of ['', ...unnamed.names.filter(isHostPattern)])
+        spare.push({ owner, name, certificate: unnamed });
+  }
+  for (const { owner, name, certificate } of [...spare.filter(wasServed), ...spare]) {
+    if (!names.has(name) && mayOffer(owner, name))
+      names.set(name, { ...terminating(name, certificate), provider: owner.source });
+    if (endsStep()) yield;
   }
   return { serverNames: [...names.values()], secured };
 }
@@ -107,6 +122,16 @@ function* offersOf(owner: ServedIngress): Steps<Offers> {
   return offers;
 }
 
+function wasServed({ owner: { owners, namespace }, name }: Spare): boolean {
+  return wasProvider(owners, namespace, { port: HTTPS_PORT, name });
+}
+
+/** A wildcard is listed for the sake of a host below it, so its loss is worth no warning. */
+function mayOffer({ owners, ingress: object }: ServedIngress, name: string): boolean {
+  const use = { object, name: hostName(name) };
+  return name === '' || name.startsWith('*') ? owners.allows(use) : !owners.whyRefused(use);
+}
+
 function claim(claims: Map<string, Claim>, owner: ServedIngress, serverName: ServerName): void {
   const held = claims.get(serverName.name);
   if (held === undefined) claims.set(serverName.name, { owner, serverName });
@@ -125,7 +150,7 @@ function passThrough(claims: Map<string, Claim>, host: Host, owner: ServedIngres
   const reference = routes.find((route) => route?.owner === owner)?.backend;
   const port = reference && resolvePort(owner, reference);
   const targets = [{ weight: 1, ...(port && { backend: port }) }];
-  claim(claims, owner, { name: host.name, mode: 'passthrough', targets });
+  claim(claims, owner, { name: host.name, mode: 'passthrough', targets, provider: owner.source });
 }
 
 function terminating(name: string, certificate: Certificate): ServerName {

@@ -9,25 +9,27 @@ import type {
 import { whyUnserved } from '../../../../../src/resources/networking/ingress-class.ts';
 import { SHARED_ENTRANCE } from '../entrances.ts';
 import type { Socket, VirtualHost } from '../model.ts';
+import type { Owners, Reading } from '../ownership/owners.ts';
+import { oldestFirst, widerHosts } from '../precedence.ts';
 import type { RoutingView, StatusUpdate, Translation } from '../translation.ts';
-import { type Classes, oldestFirst, readClasses } from './classes.ts';
+import { Warnings } from '../warnings.ts';
+import { type Classes, readClasses } from './classes.ts';
 import { HOST_PATHS_MAX, type HostTable, mergeHosts } from './hosts.ts';
 import { otherNamesOf } from './other-names.ts';
 import { EVERY_PATH } from './paths.ts';
 import { challengeRule, type HostRules, plainRule, rulesOf } from './rules.ts';
 import { readIngress, type ServedIngress } from './served-ingress.ts';
-import { serverNamesOf, wildcardOf } from './server-names.ts';
-import { Warnings } from './warnings.ts';
+import { HTTPS_PORT, serverNamesOf } from './server-names.ts';
+import { IngressUses } from './uses.ts';
 
 type FieldOwner = { readonly manager?: string; readonly fieldsV1?: object };
 
 const HTTP_PORT = 80;
-const HTTPS_PORT = 443;
 /** The field manager under which the controller writes statuses. */
 const STATUS_MANAGER = 'skein-ingress';
 
-/** Has no entrance and no sockets while no Ingress is of a class of this controller. */
-export function* translateIngresses(view: RoutingView): Steps<Translation> {
+/** Its translation has no entrance and no sockets while no Ingress is of a class of this controller. */
+export function* readIngresses(view: RoutingView, owners: Owners): Steps<Reading> {
   const warnings = new Warnings();
   const classes = readClasses(view, warnings);
   const allClasses = [...view.list('IngressClass')];
@@ -36,7 +38,7 @@ export function* translateIngresses(view: RoutingView): Steps<Translation> {
   let addresses: readonly IngressLoadBalancerIngress[] | undefined;
   for (const ingress of view.list('Ingress')) {
     const ownClass = classes.classOf(ingress);
-    const read = ownClass && readIngress(ingress, ownClass, { view, warnings });
+    const read = ownClass && readIngress(ingress, ownClass, { view, warnings, owners });
     if (read !== undefined) {
       addresses ??= addressesOf(view);
       served.push(read);
@@ -49,15 +51,25 @@ export function* translateIngresses(view: RoutingView): Steps<Translation> {
     }
     yield;
   }
-  if (served.length === 0) return { entrances: [], sockets: [], statuses, warnings: warnings.list };
   served.sort((a, b) => oldestFirst(a.ingress, b.ingress));
-  const sockets = yield* socketsOf(served, classes);
-  return { entrances: [classes.entrance], sockets, statuses, warnings: warnings.list };
+  const uses = new IngressUses();
+  return {
+    uses: yield* uses.read(served),
+    *translate(): Steps<Translation> {
+      const sockets = served.length > 0 ? yield* socketsOf(served, classes, { uses, owners }) : [];
+      const entrances = served.length > 0 ? [classes.entrance] : [];
+      return { entrances, sockets, statuses, warnings: warnings.list };
+    },
+  };
 }
 
-function* socketsOf(ingresses: readonly ServedIngress[], classes: Classes): Steps<Socket[]> {
-  const { hosts, challenges } = yield* mergeHosts(ingresses);
-  const otherNames = otherNamesOf(hosts);
+function* socketsOf(
+  ingresses: readonly ServedIngress[],
+  classes: Classes,
+  { uses, owners }: { readonly uses: IngressUses; readonly owners: Owners },
+): Steps<Socket[]> {
+  const { hosts, challenges } = yield* mergeHosts(ingresses, uses);
+  const otherNames = otherNamesOf(hosts, uses);
   const { defaultCertificate } = classes;
   const { serverNames, secured } = yield* serverNamesOf({
     ingresses,
@@ -79,7 +91,7 @@ function* socketsOf(ingresses: readonly ServedIngress[], classes: Classes): Step
     ];
     rules.set(name, (!redirects && rules.get(host.name)) || { http: redirect, https: redirect });
   }
-  const served = yield* withChallenges(rules, challenges);
+  const served = yield* withChallenges(rules, challenges, owners);
 
   const entrance = formatKey(SHARED_ENTRANCE);
   const hostsFor = (scheme: keyof HostRules): VirtualHost[] =>
@@ -94,12 +106,14 @@ function* socketsOf(ingresses: readonly ServedIngress[], classes: Classes): Step
 function* withChallenges(
   rules: ReadonlyMap<string, HostRules>,
   challenges: HostTable['challenges'],
+  owners: Owners,
 ): Steps<ReadonlyMap<string, HostRules>> {
   const all = new Map(rules);
   const copiedBy = new Map<ServedIngress, number>();
   for (const [name, routes] of challenges) {
-    const { http = [], https = [] } =
-      rules.get(name) ?? rules.get(wildcardOf(name)) ?? rules.get('') ?? {};
+    // A host that a Gateway serves gets no rules of a wider Ingress.
+    const serving = widerHosts(name).find((host) => rules.has(host) || owners.holdingOf(host));
+    const { http = [], https = [] } = rules.get(serving ?? '') ?? {};
     const affordable = routes.filter(({ owner }) => {
       const copied = copiedBy.get(owner) ?? 0;
       if (!rules.has(name)) copiedBy.set(owner, copied + https.length);

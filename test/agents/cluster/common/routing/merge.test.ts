@@ -6,10 +6,17 @@ import type {
   ServerName,
   Socket,
 } from '../../../../../agents/cluster/common/routing/model.ts';
-import type { Translation } from '../../../../../agents/cluster/common/routing/translation.ts';
+import { Consent } from '../../../../../agents/cluster/common/routing/ownership/consent.ts';
+import { Ledger } from '../../../../../agents/cluster/common/routing/ownership/ledger.ts';
+import { Owners } from '../../../../../agents/cluster/common/routing/ownership/owners.ts';
+import type {
+  RoutingView,
+  Translation,
+} from '../../../../../agents/cluster/common/routing/translation.ts';
 import { atOnce } from '../../../../../src/lib/slices.ts';
 
 const entrance = 'kube-system/skein-ingress';
+const EMPTY: RoutingView = { get: () => undefined, list: () => [] };
 const ALL: PathMatch = { type: 'prefix', value: '/' };
 const CHALLENGE: PathMatch = { type: 'exact', value: '/.well-known/acme-challenge/token' };
 /** The name of each object is the year of its creation. */
@@ -43,6 +50,7 @@ function merge(ofGateways: Socket[], ofIngresses: Socket[]): Translation {
     mergeTranslations(
       { entrances: [shared], sockets: ofGateways, statuses, warnings: [] },
       { entrances: [selected], sockets: ofIngresses, statuses: [], warnings: [] },
+      new Owners(new Consent(EMPTY, () => false), new Ledger(EMPTY)),
     ),
   );
 }

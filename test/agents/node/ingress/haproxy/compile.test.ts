@@ -323,9 +323,10 @@ t.test(
         certificate('second', 'two.test', 'y.shop.test', 'pass.test'),
       ),
       { name: 'pass.test', mode: 'passthrough', targets: [] },
+      { name: 'bare.test', mode: 'https', certificates: [] },
     ];
     const files = atOnce(
-      crtListFiles(serverNames, { port: PORT, fallback: '', isUsable: () => true }),
+      crtListFiles(serverNames, { port: PORT, fallback: 'self-signed', isUsable: () => true }),
     );
     t.same(
       linesOf(files, crtListOf(PORT)).map((line) =>
@@ -339,6 +340,7 @@ t.test(
         'x x.shop.test',
         'first one.test',
         'second two.test',
+        'self-signed bare.test',
       ],
     );
   },

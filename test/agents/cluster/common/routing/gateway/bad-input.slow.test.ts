@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { RULES_PER_GATEWAY_MAX } from '../../../../../../agents/cluster/common/routing/gateway/attachment.ts';
-import { translateGateways } from '../../../../../../agents/cluster/common/routing/gateway/translate-gateways.ts';
+import { translateAll } from '../../../../../../agents/cluster/common/routing/translate.ts';
 import { atOnce } from '../../../../../../src/lib/slices.ts';
 import { BASE } from '../../../../../e2e/ingress/gateway/base.ts';
 import {
@@ -63,7 +63,7 @@ t.test(
           tried.add(field);
           for (const wrong of WRONG) {
             world.objects.set(id, replaced(stored, path, wrong) as typeof stored);
-            const translation = atOnce(translateGateways(world.view));
+            const translation = atOnce(translateAll(world.view));
             if (JSON.stringify(translation.sockets).includes('hostile'))
               faults.push(`${field} enters`);
             if (outline(rulesOf(translation)).join() !== '/ a') faults.push(`${field} harms`);
@@ -86,7 +86,7 @@ t.test('gateway: the order in which objects are listed changes nothing', async (
     list: (kind) => [...world.view.list(kind)].reverse(),
   } as typeof world.view;
   const [one, other] = [world.view, reversed].map((view) =>
-    JSON.stringify(atOnce(translateGateways(view))),
+    JSON.stringify(atOnce(translateAll(view))),
   );
   t.ok(one === other);
 });
@@ -110,7 +110,7 @@ t.test(
       wide('excess'),
       httpRoute('small', [to('c')], at('small.test')),
     );
-    const steps = translateGateways(world.view);
+    const steps = translateAll(world.view);
     t.ok([...steps].length > 60_000 / 256, 'the work is divided into steps');
     const [socket] = world.translate().sockets;
     const rules = socket?.protocol === 'HTTP' ? socket.hosts.flatMap((host) => host.rules) : [];

@@ -7,8 +7,8 @@ import {
 } from '../../../../../../agents/cluster/common/address-pools.ts';
 import { GATEWAY_CONTROLLER } from '../../../../../../agents/cluster/common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../../../../../agents/cluster/common/routing/gateway/kinds.ts';
-import { translateGateways } from '../../../../../../agents/cluster/common/routing/gateway/translate-gateways.ts';
 import type { Rule } from '../../../../../../agents/cluster/common/routing/model.ts';
+import { translateAll } from '../../../../../../agents/cluster/common/routing/translate.ts';
 import type {
   RoutingView,
   Translation,
@@ -77,7 +77,7 @@ export class World {
 
   /** Translates once, and stores the statuses. */
   translate(): Translation {
-    const translation = atOnce(translateGateways(this.view));
+    const translation = atOnce(translateAll(this.view));
     for (const { object, status } of translation.statuses)
       this.objects.set(idOf(object as Observed), { ...(object as Observed), status });
     return translation;

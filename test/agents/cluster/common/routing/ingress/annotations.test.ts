@@ -179,7 +179,10 @@ t.test('annotations: client certificates close the host for their namespace', as
     ingress('team/other', ['x.test/other a']),
     service('team/a'),
   ];
-  const { answer } = annotated({ 'auth-tls-secret': 'default/ca' }, ...neighbours);
+  const { answer } = annotated(
+    { 'auth-tls-secret': 'default/ca', 'skein.io/share-with': 'team' },
+    ...neighbours,
+  );
   t.same(
     ['/app', '/same', '/other'].map((path) => answer(`x.test${path}`)),
     ['503', '503', 'a'],
@@ -200,7 +203,7 @@ t.test('annotations: users come from a file or a map, also of the class', async 
 
 t.test('annotations: auth-url leads to a Service, also by way of an Ingress', async (t) => {
   const items = [
-    service('sso/auth'),
+    item('Service', 'sso/auth', { spec: service('auth')['spec'] }, { 'skein.io/share-with': '*' }),
     ingress('oauth', ['x.test/oauth2 b', 'sso.test/ c']),
     service('team/c'),
     ingress('team/squatter', ['auth.sso.svc/ c', 'auth.sso/ c', 'sso.example.com/ c']),

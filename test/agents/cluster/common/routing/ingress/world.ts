@@ -1,7 +1,7 @@
 /** Objects for the translator of Ingresses, and a naive reader of its result. */
 
-import { translateIngresses } from '../../../../../../agents/cluster/common/routing/ingress/translate-ingresses.ts';
 import type { Rule, Socket } from '../../../../../../agents/cluster/common/routing/model.ts';
+import { translateAll } from '../../../../../../agents/cluster/common/routing/translate.ts';
 import type { RoutingView } from '../../../../../../agents/cluster/common/routing/translation.ts';
 import { createAuthority, issueServing } from '../../../../../../src/api/auth/pki.ts';
 import { formatKey, keyOf } from '../../../../../../src/client/keys.ts';
@@ -111,7 +111,7 @@ export function translate(...items: Item[]) {
     get: (kind, key) => byKey.get(`${kind} ${formatKey(key)}`),
     list: (kind) => all.filter((one) => one.kind === kind) as unknown,
   } as RoutingView;
-  const translation = atOnce(translateIngresses(view));
+  const { ledger: _, ...translation } = atOnce(translateAll(view));
   const [http, tls] = translation.sockets;
   const rule = (url: string, fields = {}) =>
     findRule(url.startsWith('https') ? tls : http, url, fields);
@@ -136,16 +136,20 @@ export function translate(...items: Item[]) {
   };
 }
 
-function findRule(
+/** Of things with a host pattern, the one that gets a name. */
+export function mostSpecific<T extends { name: string }>(all: readonly T[], name: string) {
+  const suffixes = [...name.matchAll(/\./g)].map(({ index }) => name.slice(index));
+  const patterns = [name, name.replace(/^[^.]+/, '*'), ...suffixes, ''];
+  return patterns.flatMap((pattern) => all.filter((one) => one.name === pattern))[0];
+}
+
+export function findRule(
   socket: Socket | undefined,
   url: string,
   fields: Record<string, string>,
 ): Rule | undefined {
   const { hostname, pathname } = new URL(url.includes('://') ? url : `http://${url}`);
-  const hosts = socket && 'hosts' in socket ? socket.hosts : [];
-  const [host] = [hostname, hostname.replace(/^[^.]+/, '*'), ''].flatMap((name) =>
-    hosts.filter((one) => one.name === name),
-  );
+  const host = mostSpecific(socket && 'hosts' in socket ? socket.hosts : [], hostname);
   return host?.rules.find(
     ({ path, conditions }) =>
       matches(path, pathname) &&

@@ -1,7 +1,7 @@
 /** Collects the warnings of a translation. */
 
-import type { KubeObject } from '../../../../../src/resources/types.ts';
-import type { Warning } from '../translation.ts';
+import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { Warning } from './translation.ts';
 
 const WARNINGS_PER_OBJECT_MAX = 32;
 const MESSAGE_CHARACTERS_MAX = 1000;

@@ -1,0 +1,97 @@
+/** The record of what each namespace has at the shared entrance: read by all, written by the leader. */
+
+import type { ConfigMap } from '../../../../../src/resources/generated/kinds.ts';
+import { PORTS_RECORD } from '../proxy-ports.ts';
+import type { RoutingView } from '../translation.ts';
+
+/** By namespace. The README lists the forms of facts. */
+export type Facts = ReadonlyMap<string, ReadonlySet<string>>;
+
+/** The facts that a translation relied on. */
+export type NextLedger = {
+  readonly facts: Facts;
+  /** The record that it read. */
+  readonly before: ConfigMap | undefined;
+};
+
+/** Has a key for each namespace, with one fact a line. */
+export const LEDGER = { namespace: 'kube-system', name: 'skein-ingress-owners' } as const;
+/** Begins the facts that the controller lets expire. */
+export const LEFT = 'left ';
+
+/** A ConfigMap holds 1 MiB. */
+const LEDGER_BYTES_MAX = 900_000;
+
+export class Ledger {
+  /** True until the first record after an upgrade from 0.3.0, which let all namespaces share. */
+  readonly isAdopting: boolean;
+  readonly #before: ConfigMap | undefined;
+  /** Namespaces by fact. */
+  readonly #recorded = new Map<string, Set<string>>();
+  readonly #noted = new Map<string, Set<string>>();
+
+  constructor(view: RoutingView) {
+    this.#before = view.get('ConfigMap', LEDGER);
+    this.isAdopting = !this.#before && view.get('ConfigMap', PORTS_RECORD) !== undefined;
+    for (const [namespace, text] of Object.entries(this.#before?.data ?? {}))
+      for (const fact of text.split('\n')) addTo(this.#recorded, fact, namespace);
+  }
+
+  get next(): NextLedger {
+    return { facts: this.#noted, before: this.#before };
+  }
+
+  /** True if the record has this fact. */
+  had(namespace: string, fact: string): boolean {
+    return this.whoHad(fact).has(namespace);
+  }
+
+  /** The namespaces of which the record has this fact. */
+  whoHad(fact: string): ReadonlySet<string> {
+    return this.#recorded.get(asLine(fact)) ?? new Set();
+  }
+
+  /** Puts the fact into the next record. */
+  note(namespace: string, fact: string): void {
+    addTo(this.#noted, namespace, asLine(fact));
+  }
+
+  /** True if the namespace has done this without consent ever since the upgrade. */
+  keeps(namespace: string, what: string): boolean {
+    const isKept = this.isAdopting || this.had(namespace, `keeps ${what}`);
+    if (isKept) this.note(namespace, `keeps ${what}`);
+    return isKept;
+  }
+}
+
+/** The record's `data`. Room is divided evenly, so one namespace cannot crowd out another. */
+export function ledgerData({ facts, before }: NextLedger): Record<string, string> {
+  const data: Record<string, string> = {};
+  const texts = new Map(Object.entries(before?.data ?? {}));
+  const smallestFirst = [...facts]
+    .map(([namespace, lines]) => ({ namespace, lines, bytes: bytesOf([...lines].join()) }))
+    .sort((a, b) => a.bytes - b.bytes || (a.namespace < b.namespace ? -1 : 1));
+  let room = LEDGER_BYTES_MAX;
+  for (const [index, { namespace, lines }] of smallestFirst.entries()) {
+    const known = new Set(texts.get(namespace)?.split('\n'));
+    const knownFirst = [...lines].sort().sort((a, b) => +known.has(b) - +known.has(a));
+    let share = room / (smallestFirst.length - index) - namespace.length;
+    const fitting = knownFirst.filter((line) => {
+      share -= bytesOf(line) + 1;
+      return share >= 0;
+    });
+    const text = fitting.sort().join('\n');
+    if (text !== '') data[namespace] = text;
+    room -= namespace.length + bytesOf(text);
+  }
+  return data;
+}
+
+function addTo(sets: Map<string, Set<string>>, key: string, value: string): void {
+  sets.set(key, (sets.get(key) ?? new Set()).add(value));
+}
+
+const bytesOf = (text: string): number => Buffer.byteLength(text);
+
+/** Paths are users' text. */
+const asLine = (fact: string): string => fact.replaceAll('\n', ' ').toWellFormed().trim();

@@ -1,0 +1,64 @@
+/**
+ * What a namespace can own at the shared entrance: a host, or a path of the rules without a host.
+ * Those have no owner as a whole, since sites without DNS put all their applications there.
+ */
+
+import type { HostPattern, PathMatch } from '../model.ts';
+
+export type Name =
+  | { readonly kind: 'host'; readonly value: HostPattern }
+  | {
+      /**
+       * A `path` of an Ingress is tried after longer ones. An `expression` of an Ingress may be
+       * tried before them, and a `route` of a Gateway before or after.
+       */
+      readonly kind: 'path' | 'expression' | 'route';
+      /** In lower case. With a slash appended, every path that it matches begins so. */
+      readonly value: string;
+    };
+
+const START_CHARACTERS_MAX = 200;
+
+/** `host shop.example.com`, `path /app/`. */
+export const formatName = ({ kind, value }: Name): string => `${kind} ${value}`;
+
+/** The line of the ledger for the namespace that owns the name. */
+export const holdsFact = (name: Name): string => `holds ${formatName(name)}`;
+
+export const hostName = (value: HostPattern): Name => ({ kind: 'host', value });
+
+/** The name of a match without a host. Of a regular expression only its literal start counts. */
+export function pathName(kind: 'path' | 'expression' | 'route', { type, value }: PathMatch): Name {
+  const bySegments = value.endsWith('/') ? value : `${value}/`;
+  const start = type === 'regex' ? sureStartOf(value) : type === 'begins' ? value : bySegments;
+  // Proxies match the normal form of a path, which may be shorter than it is written.
+  const [sure = ''] = start.slice(0, START_CHARACTERS_MAX).split(/[^!-~]|%|(?<=\/)\//, 1);
+  const isOrdered = kind !== 'path' || sure === start;
+  return { kind: isOrdered ? kind : 'expression', value: sure.toLowerCase() || '/' };
+}
+
+/** Of the names of paths that are `held`, those whose requests a new name could take. */
+export function overlappedPaths(name: Name, held: readonly Name[]): Name[] {
+  const wider = held.filter(({ value }) => name.value.startsWith(value));
+  const nearest = wider.reduce((most, { value }) => Math.max(most, value.length), 0);
+  const narrower = held.filter(
+    ({ kind, value }) => value.startsWith(name.value) && (name.kind !== 'path' || kind === 'route'),
+  );
+  return [...wider.filter(({ value }) => value.length === nearest), ...narrower];
+}
+
+/** For messages. */
+export function describeName({ kind, value }: Name): string {
+  if (kind === 'host') return `host ${value.replace(/^\./, '*.')}`;
+  return `path ${value.replace(/(?<=.)\/$/, '')} of any host`;
+}
+
+/** The text with which every match begins. In doubt it is shorter, which claims more. */
+function sureStartOf(expression: string): string {
+  // An alternative outside of all groups may begin anyhow. Classes and escapes can feign a group.
+  const outer = /[[\\]/.test(expression) ? expression : expression.replace(/\([^()]*\)/g, '');
+  if (outer.includes('|')) return '';
+  const [literal = ''] = /^[^\\.+*?()|[\]{}^$]*/.exec(expression) ?? [];
+  const isLastOptional = /^([?*{]|\(\?|\\Q)/.test(expression.slice(literal.length));
+  return isLastOptional ? literal.slice(0, -1) : literal;
+}
