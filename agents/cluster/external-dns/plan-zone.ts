@@ -2,6 +2,7 @@
 
 import { endsStep, type Steps } from '../../../src/lib/slices.ts';
 import { decideName } from './decide-name.ts';
+import { admitClaims, sameRecords } from './name-owner.ts';
 import { type NameState, observeName, ownerRecordsAt } from './name-state.ts';
 import { ownedBy } from './registry.ts';
 import { encodeRecord } from './rfc2136/message.ts';
@@ -59,7 +60,13 @@ export function* planZone(input: ZoneInput): Steps<ZonePlan> {
       targetless.set(name, sinceMs);
       if (nowMs - sinceMs < TARGETLESS_MS_MAX) continue;
     }
-    const candidates = claims.filter(hasTargets).sort(byPrecedence);
+    const withTargets = claims.filter(hasTargets).sort(byPrecedence);
+    const { admitted: candidates, problems: refusals } = admitClaims(
+      input,
+      { name, state },
+      withTargets,
+    );
+    problems.push(...refusals);
     const claim = candidates.find((one) => one === holder && !isGateway(one)) ?? candidates[0];
     if (claim === undefined && !mayRemove(state, settings)) continue;
 
@@ -119,10 +126,8 @@ function mayRemove({ ours }: NameState, { policy }: ZoneInput['settings']): bool
 }
 
 function problemsOf(winner: Claim, all: readonly Claim[], obstacles: readonly string[]): Problem[] {
-  const { name, resource, records } = winner;
-  const losers = all.filter(
-    (one) => !isGateway(one) && JSON.stringify(one.records) !== JSON.stringify(records),
-  );
+  const { name, resource } = winner;
+  const losers = all.filter((one) => !isGateway(one) && !sameRecords(one, winner));
   const lost = `${name} has the other targets of ${resource}: remove the name from one of the two`;
   return [
     ...obstacles.map((why) => ({

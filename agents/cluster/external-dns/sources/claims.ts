@@ -6,7 +6,11 @@ import { canonicalIp } from '../../../../src/lib/ip.ts';
 import type { Steps } from '../../../../src/lib/slices.ts';
 import type { Ingress, Service } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import { readConsent } from '../../common/routing/gateway/grants.ts';
 import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { Ledger } from '../../common/routing/ownership/ledger.ts';
+import { holdsFact, hostName } from '../../common/routing/ownership/names.ts';
+import type { RoutingView } from '../../common/routing/translation.ts';
 import type { RecordType } from '../registry.ts';
 import { isDomainName, isHostname, isWithin, normalName } from '../rfc2136/names.ts';
 import {
@@ -16,7 +20,7 @@ import {
   parseTtl,
   unsupportedAnnotations,
 } from './annotations.ts';
-import { gatewayHosts, ROUTE_PROTOCOLS, routeHosts } from './gateway-hosts.ts';
+import { gatewayHosts, gatewaysOf, ROUTE_PROTOCOLS, routeHosts } from './gateway-hosts.ts';
 import { serviceHosts } from './service-hosts.ts';
 import {
   balancerTargets,
@@ -34,6 +38,11 @@ export type Claim = {
   /** Sorted values. Without any type, the object has no usable target at present. */
   readonly records: Readonly<Partial<Record<RecordType, readonly string[]>>>;
   readonly ttl: number | undefined;
+  /** Its namespace owns the name as a host of Ingresses and Gateways. */
+  readonly holdsHost: boolean;
+  /** Objects that meet at a Gateway consent to each other. */
+  readonly gateways: readonly string[];
+  readonly consentsTo: (user: KubeObject) => boolean;
 };
 
 /** Becomes a Warning event. */
@@ -70,6 +79,8 @@ const PROBLEMS_PER_OBJECT_MAX = 5;
 export function* collectClaims(view: SourceView, zones: readonly string[]): Steps<Claims> {
   const claims = new Map(zones.map((zone) => [zone, new Map<string, Claim[]>()]));
   const problems: Problem[] = [];
+  const { consent } = yield* readConsent(view as RoutingView);
+  const ledger = new Ledger(view as RoutingView);
   for (const [prefix, source] of SOURCES) {
     for (const object of view.list(source.kind)) {
       yield;
@@ -79,6 +90,8 @@ export function* collectClaims(view: SourceView, zones: readonly string[]): Step
       const names = yield* mergeHosts(source.hosts(object, view, report), report);
       const resource = `${prefix}/${object.metadata.namespace}/${object.metadata.name}`;
       const ttl = ttlOf(object, report);
+      const gateways = gatewaysOf(object);
+      const consentsTo = (user: KubeObject) => consent.isGiven(user, object);
       let isConcerned = names.size === 0;
       for (const [name, targets] of names) {
         const zone = claims.get(zones.find((one) => isWithin(name, one)) ?? '');
@@ -86,7 +99,10 @@ export function* collectClaims(view: SourceView, zones: readonly string[]): Step
         isConcerned = true;
         if (!zone.has(name)) zone.set(name, []);
         const records = recordsOf(name, targets, report);
-        zone.get(name)?.push({ name, object, resource, records, ttl });
+        const holdsHost = ledger.had(object.metadata.namespace ?? '', holdsFact(hostName(name)));
+        zone
+          .get(name)
+          ?.push({ name, object, resource, records, ttl, holdsHost, gateways, consentsTo });
         yield;
       }
       // Names of other zones may be the business of another controller, with other annotations.

@@ -79,6 +79,17 @@ export function* routeHosts(object: KubeObject, view: SourceView, report: Report
   }
 }
 
+/** The object if it has listeners, and the parents that have accepted it, as `<kind>/<key>`. */
+export function gatewaysOf(object: KubeObject): string[] {
+  const { kind = '', metadata, spec, status } = object as Gateway;
+  const idOf = (ref: ParentRef) =>
+    `${ref.kind ?? 'Gateway'}/${ref.namespace ?? metadata.namespace}/${ref.name}`;
+  if (kind in ROUTE_PROTOCOLS) return acceptedParents(object as Route).map(idOf);
+  if (kind !== 'Gateway' && kind !== 'ListenerSet') return [];
+  const parent = isAccepted(status?.conditions) ? spec?.parentRef : undefined;
+  return [{ kind, name: metadata.name }, ...(parent ? [parent] : [])].map(idOf);
+}
+
 /** The parents that the spec still names, and whose controller has accepted the route. */
 function acceptedParents({ metadata, spec, status }: Route): ParentRef[] {
   const complete = (ref: ParentRef): ParentRef => ({

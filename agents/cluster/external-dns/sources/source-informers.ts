@@ -4,8 +4,10 @@ import { parseKey } from '../../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../../src/client/reconciler.ts';
 import type { Client, InformerEvent, KindName, ObjectKey } from '../../../../src/client/types.ts';
 import type { EndpointSlice, Node, Service } from '../../../../src/resources/generated/kinds.ts';
+import { SHARE_ANNOTATION } from '../../../../src/resources/networking/share-with.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../common/load-balancers.ts';
+import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
 import { ANNOTATION_TEXTS, listOf } from './annotations.ts';
 import { SOURCES } from './claims.ts';
 import type { SourceView } from './source.ts';
@@ -43,6 +45,8 @@ export class SourceInformers implements SourceView {
         keys: (service) => (isNamed(service) ? changed() : []),
       },
       { kind: 'EndpointSlice', since: 'now', keys: (slice) => (this.#isUsed(slice) ? [key] : []) },
+      { kind: GATEWAY_KINDS.ReferenceGrant, since: 'now', keys: () => [key] } as ReconcilerWatch,
+      { kind: 'Namespace', since: 'now', prefilter: [SHARE_ANNOTATION], keys: () => [key] },
       { kind: 'Node', since: 'now', filter: changesAddresses, keys: () => [key] },
     ];
   }

@@ -9,9 +9,10 @@ import {
 } from '../../../../agents/cluster/external-dns/plan-zone.ts';
 import { txtData, txtText } from '../../../../agents/cluster/external-dns/rfc2136/message.ts';
 import { Zone } from '../../../../agents/cluster/external-dns/rfc2136/zone.ts';
-import { collectClaims } from '../../../../agents/cluster/external-dns/sources/claims.ts';
+import { collectClaims, SOURCES } from '../../../../agents/cluster/external-dns/sources/claims.ts';
 import { atOnce } from '../../../../src/lib/slices.ts';
 import type { Ingress } from '../../../../src/resources/generated/kinds.ts';
+import type { KubeObject } from '../../../../src/resources/types.ts';
 import { ingress, ownerText } from './objects.ts';
 
 const NAMING = { prefix: '', suffix: '', wildcardReplacement: '' };
@@ -21,7 +22,7 @@ const web = (...ips: string[]) => ingress('web', ['www.z'], ips);
 const alias = ingress('web', ['www.z'], [], { target: 'lb.other' });
 
 /** Records are `name type data`; `us:web` stands for the owner record of the Ingress web. */
-function plan(records: readonly string[], objects: Ingress[], input: Partial<ZoneInput> = {}) {
+function plan(records: readonly string[], objects: KubeObject[], input: Partial<ZoneInput> = {}) {
   const zone = new Zone('z');
   for (const [name = '', type = '', text = ''] of records.map((line) => line.split(' '))) {
     const [owner = '', object] = text.split(':');
@@ -30,8 +31,13 @@ function plan(records: readonly string[], objects: Ingress[], input: Partial<Zon
     zone.add({ name, type, ttl: 300, data });
   }
   const view = {
-    list: (kind: string) => (kind === 'Ingress' ? objects : []),
-    get: () => undefined,
+    list: (kind: string) =>
+      objects.filter((one) => SOURCES.get(one.kind?.toLowerCase() ?? '')?.kind === kind),
+    get: (kind: string, { name }: { name: string }) =>
+      objects.find(
+        (one) =>
+          kind.toLowerCase().startsWith(`${one.kind?.toLowerCase()}`) && one.metadata.name === name,
+      ),
     nodes: () => [],
     slicesOf: () => [],
   };
@@ -147,4 +153,72 @@ t.test('external-dns plan: batches are bounded, and never concern a name twice',
   t.same(sizes(hosts, ['10.0.0.1']), [50, 10]);
   t.same(sizes(hosts, ips), [23, 23, 14]);
   t.same(sizes(['b.z', 'a-b.z'], ['10.0.0.1']), [1, 1]);
+});
+
+/** The object in the namespace `team`, older than all others. */
+function ofTeam<T extends KubeObject>(object: T): T {
+  return { ...object, metadata: { ...object.metadata, namespace: 'team', creationTimestamp: '0' } };
+}
+
+function sharing(object: KubeObject, namespace: string): KubeObject {
+  const annotations = { 'skein.io/share-with': namespace };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
+t.test('external-dns plan: a name stays with its namespace', async (t) => {
+  const rival = ofTeam(ingress('rival', ['www.z'], ['10.6.6.6']));
+  const gateway = {
+    kind: 'Gateway',
+    metadata: { namespace: 'default', name: 'edge' },
+    spec: { listeners: [{ name: 'a', port: 80, protocol: 'HTTP', hostname: 'www.z' }] },
+    status: { addresses: [{ value: '10.0.0.1' }] },
+  };
+  const ofGateway = ['www.z A 10.0.0.1', 'a-www.z TXT us:gateway/default/edge'];
+  const { lines, messages } = plan(ofGateway, [gateway, rival]);
+  t.same(lines, [], 'a Gateway does not yield to a stranger');
+  t.same(messages, [
+    'Cannot publish www.z: it belongs to the namespace default. To consent: kubectl -n default annotate gateway edge skein.io/share-with=team',
+  ]);
+  t.ok(plan(ofGateway, [sharing(gateway, 'team'), rival]).lines.includes('+ www.z A 10.6.6.6'));
+
+  const parentRef = { namespace: 'default', name: 'edge' };
+  const route = ofTeam({
+    kind: 'HTTPRoute',
+    metadata: { name: 'site' },
+    spec: { parentRefs: [parentRef] },
+    status: { parents: [{ parentRef, conditions: [{ type: 'Accepted', status: 'True' }] }] },
+  });
+  t.ok(
+    plan(ofGateway, [gateway, route]).lines.includes('+ a-www.z TXT us:site'),
+    'but to its routes',
+  );
+
+  const successor = ingress('next', ['www.z'], ['10.0.0.1']);
+  t.same(plan(OURS, [successor, rival]).lines, ['- a-www.z TXT us:web', '+ a-www.z TXT us:next']);
+  t.ok(plan(OURS, [rival]).lines.includes('+ www.z A 10.6.6.6'), 'until that has left it');
+
+  const ledger = {
+    kind: 'ConfigMap',
+    metadata: { name: 'skein-ingress-owners' },
+    data: { default: 'holds host www.z' },
+  };
+  t.same(
+    plan([], [web(), rival, ledger]).lines,
+    [],
+    "a host is its owner's before it is published",
+  );
+});
+
+t.test("external-dns plan: a name below another namespace's wildcard takes consent", async (t) => {
+  const wild = ingress('wild', ['*.apps.z'], ['10.0.0.1']);
+  const zone = ['*.apps.z A 10.0.0.1', 'a-*.apps.z TXT us:wild'];
+  const below = (ip: string) => ofTeam(ingress('below', ['x.y.apps.z'], [ip]));
+  t.match(plan(zone, [wild, below('10.6.6.6')]), {
+    lines: { length: 0 },
+    messages: [/x.y.apps.z: \*.apps.z belongs to the namespace default/],
+  });
+  t.same(plan(zone, [wild, below('10.0.0.1')]).messages, [], 'the wildcard answers alike');
+  t.equal(plan(zone, [sharing(wild, '*'), below('10.6.6.6')]).lines[0], '+ x.y.apps.z A 10.6.6.6');
+  const published = [...zone, 'x.y.apps.z A 10.6.6.6', 'a-x.y.apps.z TXT us:ingress/team/below'];
+  t.same(plan(published, [wild, below('10.6.6.6')]).lines, [], 'what is published stays');
 });
