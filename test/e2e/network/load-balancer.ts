@@ -68,6 +68,7 @@ export async function loadBalancerSuite(t: Test, cluster: TestCluster): Promise<
   await tools.kubectl('apply', '-f', SERVICE);
   await t.test('without a pool: the addresses of nodes', (t) => nodeAddresses(t, tools, backend));
   await t.test('with a pool: one address that moves', (t) => poolAddress(t, tools, leader));
+  await t.test('two Services share the address', (t) => sharedAddress(t, tools));
   await t.test('Local and source ranges', (t) => localTraffic(t, tools, backend));
   await tools.kubectl('delete', '-f', SERVICE, '-f', DEFINITION);
   await tools.untilOwners(cluster.spareAddress(0, cluster.families[0]), []);
@@ -129,6 +130,17 @@ async function poolAddress(t: Test, tools: Tools, leader: string): Promise<void>
   await Promise.all(cluster.hosts.map((host) => cluster.startHost(host)));
   await cluster.settled();
   t.same(await owners(ip), next, 'restarts move nothing');
+}
+
+async function sharedAddress(t: Test, tools: Tools): Promise<void> {
+  const { cluster, ask, kubectl } = tools;
+  const ip = cluster.spareAddress(0, cluster.families[0]);
+  const guest = ['--name=guest', '--type=LoadBalancer', '--port=81', '--target-port=3000'];
+  await kubectl('expose', 'service', name, ...guest);
+  await kubectl('annotate', 'service', name, 'guest', 'metallb.io/allow-shared-ip=web');
+  t.ok(await waitFor("an answer at the guest's port", () => ask(ip, { port: 81 })));
+  t.ok(await ask(ip), "and at the owner's");
+  await kubectl('delete', 'service', 'guest');
 }
 
 async function localTraffic(t: Test, tools: Tools, backend: string): Promise<void> {
