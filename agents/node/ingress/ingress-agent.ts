@@ -207,8 +207,14 @@ export class IngressAgent {
       const entrance = byKey.get(socket.entrance);
       if (entrance === undefined || socket.protocol === 'UDP') return [];
       const port = proxyPortOf(record, socket);
-      const { proxyProtocolFrom = [], forwardedHeadersFrom = [] } = entrance;
-      return port === undefined ? [] : [{ socket, port, proxyProtocolFrom, forwardedHeadersFrom }];
+      const {
+        proxyProtocolFrom = [],
+        forwardedHeadersFrom = [],
+        keepsUnderscores = false,
+      } = entrance;
+      return port === undefined
+        ? []
+        : [{ socket, port, proxyProtocolFrom, forwardedHeadersFrom, keepsUnderscores }];
     });
   }
 

@@ -3,7 +3,10 @@
 import type { Backend, Socket } from '../../cluster/common/routing/model.ts';
 import type { Entrance } from '../../cluster/common/routing/translation.ts';
 
-export type Listener = Pick<Entrance, 'proxyProtocolFrom' | 'forwardedHeadersFrom'> & {
+export type Listener = Pick<
+  Entrance,
+  'proxyProtocolFrom' | 'forwardedHeadersFrom' | 'keepsUnderscores'
+> & {
   readonly socket: Exclude<Socket, { protocol: 'UDP' }>;
   /** The port to listen on; unique. */
   readonly port: number;

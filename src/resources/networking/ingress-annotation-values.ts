@@ -14,7 +14,7 @@ export type ValueType<T> = {
 
 export type Reference = { readonly namespace?: string; readonly name: string };
 
-/** The URL of an authentication service; `host` may be `$host`. */
+/** The URL of an authentication service; `host` may be `$host`, or hold `$namespace`. */
 export type AuthUrl = {
   readonly isTls: boolean;
   readonly host: string;
@@ -127,6 +127,16 @@ export const ORIGINS: ValueType<{ readonly valid: string[]; readonly invalid: st
   },
 };
 
+/** nginx's `off`, or a text and its replacement. */
+export const REPLACEMENT: ValueType<readonly [from: string, to: string] | 'off'> = {
+  expected: 'off, or a text and its replacement, without variables or regular expressions',
+  parse(text) {
+    if (text === 'off') return text;
+    const [, from, to] = /^([^\s~$;]{1,256}) +([^\s$;]{1,256})$/.exec(text) ?? [];
+    return from === undefined || to === undefined ? undefined : [from, to];
+  },
+};
+
 export const REFERENCE: ValueType<Reference> = {
   expected: 'a name, or namespace/name',
   parse(text) {
@@ -151,13 +161,13 @@ export const AUTH_URL: ValueType<AuthUrl> = {
   expected: 'a URL such as http://auth.team.svc.cluster.local:4180/check',
   parse(text) {
     const pattern =
-      /^(https?):\/\/(\$(?:(?:http_|best_http_)?host|server_name)|[\w.-]+)(?::(\d{1,5}))?([/?].*|\$(?:request_)?uri.*)?$/;
+      /^(https?):\/\/(\$(?:(?:http_|best_http_)?host|server_name)|(?:[\w.-]|\$namespace\b)+)(?::(\d{1,5}))?([/?].*|\$(?:request_)?uri.*)?$/;
     const [, scheme, host, port, rest = '/'] = pattern.exec(text) ?? [];
     const uri = LOCATION.parse(rest.replace(/^\?/, '/?'));
     if (host === undefined || uri === undefined) return undefined;
     return {
       isTls: scheme === 'https',
-      host: host.startsWith('$') ? '$host' : host.toLowerCase().replace(/\.$/, ''),
+      host: /^\$(?!namespace)/.test(host) ? '$host' : host.toLowerCase().replace(/\.$/, ''),
       port: port === undefined ? undefined : Number(port),
       uri,
     };

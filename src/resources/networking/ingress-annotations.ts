@@ -21,6 +21,7 @@ import {
   ORIGINS,
   oneOf,
   REFERENCE,
+  REPLACEMENT,
   SECONDS,
   TEXT,
   template,
@@ -121,12 +122,16 @@ export const ANNOTATIONS = {
   'cors-allow-credentials': BOOLEAN,
   'cors-max-age': AGE,
 
-  'upstream-vhost': matching(
-    /^([\w.:-]|\$(service_name|namespace|service_port|host|(best_)?http_host|server_name)\b)+$/,
-    'a host with no variables but $service_name, $namespace, $service_port, $host and $http_host',
-  ),
+  'upstream-vhost': template(/^[\w.:${}-]+$/, 'a host'),
   'x-forwarded-prefix': template(/./, 'a path'),
   'custom-headers': REFERENCE,
+  'proxy-redirect-from': matching(
+    /^[^\s~$][^\s$]*$/,
+    'off, or the start of a URL without variables',
+  ),
+  'proxy-redirect-to': LOCATION,
+  'proxy-cookie-domain': REPLACEMENT,
+  'proxy-cookie-path': REPLACEMENT,
 
   affinity: oneOf('cookie'),
   'affinity-mode': withCaveat(oneOf('persistent', 'balanced'), (mode) =>

@@ -27,6 +27,10 @@ const VARIABLES = {
   escaped_request_uri: 'escapedUri',
   remote_addr: 'client',
   proxy_add_x_forwarded_for: 'client',
+  namespace: 'namespace',
+  ingress_name: 'name',
+  service_name: 'service',
+  service_port: 'servicePort',
 } as const;
 
 /** By the start of a variable's name, as in `$http_referer`. */
@@ -34,7 +38,7 @@ const FIELDS = { http: 'header', arg: 'query', cookie: 'cookie' } as const;
 
 /** For messages; continues "no variables but". */
 export const KNOWN_VARIABLES =
-  '$1 to $9, $scheme, $host, $server_port, $request_method, $request_uri, $escaped_request_uri, $uri, $is_args, $args, $remote_addr, $request_id, $http_*, $arg_* and $cookie_*';
+  '$1 to $9, $scheme, $host, $server_port, $request_method, $request_uri, $escaped_request_uri, $uri, $is_args, $args, $remote_addr, $request_id, $namespace, $ingress_name, $service_name, $service_port, $http_*, $arg_* and $cookie_*';
 
 /** Undefined if the text has a variable that the proxy does not know. */
 export function parseParts(text: string): Parts | undefined {

@@ -185,9 +185,11 @@ export type Template = readonly (
 /**
  * `path` is normalized. `uri` is the path and query as sent, and `escapedUri` the same as a query's
  * value. `authority` is the Host header with its port; `queryMark` is `?` if there is a query.
+ * `namespace` and `name` are those of `Rule.source`; `service` is that of the rule's first target.
  */
 type Variable =
   | ('scheme' | 'host' | 'authority' | 'port' | 'method' | 'client')
+  | ('namespace' | 'name' | 'service' | 'servicePort')
   | ('path' | 'queryMark' | 'query' | 'uri' | 'escapedUri');
 
 export type PathChange =
@@ -271,6 +273,15 @@ export type Filter =
   | ({ readonly type: 'request-headers' } & HeaderChanges)
   | { readonly type: 'request-header-template'; readonly header: HeaderTemplate }
   | ({ readonly type: 'response-headers' } & HeaderChanges)
+  /** In a backend's response: replaces the start of Location and of Refresh's URL. */
+  | { readonly type: 'rewrite-location'; readonly from: string; readonly to: Template }
+  /** In a backend's Set-Cookie: replaces the whole Domain, or the start of the Path. */
+  | {
+      readonly type: 'rewrite-cookie';
+      readonly attribute: 'domain' | 'path';
+      readonly from: string;
+      readonly to: string;
+    }
   | { readonly type: 'rewrite-host'; readonly host: string }
   | { readonly type: 'rewrite-path'; readonly path: PathChange }
   /** Sends a copy of a share (0 to 1) of the requests, and ignores the response. */

@@ -25,6 +25,8 @@ export type Entrance = {
   readonly proxyProtocolFrom?: readonly string[];
   /** CIDRs of proxies in front, whose X-Forwarded-* headers are believed. */
   readonly forwardedHeadersFrom?: readonly string[];
+  /** The backends of Ingresses get headers with `_` or `.` in their names. Default false. */
+  readonly keepsUnderscores?: boolean;
 };
 
 /** The status that an object should have. Conditions lack `lastTransitionTime`. */

@@ -137,7 +137,7 @@ function httpLines(listener: Listener, { hasAccessLog, script }: FrontendOptions
     ...lookUp('http-request', ['txn.host', 'req.table'], scopeOf('host', port)),
     'http-request set-var(req.key) path,hex unless unusual',
     ...script.screenPath,
-    ...script.screenHeaderNames,
+    ...(listener.keepsUnderscores ? [] : script.screenHeaderNames),
     `http-request set-var(req.route) var(req.table),concat(:,req.key,$),map_beg(${ROUTES_MAP})`,
     'http-request set-var(txn.backend,ifnotempty) var(req.route),field(1,|)',
     'http-request set-var(txn.rules,ifnotempty) var(req.route),field(3,|)',

@@ -84,6 +84,8 @@ function encodeBackend(backend: Backend, context: RulesContext): Data {
     // Affinity cookies name a target by this, since slots differ between nodes.
     id: digest(`${backend.namespace}/${backend.service}:${backend.port}`),
     slot: context.slotOf(backend),
+    service: backend.service,
+    port: backend.port,
     h2: backend.protocol === 'h2' || undefined,
     sni: backend.tls?.serverName,
   };

@@ -49,6 +49,7 @@ const SCRIPTS = [
   'regex',
   'relay',
   'request',
+  'responses',
   'rule-file',
   'screen',
   'template',

@@ -53,13 +53,14 @@ function basicAuthOf(owner: ServedIngress): readonly Filter[] | Unfit {
 
 function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
   const {
-    'auth-url': url,
+    'auth-url': given,
     'auth-method': method,
     'auth-signin': signIn,
     'auth-signin-redirect-param': signInParameter,
     'auth-response-headers': names = [],
   } = owner.settings;
-  if (url === undefined) return [];
+  if (given === undefined) return [];
+  const url = { ...given, host: given.host.replaceAll('$namespace', owner.namespace) };
   const backend = findAuthBackend(owner, url, place);
   if ('problem' in backend) return backend;
   const headers = authHeadersOf(owner);

@@ -11,6 +11,7 @@ import type {
   IngressClass,
 } from '../../../../../src/resources/generated/kinds.ts';
 import {
+  BOOLEAN,
   CIDRS,
   REFERENCE,
   type ValueType,
@@ -57,6 +58,7 @@ const SHARED = {
   'service-annotations': pairs(/\n/, 'lines of the form key=value', () => []),
   'proxy-protocol-from': CIDRS,
   'forwarded-headers-from': CIDRS,
+  'enable-underscores-in-headers': BOOLEAN,
 } as const;
 
 /** Reads the classes. Where two set a parameter of the entrance, the older one wins. */
@@ -141,6 +143,7 @@ function entranceOf(shared: Shared): Entrance {
     'service-annotations': annotations,
     'proxy-protocol-from': proxyProtocolFrom,
     'forwarded-headers-from': forwardedHeadersFrom,
+    'enable-underscores-in-headers': keepsUnderscores,
   } = shared;
   return {
     ...SHARED_ENTRANCE,
@@ -148,6 +151,7 @@ function entranceOf(shared: Shared): Entrance {
     ...(annotations && { annotations }),
     ...(proxyProtocolFrom && { proxyProtocolFrom }),
     ...(forwardedHeadersFrom && { forwardedHeadersFrom }),
+    ...(keepsUnderscores && { keepsUnderscores }),
   };
 }
 

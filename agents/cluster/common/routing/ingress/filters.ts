@@ -1,8 +1,7 @@
 /** The filters that annotations ask for, in the order in which they apply. */
 
 import type { Settings } from '../../../../../src/resources/networking/ingress-annotations.ts';
-import { parseParts } from '../../../../../src/resources/networking/nginx-variables.ts';
-import type { Backend, Filter, Template } from '../model.ts';
+import type { Filter, Template } from '../model.ts';
 import type { Unfit } from '../references.ts';
 import { authenticationOf, type Place } from './authentication.ts';
 import { findHeaders } from './header-maps.ts';
@@ -27,18 +26,24 @@ export function ingressFiltersOf(owner: ServedIngress, place: Place): readonly F
   const authentication = authenticationOf(owner, place);
   if ('problem' in authentication) return authentication;
   const { settings } = owner;
-  const { 'proxy-body-size': bytes, 'x-forwarded-prefix': prefix } = settings;
+  const {
+    'proxy-body-size': bytes,
+    'x-forwarded-prefix': prefix,
+    'upstream-vhost': host,
+  } = settings;
   const authenticates = authentication.some(
     ({ type }) => type === 'basic-auth' || type === 'external-auth',
   );
   const filters: (Filter | undefined)[] = [
     sourcesOf(settings, settings.satisfy === 'any' && authenticates),
+    ...responseRewritesOf(owner),
     customHeadersOf(owner),
     // Browsers send preflight requests without credentials.
     corsOf(settings),
     rateLimitOf(settings),
     bytes ? { type: 'body-limit', bytes } : undefined,
     ...authentication,
+    host && { type: 'request-header-template', header: ['host', host] },
     prefix && { type: 'request-header-template', header: ['x-forwarded-prefix', prefix] },
     timeoutOf(settings),
   ];
@@ -52,9 +57,9 @@ export function ingressFiltersOf(owner: ServedIngress, place: Place): readonly F
   return filters.filter((filter) => filter !== undefined);
 }
 
-/** The filters that depend on the path, its backend and the socket. */
-export function routeFiltersOf(route: Route, backend: Backend, isTls: boolean): readonly Filter[] {
-  const filters = [rewriteOf(route), hostRewriteOf(route, backend), affinityOf(route, isTls)];
+/** The filters that depend on the path and the socket. */
+export function routeFiltersOf(route: Route, isTls: boolean): readonly Filter[] {
+  const filters = [rewriteOf(route), affinityOf(route, isTls)];
   return filters.filter((filter) => filter !== undefined);
 }
 
@@ -126,6 +131,26 @@ function customHeadersOf(owner: ServedIngress): Filter | undefined {
     : { type: 'response-headers', set: headers, add: [], remove: [] };
 }
 
+function responseRewritesOf({ settings, warn }: ServedIngress): Filter[] {
+  const filters = (['domain', 'path'] as const).flatMap((attribute): Filter[] => {
+    const pair = settings[`proxy-cookie-${attribute}`] ?? 'off';
+    return pair === 'off'
+      ? []
+      : [{ type: 'rewrite-cookie', attribute, from: pair[0], to: pair[1] }];
+  });
+  const { 'proxy-redirect-from': from = 'off', 'proxy-redirect-to': to } = settings;
+  // nginx's `default` stands for the name of its upstream, which no backend knows.
+  const replaces = from !== 'off' && from !== 'default';
+  const hasTarget = to !== undefined && to[0] !== 'off';
+  if (replaces && hasTarget) return [...filters, { type: 'rewrite-location', from, to }];
+  if (replaces || hasTarget)
+    warn(
+      'InvalidAnnotation',
+      'set both proxy-redirect-from and proxy-redirect-to; one alone is ignored',
+    );
+  return filters;
+}
+
 function rewriteOf({ owner, path, match }: Route): Filter | undefined {
   const target = owner.settings['rewrite-target'];
   if (target === undefined || path === '' || (target.length === 1 && target[0] === path))
@@ -133,21 +158,6 @@ function rewriteOf({ owner, path, match }: Route): Filter | undefined {
   if (!owner.rewritesPrefix || match.type === 'exact')
     return { type: 'rewrite-path', path: { type: 'full', value: target } };
   return { type: 'rewrite-path', path: { type: 'prefix', value: target.join('') } };
-}
-
-function hostRewriteOf(
-  { owner }: Route,
-  { service, namespace, port }: Backend,
-): Filter | undefined {
-  const host = owner.settings['upstream-vhost']
-    ?.replaceAll('$service_name', service)
-    .replaceAll('$namespace', namespace)
-    .replaceAll('$service_port', String(port));
-  if (host === undefined) return undefined;
-  const value = host.includes('$') ? parseParts(host) : undefined;
-  return value
-    ? { type: 'request-header-template', header: ['host', value] }
-    : { type: 'rewrite-host', host };
 }
 
 function affinityOf({ owner, path, match }: Route, isTls: boolean): Filter | undefined {

@@ -131,7 +131,7 @@ function routeRules(
     const backend = followsScheme ? configureBackend(configured, asked.owner) : configured;
     if (backend === undefined) return [plainRule(owner, path, UNAVAILABLE)];
     const splits = splitsOf(asked, backend);
-    const all = [...filters, ...routeFiltersOf(route, backend, isTls)];
+    const all = [...filters, ...routeFiltersOf(route, isTls)];
     return splits.map(({ conditions, targets }) => {
       return {
         source: owner.source,

@@ -8,6 +8,7 @@
 
 local changes = require("changes")
 local limits = require("limits")
+local responses = require("responses")
 
 local KINDS = {
   ["affinity"] = { on_request = function(request, filter) request.affinity = filter end },
@@ -22,7 +23,9 @@ local KINDS = {
   ["request-header-template"] = changes.header_template,
   ["request-headers"] = changes.request_headers,
   ["response-headers"] = changes.response_headers,
+  ["rewrite-cookie"] = responses.cookie,
   ["rewrite-host"] = changes.host,
+  ["rewrite-location"] = responses.location,
   ["rewrite-path"] = changes.path,
   ["sources"] = limits.sources,
   ["timeout"] = { on_request = function(request, filter) request.timeout_ms = filter.ms end },

@@ -16,7 +16,8 @@ local BAD_REQUEST = { status = 400 }
 local ADMITS_ALL = {
   ["affinity"] = true, ["body-limit"] = true, ["cors"] = true, ["mirror"] = true,
   ["request-header-template"] = true, ["request-headers"] = true, ["response-headers"] = true,
-  ["rewrite-host"] = true, ["rewrite-path"] = true, ["timeout"] = true,
+  ["rewrite-cookie"] = true, ["rewrite-host"] = true, ["rewrite-location"] = true,
+  ["rewrite-path"] = true, ["timeout"] = true,
 }
 
 local function key_of(request, path)

@@ -16,14 +16,23 @@ end
 -- The characters to escape in the value of a query parameter.
 template.RESERVED = "[^%w._~-]"
 
+local function backend_of(request)
+  local targets = request.rule.action.targets
+  return targets and targets[1] and targets[1].backend or {}
+end
+
 -- The variables that `request.original` does not hold.
 local DERIVED = {
   escapedUri = function(request)
     return template.escape(request.original.uri, template.RESERVED)
   end,
   method = function(request) return request.method end,
+  name = function(request) return request.rule.source:match("[^/]*$") end,
+  namespace = function(request) return request.rule.source:match("/([^/]*)") end,
   port = function(request) return tostring(request.port) end,
   queryMark = function(request) return request.original.query == "" and "" or "?" end,
+  service = function(request) return backend_of(request).service or "" end,
+  servicePort = function(request) return ("%d"):format(backend_of(request).port or 0) end,
 }
 
 local FIELDS = {

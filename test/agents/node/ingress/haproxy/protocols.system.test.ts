@@ -121,7 +121,11 @@ const listeners = [
     hosts,
   ),
   tcpAt(TCP, [{ ...targetAt(one), weight: 6 }, { ...targetAt(two), weight: 2 }, { weight: 2 }]),
-  { ...httpAt(BEHIND, [hostTo('', a)]), forwardedHeadersFrom: ['127.0.0.0/8', '10.0.0.0/8'] },
+  {
+    ...httpAt(BEHIND, [hostTo('', a)]),
+    forwardedHeadersFrom: ['127.0.0.0/8', '10.0.0.0/8'],
+    keepsUnderscores: true,
+  },
   {
     ...tcpAt(PROXIED, [targetAt(hexDump, { proxyProtocol: true })]),
     proxyProtocolFrom: ['127.0.0.1/32'],
@@ -333,6 +337,9 @@ t.test('haproxy: X-Forwarded-* headers are believed only from the named proxies'
     'x-forwarded-for': '192.0.2.7',
     'x-real-ip': '192.0.2.7',
   });
+  const odd = { api_key: '1', x_real_ip: '1' };
+  const kept = await ask(LOOPBACK, `http://a.test:${BEHIND}`, { headers: odd });
+  t.has(kept.echo?.headers, { api_key: '1', x_real_ip: undefined }, 'with keepsUnderscores');
   const upgrade = { connection: 'upgrade', upgrade: 'h2c' };
   const upgraded = await get('a.test', '/', { headers: upgrade });
   t.same(

@@ -169,8 +169,8 @@ auth-url:
   "/ | X-Token: broken": "500 | auth: GET /check | ?host: auth.default.svc.cluster.local | ?x-original-url: http://auth-url.test/ | ?x-original-method: GET | ?x-auth-request-redirect: / | ?x-sent-from: nginx-ingress-controller"
   "POST http://HOST:8080/a//b?q=%2F | X-Token: good | X-User: eve | X-Groups: root | Body: 1": "200 | auth: GET /check | a: POST /a//b?q=%2F | ?host: auth.default.svc.cluster.local | ?x-original-url: http://auth-url.test:8080/a//b?q=%2F | ?x-original-method: POST | ?x-auth-request-redirect: /a//b?q=%2F | ?x-sent-from: nginx-ingress-controller | >x-user: ann"
 auth-details:
-  "/ | X-Other: forged": "401 | auth: POST /check?m=GET&c=&h=auth-details.test | ?x-auth-request-redirect: https://back.test/ | ?x-forwarded-uri: / | ?x-site: the auth-details.test | ?x-scheme: http"
-  "PUT /a?q | Cookie: c=1 | X-Given: 2 | X-Token: good": "200 | auth: POST /check?m=PUT&c=1&h=auth-details.test | a: PUT /a?q | ?x-auth-request-redirect: https://back.test/ | ?x-forwarded-uri: /a?q | ?x-site: the auth-details.test | ?x-other: 2 | ?x-scheme: http"
+  "/ | X-Other: forged": "401 | auth: POST /check?m=GET&c=&h=auth-details.test&n=default | ?x-auth-request-redirect: https://back.test/ | ?x-forwarded-uri: / | ?x-site: the auth-details.test of a | ?x-scheme: http"
+  "PUT /a?q | Cookie: c=1 | X-Given: 2 | X-Token: good": "200 | auth: POST /check?m=PUT&c=1&h=auth-details.test&n=default | a: PUT /a?q | ?x-auth-request-redirect: https://back.test/ | ?x-forwarded-uri: /a?q | ?x-site: the auth-details.test of a | ?x-other: 2 | ?x-scheme: http"
 auth-signin:
   /: "302 https://sso.test/start?rd=http://auth-signin.test/ | auth: GET /check"
   http://HOST:8080/a/?q=1&r=%2F: "302 https://sso.test/start?rd=http://auth-signin.test:8080/a/%3Fq%3D1%26r%3D%252F | auth: GET /check"
@@ -214,9 +214,16 @@ body-size:
   "POST / | Body: 1234": "200 | a: POST /"
   "POST / | Body: 12345": "413"
 upstream-vhost:
-  http://HOST:8080/: "200 | a: GET / | >host: a.default | >x-forwarded-host: upstream-vhost.test:8080 | <x-frame-options: DENY"
+  http://HOST:8080/: "200 | a: GET / | >host: a.default:80 | >x-forwarded-host: upstream-vhost.test:8080 | <x-frame-options: DENY"
 upstream-vhost-host:
   http://HOST:8080/: "200 | a: GET / | >host: inner.upstream-vhost-host.test"
+proxy-redirect:
+  "/ | X-Answer: Location: http://inner:8080/a/?q=1": "200 https://proxy-redirect.test/app/a/?q=1 | a: GET /"
+  "/ | X-Answer: Location: http://inner:8081/a": "200 http://inner:8081/a | a: GET /"
+  "/ | X-Answer: Refresh: 5; url=http://inner:8080/a": "200 | a: GET / | <refresh: 5; url=https://proxy-redirect.test/app/a"
+proxy-cookie:
+  "/ | X-Answer: Set-Cookie: path=/a/; Domain=INNER; Path=/a/x; Secure": "200 | a: GET / | <set-cookie: path=/a/; Domain=outer.test; Path=/b/x; Secure"
+  "/ | X-Answer: Set-Cookie: c=1; domain=x.inner; path=/x/a/": "200 | a: GET / | <set-cookie: c=1; domain=x.inner; path=/x/a/"
 https:
   /: "200 | a by TLS: GET /"
 auto-http:

@@ -11,7 +11,7 @@ export type Case = Shape & {
   /** A second Ingress of the host. */
   readonly beside?: Shape;
   readonly hasTls?: boolean;
-  /** `[METHOD ][scheme://host]target[ | Name: value]...`; the header `Body` is the body. */
+  /** `[METHOD ][scheme://host]target[ | Name: value]...`; `Body` is the body, and the backend answers with the header in `X-Answer`. */
   readonly requests: readonly string[];
   /** Headers to compare: `>` of the backend's request, `?` of the auth service's, `<` of the answer. */
   readonly shows?: readonly string[];
@@ -22,7 +22,11 @@ export const RECORDING = new URL('./answers.yaml', import.meta.url);
 export const PASSWORD_FILE = 'ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n';
 export const CONFIG_MAPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   response: { 'X-Frame-Options': 'DENY' },
-  auth: { 'X-Forwarded-Uri': '$request_uri', 'X-Site': 'the $host', 'X-Other': '$http_x_given' },
+  auth: {
+    'X-Forwarded-Uri': '$request_uri',
+    'X-Site': 'the $host of $service_name',
+    'X-Other': '$http_x_given',
+  },
 };
 
 const ANN = `Authorization: Basic ${btoa('ann:password')}`;
@@ -202,7 +206,7 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   'auth-details': {
     annotations: {
-      'auth-url': `${AUTH['auth-url']}?m=$request_method&c=$cookie_c&h=$http_host`,
+      'auth-url': `${AUTH['auth-url']}?m=$request_method&c=$cookie_c&h=$http_host&n=$namespace`,
       'auth-method': 'POST',
       'auth-request-redirect': 'https://back.test/',
       'auth-proxy-set-headers': 'auth',
@@ -295,7 +299,10 @@ export const CASES: Readonly<Record<string, Case>> = {
     requests: ['POST / | Body: 1234', 'POST / | Body: 12345'],
   },
   'upstream-vhost': {
-    annotations: { 'upstream-vhost': '$service_name.$namespace', 'custom-headers': 'response' },
+    annotations: {
+      'upstream-vhost': '$service_name.$namespace:$service_port',
+      'custom-headers': 'response',
+    },
     shows: ['>host', '>x-forwarded-host', '<x-frame-options'],
     requests: ['http://HOST:8080/'],
   },
@@ -303,6 +310,26 @@ export const CASES: Readonly<Record<string, Case>> = {
     annotations: { 'upstream-vhost': 'inner.$host' },
     shows: ['>host'],
     requests: ['http://HOST:8080/'],
+  },
+  'proxy-redirect': {
+    annotations: {
+      'proxy-redirect-from': 'http://inner:8080/',
+      'proxy-redirect-to': 'https://$host/app/',
+    },
+    shows: ['<refresh'],
+    requests: [
+      '/ | X-Answer: Location: http://inner:8080/a/?q=1',
+      '/ | X-Answer: Location: http://inner:8081/a',
+      '/ | X-Answer: Refresh: 5; url=http://inner:8080/a',
+    ],
+  },
+  'proxy-cookie': {
+    annotations: { 'proxy-cookie-domain': 'inner outer.test', 'proxy-cookie-path': '/a/ /b/' },
+    shows: ['<set-cookie'],
+    requests: [
+      '/ | X-Answer: Set-Cookie: path=/a/; Domain=INNER; Path=/a/x; Secure',
+      '/ | X-Answer: Set-Cookie: c=1; domain=x.inner; path=/x/a/',
+    ],
   },
   https: { annotations: { 'backend-protocol': 'https' }, requests: ['/'] },
   'auto-http': {

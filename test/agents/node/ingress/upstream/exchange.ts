@@ -106,7 +106,8 @@ async function startBackend(name: string, arrived: Map<string, Head>): Promise<S
     arrived.set(isTls ? `${name} by TLS` : name, head);
     const status =
       name === 'auth' ? (AUTH_STATUSES[head.headers.get('x-token') ?? ''] ?? 401) : 200;
-    const fields = 'Connection: close\r\nContent-Length: 0\r\nX-User: ann';
+    const asked = head.headers.get('x-answer') ?? 'X-User: ann';
+    const fields = `Connection: close\r\nContent-Length: 0\r\n${asked}`;
     socket.end(`HTTP/1.1 ${status} Status\r\n${fields}\r\n\r\n`);
   };
   // A health check closes its connection without a request.

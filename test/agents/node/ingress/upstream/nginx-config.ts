@@ -50,7 +50,7 @@ export function nginxConfig(): string {
     http {
       access_log off; uninitialized_variable_warn off; port_in_redirect off;
       server_names_hash_bucket_size 128; proxy_headers_hash_bucket_size 128;
-      proxy_http_version 1.1; proxy_redirect off;
+      proxy_http_version 1.1;
       ssl_certificate tls.pem; ssl_certificate_key tls.pem;
       map $http_upgrade $connection_upgrade { default upgrade; '' ''; }
       map $http_x_request_id $req_id { default $http_x_request_id; '' $request_id; }
@@ -71,7 +71,7 @@ function serversOf([name, one]: [string, Case]): string {
     return `
       ${authLocationsOf(location.annotations, index)}
       location ${match} {
-        set $namespace default; set $service_name ${location.service};
+        set $namespace default; set $service_port 80; set $service_name ${location.service};
         ${when(location.annotations['limit-rpm'], limitOf(name, location.annotations))}
         ${accessOf(location.annotations, index)}
         ${corsOf(location.annotations)}
@@ -207,5 +207,8 @@ function forwardOf({ path, service, annotations }: Location): string {
     ${custom.map(([name, value]) => `more_set_headers "${name}: ${value}";`).join('\n')}
     ${when(target, `rewrite "(?i)${path}" ${target} break;`)}
     ${when(target && prefix, `proxy_set_header X-Forwarded-Prefix "${prefix}";`)}
+    proxy_cookie_domain ${annotations['proxy-cookie-domain'] ?? 'off'};
+    proxy_cookie_path ${annotations['proxy-cookie-path'] ?? 'off'};
+    proxy_redirect ${annotations['proxy-redirect-from'] ?? 'off'} ${annotations['proxy-redirect-to'] ?? ''};
     proxy_pass ${scheme}://127.0.0.1:${PORTS[service]};`;
 }

@@ -72,6 +72,17 @@ t.test('annotations: a faulty detail closes an Ingress whose class has the featu
   t.equal(annotated(settings, ...global).answer('x.test/app'), '503');
 });
 
+t.test('annotations: auth-url may name the Service by $namespace', async (t) => {
+  t.has(annotated({ 'auth-url': 'http://b.$namespace.svc/' }).filters, [
+    { backend: { namespace: 'default', service: 'b' }, host: 'b.default.svc' },
+  ]);
+});
+
+t.test('annotations: a class may let headers with underscores pass', async (t) => {
+  const parameters = classWith('main', { 'enable-underscores-in-headers': 'true' });
+  t.has(annotated({}, ...parameters).translation.entrances, [{ keepsUnderscores: true }]);
+});
+
 t.test('annotations: redirects', async (t) => {
   const to = (status: number, ...location: unknown[]) => ({
     type: 'redirect-to',
@@ -334,13 +345,13 @@ t.test('annotations: headers and the affinity cookie', async (t) => {
   const data = { 'X-Frame-Options': 'DENY\n', 'Content-Length': '0', 'X-Two': 'a\nb' };
   const settings = {
     'custom-headers': 'headers',
-    'upstream-vhost': '$service_name.$namespace:$service_port',
+    'upstream-vhost': '$service_name:80',
     affinity: 'cookie',
   };
   const { filters, warnings, rule } = annotated(settings, item('ConfigMap', 'headers', { data }));
   t.same(filters, [
     { type: 'response-headers', set: [['x-frame-options', 'DENY']], add: [], remove: [] },
-    { type: 'rewrite-host', host: 'a.default:80' },
+    { type: 'request-header-template', header: ['host', [{ variable: 'service' }, ':80']] },
     { type: 'affinity', cookie: 'INGRESSCOOKIE', attributes: ['Path=/app', 'Secure', 'HttpOnly'] },
   ]);
   t.match(rule('x.test/app')?.filters.at(-1), { attributes: ['Path=/app', 'HttpOnly'] });
