@@ -59,8 +59,14 @@ export function withSettingsSaved(
   let isChanged = false;
   for (const key of SETTING_KEYS) {
     const value = settings[key];
-    const spelling = document.has(kebabOf(key)) ? kebabOf(key) : key;
-    if (value === undefined || String(document.get(spelling)) === value) continue;
+    if (value === undefined) continue;
+    const kebab = kebabOf(key);
+    // Under the spelling that k3s shares, the value could be read back with its meaning there.
+    if (document.has(kebab) && k3sMeanings(kebab, { ...document.toJS(), [kebab]: value })) {
+      document.delete(kebab);
+    }
+    const spelling = document.has(kebab) ? kebab : key;
+    if (String(document.get(spelling)) === value) continue;
     const scalar = new Scalar(value);
     // Release 0.3.0 refuses a number where it expects a text.
     if (!/^(?!null$)[a-z/]/i.test(value)) scalar.type = Scalar.QUOTE_DOUBLE;

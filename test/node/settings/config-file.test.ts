@@ -132,5 +132,9 @@ t.test('config file: saving keeps spellings, other values and comments', async (
       name,
     );
   }
+  const dns = withSettingsSaved(Buffer.from('cluster-dns: 10.43.0.10'), {
+    clusterDns: '10.43.0.10',
+  });
+  t.strictSame(await load(dns ?? ''), { settings: { clusterDns: ['10.43.0.10'] }, warnings: [] });
   t.equal(withSettingsSaved(Buffer.from('#zone:'), { zone: 'a' }), '#zone:\nzone: a\n');
 });
