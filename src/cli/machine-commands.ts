@@ -75,8 +75,8 @@ async function runKubeconfig({ dataDir, file, merge, server }: KubeconfigFlags):
     say(`kubectl${flags} get nodes\nThe context "${name}" is in ${path}.`);
     if (!isCurrent) say(`To make it the current one: kubectl config use-context ${name}`);
   } else if (file !== undefined) {
-    const { addToKubeconfig } = await import('../node/kubeconfig/kubeconfig-file.ts');
-    await addToKubeconfig(file, kubeconfig);
+    const { mergeIntoFile } = await import('../node/kubeconfig/user-kubeconfig.ts');
+    await mergeIntoFile(dataDir, file, kubeconfig);
   } else printSecret(kubeconfig);
 }
 

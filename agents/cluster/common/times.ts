@@ -1,5 +1,6 @@
-/** Timestamps of API objects: formatting, and parsing that tolerates a clock that was ahead. */
+/** Timestamps of API objects: formatting, and parsing that tolerates a clock that was wrong. */
 
+import { isClockSet } from '../../../src/lib/unset-clock.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 
 /** Clocks of nodes differ by less than this. */
@@ -28,16 +29,30 @@ export function sinceMs(
 }
 
 /** The same for a time that is a number already. */
-export function pastMs(
-  { metadata }: Pick<KubeObject, 'metadata'>,
-  ms: number,
+export function pastMs(object: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
+  return ms > nowMs + CLOCK_SKEW_MS_MAX ? noticedMs(object, ms, nowMs) : ms;
+}
+
+/**
+ * As `sinceMs`, for the start of a deadline at whose end something fails. A stamp of a clock that
+ * was not set also counts as first seen: setting the clock must not use up the time.
+ */
+export function deadlineStartMs(
+  object: Pick<KubeObject, 'metadata'>,
+  stamp: string | null | undefined,
   nowMs: number,
 ): number {
-  if (Number.isNaN(ms) || ms <= nowMs + CLOCK_SKEW_MS_MAX) return ms;
+  const ms = Date.parse(stamp ?? '');
+  const wasUnset = !Number.isNaN(ms) && !isClockSet(ms) && isClockSet(nowMs);
+  return wasUnset ? noticedMs(object, ms, nowMs) : pastMs(object, ms, nowMs);
+}
+
+function noticedMs({ metadata }: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
   const key = `${metadata.uid} ${ms}`;
   const known = noticed.get(key);
-  // The clock may have been set back once more.
-  if (known !== undefined && known <= nowMs) return known;
+  // The clock may have been set once more.
+  if (known !== undefined && known <= nowMs && isClockSet(known) === isClockSet(nowMs))
+    return known;
   noticed.delete(key);
   const [oldest] = noticed.keys();
   if (oldest !== undefined && noticed.size >= NOTICED_MAX) noticed.delete(oldest);

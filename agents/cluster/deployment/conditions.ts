@@ -9,7 +9,7 @@ import type {
   DeploymentStatus,
   ReplicaSet,
 } from '../common/kinds.ts';
-import { isoSeconds, sinceMs } from '../common/times.ts';
+import { deadlineStartMs, isoSeconds } from '../common/times.ts';
 
 export type Conditions = readonly DeploymentCondition[];
 type News = Pick<DeploymentCondition, 'type' | 'status'> & { reason: string; message: string };
@@ -179,7 +179,11 @@ export function msToDeadline(
   const known = find(conditions, 'Progressing');
   if (deadline === undefined || !known || known.reason === NEW_AVAILABLE) return undefined;
   if (known.reason === TIMED_OUT) return 0;
-  const movedMs = sinceMs(deployment, known.lastUpdateTime ?? known.lastTransitionTime, nowMs);
+  const movedMs = deadlineStartMs(
+    deployment,
+    known.lastUpdateTime ?? known.lastTransitionTime,
+    nowMs,
+  );
   return Number.isNaN(movedMs) ? 0 : Math.max(0, movedMs + deadline * 1000 - nowMs);
 }
 

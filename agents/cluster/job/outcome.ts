@@ -2,7 +2,7 @@
 
 import { IndexSet } from '../../../src/resources/batch/job-indexes.ts';
 import type { Job, Pod } from '../common/kinds.ts';
-import { sinceMs } from '../common/times.ts';
+import { deadlineStartMs } from '../common/times.ts';
 import type { Count } from './count.ts';
 
 export type Outcome =
@@ -51,7 +51,7 @@ export function deadlineOf(job: Job, nowMs: number): number | undefined {
   const { spec, status } = job;
   const { activeDeadlineSeconds: seconds } = spec;
   if (seconds === undefined || status?.startTime === undefined) return undefined;
-  return sinceMs(job, status.startTime, nowMs) + Number(seconds) * 1000;
+  return deadlineStartMs(job, status.startTime, nowMs) + Number(seconds) * 1000;
 }
 
 function plainOutcome({ spec }: Job, count: Count, active: number): Outcome {

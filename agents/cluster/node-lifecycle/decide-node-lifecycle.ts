@@ -9,7 +9,7 @@ import {
   TAINT_UNSCHEDULABLE,
   tolerates,
 } from '../common/taints.ts';
-import { isoSeconds } from '../common/times.ts';
+import { deadlineStartMs, isoSeconds } from '../common/times.ts';
 import type { ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {
@@ -202,7 +202,7 @@ export function decideEviction(
   for (const taint of executing) {
     const seconds = toleratedSeconds(pod, taint, options.defaultTolerationSeconds);
     if (seconds === undefined) continue;
-    const sinceMs = Date.parse(taint.timeAdded ?? '');
+    const sinceMs = deadlineStartMs(pod, taint.timeAdded, options.nowMs);
     const fromMs = Number.isNaN(sinceMs) ? options.nowMs : sinceMs;
     const dueMs = Math.max(0, fromMs + seconds * 1000 - options.nowMs);
     if (inMs === undefined || dueMs < inMs) inMs = dueMs;

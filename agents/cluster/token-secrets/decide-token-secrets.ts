@@ -26,14 +26,19 @@ export function accountOf({ type, metadata }: Secret): string {
 }
 
 /** The next step; `account` is the one that the Secret names, if it exists. */
-export function nextStep(secret: Secret, account: ServiceAccount | undefined, nowMs: number): Step {
+export function nextStep(
+  secret: Secret,
+  account: ServiceAccount | undefined,
+  { nowMs, authority }: { readonly nowMs: number; readonly authority: string },
+): Step {
   if (secret.type !== ACCOUNT_TOKEN) return bootstrapStep(secret, nowMs);
   const { uid } = account?.metadata ?? {};
   const noted = secret.metadata.annotations?.[ACCOUNT_UID] ?? '';
   // A recreated account with the same name has another uid.
   if (uid === undefined || (noted !== '' && noted !== uid)) return { kind: 'delete' };
-  const whole = ['token', 'ca.crt', 'namespace'].every((key) => (secret.data?.[key] ?? '') !== '');
-  return noted === uid && whole ? { kind: 'leave' } : { kind: 'fill', uid };
+  const whole = ['token', 'namespace'].every((key) => (secret.data?.[key] ?? '') !== '');
+  const hasAuthority = secret.data?.['ca.crt'] === base64(authority);
+  return noted === uid && whole && hasAuthority ? { kind: 'leave' } : { kind: 'fill', uid };
 }
 
 /** The Secret with the token, the CA certificate and the namespace. */
@@ -46,7 +51,6 @@ export function filled(
   }: { readonly uid: string; readonly token: string; readonly authority: string },
 ): Secret {
   const { metadata } = secret;
-  const base64 = (text: string) => Buffer.from(text).toString('base64');
   return {
     ...secret,
     metadata: { ...metadata, annotations: { ...metadata.annotations, [ACCOUNT_UID]: uid } },
@@ -58,6 +62,8 @@ export function filled(
     },
   };
 }
+
+const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
 function bootstrapStep({ data }: Secret, nowMs: number): Step {
   const expiration = Buffer.from(data?.['expiration'] ?? '', 'base64').toString();

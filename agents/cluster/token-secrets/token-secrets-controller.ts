@@ -82,7 +82,10 @@ async function reconcile(
 ): Promise<ReconcileResult> {
   const { namespace, name, uid: secretUid = '' } = secret.metadata;
   const account = { namespace, name: accountOf(secret) };
-  const step = nextStep(secret, client.informer('ServiceAccount').get(account), nowMs);
+  const step = nextStep(secret, client.informer('ServiceAccount').get(account), {
+    nowMs,
+    authority: caCertificate,
+  });
   switch (step.kind) {
     case 'leave':
       return { kind: 'done' };

@@ -5,6 +5,7 @@
  */
 
 import { invariant, unreachable } from '../../../src/lib/invariant.ts';
+import { isClockSet } from '../../../src/lib/unset-clock.ts';
 import { sameResources } from '../../../src/resources/core/pod/resize.ts';
 import type { RestartBackoffOptions } from './common/settings.ts';
 import { addContainers, shiftContainerTimes } from './containers/container-state.ts';
@@ -97,12 +98,12 @@ export function initialRecord(
   nowMs: number,
 ): ReducedRecord {
   const startTime = pod.status?.startTime;
+  // A static pod has no startTime.
+  const stampMs = startTime ? Date.parse(startTime) : (adopted?.sandbox?.createdAtMs ?? nowMs);
+  const isStampWrong = stampMs > nowMs || (isClockSet(nowMs) && !isClockSet(stampMs));
   const empty: PodRecord = {
     pod,
-    // startTime may come from a clock that was ahead, and a static pod has none.
-    startedAtMs: startTime
-      ? Math.min(Date.parse(startTime), nowMs)
-      : (adopted?.sandbox?.createdAtMs ?? nowMs),
+    startedAtMs: isStampWrong ? nowMs : stampMs,
     restartBackoff,
     lifecycle: { kind: 'active' },
     frozen: false,

@@ -23,6 +23,8 @@ export interface Authenticator {
    * of the settings.
    */
   authenticateAtOpenPath(request: IncomingMessage): Promise<UserInfo | undefined>;
+  /** What the sender of a refused request may know of the cause: that its certificate has expired. */
+  explainRefusal(request: IncomingMessage): string | undefined;
   /**
    * The user of a bearer token, and the audiences of `wanted` for which it is valid (TokenReview).
    */
@@ -106,6 +108,10 @@ export function createAuthenticator(
   return {
     authenticate: (request) => userOf(request, false),
     authenticateAtOpenPath: (request) => userOf(request, true),
+    explainRefusal: (request) =>
+      bearerToken(request) === undefined
+        ? certificates.periodFault(request.socket as TLSSocket)
+        : undefined,
     authenticateToken,
   };
 }

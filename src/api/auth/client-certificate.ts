@@ -10,6 +10,7 @@ import type { TLSSocket } from 'node:tls';
 import { X509Certificate } from '@peculiar/x509';
 import type { Clock } from '../../lib/clock.ts';
 import type { Instruments, Metric, Series } from '../../lib/instruments.ts';
+import { isClockSet } from '../../lib/unset-clock.ts';
 import type { UserInfo } from '../types.ts';
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
@@ -24,8 +25,12 @@ const EXPIRATION: Metric = {
 
 /** Valid certificates that are remembered: checking one takes as long as several requests. */
 const KNOWN_MAX = 256;
+const ADMIN_REMEDY =
+  'on a node, `sudo skein kubeconfig --merge` renews it in ~/.kube/config, and `sudo skein kubeconfig` prints a new kubeconfig';
+const USER_REMEDY = 'ask for a new one with a CertificateSigningRequest';
 
-type Valid = { readonly user: UserInfo; readonly notAfterMs: number };
+/** Signed by a cluster CA; its period is checked at each request. */
+type Valid = { readonly user: UserInfo; readonly notBeforeMs: number; readonly notAfterMs: number };
 type Verdict = Valid | 'none' | 'rejected';
 
 export type CertificateVerdict = UserInfo | 'none' | 'rejected';
@@ -48,22 +53,39 @@ export class ClientCertificates {
 
   /** The user of the connection, `none` without a certificate, `rejected` if it is not valid. */
   userOf(socket: TLSSocket): CertificateVerdict {
+    const verdict = this.#verdictOf(socket);
+    if (typeof verdict === 'string') return verdict;
+    const nowMs = this.#clock.nowMs();
+    this.#expiration?.observe((verdict.notAfterMs - nowMs) / 1000);
+    return isInPeriod(verdict, nowMs) ? verdict.user : 'rejected';
+  }
+
+  /** Cause and remedy if only its period is wrong with the connection's certificate. */
+  periodFault(socket: TLSSocket): string | undefined {
+    const verdict = this.#verdictOf(socket);
+    const nowMs = this.#clock.nowMs();
+    if (typeof verdict === 'string' || isInPeriod(verdict, nowMs)) return undefined;
+    const { user, notBeforeMs, notAfterMs } = verdict;
+    const time = (ms: number) => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+    const fault =
+      notAfterMs <= nowMs
+        ? `expired at ${time(notAfterMs)}`
+        : `is not valid before ${time(notBeforeMs)}`;
+    const remedy = user.groups.includes('system:masters') ? ADMIN_REMEDY : USER_REMEDY;
+    return `the client certificate ${fault}, and this node's clock shows ${time(nowMs)}; ${remedy}`;
+  }
+
+  #verdictOf(socket: TLSSocket): Verdict {
     let verdict = this.#verdicts.get(socket);
     if (verdict === undefined) {
       verdict = this.#verify(socket.getPeerX509Certificate?.());
       this.#verdicts.set(socket, verdict);
     }
-    if (typeof verdict === 'string') return verdict;
-    const remainingMs = verdict.notAfterMs - this.#clock.nowMs();
-    this.#expiration?.observe(remainingMs / 1000);
-    return remainingMs > 0 ? verdict.user : 'rejected';
+    return verdict;
   }
 
   #verify(certificate: NodeCertificate | undefined): Verdict {
     if (certificate === undefined) return 'none';
-    const now = this.#clock.nowMs();
-    const notAfterMs = Date.parse(certificate.validTo);
-    if (Date.parse(certificate.validFrom) > now || notAfterMs <= now) return 'rejected';
     const known = this.#known.get(certificate.fingerprint256);
     if (known !== undefined) return known;
     const signed = this.#authorities.some(
@@ -75,9 +97,18 @@ export class ClientCertificates {
     const [name] = subject.getField('CN');
     if (name === undefined || name === '') return 'rejected';
     const groups = [...subject.getField('O'), 'system:authenticated'];
-    const valid = { user: { name, groups }, notAfterMs };
+    const valid = {
+      user: { name, groups },
+      notBeforeMs: Date.parse(certificate.validFrom),
+      notAfterMs: Date.parse(certificate.validTo),
+    };
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(certificate.fingerprint256, valid);
     return valid;
   }
+}
+
+/** By a clock that is not set, every certificate would begin in the future. */
+function isInPeriod({ notBeforeMs, notAfterMs }: Valid, nowMs: number): boolean {
+  return nowMs < notAfterMs && (notBeforeMs <= nowMs || !isClockSet(nowMs));
 }

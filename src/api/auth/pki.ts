@@ -33,6 +33,8 @@ export type KeyPair = { readonly certificatePem: string; readonly keyPem: string
 export type IssueOptions = {
   /** Default 365 days; never beyond the CA's expiry. */
   readonly lifetimeMs?: number;
+  /** Valid from 1970, also if the issuer's clock is ahead. Default: from a day ago. */
+  readonly hasNoStart?: boolean;
   /** Default: the machine's clock. */
   readonly clock?: Clock;
 };
@@ -50,8 +52,8 @@ export type ServingRequest = {
 };
 
 const DAY_MS = 86_400_000;
-/** Default lifetime of the CA. */
-const AUTHORITY_LIFETIME_MS = 3650 * DAY_MS;
+/** The `notAfter` of a certificate that does not expire (RFC 5280, 4.1.2.5). */
+export const NO_END = new Date('9999-12-31T23:59:59Z');
 /** Default lifetime of serving and client certificates. */
 const LEAF_LIFETIME_MS = 365 * DAY_MS;
 /** Certificates are backdated, since clocks of clients and members may be behind by this much. */
@@ -68,18 +70,18 @@ const COMMON_NAMES = [
 const LOOPBACK = ['127.0.0.1', '::1'];
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' } as const;
-const SIGNING = { name: 'ECDSA', hash: 'SHA-256' } as const;
+export const SIGNING = { name: 'ECDSA', hash: 'SHA-256' } as const;
 
-/** Creates a new cluster CA. `lifetimeMs` defaults to ten years. */
+/** Creates a new cluster CA. Without `lifetimeMs` it does not expire. */
 export async function createAuthority(options: AuthorityOptions = {}): Promise<KeyPair> {
-  const { lifetimeMs = AUTHORITY_LIFETIME_MS, commonName = 'skein-ca' } = options;
+  const { lifetimeMs, commonName = 'skein-ca' } = options;
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerial(),
     name: [{ CN: [commonName] }],
-    ...validity(lifetimeMs, options.clock),
-    // The CA is never renewed: a founder's clock that was ahead must not lock every client out.
+    // The CA is never renewed: a founder's wrong clock must not lock every client out.
     notBefore: new Date(0),
+    notAfter: lifetimeMs === undefined ? NO_END : validity(lifetimeMs, options.clock).notAfter,
     signingAlgorithm: SIGNING,
     keys,
     extensions: [
@@ -160,6 +162,7 @@ export async function certify(
   const issuer = new X509Certificate(authority.certificatePem);
   const { lifetimeMs = LEAF_LIFETIME_MS } = options;
   const period = validity(lifetimeMs, options.clock);
+  if (options.hasNoStart) period.notBefore = new Date(0);
   if (period.notAfter > issuer.notAfter) period.notAfter = issuer.notAfter;
   if (period.notAfter <= period.notBefore) {
     throw new SkeinError('config-invalid', `the cluster authority ended on ${issuer.notAfter}`);
@@ -201,7 +204,8 @@ async function keyPem(key: webcrypto.CryptoKey): Promise<string> {
   return PemConverter.encode(await crypto.subtle.exportKey('pkcs8', key), 'PRIVATE KEY');
 }
 
-async function signingKeyOf(authority: KeyPair): Promise<webcrypto.CryptoKey> {
+/** The private key of a CA, for WebCrypto. */
+export async function signingKeyOf(authority: KeyPair): Promise<webcrypto.CryptoKey> {
   const der = PemConverter.decodeFirst(authority.keyPem);
   return crypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign']);
 }

@@ -16,6 +16,7 @@ import {
 } from 'jose';
 import type { Clock } from '../../lib/clock.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { isClockSet, OUTLASTING_MS } from '../../lib/unset-clock.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { IssuedToken, TokenIssuer, TokenRequest, UserInfo } from '../types.ts';
@@ -191,6 +192,8 @@ async function issue(
     ...(request.node === undefined ? {} : { node: request.node }),
     ...(isExtended ? { warnafter: expires } : {}),
   };
+  // Other nodes, and this one later, verify it by the real time.
+  const extendedSeconds = isClockSet(clock.nowMs()) ? EXTENDED_SECONDS : OUTLASTING_MS / 1000;
   const [key] = keys();
   invariant(key !== undefined, 'there is a key to sign with', {});
   const token = await new SignJWT({ 'kubernetes.io': claims })
@@ -200,7 +203,7 @@ async function issue(
     .setAudience([...audiences])
     .setIssuedAt(nowSeconds)
     .setNotBefore(nowSeconds - NOT_BEFORE_SLACK_SECONDS)
-    .setExpirationTime(isExtended ? nowSeconds + EXTENDED_SECONDS : expires)
+    .setExpirationTime(isExtended ? nowSeconds + extendedSeconds : expires)
     .setJti(randomUUID())
     .sign(key.privateKey);
   const expirationTimestamp = new Date(expires * 1000).toISOString().replace('.000Z', 'Z');

@@ -20,9 +20,10 @@ export function wrongMethod(): ApiError {
 
 /**
  * 401 for invalid credentials. The reason is not disclosed, unless the type of credentials is never
- * supported.
+ * supported, or the authenticator has a `cause` to tell.
  */
-export function unauthorized(authorization: string | undefined): ApiError {
+export function unauthorized(authorization: string | undefined, cause?: string): ApiError {
+  if (cause !== undefined) return failure(401, 'Unauthorized', `Unauthorized: ${cause}`);
   const basic = authorization?.slice(0, 6).toLowerCase() === 'basic ';
   const hint = ': user names and passwords are not accepted; use a client certificate or a token';
   return failure(401, 'Unauthorized', basic ? `Unauthorized${hint}` : 'Unauthorized');

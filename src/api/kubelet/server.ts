@@ -56,7 +56,9 @@ function createKubeletServer(components: KubeletComponents, options: ListenerOpt
     try {
       if (running.add(controller).size > REQUESTS_MAX) throw tooManyRequests();
       const user = await authenticator.authenticate(request);
-      if (user === undefined || user.name === 'system:anonymous') throw unauthorized(undefined);
+      if (user === undefined || user.name === 'system:anonymous') {
+        throw unauthorized(undefined, authenticator.explainRefusal(request));
+      }
       const { route } = await import('./routes.ts');
       const [path = '', ...query] = (request.url ?? '').split('?');
       await route(components, {

@@ -118,7 +118,7 @@ export class RequestHandler {
     try {
       const sender = await this.#authenticate(asked, link);
       trail = this.#follow(asked, sender);
-      if (sender === undefined) throw unauthorized(request.headers.authorization);
+      if (sender === undefined) throw this.#refusal(request, warnings);
       const user = this.#servedAs(sender, request);
       if (user !== sender) trail?.impersonates(user);
       const exchange: Exchange = {
@@ -166,17 +166,25 @@ export class RequestHandler {
   /** Invalid credentials are refused on public paths, too, or they would go unnoticed. */
   async #serveOpen(asked: IncomingRequest, open: OpenPath): Promise<void> {
     const { request, response } = asked;
+    const warnings: string[] = [];
     let trail: AuditTrail | undefined;
     try {
       const user = await this.#components.authenticator.authenticateAtOpenPath(request);
       trail = this.#follow(asked, user);
-      if (user === undefined) throw unauthorized(request.headers.authorization);
+      if (user === undefined) throw this.#refusal(request, warnings);
       await open(asked);
     } catch (error) {
       // Also if a provider of identities does not answer.
-      sendStatus(response, toApiError(error).status);
+      sendStatus(response, toApiError(error).status, warnings);
     }
     void trail?.end();
+  }
+
+  /** The cause is also a warning: kubectl drops the message of a 401 during discovery. */
+  #refusal(request: IncomingRequest['request'], warnings: string[]) {
+    const cause = this.#components.authenticator.explainRefusal(request);
+    if (cause !== undefined) warnings.push(cause);
+    return unauthorized(request.headers.authorization, cause);
   }
 
   /**

@@ -9,6 +9,7 @@ import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BasicConstraintsExtension, X509Certificate as Parsed } from '@peculiar/x509';
 import { messageOf } from '../../lib/errors.ts';
+import { isClockSet } from '../../lib/unset-clock.ts';
 
 export type ChainOptions = {
   /** PEM. Every certificate in it is a trust anchor, also an intermediate or the server's own. */
@@ -91,7 +92,9 @@ function certificateFault(
 ): string | undefined {
   // Node's `keyUsage` holds the extended key usages.
   const { validFrom, validTo, keyUsage = SERVER_USAGES } = certificate;
-  if (!(Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo))) {
+  // An unset clock would refuse every webhook, and with them the pods that they admit.
+  const hasBegun = Date.parse(validFrom) <= nowMs || !isClockSet(nowMs);
+  if (!(hasBegun && nowMs <= Date.parse(validTo))) {
     return `certificate has expired or is not yet valid: it is for ${validFrom} to ${validTo}`;
   }
   if (!keyUsage.some((usage) => SERVER_USAGES.includes(usage))) {

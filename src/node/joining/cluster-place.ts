@@ -5,6 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
+import { maybeExtendAuthority } from '../../api/auth/extend-authority.ts';
 import { authorityHash, createAuthority } from '../../api/auth/pki.ts';
 import { createTokenKey } from '../../api/auth/service-account-tokens.ts';
 import { OUR_LEVELS } from '../../consensus/versions.ts';
@@ -50,6 +51,8 @@ export type PlaceOptions = {
 };
 
 const JOIN_DEADLINE_MS = 30_000;
+const AUTHORITY_EXTENDED =
+  "the cluster's CA was made while the clock was not set, and has been extended; replace copies of kubeconfigs with `skein kubeconfig`";
 
 /** Returns this node's member record. */
 export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number): MemberRecord {
@@ -115,7 +118,12 @@ export async function resolveMembership(
       ? await createCluster(mesh, components.log, options)
       : await joinCluster(mesh, token, machine, components, options);
   const starts = (place.starts ?? 0) + 1;
-  const cluster = { ...place, starts, secretsKey: clusterKeyOf(place).toText() };
+  const caCertificatePem = await maybeExtendAuthority({
+    certificatePem: place.caCertificatePem,
+    keyPem: place.caKeyPem,
+  });
+  if (caCertificatePem !== place.caCertificatePem) components.log.warn({}, AUTHORITY_EXTENDED);
+  const cluster = { ...place, caCertificatePem, starts, secretsKey: clusterKeyOf(place).toText() };
   // Both are written before this start is announced: a number must never be announced twice.
   await writeClusterFile(paths.cluster, cluster);
   const { clusterId, node, peer } = cluster;

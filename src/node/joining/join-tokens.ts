@@ -5,12 +5,15 @@
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import type { Clock } from '../../lib/clock.ts';
+import { isClockSet } from '../../lib/unset-clock.ts';
 import { internalKey } from '../../store/keys.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
 
 const AREA = 'join-tokens';
 export const JOIN_TOKENS_PREFIX = `/skein/${AREA}/`;
 const SECRET_BYTES = 32;
+/** Members without a time service drift apart, but by less than this. */
+const CLOCK_SKEW_MS_MAX = 30 * 86_400_000;
 /** Default lifetime of a token. */
 export const TOKEN_TTL_SECONDS = 24 * 3600;
 
@@ -40,7 +43,7 @@ export async function issueToken(
     expiresAtMs: nowMs + ttlSeconds * 1000,
   };
   const value = Buffer.from(JSON.stringify(record));
-  const ended = readTokens(store).filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
+  const ended = readTokens(store).filter((token) => !isValid(token, nowMs));
   await store.transact({
     checks: [],
     operations: [
@@ -51,6 +54,12 @@ export async function issueToken(
   return { id, secret };
 }
 
+/** The token of a clock that was years ahead must not stay valid for years. */
+function isValid({ createdAtMs, expiresAtMs }: TokenRecord, nowMs: number): boolean {
+  const isFromFuture = isClockSet(nowMs) && createdAtMs > nowMs + CLOCK_SKEW_MS_MAX;
+  return nowMs < expiresAtMs && !isFromFuture;
+}
+
 function readTokens(store: StoreReader): TokenRecord[] {
   const listed = store.list(JOIN_TOKENS_PREFIX);
   return listed.kind === 'listed' ? listed.items.map((item) => item.object as TokenRecord) : [];
@@ -59,14 +68,14 @@ function readTokens(store: StoreReader): TokenRecord[] {
 /** Returns the secret of a valid token, or undefined. */
 export function tokenSecret(store: StoreReader, clock: Clock, id: string): Uint8Array | undefined {
   const record = store.get(internalKey(AREA, id))?.object as TokenRecord | undefined;
-  if (!record || record.expiresAtMs <= clock.nowMs()) return undefined;
+  if (!record || !isValid(record, clock.nowMs())) return undefined;
   return Buffer.from(record.secret, 'base64url');
 }
 
 /** Returns the valid tokens, without their secrets. */
 export function listTokens(store: StoreReader, clock: Clock): readonly TokenInfo[] {
   return readTokens(store)
-    .filter(({ expiresAtMs }) => expiresAtMs > clock.nowMs())
+    .filter((token) => isValid(token, clock.nowMs()))
     .map(({ id, expiresAtMs }) => ({ id, expiresAtMs }));
 }
 

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Document, isSeq } from 'yaml';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 import { readYaml, readYamlFile, type YamlFile } from '../../lib/read-yaml.ts';
+import { CLIENT_CERTIFICATE, CLIENT_KEY, isPredecessor, isSameAuthority } from './credentials.ts';
 
 /** A context that Skein has added; `authority` is its `certificate-authority-data`. */
 export type OwnContext = { readonly name: string; readonly authority: string };
@@ -41,6 +42,22 @@ export function addContext(present: string, ours: string, use: boolean): AddedCo
 }
 
 /**
+ * Gives the context the certificates of `fresh`; its server and all else stay. Undefined if it is
+ * gone or has other credentials by now. Throws like `addContext`.
+ */
+export function renewContext(present: string, fresh: string, name: string): string | undefined {
+  const file = new KubeconfigText(present);
+  const { clusters, users } = new KubeconfigText(fresh).value;
+  const authority = String(clusters?.[0]?.cluster?.[AUTHORITY]);
+  const [user, next] = [file.find('user', userOf(name)) ?? {}, users?.[0]?.user ?? {}];
+  if (!isOwn(file, { name, authority }) || !isPredecessor(user, next, authority)) return undefined;
+  file.put('cluster', name, { ...file.find('cluster', name), [AUTHORITY]: authority });
+  const pair = { [CLIENT_CERTIFICATE]: next[CLIENT_CERTIFICATE], [CLIENT_KEY]: next[CLIENT_KEY] };
+  file.put('user', userOf(name), { ...user, ...pair });
+  return file.toString();
+}
+
+/**
  * Removes the context if it is still ours, and its cluster and user unless another context needs
  * them. Returns an empty text if nothing else is left. Throws like `addContext`.
  */
@@ -73,7 +90,7 @@ function chooseName(file: KubeconfigText, { name, authority }: OwnContext): stri
 function isOwn(file: KubeconfigText, { name, authority }: OwnContext): boolean {
   const context = file.find('context', name);
   const isRebound = context && (context['cluster'] !== name || context['user'] !== userOf(name));
-  return file.find('cluster', name)?.[AUTHORITY] === authority && !isRebound;
+  return isSameAuthority(file.find('cluster', name)?.[AUTHORITY], authority) && !isRebound;
 }
 
 /** Applies each edit to the plain value and to the YAML document, which has the comments. */

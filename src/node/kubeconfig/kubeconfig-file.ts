@@ -7,7 +7,13 @@ import { dirname, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { decodeCharacters, refuseUndecoded } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { type AddedContext, addContext, type OwnContext, removeContext } from './contexts.ts';
+import {
+  type AddedContext,
+  addContext,
+  type OwnContext,
+  removeContext,
+  renewContext,
+} from './contexts.ts';
 
 const LOCK_ATTEMPTS = 40;
 const LOCK_RETRY_MS = 50;
@@ -18,6 +24,12 @@ const LOCK_RETRY_MS = 50;
  */
 export function addToKubeconfig(path: string, text: string, use = true): Promise<AddedContext> {
   return change(path, (present) => addContext(present, text, use));
+}
+
+/** Renews the context of an existing file; see renewContext. Rejects like addToKubeconfig. */
+export async function renewInKubeconfig(path: string, fresh: string, name: string): Promise<void> {
+  if (!existsSync(path)) return;
+  await change(path, (present) => ({ text: renewContext(present, fresh, name) ?? present }));
 }
 
 /** Removes the context, and the file if nothing else is in it. Rejects like addToKubeconfig. */
@@ -37,8 +49,9 @@ async function change<T extends { readonly text: string }>(
     const file = await fs.realpath(path).catch(() => (link ? resolve(dirname(path), link) : path));
     const present = await readWritable(file);
     const edited = edit(present);
+    if (edited.text === present) return edited;
     if (edited.text === '' && link === undefined) await fs.rm(file);
-    else if (edited.text !== present) await replace(file, edited.text);
+    else await replace(file, edited.text);
     return edited;
   } catch (cause) {
     const text = `${path} cannot be changed as a kubeconfig: ${messageOf(cause)}`;

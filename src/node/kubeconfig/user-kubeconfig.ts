@@ -1,23 +1,26 @@
-/** `~/.kube/config` of the user who runs the command; under sudo, of the user who invoked sudo. */
+/**
+ * Adds, renews and removes the contexts in users' files: `~/.kube/config` of the user who runs the
+ * command or invoked sudo, and files that a user has named.
+ */
 
-import { readFile, rmdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { rmdir } from 'node:fs/promises';
 import { homedir, userInfo } from 'node:os';
-import { dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
+import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
-import { writePrivateFile } from '../../lib/private-file.ts';
-import { dataPaths } from '../disk/data-dir.ts';
-import type { OwnContext } from './contexts.ts';
-import { addToKubeconfig, removeFromKubeconfig } from './kubeconfig-file.ts';
+import { addToKubeconfig, removeFromKubeconfig, renewInKubeconfig } from './kubeconfig-file.ts';
+import {
+  type FileOwner,
+  forgetWritten,
+  noteWritten,
+  readWrittenContexts,
+} from './written-contexts.ts';
 
 export type MergedContext = {
   readonly path: string;
   readonly name: string;
   readonly isCurrent: boolean;
 };
-
-type User = { readonly uid: number; readonly gid: number };
-type Merge = OwnContext & { readonly path: string; readonly user?: User };
 
 /** Merges the kubeconfig `text`, and records that in the data directory. Rejects with config-invalid. */
 export async function mergeForUser(dataDir: string, text: string): Promise<MergedContext> {
@@ -29,16 +32,42 @@ export async function mergeForUser(dataDir: string, text: string): Promise<Merge
     const path = join(home, '.kube', 'config');
     return { path, ...(await addToKubeconfig(path, text, false)) };
   });
-  const merge: Merge = { path, name, authority, ...(user && { user }) };
-  const others = (await readMerges(dataDir)).filter((one) => !isDeepStrictEqual(one, merge));
-  await writePrivateFile(dataPaths(dataDir).mergedContexts, JSON.stringify([...others, merge]));
+  await noteWritten(dataDir, { path, name, authority, ...(user && { user }) });
   return { path, name, isCurrent };
+}
+
+/** The same for a named file, where the context becomes the current one. */
+export async function mergeIntoFile(dataDir: string, file: string, text: string): Promise<void> {
+  const path = resolve(file);
+  const { name, authority } = await addToKubeconfig(path, text);
+  const noted = (await readWrittenContexts(dataDir)).find(
+    (one) => one.path === path && one.name === name,
+  );
+  await noteWritten(dataDir, noted ?? { path, name, authority, isNamedFile: true });
+}
+
+/** Gives every written context the certificates of `fresh`. Returns a line for each failure. */
+export async function renewWrittenContexts(dataDir: string, fresh: string): Promise<string[]> {
+  const failures: string[] = [];
+  for (const context of await readWrittenContexts(dataDir)) {
+    const { path, name, user, isNamedFile } = context;
+    try {
+      await asUser(user, () => renewInKubeconfig(path, fresh, name));
+      // A home directory may be mounted again; a named file that is gone was temporary.
+      if (existsSync(path)) await noteWritten(dataDir, context);
+      else if (isNamedFile) await forgetWritten(dataDir, context);
+    } catch (error) {
+      failures.push(`the context ${name}: ${messageOf(error)}`);
+    }
+  }
+  return failures;
 }
 
 /** Removes every context that `mergeForUser` has added. Returns a line for each failure. */
 export async function removeMergedContexts(dataDir: string): Promise<string[]> {
   const failures: string[] = [];
-  for (const { path, user, ...own } of await readMerges(dataDir)) {
+  for (const { path, user, isNamedFile, ...own } of await readWrittenContexts(dataDir)) {
+    if (isNamedFile) continue;
     await asUser(user, async () => {
       await removeFromKubeconfig(path, own);
       await rmdir(dirname(path)).catch(() => {}); // Only if it is empty.
@@ -47,19 +76,13 @@ export async function removeMergedContexts(dataDir: string): Promise<string[]> {
   return failures;
 }
 
-function readMerges(dataDir: string): Promise<readonly Merge[]> {
-  return readFile(dataPaths(dataDir).mergedContexts, 'utf8')
-    .then(JSON.parse)
-    .catch(() => []);
-}
-
-function sudoUser(): User | undefined {
+function sudoUser(): FileOwner | undefined {
   const [uid, gid] = [Number(process.env['SUDO_UID']), Number(process.env['SUDO_GID'])];
   return process.geteuid?.() === 0 && uid > 0 && gid >= 0 ? { uid, gid } : undefined;
 }
 
 /** With the user's rights new files are theirs, and their links cannot lead to files of root. */
-async function asUser<T>(user: User | undefined, work: () => Promise<T>): Promise<T> {
+async function asUser<T>(user: FileOwner | undefined, work: () => Promise<T>): Promise<T> {
   if (user === undefined) return work();
   const [gid = 0, groups = []] = [process.getegid?.(), process.getgroups?.()];
   try {

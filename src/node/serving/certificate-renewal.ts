@@ -19,15 +19,17 @@ export const RENEW_AFTER_MS = 30 * 86_400_000;
 /** No timer tells that the clock was set, after which clients may refuse the certificates. */
 export const CHECK_MS = 60_000;
 
+/** Both are wall times. After the clock was set back the age is unknown: rather renew too early. */
+export const isRenewalDue = (madeAtMs: number, nowMs: number): boolean =>
+  nowMs < madeAtMs || nowMs - madeAtMs >= RENEW_AFTER_MS;
+
 /** Starts renewing; returns the function that stops it. */
 export function startRenewal({ clock, log, renew }: RenewalComponents): () => void {
   let madeAtMs = clock.nowMs();
   let timer: Timer;
   let stopped = false;
   const check = async (): Promise<void> => {
-    const age = clock.nowMs() - madeAtMs;
-    // If the clock was set back by far their age is unknown: renew rather too early.
-    if (age < 0 || age >= RENEW_AFTER_MS) {
+    if (isRenewalDue(madeAtMs, clock.nowMs())) {
       try {
         await renew();
         madeAtMs = clock.nowMs();

@@ -7,12 +7,17 @@ import {
   signCertificateRequest,
 } from '../../api/auth/certificate-requests.ts';
 import { kubeconfigText } from '../../api/auth/kubeconfig.ts';
-import { issueClient, issueServing, type KeyPair } from '../../api/auth/pki.ts';
+import { type IssueOptions, issueClient, issueServing, type KeyPair } from '../../api/auth/pki.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
+import { isClockSet, OUTLASTING_MS } from '../../lib/unset-clock.ts';
 import type { ClusterFile } from '../disk/data-dir.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 
 type AuthorityFile = Pick<ClusterFile, 'caCertificatePem' | 'caKeyPem'>;
+
+/** An administrator's certificate cannot be revoked, so even one of an unset clock has an end. */
+const UNSET_CLOCK_ADMIN_END_MS = Date.UTC(2029, 0, 1);
 
 const authorityOf = (file: AuthorityFile): KeyPair => ({
   certificatePem: file.caCertificatePem,
@@ -23,24 +28,27 @@ const authorityOf = (file: AuthorityFile): KeyPair => ({
 export function servingCertificate(
   file: ClusterFile,
   addresses: readonly string[],
+  clock: Clock = systemClock,
 ): Promise<KeyPair> {
   const serviceIps = cidrsOf(file).serviceCidrs.map((cidr) => nthAddress(cidr, 1));
-  return issueServing(authorityOf(file), {
-    nodeName: file.node,
-    addresses: [...addresses, ...serviceIps],
-  });
+  return issueServing(
+    authorityOf(file),
+    { nodeName: file.node, addresses: [...addresses, ...serviceIps] },
+    validity(clock, OUTLASTING_MS),
+  );
 }
 
 /** Returns a kubeconfig with a new administrator's client certificate. */
 export async function adminKubeconfig(
   file: ClusterFile,
   server: string,
-  clusterName = 'skein',
+  { clusterName = 'skein', clock = systemClock }: { clusterName?: string; clock?: Clock } = {},
 ): Promise<string> {
-  const credentials = await issueClient(authorityOf(file), {
-    name: 'skein-admin',
-    groups: ['system:masters'],
-  });
+  const credentials = await issueClient(
+    authorityOf(file),
+    { name: 'skein-admin', groups: ['system:masters'] },
+    validity(clock, UNSET_CLOCK_ADMIN_END_MS - clock.nowMs()),
+  );
   return kubeconfigText({
     server,
     authorityPem: file.caCertificatePem,
@@ -48,6 +56,11 @@ export async function adminKubeconfig(
     clusterName,
     userName: `${clusterName}-admin`,
   });
+}
+
+/** A period that includes the real time, whatever `clock` shows: a year, or `ifUnsetMs`. */
+function validity(clock: Clock, ifUnsetMs: number): IssueOptions {
+  return { clock, hasNoStart: true, ...(!isClockSet(clock.nowMs()) && { lifetimeMs: ifUnsetMs }) };
 }
 
 /**

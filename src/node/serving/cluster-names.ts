@@ -8,6 +8,7 @@ import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { writePrivateFile } from '../../lib/private-file.ts';
 import type { Random } from '../../lib/random.ts';
+import { isClockSet } from '../../lib/unset-clock.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { dataPaths } from '../disk/data-dir.ts';
 import { followApiNames, givenNames, readApiNames, writeApiNames } from '../members/api-names.ts';
@@ -18,6 +19,7 @@ import type { NodeConfig } from '../settings/settings.ts';
 import type { NodeApi } from './api-server.ts';
 import { startRenewal } from './certificate-renewal.ts';
 import { adminKubeconfig } from './certificates.ts';
+import { maybeRenewKubeconfigs } from './kubeconfig-renewal.ts';
 
 type Core = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddresses'>;
 
@@ -30,6 +32,8 @@ export type NamesComponents = {
 };
 
 const WRITE_BACKOFF = { initialMs: 100, maxMs: 5000 };
+const CLOCK_NOT_SET =
+  'the clock is not set: the cluster works, but registries and other servers may be refused';
 
 /** An administrator's kubeconfig. Default server: `--api-address`, or else this node. */
 export function clusterKubeconfig(
@@ -39,12 +43,17 @@ export function clusterKubeconfig(
 ): Promise<string> {
   const { clusterName, endpoint } = readApiNames(core.store);
   const host = endpoint ? joinHostPort(endpoint.address, endpoint.port) : apiEndpoint(config);
-  return adminKubeconfig(core.cluster, server ?? `https://${host}`, clusterName);
+  return adminKubeconfig(
+    core.cluster,
+    server ?? `https://${host}`,
+    clusterName ? { clusterName } : {},
+  );
 }
 
 /**
  * Publishes the names of this node's settings, and writes admin.kubeconfig. Renews that and the
- * serving certificate when names change, and before they expire. Returns the function that stops it.
+ * serving certificate when names change; before they expire, also the contexts in users' files.
+ * Returns the function that stops it.
  */
 export async function keepCertificatesFresh(
   { core, api, clock, random, log }: NamesComponents,
@@ -57,6 +66,7 @@ export async function keepCertificatesFresh(
     await writePrivateFile(dataPaths(config.dataDir).adminKubeconfig, text);
   };
   await writeKubeconfig();
+  if (!isClockSet(clock.nowMs())) log.warn({ time: new Date(clock.nowMs()) }, CLOCK_NOT_SET);
   const renewals = new KeyedMutex();
   const renew = async () => {
     const release = await renewals.take('certificates');
@@ -64,6 +74,7 @@ export async function keepCertificatesFresh(
   };
   const given = givenNames(config);
   const stop = new AbortController();
+  const issue = () => clusterKubeconfig(core, config);
   const reconciler = runReconciler({
     ...{ client: api.client, clock, random, logger: log, signal: stop.signal },
     name: 'api-names',
@@ -71,13 +82,17 @@ export async function keepCertificatesFresh(
     backoff: WRITE_BACKOFF,
     async reconcile(key) {
       if (key === 'renew') await renew();
-      else if (!(await writeApiNames(store, given))) return { kind: 'retry', reason: 'conflict' };
+      else if (key === 'users') {
+        await maybeRenewKubeconfigs({ clock, log, issue, signal: stop.signal }, config.dataDir);
+      } else if (!(await writeApiNames(store, given))) return { kind: 'retry', reason: 'conflict' };
       return { kind: 'done' };
     },
   });
   if (Object.keys(given).length > 0) reconciler.add('publish');
   const unfollow = followApiNames(store, () => reconciler.add('renew'));
-  const endRenewal = startRenewal({ clock, log, renew });
+  const renewUsers = () => reconciler.add('users');
+  renewUsers();
+  const endRenewal = startRenewal({ clock, log, renew: () => renew().then(renewUsers) });
   return async () => {
     unfollow();
     endRenewal();

@@ -25,7 +25,7 @@ const expiresAtMs = (pem: string) => new X509Certificate(pem).validToDate.getTim
 
 t.test('pki: certificates chain to the CA and have their usages', async (t) => {
   const clock = new VirtualClock();
-  const authority = await createAuthority({ clock });
+  const authority = await createAuthority({ clock, lifetimeMs: 3650 * DAY_MS });
   const serving = await issueServing(
     authority,
     { nodeName: 'n1', addresses: ['10.1.2.3', 'n1.lab', '10.96.0.1'] },
@@ -54,10 +54,12 @@ t.test('pki: certificates chain to the CA and have their usages', async (t) => {
   });
 });
 
-t.test('auth: a CA that was created by a clock years ahead is valid today', async (t) => {
-  const todayMs = new VirtualClock().nowMs();
-  const authority = await createAuthority({ clock: new VirtualClock(todayMs + 7000 * DAY_MS) });
-  t.ok(Date.parse(new X509Certificate(authority.certificatePem).validFrom) < todayMs);
+t.test('auth: a CA that was created by a clock decades off is valid today', async (t) => {
+  for (const wrongMs of [0, Date.now() + 7000 * DAY_MS]) {
+    const { certificatePem } = await createAuthority({ clock: new VirtualClock(wrongMs) });
+    t.ok(Date.parse(new X509Certificate(certificatePem).validFrom) < Date.now());
+    t.ok(expiresAtMs(certificatePem) > Date.now());
+  }
 });
 
 t.test('auth: a fresh certificate is valid by a clock that is hours behind', async (t) => {
@@ -98,7 +100,16 @@ t.test(
       { name: 'ann', groups: [] },
       { clock: new VirtualClock(), lifetimeMs: 1000 },
     );
-    t.equal((await whoami({ as: old })).code, 401, 'expired');
+    const expired = /expired at 2020-01-01T00:00:01Z.*CertificateSigningRequest/;
+    const refusal = { code: 401, body: { message: expired }, headers: { warning: expired } };
+    t.match(await whoami({ as: old }), refusal);
+    t.match(await server.ask('/version', { as: old }), refusal, 'at a public path');
+    const past = { clock: new VirtualClock(), lifetimeMs: 1000 };
+    const admin = { name: 'admin', groups: ['system:masters'] };
+    const ofAdmin = await whoami({ as: await issueClient(server.authority, admin, past) });
+    t.match(ofAdmin.body.message, 'skein kubeconfig --merge');
+    const foreign = await whoami({ as: await issueClient(await createAuthority(), admin, past) });
+    t.equal(foreign.body.message, 'Unauthorized', 'a stranger learns nothing');
   },
 );
 
@@ -185,6 +196,19 @@ t.test('tokens: valid until expiry, revocation, or deletion of their account', a
   const fresh = await tokens.issue(request);
   uids.delete('ServiceAccount default/robot');
   t.equal(await tokens.verify(fresh.token), undefined, 'the account is gone');
+});
+
+t.test("tokens: a pod's token of 1970 is valid once the clock is set", async (t) => {
+  const clock = new VirtualClock(5000);
+  const keys = fixedTokenKeys(await createTokenKey());
+  const tokens = createServiceAccountTokens({ clock, live: { uidOf: () => 'u1' } }, { keys });
+  const { token } = await tokens.issue({
+    ...{ namespace: 'default', serviceAccount: 'robot', serviceAccountUid: 'u1', audiences: [] },
+    expirationSeconds: 3607,
+    boundObject: { kind: 'Pod', name: 'p', uid: 'u1' },
+  });
+  clock.advance(Date.now());
+  t.ok(await tokens.verify(token));
 });
 
 t.test('tokens: of pods are valid for a year, with warnafter', async (t) => {

@@ -22,3 +22,15 @@ t.test('client certificates: each is verified once, and only until it expires', 
   clock.advance(Date.parse(new X509Certificate(valid.certificatePem).validTo) - clock.nowMs());
   t.equal(connect(valid), 'rejected');
 });
+
+t.test('client certificates: only a clock that is set refuses one as too early', async (t) => {
+  const authority = await createAuthority();
+  const clock = new VirtualClock(Date.now() + 30 * 86_400_000);
+  const { certificatePem } = await issueClient(authority, { name: 'jane', groups: [] }, { clock });
+  const socket = { getPeerX509Certificate: () => new X509Certificate(certificatePem) } as TLSSocket;
+  const at = (ms: number) =>
+    new ClientCertificates([authority.certificatePem], new VirtualClock(ms));
+  t.match(at(0).userOf(socket), { name: 'jane' });
+  t.equal(at(Date.now()).userOf(socket), 'rejected');
+  t.match(at(Date.now()).periodFault(socket), 'is not valid before');
+});

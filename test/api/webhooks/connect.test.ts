@@ -1,10 +1,13 @@
 /** Verification of a server's certificates against a `caBundle`, in real handshakes. */
 
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, get, type RequestOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
+import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
 import { WebhookAgent } from '../../../src/api/webhooks/connect.ts';
+import { chainFault } from '../../../src/api/webhooks/verify-chain.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { allChains, HOST } from './chains.ts';
 import { type Issued, issue, namesakes } from './namesakes.ts';
@@ -52,4 +55,14 @@ t.test('caBundle: without one, or with one that is no PEM, a private CA is unkno
     t.match(await verdict([own], options), /^tls: failed to verify certificate: /);
   }
   t.equal(await verdict([own], { ca: 'text', rejectUnauthorized: false }), 'trusted');
+});
+
+t.test('webhook tls: a clock that is not set refuses no certificate as too early', async (t) => {
+  const authority = await createAuthority();
+  const { certificatePem } = await issueServing(authority, { nodeName: HOST, addresses: [] });
+  const options = { bundle: authority.certificatePem, isTrustedByOpenSsl: false };
+  const faultAt = (nowMs: number) =>
+    chainFault(new X509Certificate(certificatePem), [], { ...options, nowMs });
+  t.equal(faultAt(0), undefined);
+  t.match(faultAt(Date.UTC(2026, 0, 2)), 'not yet valid');
 });

@@ -67,3 +67,12 @@ t.test('join-tokens: expired ones are deleted when another is issued', async (t)
     [good, next].sort(),
   );
 });
+
+t.test('join-tokens: one of a clock years ahead is void; an unset clock voids none', async (t) => {
+  const store = createLocalStore();
+  const [right, unset] = [new VirtualClock(Date.UTC(2027, 0)), new VirtualClock(0)];
+  const valid = await issueToken(store, right, 60);
+  t.ok(tokenSecret(store, unset, valid.id));
+  const future = await issueToken(store, new VirtualClock(Date.UTC(2099, 0)), 60);
+  t.equal(tokenSecret(store, right, future.id), undefined);
+});

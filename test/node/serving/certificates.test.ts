@@ -115,3 +115,20 @@ t.test('certificates: they are renewed within a minute after the clock was set b
   clock.advance(60_000);
   t.equal(renewed, 1);
 });
+
+t.test('certificates: those of a wrong clock are valid by the right one', async (t) => {
+  const cluster = await clusterFile();
+  const right = new Date('2027-06-01');
+  for (const shown of ['1970-01-01', '2023-06-01', '2099-01-01']) {
+    const clock = new VirtualClock(Date.parse(shown));
+    const { users } = parse(await adminKubeconfig(cluster, 'https://a', { clock }));
+    const admin = Buffer.from(users[0].user['client-certificate-data'], 'base64');
+    for (const pem of [admin, (await servingCertificate(cluster, [], clock)).certificatePem]) {
+      const { validFromDate, validToDate } = new X509Certificate(pem);
+      t.ok(validFromDate < right && right < validToDate, shown);
+    }
+  }
+  const clock = new VirtualClock(right.getTime());
+  const { certificatePem } = await servingCertificate(cluster, [], clock);
+  t.equal(new X509Certificate(certificatePem).validToDate.getUTCFullYear(), 2028, 'else a year');
+});

@@ -49,9 +49,13 @@ export const WIREGUARD_PREFIX = 'skein.wg';
 /** The device that holds the key of a generation. */
 export const deviceOf = (generation: number): string => `${WIREGUARD_PREFIX}${generation % 2}`;
 
-/** True if the key is too old, or a rotation was requested since it was made. */
+/**
+ * True if the key is too old, or a rotation was requested since it was made. Also if the clock has
+ * gone back before it: peers take a handshake with an earlier time than the key's last for a replay.
+ */
 export function isDue(key: OwnKey, { nowMs, keyAgeMsMax, request }: RotationPolicy): boolean {
-  return nowMs - key.createdAtMs >= keyAgeMsMax || (request !== '' && request !== key.request);
+  const ageMs = nowMs - key.createdAtMs;
+  return ageMs < 0 || ageMs >= keyAgeMsMax || (request !== '' && request !== key.request);
 }
 
 /** The peers that do not use `key` in both directions yet. */

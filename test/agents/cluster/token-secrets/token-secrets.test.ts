@@ -37,6 +37,15 @@ t.test('token secrets: filled for an account, and deleted with it', async (t) =>
   ]);
   await cluster.pass(1_000);
   t.equal(issued.length, 1, 'once');
+  await client.update('Secret', {
+    metadata,
+    ...get(),
+    data: { ...data, 'ca.crt': btoa('former') },
+  });
+  await cluster.until(
+    'the present CA',
+    () => issued.length === 2 && get()?.data?.['ca.crt'] === data['ca.crt'],
+  );
   await client.delete('ServiceAccount', robot.metadata);
   await cluster.until('the secret is gone', () => get() === undefined);
 });

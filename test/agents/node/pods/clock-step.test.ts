@@ -81,6 +81,15 @@ t.test('clock: with a future startTime, activeDeadlineSeconds counts from now', 
   ]);
 });
 
+t.test('clock: with a startTime of 1970, activeDeadlineSeconds counts from now', async (t) => {
+  const begun = {
+    ...pod({ activeDeadlineSeconds: 60 }),
+    status: { startTime: '1970-01-01T00:01:00Z' },
+  };
+  const nowMs = Date.UTC(2027, 0);
+  t.equal(newRecord(begun, nowMs).startedAtMs, nowMs);
+});
+
 t.test('clock: a step is reported once, and drift is not reported', async (t) => {
   const clock = { wall: NOW, steady: 5, nowMs: () => clock.wall, monotonicMs: () => clock.steady };
   const steps = new ClockSteps(clock);

@@ -100,3 +100,8 @@ t.test('wireguard: of two nodes in lockstep only one starts the handshake', asyn
   });
   t.strictSame(starters, [0, 0, 1, 2]);
 });
+
+t.test('wireguard: keys rotate once when the clock goes back before their making', async (t) => {
+  const { settle } = cluster(1);
+  t.strictSame([settle(1e9), settle(0), settle(1)], ['0 0 0 0', '1 1 1 1', '1 1 1 1']);
+});

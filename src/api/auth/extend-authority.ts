@@ -1,0 +1,41 @@
+/**
+ * Until release 0.3.0 a cluster's CA ended ten years after the founder's clock, so in 1980 if that
+ * was not set. Such a CA gets a certificate without an end for the same name and key, under which
+ * everything that it has signed stays valid. Join tokens name the CA by its hash, so all members
+ * must compute the same bytes: the signature is deterministic.
+ */
+
+import 'reflect-metadata';
+import { createPrivateKey } from 'node:crypto';
+import { X509Certificate, X509CertificateGenerator } from '@peculiar/x509';
+import { isClockSet } from '../../lib/unset-clock.ts';
+import { signDeterministically } from './deterministic-signature.ts';
+import { type KeyPair, NO_END, SIGNING, signingKeyOf } from './pki.ts';
+
+const FORMER_LIFETIME_MS = 3650 * 86_400_000;
+
+/** The CA's certificate (PEM): extended if an unset clock has made it, otherwise the same. */
+export async function maybeExtendAuthority(authority: KeyPair): Promise<string> {
+  const present = new X509Certificate(authority.certificatePem);
+  // Not by the present time, on which members may disagree.
+  if (isClockSet(present.notAfter.getTime() - FORMER_LIFETIME_MS)) return authority.certificatePem;
+  const key = createPrivateKey(authority.keyPem);
+  const sign = async (_algorithm: unknown, _key: unknown, data: ArrayBuffer) =>
+    Uint8Array.from(signDeterministically(key, new Uint8Array(data))).buffer;
+  const extended = await X509CertificateGenerator.create(
+    {
+      // Browsers refuse two certificates with one issuer and serial number.
+      serialNumber: `${present.serialNumber}01`,
+      subject: present.subjectName,
+      issuer: present.subjectName,
+      notBefore: new Date(0),
+      notAfter: NO_END,
+      publicKey: present.publicKey,
+      extensions: present.extensions,
+      signingKey: await signingKeyOf(authority),
+      signingAlgorithm: SIGNING,
+    },
+    { subtle: { sign } } as unknown as typeof crypto,
+  );
+  return extended.toString('pem');
+}

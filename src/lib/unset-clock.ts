@@ -1,0 +1,13 @@
+/**
+ * A machine without a clock battery starts in 1970, or on the day its system was built, until it
+ * learns the time. What it issues or stamps meanwhile has to outlast that step.
+ */
+
+/** Earlier than Skein's first release: a clock that shows less has not been set. */
+const CLOCK_SET_FROM_MS = Date.UTC(2026, 0, 1);
+
+/** False for a wall time, in milliseconds since the epoch, that cannot be right. */
+export const isClockSet = (wallMs: number): boolean => wallMs >= CLOCK_SET_FROM_MS;
+
+/** A lifetime that reaches from any unset clock beyond the present. */
+export const OUTLASTING_MS = 100 * 365 * 86_400_000;

@@ -1,0 +1,38 @@
+/** Has the contexts renewed that `skein up` and `skein kubeconfig` wrote into users' files. */
+
+import { fileURLToPath } from 'node:url';
+import type { Clock } from '../../lib/clock.ts';
+import { runCommand } from '../../lib/command.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { isClockSet } from '../../lib/unset-clock.ts';
+import { readWrittenContexts } from '../kubeconfig/written-contexts.ts';
+import { isRenewalDue } from './certificate-renewal.ts';
+
+export type KubeconfigRenewal = {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly signal: AbortSignal;
+  /** Makes a kubeconfig with a new certificate. */
+  readonly issue: () => Promise<string>;
+};
+
+/** A process of its own, since it takes on the users' ids. */
+const PROGRAM = fileURLToPath(new URL('../kubeconfig/renew-main.ts', import.meta.url));
+const DEADLINE_MS = 180_000;
+
+/** Starts that process only if a context is due. Never rejects: failures are logged. */
+export async function maybeRenewKubeconfigs(
+  { clock, log, signal, issue }: KubeconfigRenewal,
+  dataDir: string,
+): Promise<void> {
+  const nowMs = clock.nowMs();
+  const contexts = await readWrittenContexts(dataDir);
+  const isDue = contexts.some(({ writtenAtMs = 0 }) => isRenewalDue(writtenAtMs, nowMs));
+  if (!isDue || !isClockSet(nowMs)) return;
+  const run = (input: string) =>
+    runCommand(process.execPath, [PROGRAM, dataDir], { input, signal, deadlineMs: DEADLINE_MS });
+  const error = await issue().then(run).catch(messageOf);
+  if (error === '' || signal.aborted) return;
+  log.warn({ error }, 'a kubeconfig was not renewed; its user can run `skein kubeconfig --merge`');
+}
