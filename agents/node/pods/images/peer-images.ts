@@ -159,7 +159,8 @@ export class PeerImages {
       const image = await this.#find(name, signal);
       if (image === undefined) continue;
       await this.pins.add(name, image.configId);
-      if (image.id !== name) await this.#times.note(name, image.configId, this.#deps.clock.nowMs());
+      if (image.id === name) continue;
+      await this.#times.note(name, image.configId, await this.#newestTime(name, signal));
     }
   }
 
@@ -262,6 +263,12 @@ export class PeerImages {
   }
 
   /** The peers' offers, without nodes that recently sent corrupt content. */
+  /** Now, or later than the peers' times: a wrong clock must not let an older image win. */
+  async #newestTime(name: string, signal: AbortSignal): Promise<number> {
+    const offers = await this.#offers(name, signal);
+    return Math.max(this.#deps.clock.nowMs(), ...offers.map(({ sinceMs }) => sinceMs + 1));
+  }
+
   async #offers(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
     const { nodes, clock } = this.#deps;
     const options = { deadlineMs: ASK_DEADLINE_MS, clock, what: 'asking other nodes', signal };

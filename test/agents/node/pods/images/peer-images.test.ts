@@ -31,6 +31,8 @@ type Node = {
   isAway: boolean;
   /** Sends other bytes than it should. */
   isFalse: boolean;
+  /** Its wall clock stands there. Default: it is right. */
+  wallMs?: number;
 };
 
 class Cluster {
@@ -52,7 +54,7 @@ class Cluster {
         store,
         nodes: this.#seenFrom(name),
         disk: async () => ({ capacityBytes: 1e12, availableBytes: 1e12 }),
-        clock: systemClock,
+        clock: { ...systemClock, nowMs: () => this.#nodes.get(name)?.wallMs ?? Date.now() },
         random: seededRandom(1),
         log: silentLogger,
         stopping: this.#stopping.signal,
@@ -223,6 +225,17 @@ t.test(
     t.match(await b.store.find('app:latest', never), { id: fresh });
   },
 );
+
+t.test('images of nodes: an image that is loaded in 1970 still replaces the former', async (t) => {
+  const cluster = new Cluster(t);
+  const [a, b] = [cluster.add('a'), cluster.add('b')];
+  const old = a.store.add('app:latest', { contents: ['old'] });
+  await a.images.loaded(['app:latest'], never);
+  b.wallMs = 5000;
+  const fresh = b.store.add('app:latest', { contents: ['new'] });
+  await b.images.loaded(['app:latest'], never);
+  t.match(await a.images.fetch('app', { ...any, localId: old }, never), { id: fresh });
+});
 
 t.test(
   'images of nodes: what a registry gave keeps its digest, and is told from what is handmade',
