@@ -5,7 +5,7 @@ import type { Service } from '../../../src/resources/generated/kinds.ts';
 import {
   ADDRESSES_ANNOTATION,
   POOL_ANNOTATION,
-  SHARING_ANNOTATION,
+  SHARING_KEY_ANNOTATION,
 } from '../common/address-pools.ts';
 
 const ALIASES: readonly (readonly [own: string, aliases: readonly string[]])[] = [
@@ -33,6 +33,6 @@ export function withAliasesResolved(service: Service): Service {
 
 /** Undefined if the Service has none. */
 export function sharingKeyOf({ metadata: { annotations = {} } }: Service): string | undefined {
-  const keys = [SHARING_ANNOTATION, ...BALANCER_ALIASES.sharingKey];
+  const keys = [SHARING_KEY_ANNOTATION, ...BALANCER_ALIASES.sharingKey];
   return keys.map((key) => annotations[key]).find(Boolean);
 }

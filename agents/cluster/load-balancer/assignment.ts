@@ -6,6 +6,7 @@ import { canonicalIp, familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type {
   EndpointSlice,
   LoadBalancerIngress,
+  Namespace,
   Node,
   Pod,
   Service,
@@ -32,6 +33,7 @@ export type View = {
   isClaimed(claim: string): boolean;
   /** The other Services that have this claim. */
   claimantsOf(claim: string): readonly Service[];
+  namespace(name: string): Namespace | undefined;
   /** The scheduled, unfinished pods with this host port (`portKey`). */
   podsWithHostPort(port: string): readonly Pod[];
 };

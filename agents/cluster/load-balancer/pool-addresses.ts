@@ -21,7 +21,7 @@ import {
 import { poolAddressesOf } from '../common/load-balancers.ts';
 import { sharingKeyOf } from './aliases.ts';
 import { type Assignment, addressesOfNode, CLAIM, familiesOf, type View } from './assignment.ts';
-import { join, type Refusal, type Share, sharersOf, stay } from './sharing.ts';
+import { join, type Refusal, type Share, stay } from './sharing.ts';
 
 /** Undefined if no pool applies to the family. */
 type Outcome = Share | Refusal | undefined;
@@ -107,7 +107,7 @@ function allocate(family: IpFamily, request: Request, view: View): Outcome {
   const wanted = ofFamily(request.wanted, family);
   const held = ofFamily(poolAddressesOf(service), family);
   if (held !== undefined && (wanted ?? held) === held && isAllowed(held)) {
-    const kept = stay(service, held, sharersOf(held, view));
+    const kept = stay(service, held, view);
     if (kept.ip !== undefined || wanted !== undefined) return kept;
   }
   if (wanted !== undefined) {
@@ -116,16 +116,13 @@ function allocate(family: IpFamily, request: Request, view: View): Outcome {
         problem: `Address ${wanted} is in no AddressPool that this Service may use. Add it to one, or choose another.`,
       };
     }
-    if (isFree(wanted)) return { ip: wanted };
-    const sharers = sharersOf(wanted, view);
-    if (sharers.length > 0) return join(service, wanted, sharers);
-    return { problem: `Address ${wanted} is not available. Choose another.` };
+    return isFree(wanted) ? { ip: wanted } : join(service, wanted, view);
   }
   const pools = offered.filter((pool) => spansOf(pool).some((span) => span.family === family));
   if (pools.length === 0) return undefined;
   for (const ip of addressesWithKeyOf(service, view)) {
     if (familyOf(ip) !== family || !pools.some((pool) => poolContains(pool, ip))) continue;
-    const share = join(service, ip, sharersOf(ip, view));
+    const share = join(service, ip, view);
     if (share.ip !== undefined) return share;
   }
   for (const span of pools.flatMap(spansOf)) {

@@ -7,6 +7,7 @@ import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
 import { hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
 import { BALANCER_FINALIZERS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
+import { SHARE_ANNOTATION } from '../../../src/resources/networking/share-with.ts';
 import { listPools, POOL_KIND } from '../common/address-pools.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { isHostUp, lacksPodNetwork } from '../common/host-state.ts';
@@ -87,6 +88,7 @@ function watches(client: Client): ReconcilerWatch[] {
       ],
     },
     { kind: 'Pod', ...all, prefilter: ['hostPort'], filter: changes(activeHostPorts) },
+    { kind: 'Namespace', ...all, prefilter: [SHARE_ANNOTATION] },
     { kind: 'Node', ...all, filter: changes(nodeFacts) },
     { kind: POOL_KIND, keys: () => [ALL, POOLS] } as ReconcilerWatch,
   ];
@@ -136,6 +138,7 @@ function viewOf(client: Client, service: Service, cluster: ClusterAddresses): Vi
     cluster,
     isClaimed: (claim) => services.byIndex(CLAIMS, claim).some(isOther),
     claimantsOf: (claim) => services.byIndex(CLAIMS, claim).filter(isOther),
+    namespace: (name) => client.informer('Namespace').get({ name }),
     podsWithHostPort: (port) => pods.byIndex(HOST_PORTS, port),
   };
 }

@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
-import { SHARING_ANNOTATION } from '../common/address-pools.ts';
+import { SHARE_ANNOTATION, sharesWith } from '../../../src/resources/networking/share-with.ts';
+import { SHARING_KEY_ANNOTATION } from '../common/address-pools.ts';
 import { balancerCondition, poolAddressesOf, portKey } from '../common/load-balancers.ts';
 import { sharingKeyOf, withAliasesResolved } from './aliases.ts';
 import { CLAIM, type Port, portsOf, type View, wantedAddresses } from './assignment.ts';
@@ -20,30 +21,24 @@ export type Share = {
 
 export type Refusal = { readonly ip?: undefined; readonly problem: string };
 
-/** On a Service: the other namespaces with whose Services it may share, separated by commas. */
-const CONSENT_ANNOTATION = 'skein.io/share-address-with';
-
 /** Whatever the decisions on other Services of the same address depend on. */
 export function sharingFacts(service: Service): unknown[] {
   if (poolAddressesOf(service).length === 0) return [];
   const { metadata, spec, status } = service;
   return [
     [status?.loadBalancer, isOwner(service)],
-    [sharingKeyOf(service), metadata.annotations?.[CONSENT_ANNOTATION], asksFor(service)],
+    [sharingKeyOf(service), metadata.annotations?.[SHARE_ANNOTATION], asksFor(service)],
     [portsOf(service), spec.externalTrafficPolicy, spec.selector],
   ];
 }
 
-/** The other Services that have this pool address. */
-export function sharersOf(ip: string, view: View): readonly Service[] {
-  return view.claimantsOf(CLAIM.address(ip)).filter((one) => poolAddressesOf(one).includes(ip));
-}
-
-/** Lets a Service join the `others` at their address, with all its ports or not at all. */
-export function join(service: Service, ip: string, others: readonly Service[]): Share | Refusal {
+/** Lets a Service join those that have the address, with all its ports or not at all. */
+export function join(service: Service, ip: string, view: View): Share | Refusal {
+  const others = sharersOf(ip, view);
+  if (others.length === 0) return { problem: `Address ${ip} is not available. Choose another.` };
   const { ports, taken } = dividePorts(service, ip, others);
   const why =
-    firstReason(others, (other) => whyNoConsent(service, other, ip)) ??
+    firstReason(others, (other) => whyNoConsent(service, other, { ip, view })) ??
     firstReason(others, (other) => whyApart(service, other)) ??
     (taken && `${taken}. Choose another port or address.`);
   return why === undefined ? { ip, ports, isGuest: true } : refusal(ip, why);
@@ -53,18 +48,24 @@ export function join(service: Service, ip: string, others: readonly Service[]): 
  * Keeps a Service at the address that it has. Its owner stays whatever the others do, and a guest
  * while it agrees with the owner. When the owner has gone, the first guest to be decided inherits.
  */
-export function stay(service: Service, ip: string, others: readonly Service[]): Share | Refusal {
+export function stay(service: Service, ip: string, view: View): Share | Refusal {
+  const others = sharersOf(ip, view);
   if (others.length === 0) return { ip };
   const owners = others.filter(isOwner);
   const isGuest = owners.length > 0 && !isOwner(service);
   const why = isGuest
-    ? (firstReason(owners, (owner) => whyNoConsent(service, owner, ip)) ??
+    ? (firstReason(owners, (owner) => whyNoConsent(service, owner, { ip, view })) ??
       firstReason(others, (other) => whyApart(service, other)))
     : undefined;
   if (why !== undefined) return refusal(ip, why);
   const { ports, taken } = dividePorts(service, ip, others);
   if (ports.length === 0) return refusal(ip, `${taken}. Choose another port or address.`);
   return { ip, ports, isGuest, problem: taken && `At ${ip} ${taken}. Choose another port.` };
+}
+
+/** The other Services that have this pool address. */
+function sharersOf(ip: string, view: View): readonly Service[] {
+  return view.claimantsOf(CLAIM.address(ip)).filter((one) => poolAddressesOf(one).includes(ip));
 }
 
 function refusal(ip: string, why: string): Refusal {
@@ -87,19 +88,22 @@ function firstReason(
 }
 
 /** The message does not name the other Service or its namespace: it may be another tenant's. */
-function whyNoConsent(service: Service, other: Service, ip: string): string | undefined {
-  if (!admits(service, other) || !admits(other, service))
-    return `a Service of another namespace has it. Choose another, or let both name each other's namespace in the annotation ${CONSENT_ANNOTATION}.`;
+function whyNoConsent(
+  service: Service,
+  other: Service,
+  { ip, view }: { readonly ip: string; readonly view: View },
+): string | undefined {
+  if (!admits(service, other, view) || !admits(other, service, view))
+    return `a Service of another namespace has it. Choose another, or let both name each other's namespace in the annotation ${SHARE_ANNOTATION}.`;
   const key = sharingKeyOf(service);
   if (key !== undefined && key === sharingKeyOf(other)) return undefined;
   if (asksFor(service).includes(ip) && asksFor(other).includes(ip)) return undefined;
-  return `another Service has it. Choose another, or give both the same annotation ${SHARING_ANNOTATION}.`;
+  return `another Service has it. Choose another, or give both the same annotation ${SHARING_KEY_ANNOTATION}.`;
 }
 
-function admits({ metadata }: Service, { metadata: { namespace } }: Service): boolean {
-  if (metadata.namespace === namespace) return true;
-  const named = metadata.annotations?.[CONSENT_ANNOTATION]?.split(',') ?? [];
-  return named.some((name) => name.trim() === namespace);
+function admits(service: Service, other: Service, view: View): boolean {
+  const [own = '', theirs = ''] = [service.metadata.namespace, other.metadata.namespace];
+  return own === theirs || sharesWith(service, theirs) || sharesWith(view.namespace(own), theirs);
 }
 
 /** One node has the address, and it needs an endpoint of each Service with the policy Local. */

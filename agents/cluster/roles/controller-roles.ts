@@ -336,7 +336,7 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     list,watch core namespaces,serviceaccounts
     list,watch,create,update core configmaps`,
   'service-controller': `
-    list,watch core pods
+    list,watch core namespaces,pods
     list,watch discovery.k8s.io endpointslices
     list,watch skein.io addresspools`,
   'statefulset-controller': `

@@ -187,6 +187,7 @@ t.test(
         cluster: RESERVED,
         isClaimed: () => false,
         claimantsOf: () => [],
+        namespace: () => undefined,
         podsWithHostPort: () => [],
       };
       return decideAssignment({ metadata, spec }, view)?.ingress.map(({ ip }) => ip);
@@ -234,6 +235,7 @@ t.test('load balancer: the status is not read again for each port', async (t) =>
     const unclaimed = {
       isClaimed: (claim: string) => claimsOf(service).includes(claim),
       claimantsOf: () => [],
+      namespace: () => undefined,
       podsWithHostPort: () => [],
     };
     decideAssignment(service, { nodes, pools: [], slices: [], cluster: RESERVED, ...unclaimed });

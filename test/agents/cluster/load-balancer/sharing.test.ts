@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { portKey } from '../../../../agents/cluster/common/load-balancers.ts';
 import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
+import type { KindName } from '../../../../src/client/types.ts';
 import { A, B, key, start } from './two-nodes.ts';
 
 const IP = '192.0.2.9';
@@ -57,9 +58,9 @@ t.test('sharing: an edit takes no port from another Service', async (t) => {
 t.test('sharing: two namespaces share only while both consent', async (t) => {
   const { add, patch, ips, why, client, settle } = await startWithPool(t);
   await settle(client.create('Namespace', { metadata: { name: 'git' } }));
-  const consent = (name: string, namespaces: string | null) =>
-    patch('Service', name, {
-      metadata: { annotations: { 'skein.io/share-address-with': namespaces } },
+  const consent = (name: string, namespaces: string | null, kind: KindName = 'Service') =>
+    patch(kind, name, {
+      metadata: { annotations: { 'skein.io/share-with': namespaces } },
     });
   const annotations = { 'metallb.io/allow-shared-ip': 'k' };
   // The older Service is the guest: age does not decide who stays.
@@ -77,6 +78,10 @@ t.test('sharing: two namespaces share only while both consent', async (t) => {
   t.same(ips('git/ssh'), [IP]);
   await consent('web', null);
   t.same([ips('web'), ips('git/ssh')], [[IP], []]);
+  await consent('default', '*', 'Namespace');
+  t.same(ips('git/ssh'), [IP], 'a Namespace consents for its Services');
+  await consent('default', null, 'Namespace');
+  t.same(ips('git/ssh'), []);
 });
 
 t.test('sharing: the address follows the endpoints of the policy Local', async (t) => {
