@@ -251,7 +251,7 @@ export const NAMESPACED_ROLES: readonly NamespacedRole[] = [
     name: 'system:skein:ingress-controller',
     rules: `
       create core configmaps
-      update core configmaps skein-ingress-ports`,
+      update core configmaps skein-ingress-ports,skein-ingress-owners`,
     subjects: ['kube-system/ingress-controller'],
   },
   {
@@ -282,7 +282,7 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
   'disruption-controller': `
     list,watch core pods`,
   'external-dns-controller': `
-    read core namespaces,nodes,secrets,services
+    read core configmaps,namespaces,nodes,secrets,services
     read discovery.k8s.io endpointslices
     read networking.k8s.io ingresses
     read gateway.networking.k8s.io *
@@ -292,7 +292,7 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     list,watch apiextensions.k8s.io customresourcedefinitions`,
   // Reads the Secrets and ConfigMaps that routes name: certificates, passwords, CA bundles.
   'ingress-controller': `
-    list,watch core configmaps,endpoints,namespaces,nodes,secrets
+    list,watch core configmaps,endpoints,namespaces,nodes,resourcequotas,secrets
     list,watch,create,delete,update core services
     update core services/finalizers
     list,watch,create,delete,update discovery.k8s.io endpointslices
