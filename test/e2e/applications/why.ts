@@ -28,6 +28,11 @@ const GROUPS = { Pod: 'v1', Deployment: 'apps/v1', Job: 'batch/v1' };
 const script = (text: string) => ({ command: ['sh', '-c', text] });
 const IMPATIENT = { periodSeconds: 1, failureThreshold: 1 };
 
+const SCRIPTS = {
+  ...{ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'scripts' } },
+  data: { start: '#!/bin/sh\nexec sleep 3600\n' },
+};
+
 const BROKEN: readonly Broken[] = [
   {
     kind: 'Deployment',
@@ -62,10 +67,7 @@ const BROKEN: readonly Broken[] = [
   {
     kind: 'Pod',
     name: 'crash',
-    container: {
-      ...script('echo bad config; exit 3'),
-      terminationMessagePolicy: 'FallbackToLogsOnError',
-    },
+    container: script('echo bad config; exit 3'),
     cause: /container main exits with code 3: bad config/,
   },
   {
@@ -102,9 +104,24 @@ const BROKEN: readonly Broken[] = [
   },
   {
     kind: 'Deployment',
-    name: 'cpu',
-    container: { resources: { requests: { cpu: '1000' } } },
-    cause: /requests 1k of cpu, and the most that is free is \S+ of \S+, on node node\d/,
+    name: 'large',
+    container: { resources: { requests: { memory: '1Pi' } } },
+    cause: /requests 1Pi of memory, and the most that is free is \S+ of \S+, on node node\d/,
+  },
+  {
+    kind: 'Deployment',
+    name: 'unit',
+    container: { resources: { limits: { memory: '128m' } } },
+    cause: /has the memory limit 128m, which is 0.128 bytes \(did you mean 128Mi\?\)/,
+    mended: 'Ready',
+  },
+  {
+    kind: 'Deployment',
+    name: 'mode',
+    container: { command: ['/opt/start'], volumeMounts: [{ name: 'bin', mountPath: '/opt' }] },
+    spec: { volumes: [{ name: 'bin', configMap: { name: 'scripts' } }] },
+    cause: /cannot run \/opt\/start: volume bin gives it the mode 0644/,
+    mended: 'Ready',
   },
 ];
 
@@ -148,7 +165,11 @@ export async function whySuite(t: Test, cluster: TestCluster): Promise<void> {
     t.teardown(() => k.run(`delete namespace ${NAMESPACE} --wait=false`));
     await k.run('create configmap settings --from-literal=db_url=db');
     await k.apply(
-      JSON.stringify({ apiVersion: 'v1', kind: 'List', items: BROKEN.map(manifestOf) }),
+      JSON.stringify({
+        apiVersion: 'v1',
+        kind: 'List',
+        items: [SCRIPTS, ...BROKEN.map(manifestOf)],
+      }),
     );
     const env = { ...process.env, KUBECONFIG: cluster.kubeconfig };
     for (const broken of BROKEN) {

@@ -38,6 +38,8 @@ function* judge(budget: Budget, world: World): Steps<Finding> {
     { namespace: budget.metadata.namespace, selector: budget.spec?.selector },
     { active: counts, unready: (pod) => !isPodReady(pod) && counts(pod) },
   );
+  if (active.count === 0 && expectedPods === 0)
+    return fine('NoPods', `${title} protects nothing: its selector matches no running pod`);
   const nodes = (yield* readable(world, 'Node')).filter(({ spec }) => spec?.unschedulable);
   const drained = nodes.find(({ metadata }) => active.nodes.has(metadata.name));
   const effect = `${title} ${drained ? `blocks the drain of node ${drained.metadata.name}` : 'allows no eviction'}`;

@@ -10,7 +10,11 @@ import {
 import { keyOf } from '../../../client/keys.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
-import { SELECTED_NODE, storageClassOf } from '../../../resources/core/volumes/storage.ts';
+import {
+  nodeOfLocalVolume,
+  SELECTED_NODE,
+  storageClassOf,
+} from '../../../resources/core/volumes/storage.ts';
 import type {
   PersistentVolumeClaim as Claim,
   PersistentVolume,
@@ -27,7 +31,12 @@ const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class=true';
 const LIST_VOLUMES = shell('kubectl', 'get', 'persistentvolumes');
 
 export const claimExplainer: Explainer<Claim> = {
-  mayHaveProblem: ({ status }) => status?.phase !== 'Bound',
+  mayHaveProblem({ spec, status }, { client }) {
+    if (status?.phase !== 'Bound') return true;
+    const volume = client.informer('PersistentVolume').get({ name: spec.volumeName ?? '' });
+    const name = volume && nodeOfLocalVolume(volume);
+    return name !== undefined && client.informer('Node').get({ name }) === undefined;
+  },
   *explain(claim, world) {
     const finding = yield* judge(claim, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, claim)];
@@ -38,8 +47,7 @@ export const claimExplainer: Explainer<Claim> = {
 function* judge(claim: Claim, world: World): Steps<Finding> {
   const { volumeName } = claim.spec;
   if (claim.metadata.deletionTimestamp) return yield* judgeDeleted(claim, world);
-  if (claim.status?.phase === 'Bound')
-    return fine('Bound', `${titleOf(claim)} is bound to volume ${volumeName}`);
+  if (claim.status?.phase === 'Bound') return yield* judgeBound(claim, world);
   if (claim.status?.phase === 'Lost') return lost(claim);
   if (volumeName) return judgeRequested(claim, volumeName, world);
   const name = storageClassOf(claim);
@@ -52,6 +60,30 @@ function* judge(claim: Claim, world: World): Steps<Finding> {
   if (isDelayed(storageClass) && !claim.metadata.annotations?.[SELECTED_NODE])
     return waitsForPod(claim);
   return yield* judgeProvisioning(claim, storageClass, world);
+}
+
+/** A local volume is out of reach with its node. */
+function* judgeBound(claim: Claim, world: World): Steps<Finding> {
+  const { volumeName: name = '' } = claim.spec;
+  const bound = `${titleOf(claim)} is bound to volume ${name}`;
+  const volume = lookUp(world, 'PersistentVolume', { name });
+  const host = typeof volume === 'string' ? undefined : nodeOfLocalVolume(volume);
+  if (host === undefined || !mayReadAll(world, 'Node')) return fine('Bound', bound);
+  const node = (yield* readable(world, 'Node')).find(
+    ({ metadata }) => (metadata.labels?.['kubernetes.io/hostname'] ?? metadata.name) === host,
+  );
+  if (node === undefined) {
+    const cause = `${bound}, whose node ${host} is no longer in the cluster`;
+    const remedies = [
+      { text: `Let the machine join again as ${host}` },
+      { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) },
+    ];
+    return { severity: 'error', reason: 'VolumeNodeGone', cause, remedies };
+  }
+  const root = yield* world.explain(refOf(node));
+  return root?.reason === 'HostDown'
+    ? causedBy(root, `${bound}, which is out of reach`)
+    : fine('Bound', bound);
 }
 
 function* judgeDeleted(claim: Claim, world: World): Steps<Finding> {
@@ -166,7 +198,7 @@ function* judgeProvisioning(
 ): Steps<Finding> {
   const selected = claim.metadata.annotations?.[SELECTED_NODE];
   const node = selected ? yield* world.explain(refTo('Node', undefined, selected)) : undefined;
-  if (node && node.severity !== 'ok' && node.reason !== 'Cordoned')
+  if (node && node.severity !== 'ok' && node.severity !== 'warning')
     return causedBy(node, `${titleOf(claim)} gets no volume`);
   const reported = judgeByEvents(claim, world);
   if (reported.severity !== 'ok' || isNew(world, claim)) return reported;

@@ -45,7 +45,7 @@ export const nodeExplainer: Explainer<Node> = {
     yield;
     const history = world.journal.read({ topic: 'node', subject: refOf(node) });
     const notable = (node.status?.conditions ?? []).filter(
-      ({ type, status }) => type === 'Ready' || status !== 'False',
+      (one) => one.type === 'Ready' || one.status === 'True' || one === networkFaultOf(node),
     );
     const evidence = [
       ...notable.map(conditionEvidence),

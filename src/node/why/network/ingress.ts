@@ -15,6 +15,7 @@ import { mayReadAll, readable, warningsOf } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { judgeCertificate } from './certificate.ts';
 import { judgeNamedBackends, judgePaths } from './ingress-paths.ts';
+import { judgeProxyPolicies } from './proxy-policies.ts';
 import {
   gravest,
   judgeEntrance,
@@ -43,6 +44,7 @@ function* judgeOwn(ingress: Ingress, of: Served): Steps<Finding> {
   const found = gravest([
     yield* judgePaths(ingress, of),
     yield* judgeUses(of, usesOf(of.rules)),
+    yield* judgeProxyPolicies(of, usesOf(of.rules)),
     (yield* judgeSecrets(ingress, of)) ?? (yield* judgeHandshakes(ingress, of)),
     judgeWarnings(of),
     yield* judgeAddress(ingress, of, judgeEntrance(of, needed)),

@@ -5,6 +5,7 @@ import type { Socket, Target } from '../../../../agents/cluster/common/routing/m
 import type { Steps } from '../../../lib/slices.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Finding } from '../common/diagnosis.ts';
+import { judgeProxyPolicies } from './proxy-policies.ts';
 import { type PlacedRule, sourceOf } from './routing.ts';
 import {
   correct,
@@ -74,10 +75,13 @@ function* judgeRequests(route: Route, of: Served): Steps<Finding | undefined> {
     hosts.set(placed.socket, (hosts.get(placed.socket) ?? new Set()).add(placed.host));
     yield;
   }
+  const isOwnRule = ({ rule }: PlacedRule) => rule.source === sourceOf(route);
   let handshake: Finding | undefined;
   for (const [socket, names] of hosts) {
     for (const host of names) {
-      handshake ??= judgeHandshake(of, socket, host);
+      // A route for many hosts is copied to those of other routes, whose fault this would be.
+      const isOwn = named.has(host) || of.routing.rulesAt(host).every(isOwnRule);
+      if (isOwn) handshake ??= judgeHandshake(of, socket, host);
       yield;
     }
   }
@@ -90,6 +94,7 @@ function* judgeRequests(route: Route, of: Served): Steps<Finding | undefined> {
       remedies: [correct(of)],
     },
     yield* judgeUses(of, usesOf(of.rules)),
+    yield* judgeProxyPolicies(of, usesOf(of.rules)),
     handshake,
     judgeEntrance(of, of.sockets),
   ]);
@@ -129,6 +134,7 @@ function* judgeStreams(route: Route, of: Served): Steps<Finding | undefined> {
   const sockets = streams.map(({ socket }) => socket);
   return gravest([
     yield* judgeUses(of, uses),
+    route.kind === 'UDPRoute' ? undefined : yield* judgeProxyPolicies(of, uses),
     ...streams.map(({ socket, host }) => judgeHandshake(of, socket, host)),
     judgeEntrance(of, sockets),
   ]);

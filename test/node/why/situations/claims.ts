@@ -1,6 +1,7 @@
 /** Claims that get no volume. */
 
 import { LOCAL_PROVISIONER } from '../../../../src/resources/core/volumes/storage.ts';
+import { node } from '../../../agents/cluster/support.ts';
 import { inDefault, type Scene, type Situation } from './harness.ts';
 import { create, key } from './steps.ts';
 
@@ -27,6 +28,27 @@ function addVolume(scene: Scene, name: string, storage: string, storageClassName
 }
 
 export const CLAIMS: readonly Situation[] = [
+  {
+    ...common,
+    name: "the node of a claim's local volume was removed",
+    async setUp(scene) {
+      const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['c'] }];
+      await scene.client.create('PersistentVolume', {
+        metadata: {
+          name: 'disk',
+          annotations: { 'pv.kubernetes.io/provisioned-by': LOCAL_PROVISIONER },
+        },
+        spec: {
+          ...{ accessModes, capacity: { storage: '2Gi' }, local: { path: '/data' } },
+          nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+        },
+      });
+      await addClaim(scene, '');
+    },
+    reason: 'VolumeNodeGone',
+    cause: /is bound to volume disk, whose node c is no longer in the cluster/,
+    mend: (scene) => scene.nodes.register(node('c')),
+  },
   {
     ...common,
     name: 'a claim waits for its first pod',

@@ -163,6 +163,17 @@ export const CLUSTER: readonly Situation[] = [
     mend: (scene) => cordon(scene, false),
   },
   {
+    name: 'a PodDisruptionBudget selects no pod',
+    controllers: ['disruption'],
+    async setUp(scene) {
+      const spec = { minAvailable: 1, selector: { matchLabels: { app: 'none' } } };
+      await create(scene, 'PodDisruptionBudget', 'web', { spec });
+    },
+    subject: inDefault('PodDisruptionBudget', 'web'),
+    reason: 'NoPods',
+    cause: /protects nothing/,
+  },
+  {
     name: 'a finalizer keeps a Namespace terminating',
     controllers: ['namespace'],
     async setUp(scene) {

@@ -300,6 +300,24 @@ export const ROUTING: readonly Situation[] = [
   },
   {
     ...ingress,
+    name: 'a NetworkPolicy admits its own namespace, and not the proxy',
+    async setUp(scene) {
+      await patch(scene, 'Node', 'a', { spec: { unschedulable: true } });
+      await inTurn(addIngress({}), openEntrance)(scene);
+      await patch(scene, 'Node', 'a', { spec: { unschedulable: false } });
+      const spec = { podSelector: {}, ingress: [{ from: [{ podSelector: {} }] }] };
+      await create(scene, 'NetworkPolicy', 'own', { spec });
+    },
+    reason: 'BlockedByPolicy',
+    cause: /NetworkPolicy default\/own does not admit the proxy of node a to the pods of Service/,
+    culprit: inDefault('NetworkPolicy', 'own'),
+    mend(scene) {
+      const body = scene.explain(ingress.subject)?.remedies[0]?.patch?.body ?? [];
+      return scene.client.patch('NetworkPolicy', key('own'), { type: 'json', body } as never);
+    },
+  },
+  {
+    ...ingress,
     name: 'an Ingress that only redirects needs no Service',
     setUp: inTurn(
       addIngress(rules('none', 80), { [`${NGINX}/permanent-redirect`]: 'https://shop.test' }),

@@ -1,0 +1,124 @@
+/** Finds NetworkPolicies that admit other clients to a backend, but not the nodes' proxies. */
+
+import { targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
+import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { SHARED_ENTRANCE } from '../../../../agents/cluster/common/routing/entrances.ts';
+import type { Backend } from '../../../../agents/cluster/common/routing/model.ts';
+import { proxyNodeOf } from '../../../../agents/cluster/ingress/proxies.ts';
+import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
+import {
+  CONTROLLER_NAMESPACES,
+  selectsProxy,
+} from '../../../../agents/node/policy/ingress-proxy.ts';
+import { type Policy, parsePolicy } from '../../../../agents/node/policy/policy.ts';
+import { decideConnection } from '../../../../agents/node/policy/verdict.ts';
+import { parseKey } from '../../../client/keys.ts';
+import { familyOf, ofFamily } from '../../../lib/ip.ts';
+import { endsStep, type Steps } from '../../../lib/slices.ts';
+import { patching } from '../common/commands.ts';
+import type { Finding } from '../common/diagnosis.ts';
+import type { World } from '../common/explainer.ts';
+import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
+import { listOf, refTo } from '../common/refs.ts';
+import { groupPods } from '../common/selected-pods.ts';
+import { selectionOf } from './endpoints.ts';
+import type { Served, Use } from './served.ts';
+
+/** The proxy of `node` may not connect to `port` of the pods. */
+type Denial = {
+  readonly node: string;
+  readonly port: number;
+  readonly policies: readonly string[];
+};
+
+const PROXY_PEER = {
+  namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': SHARED_ENTRANCE.namespace } },
+  podSelector: { matchLabels: { 'app.kubernetes.io/name': SHARED_ENTRANCE.name } },
+};
+
+/** The finding of the first backend that some node's proxy cannot reach at all. */
+export function* judgeProxyPolicies(of: Served, uses: Iterable<Use>): Steps<Finding | undefined> {
+  const judged = new Set<string>();
+  for (const { backend, place } of uses) {
+    const { namespace, service } = backend;
+    if (endsStep()) yield;
+    if (judged.has(`${namespace}/${service}:${backend.port}`)) continue;
+    judged.add(`${namespace}/${service}:${backend.port}`);
+    const denial = yield* findDenial(backend, of.world);
+    if (denial === undefined) continue;
+    const { node, port, policies } = denial;
+    const policy = refTo('NetworkPolicy', namespace, parseKey(policies[0] ?? '').name);
+    const value = { from: [PROXY_PEER], ports: [{ port }] };
+    const patch = [{ op: 'add', path: '/spec/ingress/-', value }];
+    const hasRules = !!of.world.client.informer('NetworkPolicy').get(policy)?.spec?.ingress?.length;
+    const change = hasRules
+      ? patching(policy, patch, 'json')
+      : patching(policy, { spec: { ingress: [value] } });
+    const where = of.world.mayRead(refTo('Node', undefined, node)) ? ` of node ${node}` : '';
+    return {
+      severity: 'error',
+      reason: 'BlockedByPolicy',
+      cause: `${of.title} cannot serve ${place}: NetworkPolicy ${listOf(policies)} does not admit the proxy${where} to the pods of Service ${namespace}/${service} on port ${port}`,
+      remedies: [{ text: 'Admit the proxy', ...change }],
+      culprit: policy,
+    };
+  }
+  return undefined;
+}
+
+function* findDenial(
+  { namespace, service: name, port }: Backend,
+  world: World,
+): Steps<Denial | undefined> {
+  const policies = yield* policiesForProxy(namespace, world);
+  const service = policies.length > 0 ? lookUp(world, 'Service', { namespace, name }) : 'missing';
+  if (typeof service === 'string' || !service.spec.selector) return undefined;
+  const used = service.spec.ports?.find((one) => one.port === port && one.protocol === 'TCP');
+  const { ready } = yield* groupPods(world, selectionOf(service), { ready: isPodReady });
+  for (const node of used ? world.client.informer('Node').scan() : []) {
+    yield;
+    const { isUp, addresses = [], name: nodeName = '' } = proxyNodeOf(node) ?? {};
+    // A node always reaches its own pods.
+    if (!isUp || addresses.length === 0 || ready.nodes.has(nodeName)) continue;
+    const denials = ready.sample.map((pod) => {
+      const endpoint = podEndpoint(pod);
+      const [ip = ''] = endpoint.ips;
+      const from = { ip: ofFamily(addresses, familyOf(ip)) ?? '' };
+      const target = (used && targetPortOf(pod, used)) ?? port;
+      const connection = { from, to: { ip, endpoint }, protocol: 'TCP', port: target };
+      const verdict = decideConnection(connection, 'ingress', {
+        policies,
+        aliases: nodeAliases(node),
+      });
+      return verdict.kind === 'denied'
+        ? { node: nodeName, port: target, policies: verdict.policies }
+        : undefined;
+    });
+    if (denials[0] && denials.every(Boolean)) return denials[0];
+  }
+  return undefined;
+}
+
+/** The policies of a namespace, in which a rule that selects the proxy admits every address. */
+function* policiesForProxy(namespace: string, world: World): Steps<Policy[]> {
+  if (!mayReadAll(world, 'NetworkPolicy', namespace) || !mayReadAll(world, 'Pod', namespace))
+    return [];
+  const labels = new Map(
+    [...CONTROLLER_NAMESPACES].map((name) => [
+      name,
+      world.client.informer('Namespace').get({ name })?.metadata.labels ?? {},
+    ]),
+  );
+  const policies: Policy[] = [];
+  for (const stored of yield* readable(world, 'NetworkPolicy', namespace)) {
+    const policy = parsePolicy(stored);
+    const ingress = policy.rules.ingress?.map((rule) =>
+      rule.peers !== 'all' && selectsProxy(rule.peers.pods, labels)
+        ? { ...rule, peers: 'all' as const }
+        : rule,
+    );
+    policies.push({ ...policy, rules: { ...policy.rules, ingress } });
+    yield;
+  }
+  return policies;
+}
