@@ -39,6 +39,7 @@ import {
   type Served,
   servedOf,
   warningEvidence,
+  withRefusal,
 } from './served.ts';
 
 type Gateway = KubeObject & {
@@ -73,7 +74,7 @@ const gatewayExplainer: Explainer<Gateway> = {
       yield* judgeListeners(gateway, of),
       judgeEntrance(of, of.sockets),
     ]);
-    return conclude(of, found);
+    return conclude(of, found && withRefusal(of, found));
   },
 };
 

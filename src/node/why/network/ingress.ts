@@ -26,6 +26,7 @@ import {
   servedOf,
   usesOf,
   warningEvidence,
+  withRefusal,
 } from './served.ts';
 
 export const ingressExplainer: Explainer<Ingress> = {
@@ -49,7 +50,8 @@ function* judgeOwn(ingress: Ingress, of: Served): Steps<Finding> {
     judgeWarnings(of),
     yield* judgeAddress(ingress, of, judgeEntrance(of, needed)),
   ]);
-  return found ?? fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+  if (found) return withRefusal(of, found);
+  return fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
 }
 
 /** Of another controller only the references and the address can be checked. */

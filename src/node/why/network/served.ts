@@ -17,7 +17,7 @@ import type { KubeObject } from '../../../resources/types.ts';
 import { kubectl } from '../common/commands.ts';
 import { type Finding, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { mayReadAll } from '../common/lookups.ts';
+import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { judgeBackend } from './backend.ts';
 import { judgeCertificate } from './certificate.ts';
@@ -35,6 +35,8 @@ export type Served = Share & {
 /** A port of a Service that gets requests, and the rule that sends them. */
 export type Use = { readonly backend: Backend; readonly place: string };
 
+/** Reasons of an object whose entrance has not been written. */
+const UNFINISHED = ['Pending', 'NoProxyPort', 'NoAddress'];
 const WITHHELD = 'you may not read the Events that say why';
 
 /** Collects the facts about an object. */
@@ -182,6 +184,18 @@ export function judgeEntrance(of: Served, sockets: Iterable<Socket>): Finding | 
     };
   }
   return undefined;
+}
+
+/** An entrance that lacks its port for long may have been refused, which only an Event tells. */
+export function withRefusal({ world, object, title }: Served, finding: Finding): Finding {
+  if (finding.severity === 'ok' || !UNFINISHED.includes(finding.reason)) return finding;
+  const { reason, message } =
+    eventsOf(world, object).find((one) => one.reason === 'SyncEntranceFailed') ?? {};
+  if (reason === undefined) return finding;
+  const remedies = [
+    { text: 'Lift the quota or admission rule that refuses it; it is tried again' },
+  ];
+  return { severity: 'error', reason, cause: `${title} is not served: ${message}`, remedies };
 }
 
 /** The first of the gravest findings; one of the severity `ok` only if there is no other. */

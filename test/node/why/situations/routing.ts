@@ -19,6 +19,7 @@ const route = {
   controllers: ['ingress'],
   subject: { apiVersion, kind: 'HTTPRoute', ...key('web') },
 };
+const QUOTA = { namespace: 'kube-system', name: 'none' };
 const TO_WEB = [{ name: 'web', port: 80 }];
 const TLS = { tls: [{ hosts: ['web.test'], secretName: 'tls' }] };
 
@@ -43,11 +44,10 @@ async function startRouting(scene: Scene): Promise<void> {
 async function openEntrance(scene: Scene): Promise<void> {
   const { client } = scene;
   await scene.settle(() => client.informer('Service').get(SHARED_ENTRANCE) !== undefined);
-  const ports = Object.values(client.informer('ConfigMap').get(PORTS_RECORD)?.data ?? {});
   await patch(scene, 'Node', 'a', {
     spec: { podCIDR: '10.244.9.0/24', podCIDRs: ['10.244.9.0/24'] },
   });
-  await reportProxy(scene, { addresses: ['10.244.9.0'], ports: ports.map(Number) });
+  await reportProxy(scene, { addresses: ['10.244.9.0'], ports: recordedPorts(scene) });
   const body = { status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } };
   await client.patch(
     'Service',
@@ -55,6 +55,10 @@ async function openEntrance(scene: Scene): Promise<void> {
     { type: 'merge', body },
     { subresource: 'status' },
   );
+}
+
+function recordedPorts({ client }: Scene): number[] {
+  return Object.values(client.informer('ConfigMap').get(PORTS_RECORD)?.data ?? {}).map(Number);
 }
 
 function reportProxy(scene: Scene, report: object) {
@@ -315,6 +319,25 @@ export const ROUTING: readonly Situation[] = [
       const body = scene.explain(ingress.subject)?.remedies[0]?.patch?.body ?? [];
       return scene.client.patch('NetworkPolicy', key('own'), { type: 'json', body } as never);
     },
+  },
+  {
+    ...ingress,
+    controllers: ['ingress', 'quota'],
+    name: 'a quota refuses the entrance of an Ingress',
+    async setUp(scene) {
+      await startRouting(scene);
+      await scene.client.create('ResourceQuota', {
+        metadata: QUOTA,
+        spec: { hard: { services: '0' } },
+      });
+      await create(scene, 'Ingress', 'web', { spec: rules('web', 80) });
+      await scene.settle(() => recordedPorts(scene).length > 0);
+      await reportProxy(scene, { addresses: [], ports: recordedPorts(scene) });
+      scene.laterMs = 60_000;
+    },
+    reason: 'SyncEntranceFailed',
+    cause: /is not served: Service kube-system\/skein-ingress cannot be set up: .*quota/,
+    mend: inTurn(({ client }) => client.delete('ResourceQuota', QUOTA), openEntrance),
   },
   {
     ...ingress,
