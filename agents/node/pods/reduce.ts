@@ -246,6 +246,11 @@ function onRuntimeReconnected(step: PodStep): void {
 
 /** The record holds wall time, like the runtime and the API. Every wait keeps its duration. */
 function onClockStepped(step: PodStep, byMs: number): void {
+  // A start by a right clock stays: the step may be a suspend, which counts for the pod's deadline.
+  const { startedAtMs } = step.record;
+  if (!isClockSet(startedAtMs) || startedAtMs > step.nowMs) {
+    step.update({ startedAtMs: startedAtMs + byMs });
+  }
   shiftLifecycleTimes(step, byMs);
   shiftShutdownTimes(step, byMs);
   shiftVolumeTimes(step, byMs);

@@ -90,6 +90,15 @@ t.test('clock: with a startTime of 1970, activeDeadlineSeconds counts from now',
   t.equal(newRecord(begun, nowMs).startedAtMs, nowMs);
 });
 
+t.test('clock: setting the clock does not use up activeDeadlineSeconds', async (t) => {
+  const begun = withPhase(started(pod({ activeDeadlineSeconds: 60 })), 'main', running());
+  const record = { ...begun, startedAtMs: 5000, initialized: true };
+  const byMs = Date.UTC(2027, 0);
+  const after = reduceFrom(record, { kind: 'clock-stepped', byMs }, byMs + 10_000).record;
+  t.same(syncOnce(after, byMs + 64_000).actions, []);
+  t.match(syncOnce(after, byMs + 65_000).actions, [{ reason: 'DeadlineExceeded' }]);
+});
+
 t.test('clock: a step is reported once, and drift is not reported', async (t) => {
   const clock = { wall: NOW, steady: 5, nowMs: () => clock.wall, monotonicMs: () => clock.steady };
   const steps = new ClockSteps(clock);
