@@ -49,6 +49,8 @@ export class PodAdmitter {
   readonly #admitted = new Map<string, PodInfo>();
   /** The uids of admitted pods that the API no longer shows. */
   readonly #missing = new Set<string>();
+  /** The uids of admitted pods that wait for a missing one, and so have no containers yet. */
+  readonly #waiting = new Set<string>();
   /** Resolves when a missing pod has ended or is back. */
   #missingChanged = Promise.withResolvers<void>();
   /** The desired versions of pods whose resize is pending, by uid, the oldest first. */
@@ -129,16 +131,26 @@ export class PodAdmitter {
 
   /** Resolves once the pod also fits beside the missing pods, whose containers are stopping. */
   async #awaitPredecessors(podInfo: PodInfo, signal: AbortSignal): Promise<undefined> {
-    const { objects, settings } = this.#ports;
     const uid = uidOf(podInfo.pod);
-    while ([...this.#missing].some((other) => other !== uid)) {
-      const all = [...this.#admitted].flatMap(([other, info]) => (other === uid ? [] : info));
-      const nodeInfo = this.#nodeInfo(objects.node(settings.nodeName));
-      const lacks = ({ kind, name }: PredicateFailure) =>
-        kind === 'resource' || name === 'NodePorts';
-      if (!failedPredicates(podInfo, all, nodeInfo).some(lacks)) break;
-      await abortableWait(this.#missingChanged.promise, signal);
+    this.#waiting.add(uid);
+    try {
+      while (this.#mustWait(podInfo)) await abortableWait(this.#missingChanged.promise, signal);
+    } finally {
+      this.#waiting.delete(uid);
     }
+  }
+
+  #mustWait(podInfo: PodInfo): boolean {
+    const { objects, settings } = this.#ports;
+    // A pod that is deleted while it waits ends only after the wait: two would wait for each other.
+    const stopping = [...this.#missing].flatMap((uid) =>
+      this.#waiting.has(uid) ? [] : (this.#admitted.get(uid) ?? []),
+    );
+    if (stopping.length === 0) return false;
+    const all = [...this.#otherPods(podInfo.pod), ...stopping];
+    return failedPredicates(podInfo, all, this.#nodeInfo(objects.node(settings.nodeName))).some(
+      ({ kind, name }) => kind === 'resource' || name === 'NodePorts',
+    );
   }
 
   /** Returns true if the pod's allocation has changed. */

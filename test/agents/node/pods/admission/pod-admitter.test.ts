@@ -2,11 +2,17 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
+import {
+  type AdmitterPorts,
+  PodAdmitter,
+} from '../../../../../agents/node/pods/admission/pod-admitter.ts';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
 import { isReady, NODE, type TestNode } from '../support/cluster.ts';
+import { pod as podOf } from '../support/records.ts';
 import { shell } from '../support/streams.ts';
 import { containersOf, isGone, remove, sleeper, world } from '../support/world.ts';
 
@@ -59,6 +65,27 @@ t.test('admission: a terminal pod releases its hostPort', async (t) => {
   await node.podUntil('third', 'ends well', (pod) => pod?.status?.phase === 'Succeeded');
   await node.run('fourth', onPort(8080));
   t.ok(await node.podUntil('fourth', 'is ready', isReady));
+});
+
+t.test('admission: successors that are deleted while they wait hold up no other', async (t) => {
+  const pods = ['a', 'b', 'c', 'd'].map((uid) => podOf(onPort(8080), { uid }));
+  const admitter = new PodAdmitter({
+    objects: { node: () => undefined },
+    settings: { nodeName: NODE, initialLabels: {}, allocatable: { cpuMilli: 1, memoryBytes: 1 } },
+  } as unknown as AdmitterPorts);
+  const started: unknown[] = [];
+  for (const pod of pods) {
+    const { uid = '' } = pod.metadata;
+    void admitter
+      .admit(pod)(new AbortController().signal)
+      .then((rejection) => started.push(rejection ?? uid));
+    if (uid !== 'd') admitter.missing(uid);
+  }
+  for (const [index, uid] of ['a', 'b', 'c', 'd'].entries()) {
+    await setImmediate();
+    t.strictSame(started.slice(index), [uid], 'one at a time has the port');
+    admitter.release(uid);
+  }
 });
 
 t.test('admission: node labels are checked on arrival and after a restart', async (t) => {
