@@ -1,6 +1,7 @@
 /** The IngressClasses of this controller, and the ConfigMaps that hold their parameters. */
 
 import { keyOf } from '../../../../../src/client/keys.ts';
+import { didYouMean } from '../../../../../src/lib/near-miss.ts';
 import {
   labelKeyProblems,
   labelValueProblems,
@@ -17,6 +18,7 @@ import {
   type ValueType,
 } from '../../../../../src/resources/networking/ingress-annotation-values.ts';
 import {
+  ANNOTATIONS,
   readSettings,
   type Settings,
 } from '../../../../../src/resources/networking/ingress-annotations.ts';
@@ -60,6 +62,8 @@ const SHARED = {
   'forwarded-headers-from': CIDRS,
   'enable-underscores-in-headers': BOOLEAN,
 } as const;
+
+const KEYS = [...Object.keys(SHARED), ...Object.keys(ANNOTATIONS)];
 
 /** Reads the classes. Where two set a parameter of the entrance, the older one wins. */
 export function readClasses(view: RoutingView, warnings: Warnings): Classes {
@@ -132,7 +136,9 @@ function readParameters(map: ConfigMap, shared: Shared, warn: (text: string) => 
   const { settings, findings } = readSettings(
     entries.filter(([key]) => !Object.hasOwn(SHARED, key)),
   );
-  for (const { message } of findings) warn(`${at}: ${message}`);
+  for (const { key, message } of findings) {
+    warn(`${at}: ${message}${KEYS.includes(key) ? '' : didYouMean(key, KEYS)}`);
+  }
   const closing = findings.find(({ closes }) => closes !== undefined);
   return { defaults: settings, ...(closing && { whyClosed: `${at}: ${closing.message}` }) };
 }

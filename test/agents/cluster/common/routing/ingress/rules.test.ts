@@ -218,6 +218,8 @@ t.test('ingress: the parameters of a class set the entrance and default annotati
       'proxy-body-size': '1k',
       'force-ssl-redirect': 'true',
       'worker-processes': '4',
+      'default-certficate': 'a',
+      proxy_body_size: '2k',
     }),
     ingress('web', ['x.test/ a']),
     ingress('big', ['y.test/ a'], { 'proxy-body-size': '0' }),
@@ -234,7 +236,9 @@ t.test('ingress: the parameters of a class set the entrance and default annotati
   t.match(world.warnings, [
     /^old .*proxy-protocol-from: must be/,
     /^new .*an older class/,
-    /^new .*worker-processes/,
+    /^new .*worker-processes: not supported; it is ignored$/,
+    /^new .*did you mean default-certificate/,
+    /^new .*did you mean proxy-body-size/,
   ]);
   t.same(world.rule('https://x.test/')?.filters, [{ type: 'body-limit', bytes: 1024 }]);
   t.same(world.rule('https://y.test/')?.filters, []);
