@@ -241,6 +241,14 @@ t.test('cli: an invalid setting is refused with its name', async (t) => {
   t.match(file.err, /^skein: \/nowhere\.yaml: ENOENT/);
 });
 
+t.test('cli: up prints the warnings about its configuration file', async (t) => {
+  const file = `${t.testdir({ 'config.yaml': 'node-label: [a=b]' })}/config.yaml`;
+  // A service takes no other file, so nothing starts.
+  const { code, err } = await skein(['up', '--service', '--config', file]);
+  t.not(code, 0);
+  t.match(err, /^warning: .*config\.yaml: node-label has no effect; .*kubectl label/);
+});
+
 t.test('cli: reset deletes only a node’s directory', async (t) => {
   const directory = t.testdir({ precious: 'data' });
   const { code, err } = await skein(['reset', '--yes', '--data-dir', directory]);

@@ -25,8 +25,9 @@ const LEFTOVERS = [
 const LEFTOVER = 'it is named like a backup copy; move it away, or end its name in .yaml to run it';
 
 /**
- * Every file directly in the directory, by name; hidden files and directories are left out, and backup copies are a problem. An absent directory is an empty one;
- * `path` may also be a single file. Rejects when the directory cannot be read.
+ * Every file directly in the directory, by name; hidden files and directories are left out, and
+ * backup copies are a problem. An absent directory is an empty one; `path` may also be a single
+ * file. Rejects when the directory cannot be read.
  */
 export async function readManifests(path: string): Promise<readonly ManifestFile[]> {
   const paths = await pathsIn(path);

@@ -189,6 +189,7 @@ t.test('cni: a configuration of the administrator is the first by name', async (
     '20-b.conflist': JSON.stringify({ cniVersion: '1.0.0', name: 'b', plugins: [{ type: 'x' }] }),
     '10-a.conf': JSON.stringify({ cniVersion: '0.4.0', name: 'a', type: 'bridge', mtu: 1400 }),
     '00-notes.txt': 'not for us',
+    '._10-a.conf': 'a side file of macOS',
   });
   t.strictSame(await readConfig(directory), {
     cniVersion: '0.4.0',
