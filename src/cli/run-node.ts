@@ -102,7 +102,7 @@ export async function runHere(
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
   for (const warning of warnings)
-    log.warn({ warning }, 'an entry of the configuration file has no effect');
+    log.warn({ warning }, 'the configuration file needs a correction');
   // Before the other modules are loaded: the thread loads its own in parallel, on another
   // processor.
   const thread = startConsensusThread({ log, logLevel: config.logLevel, logBindings });

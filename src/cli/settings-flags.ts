@@ -18,7 +18,7 @@ import {
 export type SettingFlags = Partial<Record<SettingKey, string>> & { readonly config?: string };
 
 export type LoadedConfig = ReturnType<typeof resolveConfig> & {
-  /** The entries of the file that have no effect. */
+  /** The entries of the file that are not obeyed as written. */
   readonly warnings: readonly string[];
 };
 

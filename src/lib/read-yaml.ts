@@ -13,6 +13,11 @@ export type YamlOptions = {
    * scalar but null stays as written, so that the password `007` is not the number 7.
    */
   readonly scalars?: 'kubernetes' | 'text';
+  /**
+   * Told of each value in a legacy encoding, which then has U+FFFD for its undecoded bytes. For the
+   * files that a node needs to start, which 0.3.0 read that way. Default: such a value is refused.
+   */
+  readonly onGarbled?: ((problem: string) => void) | undefined;
 };
 
 /** A file that is to be edited; its text is `before`, the document, then `after`. */
@@ -74,7 +79,8 @@ export function booleanOf(value: unknown): boolean | undefined {
   return /^(?:false|no|n|off)$/i.test(String(value)) ? false : undefined;
 }
 
-function checkedDocument({ text, line }: DocumentText, { scalars }: YamlOptions): Document {
+function checkedDocument({ text, line }: DocumentText, options: YamlOptions): Document {
+  const { scalars, onGarbled } = options;
   const { document, duplicates, lineAt } = parseYamlDocument(text);
   const refuse = (offset: number, remedy: string): never => {
     // What is missing at the end of the text is missing in its last line.
@@ -100,7 +106,11 @@ function checkedDocument({ text, line }: DocumentText, { scalars }: YamlOptions)
       if (!isScalar(node)) return;
       const [start = 0, end] = node.range ?? [];
       const source = text.slice(start, end);
-      refuseUndecoded(source, line + lineAt(start) - 1);
+      const at = line + lineAt(start) - 1;
+      if (onGarbled && typeof node.value === 'string' && !source.isWellFormed()) {
+        onGarbled(`line ${at}: a value has bytes of an unknown encoding; save the file as UTF-8`);
+        node.value = node.value.toWellFormed();
+      } else refuseUndecoded(source, at);
       if (role === 'key' && NO_BREAK_SPACE.test(source.charAt(0))) refuse(start, PLAIN_SPACES);
       const isTyped = ['boolean', 'number', 'bigint', 'object'].includes(typeof node.value);
       if (scalars === 'text' && isTyped && node.value !== null) node.value = node.source;

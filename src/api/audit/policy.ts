@@ -5,7 +5,7 @@
 
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { didYouMean } from '../../lib/near-miss.ts';
-import { readYaml } from '../../lib/read-yaml.ts';
+import { readYaml, type YamlOptions } from '../../lib/read-yaml.ts';
 
 /** Audit levels; each includes the previous ones. */
 const LEVELS = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
@@ -68,16 +68,16 @@ const RULE_FIELDS = [
 const RESOURCE_FIELDS = ['group', 'resources', 'resourceNames'] as const;
 
 /** Parses a policy in YAML or JSON. Throws config-invalid, naming every invalid field. */
-export function readAuditPolicy(text: string): AuditPolicy {
+export function readAuditPolicy(text: string, onGarbled?: YamlOptions['onGarbled']): AuditPolicy {
   const problems: string[] = [];
-  const policy = policyOf(parsePolicyText(text), problems);
+  const policy = policyOf(parsePolicyText(text, { onGarbled }), problems);
   if (problems.length === 0) return policy;
   throw new SkeinError('config-invalid', `the audit policy is invalid: ${problems.join('; ')}`);
 }
 
-function parsePolicyText(text: string): unknown {
+function parsePolicyText(text: string, options: YamlOptions): unknown {
   try {
-    return readYaml(text);
+    return readYaml(text, options);
   } catch (error) {
     throw new SkeinError('config-invalid', `the audit policy is invalid: ${messageOf(error)}`);
   }

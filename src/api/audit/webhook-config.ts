@@ -3,7 +3,7 @@
 import { dirname, resolve } from 'node:path';
 import { decodeBase64Text, readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { booleanOf, readYaml } from '../../lib/read-yaml.ts';
+import { booleanOf, readYaml, type YamlOptions } from '../../lib/read-yaml.ts';
 
 export type WebhookServer = {
   readonly url: URL;
@@ -25,9 +25,12 @@ type Fields = Readonly<Record<string, unknown>>;
  * Reads the current context of the kubeconfig at `path`, and the files that it refers to. Rejects
  * with config-invalid.
  */
-export async function readWebhookServer(path: string): Promise<WebhookServer> {
+export async function readWebhookServer(
+  path: string,
+  onGarbled?: YamlOptions['onGarbled'],
+): Promise<WebhookServer> {
   try {
-    const fields = readYaml(await readTextFile(path), { scalars: 'text' }) as Fields;
+    const fields = readYaml(await readTextFile(path), { scalars: 'text', onGarbled }) as Fields;
     return await serverOf(fields, dirname(path));
   } catch (cause) {
     throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });

@@ -37,7 +37,7 @@ export async function auditLogOf(
     throw new SkeinError('config-invalid', why);
   }
   const policy = await named('auditPolicyFile', async () =>
-    readAuditPolicy(await readTextFile(policyFile)),
+    readAuditPolicy(await readTextFile(policyFile), warnOf(components, policyFile)),
   );
   return new AuditLog({ ...components, sinks: await sinksOf(components, config) }, policy);
 }
@@ -66,11 +66,15 @@ async function sinksOf(components: AuditComponents, config: AuditConfig): Promis
   }
   if (auditWebhookConfigFile !== '') {
     const server = await named('auditWebhookConfigFile', () =>
-      readWebhookServer(auditWebhookConfigFile),
+      readWebhookServer(auditWebhookConfigFile, warnOf(components, auditWebhookConfigFile)),
     );
     sinks.push(createWebhookSink(countedAs('webhook'), server));
   }
   return sinks;
+}
+
+function warnOf({ log }: AuditComponents, file: string): (problem: string) => void {
+  return (problem) => log.warn({ file, problem }, 'a file of the audit log needs a correction');
 }
 
 async function named<T>(key: SettingKey & keyof AuditConfig, work: () => Promise<T>): Promise<T> {

@@ -18,7 +18,7 @@ export type ConfigFile = {
   readonly values: Readonly<Partial<Record<SettingKey, unknown>>>;
   /** What the file calls each setting, for messages. Default: its key. */
   readonly names?: Readonly<Partial<Record<SettingKey, string>>>;
-  /** One for each entry that has no effect, with the path. Default: none. */
+  /** One for each entry that is not obeyed as written, with the path. Default: none. */
   readonly warnings?: readonly string[];
 };
 
@@ -38,7 +38,9 @@ export async function readConfigFile(path: string): Promise<ConfigFile> {
     const { dataDir } = settings.values;
     // `skein reset` deletes the whole directory.
     if (dataDir !== undefined && existsSync(`${dataDir}/agent/k3scontroller.kubeconfig`)) {
-      throw new Error(`${settings.names.dataDir}: ${dataDir} holds the data of k3s; name another`);
+      const problem = `${settings.names.dataDir}: ${dataDir} holds the data of k3s`;
+      if (!existsSync(`${dataDir}/cluster.json`)) throw new Error(`${problem}; name another`);
+      warnings.push(`${problem}, which skein reset would delete; move that away`);
     }
     if (existsSync(`${path}.d`)) warnings.push(`the files in ${path}.d are not read; merge them`);
     return { path, ...settings, warnings: warnings.map((warning) => `${path}: ${warning}`) };
@@ -55,7 +57,7 @@ export function withSettingsSaved(
   content: Uint8Array,
   settings: Readonly<Partial<Record<SettingKey, string>>>,
 ): string | undefined {
-  const { before, document, after } = readYamlFile(content, { scalars: 'text' });
+  const { before, document, after } = readYamlFile(content, { scalars: 'text', onGarbled() {} });
   let isChanged = false;
   for (const key of SETTING_KEYS) {
     const value = settings[key];
@@ -79,13 +81,14 @@ export function withSettingsSaved(
 }
 
 function parseConfigFile(content: Uint8Array) {
-  const entries = readYaml(content, { scalars: 'text' }) ?? {};
+  const warnings: string[] = [];
+  const onGarbled = (problem: string) => warnings.push(problem);
+  const entries = readYaml(content, { scalars: 'text', onGarbled }) ?? {};
   if (typeof entries !== 'object' || Array.isArray(entries)) {
     throw new Error('expected a map of settings, with lines like "zone: north"');
   }
   const values: Partial<Record<SettingKey, unknown>> = {};
   const names: Partial<Record<SettingKey, string>> = {};
-  const warnings: string[] = [];
   const refusals: string[] = [];
   // A setting's own key wins over one of k3s, wherever it stands.
   const keys = Object.keys(entries).sort((a, b) => +SPELLINGS.has(b) - +SPELLINGS.has(a));

@@ -138,3 +138,26 @@ t.test('config file: saving keeps spellings, other values and comments', async (
   t.strictSame(await load(dns ?? ''), { settings: { clusterDns: ['10.43.0.10'] }, warnings: [] });
   t.equal(withSettingsSaved(Buffer.from('#zone:'), { zone: 'a' }), '#zone:\nzone: a\n');
 });
+
+t.test('config file: what started a node of 0.3.0 still does', async (t) => {
+  const latin1 = Buffer.from('zone: a\ndataDir: /srv/küche\n', 'latin1');
+  const dataDir = '/srv/k\ufffdche';
+  const { settings, warnings } = await load(latin1);
+  t.strictSame(settings, { zone: 'a', dataDir });
+  t.match(warnings, [/^line 2: .*save the file as UTF-8/]);
+  t.equal(withSettingsSaved(latin1, { zone: 'b' }), `zone: b\ndataDir: ${dataDir}\n`);
+  mkdirSync(`${folder}/both/agent`, { recursive: true });
+  writeFileSync(`${folder}/both/agent/k3scontroller.kubeconfig`, '');
+  writeFileSync(`${folder}/both/cluster.json`, '');
+  t.match(await load(`dataDir: ${folder}/both`), {
+    settings: { dataDir: `${folder}/both` },
+    warnings: [/holds the data of k3s, which skein reset would delete/],
+  });
+});
+
+t.test('config file: a folder of further files gets a warning', async (t) => {
+  const other = `${folder}/other.yaml`;
+  writeFileSync(other, '');
+  mkdirSync(`${other}.d`);
+  t.match((await readConfigFile(other)).warnings, [/other\.yaml\.d are not read; merge them/]);
+});
