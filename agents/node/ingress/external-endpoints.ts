@@ -1,5 +1,5 @@
 /**
- * The endpoints of ExternalName backends. Whoever owns the name chooses its addresses, and the
+ * The endpoints of backends outside the cluster. Whoever owns the name chooses its addresses, and the
  * proxy connects as the node. So every address is checked, and HAProxy resolves no name itself.
  */
 
@@ -29,7 +29,7 @@ const BY_ADDRESS = 'ingress-address';
 const REMEDY =
   'write name.namespace.svc for a Service, and give a server on a node a Service with an EndpointSlice';
 
-/** Costs nothing until a backend has an ExternalName. */
+/** Costs nothing until a backend is outside the cluster. */
 export class ExternalEndpoints {
   readonly #components: Components;
   readonly #onChange: () => void;
@@ -48,10 +48,9 @@ export class ExternalEndpoints {
   }
 
   /** Of one family. Undefined while DNS has never answered. */
-  of({ namespace, service }: Backend, { name, port }: External): readonly Endpoint[] | undefined {
+  of({ name, port, source }: External): readonly Endpoint[] | undefined {
     this.#watch();
-    const complain = (why: string) =>
-      void this.#problems.set(`Service/${namespace}/${service}`, `the externalName ${name} ${why}`);
+    const complain = (why: string) => void this.#problems.set(source, `the host ${name} ${why}`);
     const answer: NameAnswer | undefined = isIP(name)
       ? { kind: 'answered', addresses: [name], ttlMs: 0 }
       : this.#names.get(name);

@@ -164,9 +164,7 @@ export class IngressAgent {
       addresses,
       listeners,
       endpointsOf: (backend) =>
-        backend.external
-          ? this.#external.of(backend, backend.external)
-          : this.#endpoints.of(backend),
+        backend.external ? this.#external.of(backend.external) : this.#endpoints.of(backend),
     });
     this.#warnOfRefusals([...refused, ...this.#external.endRound()]);
     const { uid } = proxy;

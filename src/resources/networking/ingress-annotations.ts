@@ -102,6 +102,14 @@ export const ANNOTATIONS = {
   ),
   satisfy: oneOf('all', 'any'),
   'enable-global-auth': BOOLEAN,
+  'auth-tls-secret': REFERENCE,
+  'auth-tls-verify-client': oneOf('on', 'off', 'optional', 'optional_no_ca'),
+  'auth-tls-verify-depth': integer(0, 100),
+  'auth-tls-match-cn': matching(/^CN=/, 'a regular expression that begins with CN='),
+  'auth-tls-error-page': withCaveat(matching(/^[!-~]+$/, 'a URL without spaces'), (page) =>
+    isAbsoluteUrl(page) ? undefined : 'refused clients get 400 instead, unless it is a whole URL',
+  ),
+  'auth-tls-pass-certificate-to-upstream': BOOLEAN,
 
   'limit-rps': COUNT,
   'limit-rpm': COUNT,
@@ -163,6 +171,13 @@ export const ANNOTATIONS = {
   'proxy-ssl-verify': BOOLEAN,
   'proxy-ssl-name': matching(/^[\w.-]{1,253}$/, 'a DNS name'),
   'proxy-ssl-server-name': BOOLEAN,
+  'proxy-ssl-protocols': withCaveat(
+    listOf(oneOf('SSLv2', 'SSLv3', 'TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3'), 6),
+    (versions) =>
+      versions.some((one) => /^TLSv1\.[23]$/.test(one))
+        ? undefined
+        : 'only TLSv1.2 and TLSv1.3 are spoken',
+  ),
   'load-balance': oneOf('round_robin', 'ewma', 'least_conn'),
   'proxy-connect-timeout': SECONDS,
   'proxy-read-timeout': SECONDS,
@@ -275,6 +290,11 @@ function readValue(
     : undefined;
   const problems = [caveat?.(value), oldPrefix].filter((problem) => problem !== undefined);
   return { value, findings: problems.map((problem) => remark(key, problem)) };
+}
+
+/** True for a URL of HTTP or HTTPS with a host. */
+export function isAbsoluteUrl(text: string): boolean {
+  return /^https?:\/\/[^/]/.test(text);
 }
 
 function unsupported([key, text]: Entry, isOn: (name: string) => boolean): Finding {

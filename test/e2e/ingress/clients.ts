@@ -8,6 +8,7 @@ import { connect as connectTcp, isIPv6, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { connect as connectTls, type PeerCertificate, TLSSocket } from 'node:tls';
+import type { KeyPair } from '../../../src/api/auth/pki.ts';
 import type { Echo } from './echo-program.ts';
 
 export type Call = {
@@ -20,6 +21,8 @@ export type Call = {
   readonly protocol?: 'http1' | 'h2' | 'grpc';
   /** Verifies the server's certificate against this PEM. Default: any is accepted. */
   readonly ca?: string;
+  /** Shown to a server that asks for a certificate. */
+  readonly identity?: KeyPair;
   /** Default: the URL's host. */
   readonly serverName?: string;
   /** Default 10 s. */
@@ -69,9 +72,13 @@ export async function connect(ip: string, url: string, call: Call = {}): Promise
   const place = { host: ip, port: Number(port || (isPlain ? 80 : 443)) };
   const ALPNProtocols = [protocol === 'http1' ? 'http/1.1' : 'h2'];
   const trust = ca === undefined ? { rejectUnauthorized: false } : { ca };
+  const identity = call.identity && {
+    cert: call.identity.certificatePem,
+    key: call.identity.keyPem,
+  };
   const socket = isPlain
     ? connectTcp(place)
-    : connectTls({ ...place, ...trust, ALPNProtocols, servername: serverName });
+    : connectTls({ ...place, ...trust, ...identity, ALPNProtocols, servername: serverName });
   const timer = setTimeout(() => socket.destroy(new Error(`${url}: no answer`)), timeoutMs);
   socket.once('close', () => clearTimeout(timer));
   await once(socket, isPlain ? 'connect' : 'secureConnect');

@@ -32,6 +32,8 @@ export type Echo = {
   readonly bodyBytes: number;
   /** Present with TLS; empty without SNI. */
   readonly serverName?: string;
+  /** The common name of the client's certificate, if TLS_CA has signed it. */
+  readonly client?: string;
 };
 
 const SEEN_MAX = 2000;
@@ -55,12 +57,14 @@ function handlerOf(backend: string) {
       response.appendHeader(name, value);
     }
     response.statusCode = statusOf(query);
-    const { encrypted, servername } = request.socket as TLSSocket;
+    const socket = request.socket as TLSSocket;
+    const tls = socket.encrypted && {
+      serverName: socket.servername || '',
+      ...(socket.authorized && { client: socket.getPeerCertificate().subject.CN }),
+    };
     const host = String(headers[':authority'] ?? headers.host);
     const echo = { backend, pod: hostname(), method, url, host, version, headers, bodyBytes };
-    const body = Buffer.from(
-      JSON.stringify({ ...echo, rawHeaders, ...(encrypted && { serverName: servername || '' }) }),
-    );
+    const body = Buffer.from(JSON.stringify({ ...echo, rawHeaders, ...tls }));
     const isGrpc = headers['content-type']?.startsWith('application/grpc');
     response.setHeader('content-type', isGrpc ? 'application/grpc' : 'application/json');
     if (isGrpc) response.addTrailers({ 'grpc-status': '0' });
@@ -103,11 +107,16 @@ function serve(backend: string, port: number) {
   const handle = handlerOf(backend);
   const handler = (request: unknown, response: unknown) =>
     handle(request as IncomingMessage, response as ServerResponse).catch(() => {});
-  const { TLS_CRT: cert, TLS_KEY: key } = process.env;
+  const { TLS_CRT: cert, TLS_KEY: key, TLS_CA: ca } = process.env;
   const web = createServer({ maxHeaderSize: 2 ** 17 }, handler).on('upgrade', acceptWebSocket);
   http2.createServer(handler).listen(port + 1);
   if (cert && key)
-    http2.createSecureServer({ cert, key, allowHTTP1: true }, handler).listen(port + 2);
+    http2
+      .createSecureServer(
+        { cert, key, ca, requestCert: true, rejectUnauthorized: false, allowHTTP1: true },
+        handler,
+      )
+      .listen(port + 2);
   createTcpServer((socket) => {
     socket.on('data', (data) => socket.write(`${backend}:${data}`)).on('error', () => {});
   }).listen(port + 3);

@@ -60,6 +60,7 @@ export async function echoContainer(backends: readonly string[]): Promise<V1Cont
     env: [
       { name: 'TLS_CRT', value: certificatePem },
       { name: 'TLS_KEY', value: keyPem },
+      { name: 'TLS_CA', value: AUTHORITY.certificatePem },
     ],
     readinessProbe: { tcpSocket: { port: 8000 + 10 * (backends.length - 1) }, periodSeconds: 1 },
   };

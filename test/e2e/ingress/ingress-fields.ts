@@ -84,6 +84,31 @@ export const RULE_CASES: readonly IngressCase[] = [
     },
   },
   {
+    claim: "an ExternalName is resolved by the node's resolver, whose own address gets no request",
+    name: 'resolved',
+    rules: ['/ resolver'],
+    objects: [
+      coreObject('Service', 'resolver', {
+        spec: { type: 'ExternalName', externalName: 'ns.dns.cluster.local' },
+      }),
+    ],
+    answers: { '/': '503' },
+    async check(t, { cluster }) {
+      const args = [
+        'get',
+        'events',
+        '-n',
+        NAMESPACE,
+        '--field-selector=reason=NotServed,involvedObject.name=resolver',
+      ];
+      const events = await waitFor(
+        'the event',
+        async () => (await cluster.kubectl(args)) || undefined,
+      );
+      t.match(events, /leads to 169\.254\.20\.10, a link-local address/);
+    },
+  },
+  {
     claim: 'a changed Secret is served by every node, and an unfit one harms no other host',
     name: 'tls',
     spec: tlsOf('tls'),

@@ -68,11 +68,30 @@ export function backendOf({ metadata }: Service, port: number): Backend {
   return { namespace: metadata.namespace ?? '', service: metadata.name, port };
 }
 
+/** The backend at a host outside the cluster that an object names itself. `source` is as `Rule.source`. */
+export function outsideBackendOf(source: string, name: string, port: number): Backend | Unfit {
+  const kind = localKindOfHost(name);
+  if (kind !== undefined) return { problem: `${name} is ${kind}: name a server on the network` };
+  const namespace = source.split('/')[1] ?? '';
+  return {
+    namespace,
+    service: name,
+    port,
+    external: { name, port, source },
+    connectTimeoutMs: CONNECT_TIMEOUT_MS,
+  };
+}
+
 /** What a valid address is, such as `a loopback address`, if no ExternalName may lead to it. */
 export function localKindOf(address: string): string | undefined {
   const ip = unmappedIp(address);
   const holds = (cidr: string) => cidrContains(cidr, ip);
   return Object.entries(LOCAL_RANGES).find(([, cidrs]) => cidrs.some(holds))?.[0];
+}
+
+function localKindOfHost(name: string): string | undefined {
+  const address = /(^|\.)localhost$/.test(name) ? '127.0.0.1' : name;
+  return isIP(address) === 0 ? undefined : localKindOf(address);
 }
 
 /** Only nodes know the cluster domain. Under an unusual one, the namespace has to exist. */
@@ -86,8 +105,7 @@ function serviceNamedBy(view: RoutingView, host: string): ServiceKey | undefined
 function outsideOf(alias: ServiceAndPort, name: string): Destination | Unfit {
   const { service } = alias;
   const unfit = (why: string) => ({ problem: `Service ${keyOf(service)} ${why}` });
-  const address = /(^|\.)localhost$/.test(name) ? '127.0.0.1' : name;
-  const kind = isIP(address) === 0 ? undefined : localKindOf(address);
+  const kind = localKindOfHost(name);
   if (kind !== undefined)
     return unfit(`has the externalName ${name}, which is ${kind}: name a server on the network`);
   const dialled = targetPortOf(alias);
@@ -96,7 +114,7 @@ function outsideOf(alias: ServiceAndPort, name: string): Destination | Unfit {
   const port = listedPortOf(alias)?.port ?? dialled;
   const outside = {
     ...backendOf(service, port),
-    external: { name, port: dialled },
+    external: { name, port: dialled, source: `Service/${keyOf(service)}` },
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
   };
   return { service, port, outside };

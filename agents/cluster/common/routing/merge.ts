@@ -3,6 +3,7 @@
 import { formatKey, keyOf } from '../../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import { withClientTrusts } from './client-trusts.ts';
 import { SHARED_ENTRANCE } from './entrances.ts';
 import { CHALLENGES } from './ingress/paths.ts';
 import type { HostPattern, Rule, ServerName, Socket, VirtualHost } from './model.ts';
@@ -46,7 +47,7 @@ export function* mergeTranslations(
     const offered = [...gateways.sockets, ...ingresses.sockets].flatMap((one) =>
       one.protocol === 'TLS' && socketKey(one) === key ? one.serverNames : [],
     );
-    sockets.set(key, yield* shieldHosts(socket, offered, merge));
+    sockets.set(key, yield* withClientTrusts(yield* shieldHosts(socket, offered, merge)));
   }
   // The parameters of the shared entrance come from the IngressClasses.
   const entrances = [...gateways.entrances, ...ingresses.entrances];
@@ -64,6 +65,7 @@ function* mergeSockets(ofGateways: WithHosts, ofIngresses: WithHosts, merge: Mer
     ...side.rules.keys(),
     ...side.serverNames.keys(),
   ]);
+  const ofIngress = new Map(ofIngresses.hosts.map((host) => [host.name, host]));
   const hosts: VirtualHost[] = [];
   const serverNames: ServerName[] = [];
   for (const name of new Set(names)) {
@@ -81,7 +83,11 @@ function* mergeSockets(ofGateways: WithHosts, ofIngresses: WithHosts, merge: Mer
     const wider =
       challenges.length > 0 && covering !== undefined ? gateway.rules.get(covering) : [];
     const rules = [challenges, ...sides.map((side) => side.rules.get(name)), wider];
-    hosts.push({ name, rules: [...new Set(rules.flatMap((some) => some ?? []))] });
+    hosts.push({
+      ...ofIngress.get(name),
+      name,
+      rules: [...new Set(rules.flatMap((some) => some ?? []))],
+    });
   }
   return { ...ofIngresses, hosts, ...(ofIngresses.protocol === 'TLS' && { serverNames }) };
 }

@@ -39,6 +39,8 @@ export type ServerName = {
       readonly certificates: readonly Certificate[];
       /** 421 for a request whose host belongs to another ServerName. Default false. */
       readonly strictHost?: boolean;
+      /** Asks clients for a certificate. The filter `client-certificate` judges it. */
+      readonly clientTrust?: ClientTrust;
     }
   | {
       /** Terminates TLS and forwards the bytes. */
@@ -63,11 +65,24 @@ export type Certificate = {
   readonly secret: string;
 };
 
+/** The CAs of clients' certificates, from `clientTrustOf`. */
+export type ClientTrust = {
+  /** A digest of the other fields, in hexadecimal. */
+  readonly id: string;
+  readonly pem: string;
+  /** PEM. If present, every CA of a chain needs its list here. */
+  readonly crl?: string;
+  /** For a client without a valid certificate. Default false. */
+  readonly failsHandshake?: boolean;
+};
+
 /** Only the most specific host of a socket gets a request; without a matching rule that is a 404. */
 export type VirtualHost = {
   readonly name: HostPattern;
   /** The first rule that matches applies. */
   readonly rules: readonly Rule[];
+  /** For the server names that lead here. Only `withClientTrusts` reads it. */
+  readonly clientTrust?: ClientTrust;
 };
 
 export type Rule = {
@@ -129,6 +144,8 @@ export type Target = {
   readonly weight: number;
   /** Absent if the reference is invalid: its share gets 500, or a closed connection. */
   readonly backend?: Backend;
+  /** Answers the share, instead of a backend. */
+  readonly redirect?: Extract<Action, { type: 'redirect' }>;
   /** After those of the rule. */
   readonly filters?: readonly Filter[];
 };
@@ -139,8 +156,14 @@ export type Backend = {
   readonly service: string;
   /** The `port` of the Service's port. */
   readonly port: number;
-  /** Of an ExternalName: the DNS name or IP address outside the cluster, and the port there. */
-  readonly external?: { readonly name: string; readonly port: number };
+  /** A server outside the cluster, instead of the Service's endpoints. */
+  readonly external?: {
+    /** A DNS name or an IP address. */
+    readonly name: string;
+    readonly port: number;
+    /** `<kind>/<namespace>/<name>` of the object that names it. */
+    readonly source: string;
+  };
   /** h2 without `tls` is HTTP/2 by prior knowledge. Default http1; ignored for streams. */
   readonly protocol?: 'http1' | 'h2';
   readonly tls?: BackendTls;
@@ -159,6 +182,10 @@ export type BackendTls = {
   readonly serverName?: string;
   /** PEM from `authoritiesOf`, or the host's trust store. Absent: no verification. */
   readonly authorities?: { readonly pem: string } | 'system';
+  /** Shown to a backend that asks for one. */
+  readonly certificate?: Certificate;
+  /** The only version to speak. Default: either. */
+  readonly version?: 'TLSv1.2' | 'TLSv1.3';
 };
 
 export type Retry = {
@@ -209,6 +236,25 @@ export type HeaderChanges = {
 export type HeaderTemplate = readonly [name: string, value: Template];
 
 export type Filter =
+  /**
+   * Judges the connection's certificate, and replaces the headers `ssl-client-*`. 400 for a client
+   * that is not admitted; 421 over a connection to a server name with another ClientTrust, or none.
+   */
+  | {
+      readonly type: 'client-certificate';
+      /** The id of a ClientTrust. */
+      readonly trust: string;
+      /** Each admits more. `any-issuer` still refuses a certificate that has expired, for example. */
+      readonly admits: 'verified' | 'verified-or-none' | 'any-issuer' | 'all';
+      /** The intermediate CAs that a client may send. Default: any number. */
+      readonly depthMax?: number;
+      /** 403 unless it matches the subject, as RFC 2253 writes it. */
+      readonly subject?: Regex;
+      /** A URL: 302 instead of 400. */
+      readonly errorPage?: string;
+      /** In `ssl-client-cert`. Default false. */
+      readonly passesCertificate?: boolean;
+    }
   /** CIDRs. 403 for a client in `deny`, or outside a non-empty `allow`. */
   | {
       readonly type: 'sources';

@@ -1,11 +1,12 @@
 /** Checks users' certificates, regular expressions and header fields before they enter the model. */
 
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
 import { decodeBase64Text } from '../../../../src/lib/decode-text.ts';
 import type { Secret } from '../../../../src/resources/generated/kinds.ts';
 import { estimateInstructions, patternError } from '../../../../src/resources/patterns/pattern.ts';
 import { cachedByVersion } from './cache.ts';
-import type { Certificate } from './model.ts';
+import type { Certificate, ClientTrust } from './model.ts';
 
 /** Why a reference cannot be used; continues a sentence about it. */
 export type Unfit = { readonly problem: string };
@@ -13,6 +14,7 @@ export type Unfit = { readonly problem: string };
 /** HAProxy's run-time interface takes a certificate in one buffer. */
 const PEM_BYTES_MAX = 30_000;
 const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const CRL_BLOCK = /-----BEGIN X509 CRL-----[\s\w+/=]+-----END X509 CRL-----/g;
 const RSA_BITS_MIN = 2048;
 const RSA_BITS_MAX = 8192;
 const REGEX_CHARACTERS_MAX = 1024;
@@ -25,6 +27,26 @@ export const certificateOf = cachedByVersion(parseCertificate);
 export function authoritiesOf(text: string): { readonly pem: string } | Unfit {
   const chain = parseChain(text);
   return 'problem' in chain ? chain : { pem: chain.join('') };
+}
+
+/** The certificate revocation lists in a PEM text, without any other text. */
+export function revocationsOf(text: string): { readonly crl: string } | Unfit {
+  const lists = (text.match(CRL_BLOCK) ?? []).map(
+    (block) => `${block.replace(/\s*\n\s*/g, '\n')}\n`,
+  );
+  if (lists.length === 0) return { problem: 'holds no revocation list in PEM' };
+  try {
+    createSecureContext({ crl: lists, ca: [] });
+    return { crl: lists.join('') };
+  } catch {
+    return { problem: 'holds a damaged revocation list' };
+  }
+}
+
+/** Takes the results of `authoritiesOf` and `revocationsOf`. */
+export function clientTrustOf(trust: Omit<ClientTrust, 'id'>): ClientTrust {
+  const { pem, crl = '', failsHandshake = false } = trust;
+  return { ...trust, id: idOf(`${failsHandshake}${pem}${crl}`) };
 }
 
 /** Why the text is no `Regex` of the model; undefined if it is one. */
@@ -59,9 +81,15 @@ function parseCertificate({ metadata, data }: Secret): Certificate | Unfit {
   } catch {
     return { problem: 'has no unencrypted PEM key in tls.key' };
   }
-  const id = createHash('sha256').update(pem).digest('hex').slice(0, 32);
-  return { id, pem, names: namesOf(leaf), secret: `${metadata.namespace}/${metadata.name}` };
+  return {
+    id: idOf(pem),
+    pem,
+    names: namesOf(leaf),
+    secret: `${metadata.namespace}/${metadata.name}`,
+  };
 }
+
+const idOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);
 
 function parseChain(text: string): readonly [X509Certificate, ...X509Certificate[]] | Unfit {
   if (text.length > PEM_BYTES_MAX) return { problem: `is larger than ${PEM_BYTES_MAX} bytes` };

@@ -4,6 +4,7 @@ import { availableParallelism } from 'node:os';
 import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
 import type { ProxyState } from '../proxy-state.ts';
 import { rulesConfig } from '../rules/index.ts';
+import { NO_SESSION_CACHE, verifyingSocketsOf } from './client-trusts.ts';
 import { listenerSections, section } from './frontends.ts';
 import {
   ADMIN_SOCKET,
@@ -104,7 +105,14 @@ export function frameText(
   const frontends = listeners
     .toSorted((a, b) => a.port - b.port)
     .map((listener) => listenerSections(listener, options));
-  return [GLOBAL, DEFAULTS, FIXED_SECTIONS, ...frontends].join('');
+  const verifies = listeners.some((listener) => verifyingSocketsOf(listener).length > 0);
+  return [
+    GLOBAL,
+    verifies ? section('global', [NO_SESSION_CACHE]) : '',
+    DEFAULTS,
+    FIXED_SECTIONS,
+    ...frontends,
+  ].join('');
 }
 
 const slotSections = new WeakMap<Slot, string>();

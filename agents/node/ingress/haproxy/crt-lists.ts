@@ -5,7 +5,8 @@ import type { Certificate, ServerName } from '../../../cluster/common/routing/mo
 import { CERTIFICATES, crtListOf, digest, joinLines } from './names.ts';
 
 export type CrtListOptions = {
-  readonly port: number;
+  /** For `crtListOf`. */
+  readonly listName: number | string;
   /** PEM for the names without a certificate. */
   readonly fallback: string;
   isUsable(certificate: Certificate): boolean;
@@ -24,7 +25,7 @@ const LINE_FILTERS_MAX = 1000;
  */
 export function* crtListFiles(
   serverNames: readonly ServerName[],
-  { port, fallback, isUsable }: CrtListOptions,
+  { listName, fallback, isUsable }: CrtListOptions,
 ): Steps<Map<string, string>> {
   const patterns = new Set(serverNames.map(({ name }) => name));
   const served = new Map<string, { pem: string; filters: string[] }>();
@@ -45,18 +46,18 @@ export function* crtListFiles(
   }
   const exact = [...patterns].filter((name) => isFilter(name) && name[0] !== '*');
   const exactByWildcard = Map.groupBy(exact, wildcardOf);
-  const defaultFile = `${CERTIFICATES}default-${port}.pem`;
+  const defaultFile = `${CERTIFICATES}default-${listName}.pem`;
   const files = new Map([[defaultFile, defaultPem]]);
   const lines = [`${defaultFile} !*`];
   for (const [id, { pem, filters }] of served) {
     for (const line of filterLines(new Set(filters), exactByWildcard)) {
-      const file = `${CERTIFICATES}${digest(`${port} ${id} ${line}`)}.pem`;
+      const file = `${CERTIFICATES}${digest(`${listName} ${id} ${line}`)}.pem`;
       files.set(file, pem);
       lines.push(`${file} ${line}`);
     }
     yield;
   }
-  return files.set(crtListOf(port), joinLines(lines));
+  return files.set(crtListOf(listName), joinLines(lines));
 }
 
 /** The names for which each certificate of a pattern is served: none that another pattern takes. */

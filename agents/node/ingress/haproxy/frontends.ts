@@ -1,9 +1,10 @@
-/** The sections of haproxy.cfg for one listener. They depend on no route, host or certificate. */
+/** The sections of haproxy.cfg for one listener. They depend on no route, host or server certificate. */
 
 import { formatRange, joinHostPort, parseRange } from '../../../../src/lib/ip.ts';
 import type { Listener } from '../proxy-state.ts';
 import type { RulesConfig } from '../rules/index.ts';
 import { HTTP_LOG_LINES, LOG_SOURCE_LINES, STREAM_LOG_LINES } from './access-log.ts';
+import { verifyingSocketsOf, verifySettings } from './client-trusts.ts';
 import { scopeOf } from './maps.ts';
 import { crtListOf, JAIL, NAMES_MAP, ROUTES_MAP, SUFFIXES_MAP, WORKER_USER } from './names.ts';
 import { CHECK_LINES } from './request-checks.ts';
@@ -51,15 +52,17 @@ export function listenerSections(listener: Listener, options: FrontendOptions): 
 
   const tls = ` ssl crt-list ${crtListOf(port)}`;
   const https = `${tls} alpn h2,http/1.1`;
-  if (socket.serverNames.every(({ mode }) => mode === 'https')) return http(accept(https));
+  const verifying = verifyingSocketsOf(listener);
+  if (verifying.length === 0 && socket.serverNames.every(({ mode }) => mode === 'https'))
+    return http(accept(https));
 
   // The first frontend reads the server name and hands the connections to terminate to a second.
   const inner = (name: string) =>
     `bind unix@${JAIL}${name}-${port}.sock user ${WORKER_USER} mode 600 accept-proxy`;
-  const hop = (name: string) =>
+  const hop = (name: string, socketName = name) =>
     section(`backend to-${name}-${port}`, [
       'mode tcp',
-      `server inner unix@/${name}-${port}.sock send-proxy-v2`,
+      `server inner unix@/${socketName}-${port}.sock send-proxy-v2`,
     ]);
   return [
     stream(
@@ -75,11 +78,17 @@ export function listenerSections(listener: Listener, options: FrontendOptions): 
       [
         'tcp-request content set-log-level silent unless passes',
         `use_backend to-terminate-${port} if { var(txn.handling) -m beg terminate }`,
+        `use_backend to-%[var(txn.handling),field(3,|)]-${port} if { var(txn.handling) -m sub |verify- }`,
         `use_backend to-http-${port} unless passes`,
       ],
     ),
     hop('http'),
-    http([inner('http') + https]),
+    // Numbered sockets leave no files behind when CAs change.
+    ...verifying.map(({ trust }, index) => hop(`verify-${trust.id}`, `verify${index}`)),
+    http([
+      inner('http') + https,
+      ...verifying.map((one, index) => inner(`verify${index}`) + verifySettings(one)),
+    ]),
     hop('terminate'),
     stream('terminate', [
       inner('terminate') + tls,

@@ -50,7 +50,7 @@ export function* compileMaps(
   const streamSlotOf = (backend: Backend) => pool.slotOf(backend, 'tcp');
   const handlingOf = (name: ServerName): string =>
     name.mode === 'https'
-      ? `${name.strictHost ? 'strict' : 'https'}|${digest(name.name)}`
+      ? `${name.strictHost ? 'strict' : 'https'}|${digest(name.name)}${name.clientTrust ? `|verify-${name.clientTrust.id}` : ''}`
       : `${name.mode}|${add(streamTable(name.targets, streamSlotOf))}`;
   for (const { socket, port } of listeners) {
     const [hosts, serverNames] = [scopeOf('host', port), scopeOf('sni', port)];

@@ -21,6 +21,7 @@ export const MASTER_SOCKET = 'master.sock';
 
 export const CERTIFICATES = 'certificates/';
 export const AUTHORITIES = 'authorities/';
+export const REVOCATIONS = 'revocations/';
 export const CRT_LISTS = 'lists/';
 export const SCRIPTS = 'scripts/';
 /** The root directory of workers, who can read nothing else. */
@@ -30,11 +31,15 @@ export const RULES = `${JAIL}rules/`;
 /** The account that Debian's package creates. */
 export const WORKER_USER = 'haproxy';
 
-/** The crt-list of the listener at `port`. */
-export const crtListOf = (port: number): string => `${CRT_LISTS}${port}.list`;
+/** The crt-list of a listener, by its port, or that of a `VerifyingSocket`. */
+export const crtListOf = (name: number | string): string => `${CRT_LISTS}${name}.list`;
 
 /** The file of a bundle of CAs. */
 export const authoritiesFileOf = (pem: string): string => `${AUTHORITIES}${digest(pem)}.pem`;
+
+/** The file of a certificate, with its key, that backends are shown. */
+export const clientCertificateFileOf = (pem: string): string =>
+  `${CERTIFICATES}client-${digest(pem)}.pem`;
 
 /** 128 bits in hexadecimal, so that no tenant can make content with the name of another's. */
 export const digest = (content: string | Uint8Array): string =>

@@ -7,6 +7,7 @@ import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
 import type { Backend, Certificate } from '../../../cluster/common/routing/model.ts';
 import type { Endpoint, Listener, ProxyState, SyncResult } from '../proxy-state.ts';
 import { passwordSection } from '../rules/index.ts';
+import { trustFiles, verifyingSocketsOf } from './client-trusts.ts';
 import { frameText, HTTP_BACKEND_LINES, slotsText } from './config.ts';
 import { crtListFiles } from './crt-lists.ts';
 import type { Grace } from './grace.ts';
@@ -14,6 +15,7 @@ import { compileMaps, longestKeyFirst, type Maps } from './maps.ts';
 import {
   authoritiesFileOf,
   CONFIG_FILE,
+  clientCertificateFileOf,
   digest,
   FALLBACK_CERTIFICATE,
   type Files,
@@ -106,25 +108,50 @@ export function* compile(
     for (const [name, content] of rulesFiles) files.set(RULES + name, content);
     if (endsStep()) yield;
   }
-  for (const { tls } of pool.used.values()) {
-    if (typeof tls?.authorities !== 'object') continue;
-    files.set(authoritiesFileOf(tls.authorities.pem), tls.authorities.pem);
-    yield;
-  }
-  for (const { socket, port } of listeners) {
-    if (socket.protocol !== 'TLS') continue;
-    const own = yield* crtListFiles(socket.serverNames, { port, fallback, isUsable });
-    for (const [name, content] of own) files.set(name, content);
-  }
+  // One server with a certificate that HAProxy refuses would fail the whole configuration.
+  const backends = new Map(
+    [...pool.used].filter(([, { tls }]) => !tls?.certificate || isUsable(tls.certificate)),
+  );
+  for (const [name, content] of yield* tlsFiles(listeners, backends.values(), options))
+    files.set(name, content);
   return {
     files,
     maps,
     frameText: text,
     layout: { frame, addresses, ports: listeners.map(({ port }) => port), slots: pool.slots },
-    backends: pool.used,
+    backends,
     needsReload,
     refused: passwords.refused,
   };
+}
+
+/** The certificates, CAs and crt-lists towards clients and backends. */
+function* tlsFiles(
+  listeners: readonly Listener[],
+  backends: Iterable<Backend>,
+  { fallback, isUsable }: CompileOptions,
+): Steps<Map<string, string>> {
+  const files = new Map<string, string>();
+  const add = (some: Iterable<[string, string]>): void => {
+    for (const [name, content] of some) files.set(name, content);
+  };
+  for (const { tls } of backends) {
+    const { authorities, certificate } = tls ?? {};
+    if (typeof authorities === 'object')
+      files.set(authoritiesFileOf(authorities.pem), authorities.pem);
+    if (certificate) files.set(clientCertificateFileOf(certificate.pem), certificate.pem);
+    if (tls !== undefined) yield;
+  }
+  for (const listener of listeners) {
+    const { socket, port } = listener;
+    if (socket.protocol !== 'TLS') continue;
+    add(yield* crtListFiles(socket.serverNames, { listName: port, fallback, isUsable }));
+    for (const { trust, listName, serverNames } of verifyingSocketsOf(listener)) {
+      add(trustFiles(trust));
+      add(yield* crtListFiles(serverNames, { listName, fallback, isUsable }));
+    }
+  }
+  return files;
 }
 
 export type RenderOptions = Pick<ProxyState, 'endpointsOf'> & {
@@ -145,10 +172,10 @@ export function* render(compiled: Compiled, options: RenderOptions): Steps<Image
   if (isSame && options.isRepeat && !grace.isKeeping) return before;
   const layout = { ...compiled.layout, slots };
   const files = new Map(compiled.files);
-  const authorities = new Set(slots.map(({ owner }) => owner?.authorities));
+  const ofSlots = new Set(slots.flatMap(({ owner }) => [owner?.authorities, owner?.certificate]));
   for (const [name, content] of before.files) {
     if (files.has(name)) continue;
-    const isNeeded = name.startsWith(RULES) ? grace.keeps(name, GRACE_MS) : authorities.has(name);
+    const isNeeded = name.startsWith(RULES) ? grace.keeps(name, GRACE_MS) : ofSlots.has(name);
     if (isNeeded) files.set(name, content);
   }
   yield;

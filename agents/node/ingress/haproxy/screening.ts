@@ -1,7 +1,7 @@
 /** Finds the ports and certificates over which HAProxy would refuse a whole configuration. */
 
 import { createServer } from 'node:net';
-import type { Certificate } from '../../../cluster/common/routing/model.ts';
+import type { Certificate, Filter, Target } from '../../../cluster/common/routing/model.ts';
 import type { Listener, ProxyState, SyncResult } from '../proxy-state.ts';
 import { addToCrtList, dropCertificate, loadPem, PAYLOAD_BYTES_MAX } from './commands.ts';
 import { CERTIFICATES, type Files, TRIAL_LIST } from './names.ts';
@@ -78,11 +78,33 @@ export class CertificateTrials {
   }
 }
 
-function certificatesOf({ socket }: Listener): Certificate[] {
-  if (socket.protocol !== 'TLS') return [];
-  return socket.serverNames.flatMap((name) =>
-    name.mode === 'passthrough' ? [] : name.certificates,
-  );
+const knownCertificates = new WeakMap<Listener, readonly Certificate[]>();
+
+/** Those for clients, and those for backends. */
+function certificatesOf(listener: Listener): readonly Certificate[] {
+  const known = knownCertificates.get(listener);
+  if (known !== undefined) return known;
+  const { socket } = listener;
+  const found = new Set<Certificate>();
+  const visit = (parts: readonly (Target | Filter)[] = []): void => {
+    for (const part of parts) {
+      const certificate = 'backend' in part ? part.backend?.tls?.certificate : undefined;
+      if (certificate !== undefined) found.add(certificate);
+      if ('filters' in part) visit(part.filters);
+    }
+  };
+  for (const name of socket.protocol === 'TLS' ? socket.serverNames : []) {
+    if (name.mode !== 'passthrough') for (const one of name.certificates) found.add(one);
+    if (name.mode !== 'https') visit(name.targets);
+  }
+  for (const { rules } of socket.protocol === 'TCP' ? [] : socket.hosts) {
+    for (const { filters, action } of rules) {
+      visit(filters);
+      if (action.type === 'forward') visit(action.targets);
+    }
+  }
+  knownCertificates.set(listener, [...found]);
+  return [...found];
 }
 
 const certificateTexts = (files: Files): Set<unknown> =>

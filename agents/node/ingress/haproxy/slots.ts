@@ -5,7 +5,7 @@
  */
 
 import { type Backend, RETRY_STATUSES } from '../../../cluster/common/routing/model.ts';
-import { authoritiesFileOf, digest } from './names.ts';
+import { authoritiesFileOf, clientCertificateFileOf, digest } from './names.ts';
 
 type Mode = 'http' | 'tcp';
 
@@ -22,8 +22,9 @@ export type Slot = {
 type Owner = Pick<Backend, 'namespace' | 'service' | 'port'> & {
   readonly key: string;
   readonly serverOptions: string;
-  /** The file of the CAs that `serverOptions` names. */
+  /** The files that `serverOptions` names. */
   readonly authorities?: string;
+  readonly certificate?: string;
 };
 
 type Placement = Required<Pick<Slot, 'profile' | 'owner'>>;
@@ -158,10 +159,13 @@ function ownerOf(backend: Backend, mode: Mode, profile: string): Owner {
   const isH2 = mode === 'http' && backend.protocol === 'h2';
   const trusted = tls?.authorities;
   const file = typeof trusted === 'object' ? authoritiesFileOf(trusted.pem) : undefined;
+  const certificate = tls?.certificate && clientCertificateFileOf(tls.certificate.pem);
   const serverOptions = [
     backend.proxyProtocol && ' send-proxy-v2',
     isH2 && ' proto h2',
     tls && ` ssl verify ${trusted ? `required ca-file ${file ?? '@system-ca'}` : 'none'}`,
+    certificate && ` crt ${certificate}`,
+    tls?.version && ` ssl-min-ver ${tls.version} ssl-max-ver ${tls.version}`,
     tls && isH2 && ' alpn h2',
     tls?.serverName !== undefined && ' sni var(txn.sni)',
   ]
@@ -171,5 +175,6 @@ function ownerOf(backend: Backend, mode: Mode, profile: string): Owner {
   const facts = [namespace, service, port, tls?.serverName, profile, serverOptions];
   // A slot keeps its endpoints until DNS answers, which must not be those of another name.
   const key = digest(JSON.stringify(external ? [...facts, external] : facts));
-  return { namespace, service, port, key, serverOptions, ...(file && { authorities: file }) };
+  const files = { ...(file && { authorities: file }), ...(certificate && { certificate }) };
+  return { namespace, service, port, key, serverOptions, ...files };
 }

@@ -70,8 +70,9 @@ function encodeCondition(condition: Condition): Data {
 
 function encodeAction(action: Action, source: string, context: RulesContext): Data {
   if (action.type !== 'forward') return action;
-  const encodeTarget = ({ weight, backend, filters = [] }: Target): Data => ({
+  const encodeTarget = ({ weight, backend, redirect, filters = [] }: Target): Data => ({
     weight,
+    redirect,
     backend: backend && encodeBackend(backend, context),
     filters: filters.flatMap((filter) => encodeFilter(filter, source, context)),
   });
@@ -100,6 +101,8 @@ function encodeFilter(filter: Filter, source: string, context: RulesContext): Da
       const users = filter.users.toReversed().map(([name, hash]) => [name, passwordOf(hash)]);
       return [{ ...filter, users: Object.fromEntries(users) }];
     }
+    case 'client-certificate':
+      return [{ ...filter, subject: filter.subject && encodeMatch(filter.subject) }];
     case 'external-auth':
     case 'mirror':
       return [{ ...filter, backend: encodeBackend(filter.backend, context) }];

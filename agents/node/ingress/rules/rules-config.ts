@@ -38,6 +38,7 @@ const SCRIPTS = [
   'basic-auth',
   'body',
   'changes',
+  'client-certificate',
   'cors',
   'external-auth',
   'filters',

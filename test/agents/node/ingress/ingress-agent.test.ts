@@ -288,7 +288,7 @@ t.test('ingress agent: an ExternalName leads to no pod, Service or node', async 
     ...later,
   ]);
   t.equal(proxy.endpoints, '192.0.2.1:80,192.0.2.2:80,192.0.2.3:80');
-  t.match(seen.events, [/^Service NotServed .* the externalName far.test leads to .* no request/]);
+  t.match(seen.events, [/^Service NotServed .* the host far.test leads to .* no request/]);
 
   const status = { addresses: [{ type: 'ExternalIP', address: '192.0.2.1' }] };
   await client.create('Node', { ...node('node2'), status });

@@ -29,7 +29,7 @@ export type Expected = {
   readonly mirrored?: Readonly<Record<string, number>>;
   /** As the backend saw them. Default: the URL, the method and the headers arrive as sent. */
   readonly echo?: Readonly<
-    Partial<Record<'url' | 'method' | 'host' | 'version' | 'serverName', string>>
+    Partial<Record<'url' | 'method' | 'host' | 'version' | 'serverName' | 'client', string>>
   >;
   /** Headers, repeated ones joined by commas; null for one that must be absent. */
   readonly request?: Readonly<Record<string, string | null>>;

@@ -40,7 +40,7 @@ export async function runProbe(probe: Probe, { ip, seenBy }: Place): Promise<voi
   // Upstream's client names the port in the Host header, also port 80.
   const host = { [given.protocol ? ':authority' : 'host']: `${ip}:80` };
   const call = isPath ? { ...given, headers: { ...host, ...given.headers } } : given;
-  const label = `${address} ${JSON.stringify({ ...call, ca: undefined })}`;
+  const label = `${address} ${JSON.stringify({ ...call, ca: undefined, identity: undefined })}`;
   const sendOne = async () => {
     const url = address.replace('UNIQUE', randomUUID());
     const result = await send(ip, url, call);

@@ -8,8 +8,8 @@ import { authoritiesOf } from '../references.ts';
 import { fieldOf, holds, itemsOf, mergeEntries, Problem, type Stored } from './conditions.ts';
 import { preciseHostname } from './hostnames.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
-import type { Objects } from './objects.ts';
-import { listOf, oneOf, read, type Shaped, struct, text } from './shapes.ts';
+import type { Objects, Referrer } from './objects.ts';
+import { listOf, oneOf, read, struct, text } from './shapes.ts';
 
 export type Policy = {
   readonly object: Stored;
@@ -119,13 +119,22 @@ function readTls(objects: Objects, object: Stored): Pick<Policy, 'tls' | 'unreso
   const spec = read(POLICY, object.spec, 'spec');
   if (spec instanceof Problem) return invalid(spec.message);
   const { hostname: serverName, caCertificateRefs = [], subjectAltNames = [] } = spec.validation;
-  if (subjectAltNames.some(({ type, hostname }) => type !== 'Hostname' || hostname !== serverName))
-    return invalid('spec.validation.subjectAltNames is not supported: only hostname is verified.');
+  // Any one of the names suffices, and HAProxy can verify only the one that it sends as SNI.
+  const isListed = subjectAltNames.some(
+    ({ type, hostname }) => type === 'Hostname' && hostname === serverName,
+  );
+  if (subjectAltNames.length > 0 && !isListed)
+    return invalid(
+      'spec.validation.subjectAltNames must include the hostname: only that is verified.',
+    );
   const isSystem = spec.validation.wellKnownCACertificates !== undefined;
   if (isSystem === caCertificateRefs.length > 0)
     return invalid('spec.validation needs either caCertificateRefs or wellKnownCACertificates.');
   if (isSystem) return { tls: { serverName, authorities: 'system' } };
-  const bundles = caCertificateRefs.map((ref) => readBundle(objects, ref, object));
+  const owner = { kind: 'BackendTLSPolicy', namespace: object.metadata.namespace ?? '' } as const;
+  const bundles = caCertificateRefs.map((ref) =>
+    readBundle(objects, ref, { owner, kindReason: 'InvalidKind' }),
+  );
   const unresolved = bundles.find((bundle) => bundle instanceof Problem);
   const pems = bundles.filter((bundle) => typeof bundle === 'string');
   if (unresolved && pems.length === 0)
@@ -133,16 +142,22 @@ function readTls(objects: Objects, object: Stored): Pick<Policy, 'tls' | 'unreso
   return { tls: { serverName, authorities: { pem: pems.join('') } }, unresolved };
 }
 
-function readBundle(
-  { view }: Objects,
-  { group, kind, name }: Shaped<typeof LOCAL_REF>,
-  { metadata: { namespace } }: Stored,
+/** The PEM of an item of `caCertificateRefs`. `kindReason` is for an object of another kind. */
+export function readBundle(
+  objects: Objects,
+  ref: { readonly name: string } & Partial<
+    Readonly<Record<'group' | 'kind' | 'namespace', string>>
+  >,
+  { owner, kindReason }: { readonly owner: Referrer; readonly kindReason: string },
 ): string | Problem {
+  const { group, kind, namespace = owner.namespace, name } = ref;
   if (group || (kind !== 'ConfigMap' && kind !== 'Secret'))
-    return new Problem('InvalidKind', 'caCertificateRefs may name only ConfigMaps and Secrets.');
+    return new Problem(kindReason, 'caCertificateRefs may name only ConfigMaps and Secrets.');
+  const forbidden = objects.whyNotPermitted(owner, { kind, namespace, name });
+  if (forbidden !== undefined) return forbidden;
   const invalid = (why: string) =>
     new Problem('InvalidCACertificateRef', `${kind} ${namespace}/${name} ${why}.`);
-  const holder = view.get(kind, { namespace, name });
+  const holder = objects.view.get(kind, { namespace, name });
   if (holder === undefined) return invalid('does not exist');
   const stored = (kind === 'Secret' ? holder.data : configMapTexts(holder))?.['ca.crt'];
   if (stored === undefined) return invalid('has no key ca.crt');

@@ -25,6 +25,7 @@ const OWN_TYPES: ReadonlySet<unknown> = new Set([
   'Conflicted',
   'OverlappingTLSConfig',
   'PartiallyInvalid',
+  'InsecureFrontendValidationMode',
 ]);
 /** The limits are those of the definitions. */
 const CONDITIONS_MAX = 8;

@@ -59,7 +59,7 @@ export function* setGatewayStatuses(objects: Objects, gateway: Gateway): Steps<v
   const addresses = commonAddresses([...byPort.values()]);
   const attachedListenerSets = gateway.sets.filter((set) => !whyNotAccepted(set)).length;
   objects.setStatus(gateway.kind, gateway.object, {
-    ...statusOf(gateway, facts),
+    ...statusOf(gateway, facts, tlsConditions(gateway)),
     ...(addresses.length > 0 && { addresses }),
     ...((gateway.spec.allowedListeners || gateway.sets.length > 0) && { attachedListenerSets }),
   });
@@ -128,7 +128,21 @@ function notValid(listeners: readonly Listener[]): Problem {
   return new Problem('ListenersNotValid', messages.join(' ') || 'spec.listeners is empty.');
 }
 
-function statusOf(parent: Parent, facts: Facts): object {
+/** ResolvedRefs is shown only by a Gateway that has a reference of its own. */
+function tlsConditions({ tls, listeners }: Gateway): StatusCondition[] {
+  const { backendCertificate, insecurity } = tls;
+  const ofListener = listeners.find(({ unresolved }) => unresolved)?.unresolved;
+  const unresolved =
+    backendCertificate instanceof Problem
+      ? backendCertificate
+      : ofListener?.as('ListenersNotResolved');
+  return [
+    ...(backendCertificate === undefined ? [] : [holds('ResolvedRefs', unresolved)]),
+    ...raised('InsecureFrontendValidationMode', insecurity),
+  ];
+}
+
+function statusOf(parent: Parent, facts: Facts, more: readonly StatusCondition[] = []): object {
   const { object, listeners } = parent;
   const refused = whyNotAccepted(parent);
   const faulty = faultyListeners(parent);
@@ -139,6 +153,7 @@ function statusOf(parent: Parent, facts: Facts): object {
     conditions: mergeConditions(object, object.status, [
       acceptedInPart ?? holds('Accepted', refused),
       holds('Programmed', whyNotProgrammed(parent, facts)),
+      ...more,
     ]),
     listeners: listeners.map((listener) => ({
       name: listener.name,

@@ -12,27 +12,20 @@ import { SHARED_ENTRANCE } from '../entrances.ts';
 import type { Entrance } from '../translation.ts';
 import type { Classes } from './classes.ts';
 import { fieldOf, itemsOf, Problem, type Stored } from './conditions.ts';
+import { GATEWAY_TLS, GatewayTls } from './gateway-tls.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
-import {
-  type Listener,
-  NAMESPACES,
-  namespaceFilter,
-  readListener,
-  terminates,
-} from './listeners.ts';
+import { type Listener, NAMESPACES, namespaceFilter, readListener } from './listeners.ts';
 import type { Objects } from './objects.ts';
 import {
   anything,
   listOf,
   oneOf,
-  portNumber,
   REFERENCE_FIELDS,
   read,
   type Shaped,
   struct,
   text,
   textMap,
-  unsupported,
 } from './shapes.ts';
 
 /** An object with listeners, to which routes attach. */
@@ -47,6 +40,7 @@ export type Parent = {
 export type Gateway = Parent & {
   /** Empty if it cannot be read. */
   readonly spec: Partial<Spec>;
+  readonly tls: GatewayTls;
   /** The oldest first, refused ones included. */
   readonly sets: Parent[];
   /** Set by `chooseEntrances`, unless the Gateway is refused. */
@@ -54,7 +48,6 @@ export type Gateway = Parent & {
 };
 
 const LISTENERS_MAX = 64;
-const FRONTEND = struct({}, { validation: anything });
 const GATEWAY = struct(
   { gatewayClassName: text, listeners: listOf(anything, LISTENERS_MAX) },
   {
@@ -62,19 +55,7 @@ const GATEWAY = struct(
     infrastructure: struct({}, { labels: textMap, annotations: textMap, parametersRef: anything }),
     allowedListeners: struct({}, { namespaces: NAMESPACES }),
     defaultScope: oneOf('None'),
-    tls: struct(
-      {},
-      {
-        backend: struct({}, {}),
-        frontend: struct(
-          {},
-          {
-            default: FRONTEND,
-            perPort: listOf(struct({ port: portNumber, tls: FRONTEND }, {}), 64),
-          },
-        ),
-      },
-    ),
+    tls: GATEWAY_TLS,
   },
 );
 type Spec = Shaped<typeof GATEWAY>;
@@ -82,9 +63,6 @@ const GATEWAY_REF = struct({ name: text }, REFERENCE_FIELDS);
 const LISTENER_SET = struct(
   { parentRef: GATEWAY_REF, listeners: listOf(anything, LISTENERS_MAX) },
   {},
-);
-const NO_CLIENT_VALIDATION = unsupported(
-  "Client certificates cannot be validated, so this listener is closed. Remove the Gateway's spec.tls.frontend, or pass TLS through to the backend.",
 );
 
 /** The Gateways, the oldest first. One that is being deleted is left out: so is its Service. */
@@ -94,15 +72,17 @@ export function* readGateways(objects: Objects, classes: Classes): Steps<Gateway
     const className = fieldOf(object.spec, 'gatewayClassName');
     if (!classes.has(className) || object.metadata.deletionTimestamp) continue;
     const checked = read(GATEWAY, object.spec, 'spec');
-    const spec = checked instanceof Problem ? {} : checked;
+    const spec: Partial<Spec> = checked instanceof Problem ? {} : checked;
     const ofClass = classes.get(className) && `GatewayClass ${className} is not accepted.`;
     const ofSpec = checked instanceof Problem ? checked.as('Invalid') : whyRefused(checked);
     const refused = ofClass ? new Problem('InvalidParameters', ofClass) : ofSpec;
-    const listeners = yield* readListeners(objects, { kind, object }, spec);
+    const tls = new GatewayTls(objects, spec.tls ?? {}, object.metadata.namespace ?? '');
+    const listeners = yield* readListeners(objects, { kind, object }, tls);
     gateways.set(keyOfParent({ kind, object }), {
       kind,
       object,
       spec,
+      tls,
       listeners,
       refused,
       sets: [],
@@ -113,7 +93,7 @@ export function* readGateways(objects: Objects, classes: Classes): Steps<Gateway
     const gateway = gateways.get(parentKeyOf(object, fieldOf(object.spec, 'parentRef')));
     if (gateway === undefined) continue;
     const refused = whySetRefused(objects, object, gateway);
-    const listeners = refused ? [] : yield* readListeners(objects, { kind, object }, gateway.spec);
+    const listeners = refused ? [] : yield* readListeners(objects, { kind, object }, gateway.tls);
     gateway.sets.push({ kind, object, listeners, refused });
     yield;
   }
@@ -149,19 +129,14 @@ export function wantedAddresses({ spec }: Gateway): string[] {
 function* readListeners(
   objects: Objects,
   { kind, object }: Pick<Parent, 'kind' | 'object'>,
-  { tls }: Partial<Spec>,
+  tls: GatewayTls,
 ): Steps<Listener[]> {
   const owner = { kind, namespace: object.metadata.namespace ?? '' };
   const stored = itemsOf(object.spec, 'listeners').slice(0, LISTENERS_MAX);
   const listeners: Listener[] = [];
   for (const [index, one] of stored.entries()) {
     const field = `spec.listeners[${index}]`;
-    const listener = yield* readListener(objects, one, { owner, field });
-    const ofPort = tls?.frontend?.perPort?.find(({ port }) => port === listener.port)?.tls;
-    const { validation } = ofPort ?? tls?.frontend?.default ?? {};
-    if (validation !== undefined && terminates(listener.mode))
-      listener.refused = NO_CLIENT_VALIDATION;
-    listeners.push(listener);
+    listeners.push(tls.applyTo(yield* readListener(objects, one, { owner, field })));
     yield;
   }
   return listeners;

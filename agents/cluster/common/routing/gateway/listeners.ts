@@ -3,7 +3,7 @@
 import type { Steps } from '../../../../../src/lib/slices.ts';
 import { matchesLabelSelector } from '../../../../../src/resources/common/labels.ts';
 import type { LabelSelector } from '../../../../../src/resources/generated/kinds.ts';
-import type { Certificate, HostPattern } from '../model.ts';
+import type { Certificate, ClientTrust, HostPattern } from '../model.ts';
 import { certificateOf } from '../references.ts';
 import { fieldOf, Problem } from './conditions.ts';
 import { HostTable, hostname, patternOf } from './hostnames.ts';
@@ -33,6 +33,9 @@ export type Listener = {
   /** Absent if the listener cannot be read, or has an unknown protocol. */
   readonly mode?: Mode;
   readonly certificates: readonly Certificate[];
+  /** These two come from the Gateway's `spec.tls`. With a problem, backends with TLS are invalid. */
+  readonly backendCertificate?: Certificate | Problem;
+  readonly clientTrust?: ClientTrust;
   readonly kinds: readonly RouteKind[];
   readonly admits: (namespace: string) => boolean;
   /** Makes ResolvedRefs false. */
@@ -114,8 +117,7 @@ export function* readListener(
 }
 
 /** True for the modes that need a certificate. */
-export const terminates = (mode: Mode | undefined): boolean =>
-  mode === 'https' || mode === 'terminate';
+const terminates = (mode: Mode | undefined): boolean => mode === 'https' || mode === 'terminate';
 
 /** Why the listener takes no connections; undefined if it does. */
 export function whyInvalid(listener: Listener): Problem | undefined {
@@ -191,20 +193,36 @@ function* readCertificates(
   { tls }: Spec,
   owner: Referrer,
 ): Steps<Certificate[] | Problem> {
-  const invalid = (message: string) => new Problem('InvalidCertificateRef', message);
+  const place = { owner, field: 'tls.certificateRefs', reason: 'InvalidCertificateRef' };
   const certificates: Certificate[] = [];
   for (const ref of tls?.certificateRefs ?? []) {
-    const { group, kind = 'Secret', namespace = owner.namespace, name } = ref;
-    if (group || kind !== 'Secret') return invalid('tls.certificateRefs may name only Secrets.');
-    const forbidden = objects.whyNotPermitted(owner, { kind, namespace, name });
-    if (forbidden !== undefined) return forbidden;
-    const secret = objects.view.get('Secret', { namespace, name });
-    const found = secret === undefined ? { problem: 'does not exist' } : certificateOf(secret);
-    if ('problem' in found) return invalid(`Secret ${namespace}/${name} ${found.problem}.`);
+    const found = readCertificate(objects, ref, place);
+    if (found instanceof Problem) return found;
     certificates.push(found);
     yield;
   }
   return certificates.length > 0
     ? certificates
-    : invalid('tls.certificateRefs must name a Secret.');
+    : new Problem(place.reason, `${place.field} must name a Secret.`);
+}
+
+/** The certificate that a reference at `field` names. A problem has `reason`, or is RefNotPermitted. */
+export function readCertificate(
+  objects: Objects,
+  ref: Shaped<typeof SECRET_REF>,
+  {
+    owner,
+    field,
+    reason,
+  }: { readonly owner: Referrer; readonly field: string; readonly reason: string },
+): Certificate | Problem {
+  const { group, kind = 'Secret', namespace = owner.namespace, name } = ref;
+  if (group || kind !== 'Secret') return new Problem(reason, `${field} may name only Secrets.`);
+  const forbidden = objects.whyNotPermitted(owner, { kind, namespace, name });
+  if (forbidden !== undefined) return forbidden;
+  const secret = objects.view.get('Secret', { namespace, name });
+  const found = secret === undefined ? { problem: 'does not exist' } : certificateOf(secret);
+  return 'problem' in found
+    ? new Problem(reason, `Secret ${namespace}/${name} ${found.problem}.`)
+    : found;
 }

@@ -25,7 +25,6 @@ import {
   struct,
   text,
   textThat,
-  unsupported,
 } from './shapes.ts';
 
 /** A route, and the problem of each rule that is not served as written. */
@@ -129,7 +128,9 @@ function handlingOf(rule: RequestRule, scope: Scope): Handling | Problem {
   const targets = targetsOf(rule, scope);
   if (targets instanceof Problem) return targets;
   if (own.action !== undefined) return { filters: own.filters, action: own.action };
-  const isServed = targets.some(({ backend, weight }) => backend !== undefined && weight > 0);
+  const isServed = targets.some(
+    ({ backend, redirect, weight }) => (backend ?? redirect) && weight > 0,
+  );
   if (!isServed) return { filters: own.filters, action: failure(scope.kind) };
   return { filters: [...own.filters, ...timeoutOf(rule)], action: { type: 'forward', targets } };
 }
@@ -141,10 +142,12 @@ function targetsOf(rule: RequestRule, scope: Scope): Target[] | Problem {
     const field = `${scope.field}.backendRefs[${index}].filters`;
     const own = translateFilters(ref.filters ?? [], { ...scope, field });
     if (own instanceof Problem) return own;
-    if (own.action?.type === 'redirect')
-      return unsupported(`${field} cannot redirect: move the filter to the rule.`);
-    const backend = own.action === undefined ? scope.backends.forRequests(ref) : undefined;
-    const target = targetOf(ref, backend && retry ? { ...backend, retry } : backend);
+    const found = scope.backends.forRequests(ref);
+    const backend = own.action === undefined ? found : undefined;
+    const target = {
+      ...targetOf(ref, backend && retry ? { ...backend, retry } : backend),
+      ...(own.action?.type === 'redirect' && { redirect: own.action }),
+    };
     targets.push(own.filters.length > 0 ? { ...target, filters: own.filters } : target);
   }
   return targets;

@@ -4,6 +4,7 @@ import { formatKey, keyOf } from '../../../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { HostPattern, Rule, ServerName, Socket, VirtualHost } from '../model.ts';
 import { coveringPatterns } from '../precedence.ts';
+import { ruleAt, targetsAt } from './gateway-tls.ts';
 import { type Listener, whyInvalid } from './listeners.ts';
 import type { Port } from './placement.ts';
 import type { Rank, Route } from './route.ts';
@@ -22,7 +23,7 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
   const hosts: VirtualHost[] = [];
   const serverNames: ServerName[] = [];
   for (const listener of valid.values()) {
-    const { mode, certificates } = listener;
+    const { mode, certificates, clientTrust } = listener;
     const gateway = held.gateways.get(listener);
     const provider = `Gateway/${gateway && keyOf(gateway)}`;
     const sorted = new Map<HostPattern, readonly Rule[]>();
@@ -30,7 +31,14 @@ export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined
       held.gateways.get(other)?.metadata.namespace !== gateway?.metadata.namespace;
     for (const { name, hasOwnServerName } of namesOf(listener, valid, isStranger)) {
       if (mode === 'https' && hasOwnServerName)
-        serverNames.push({ name, mode, certificates, strictHost: true, provider });
+        serverNames.push({
+          name,
+          mode,
+          certificates,
+          ...(clientTrust && { clientTrust }),
+          strictHost: true,
+          provider,
+        });
       if (mode === 'http' || mode === 'https')
         hosts.push({ name, rules: yield* rulesOf(listener, name, sorted) });
       else if (name !== '' || listener.table.routesAt(name).length > 0)
@@ -72,17 +80,17 @@ function* namesOf(
  * kind. `sorted` keeps those of each pattern for the next host.
  */
 function* rulesOf(
-  { table }: Listener,
+  listener: Listener,
   name: HostPattern,
   sorted: Map<HostPattern, readonly Rule[]>,
 ): Steps<Rule[]> {
   const rules: Rule[] = [];
   let kind: Route['kind'] | undefined;
   for (const pattern of coveringPatterns(name)) {
-    const routes = table.routesAt(pattern);
+    const routes = listener.table.routesAt(pattern);
     kind ??= routes[0]?.kind;
     if (kind === undefined || routes[0]?.kind !== kind) continue;
-    const own = sorted.get(pattern) ?? (yield* sortRules(routes));
+    const own = sorted.get(pattern) ?? (yield* sortRules(routes, listener));
     sorted.set(pattern, own);
     for (const rule of own) {
       rules.push(rule);
@@ -94,12 +102,12 @@ function* rulesOf(
 }
 
 /** Ties keep their order: the older route, then the earlier rule. */
-function* sortRules(routes: readonly Route[]): Steps<Rule[]> {
+function* sortRules(routes: readonly Route[], listener: Listener): Steps<Rule[]> {
   const byRank = new Map<Rank, Rule[]>();
   for (const route of routes) {
     for (const { rule, rank } of route.rules) {
       const tied = byRank.get(rank) ?? [];
-      tied.push(rule);
+      tied.push(ruleAt(listener, rule));
       byRank.set(rank, tied);
       if (endsStep()) yield;
     }
@@ -112,10 +120,11 @@ const matchesAll = ({ path, conditions }: Rule): boolean =>
   path.type === 'prefix' && path.value === '/' && conditions.length === 0;
 
 /** The oldest route of a name gets its connections. Without one they are closed. */
-function serverNameOf({ mode, table, certificates }: Listener, name: HostPattern): ServerName {
+function serverNameOf(listener: Listener, name: HostPattern): ServerName {
+  const { mode, table, certificates } = listener;
   const [route] = table.routesAt(name);
   const owned = { name, ...(route && { source: route.source }) };
   return mode === 'terminate'
-    ? { ...owned, mode, certificates, targets: route?.terminatedTargets ?? [] }
+    ? { ...owned, mode, certificates, targets: targetsAt(listener, route?.terminatedTargets ?? []) }
     : { ...owned, mode: 'passthrough', targets: route?.targets ?? [] };
 }

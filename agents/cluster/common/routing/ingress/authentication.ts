@@ -1,6 +1,8 @@
 /** The filters of `auth-secret` and `auth-url`. */
 
+import { isIP } from 'node:net';
 import type { AuthUrl } from '../../../../../src/resources/networking/ingress-annotation-values.ts';
+import { outsideBackendOf } from '../external-names.ts';
 import type { Backend, Filter } from '../model.ts';
 import type { Unfit } from '../references.ts';
 import { configureBackend, findPort, resolvePort, serviceOrItsName } from './backends.ts';
@@ -128,18 +130,29 @@ function isTrusted({ owner: other }: Route, owner: ServedIngress, host: string):
 }
 
 function findService(owner: ServedIngress, url: AuthUrl): Backend | Unfit {
-  const { view, owners, ingress, defaults } = owner;
+  const { view, owners, ingress, settings, defaults } = owner;
   const { host, port, isTls } = url;
   const [, name, namespace] = SERVICE_NAME.exec(host) ?? [];
-  if (name === undefined || namespace === undefined)
-    return {
-      problem: `${host} is neither a Service (name.namespace.svc) nor the host of an Ingress in this namespace`,
-    };
+  if (name === undefined || namespace === undefined) return outsideOf(owner, url);
   const service = serviceOrItsName(view, { namespace, name });
   const problem =
-    url === defaults['auth-url'] ? undefined : owners.whyNotReferable(ingress, service);
+    settings['auth-url'] === defaults['auth-url']
+      ? undefined
+      : owners.whyNotReferable(ingress, service);
   if (problem !== undefined) return { problem };
   const number = port ?? (isTls ? 443 : 80);
   const found = findPort(owner, namespace, { service: { name, port: { number } } });
   return 'problem' in found || !isTls ? found : { ...found, tls: { serverName: host } };
+}
+
+/** Its verdict crosses networks that the cluster does not control, so its certificate is verified. */
+function outsideOf({ source }: ServedIngress, { host, port, isTls }: AuthUrl): Backend | Unfit {
+  if (!host.includes('.') || isIP(host) !== 0 || host.endsWith('.cluster.local'))
+    return {
+      problem: `${host} is no name outside the cluster: write name.namespace.svc of a Service, which may be an ExternalName`,
+    };
+  const found = outsideBackendOf(source, host, port ?? (isTls ? 443 : 80));
+  return 'problem' in found || !isTls
+    ? found
+    : { ...found, tls: { serverName: host, authorities: 'system' } };
 }

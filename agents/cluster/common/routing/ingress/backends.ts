@@ -15,9 +15,10 @@ import { backendOf, followExternalNames } from '../external-names.ts';
 import { type Backend, type BackendTls, RETRY_STATUSES, type Retry } from '../model.ts';
 import type { Unfit } from '../references.ts';
 import type { RoutingView } from '../translation.ts';
-import { findAuthorities } from './secrets.ts';
+import { findBackendKeys } from './secrets.ts';
 import { GETS_503, referenceOf, type ServedIngress } from './served-ingress.ts';
 
+const VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const;
 const TRIES_DEFAULT = 3;
 const TRIES_MAX = 10;
 const SERVICE_FINDINGS_MAX = 8;
@@ -142,18 +143,18 @@ function tlsOf(
 ): BackendTls | Unfit {
   const { settings } = owner;
   const key = referenceOf(owner, 'proxy-ssl-secret');
-  const bundle = key === undefined || 'problem' in key ? key : findAuthorities(owner.view, key);
-  if (bundle !== undefined && 'problem' in bundle) return bundle;
-  if (bundle?.hasKey)
-    owner.warn(
-      'UnsupportedAnnotation',
-      'proxy-ssl-secret: only ca.crt is used; backends get no client certificate',
-    );
+  const keys = key === undefined || 'problem' in key ? key : findBackendKeys(owner.view, key);
+  if (keys !== undefined && 'problem' in keys) return keys;
+  const versions = VERSIONS.filter((one) => settings['proxy-ssl-protocols']?.includes(one));
+  const tls = {
+    ...(keys?.certificate && { certificate: keys.certificate }),
+    ...(versions.length === 1 && versions[0] && { version: versions[0] }),
+  };
   const serverName =
     settings['proxy-ssl-name']?.toLowerCase() ?? external?.name ?? `${service}.${namespace}.svc`;
-  if (settings['proxy-ssl-verify'])
-    return { serverName, authorities: bundle === undefined ? 'system' : { pem: bundle.pem } };
-  return settings['proxy-ssl-server-name'] ? { serverName } : {};
+  if (!settings['proxy-ssl-verify'])
+    return settings['proxy-ssl-server-name'] ? { ...tls, serverName } : tls;
+  return { ...tls, serverName, authorities: keys?.authorities ?? 'system' };
 }
 
 function retryOf(settings: Settings): Retry | undefined {

@@ -6,13 +6,23 @@ import { decodeBase64Text } from '../../../../../src/lib/decode-text.ts';
 import { isOneLine } from '../../../../../src/lib/one-line.ts';
 import type { Secret } from '../../../../../src/resources/generated/kinds.ts';
 import { cachedByVersion } from '../cache.ts';
-import type { Certificate } from '../model.ts';
-import { authoritiesOf, certificateOf, type Unfit } from '../references.ts';
+import type { Certificate, ClientTrust } from '../model.ts';
+import {
+  authoritiesOf,
+  certificateOf,
+  clientTrustOf,
+  revocationsOf,
+  type Unfit,
+} from '../references.ts';
 import type { RoutingView } from '../translation.ts';
 
 type Users = { readonly users: readonly (readonly [name: string, hash: string])[] };
 
-type Authorities = { readonly pem: string; readonly hasKey: boolean };
+/** Each is absent if the Secret lacks its keys. */
+type BackendKeys = {
+  readonly authorities?: { readonly pem: string };
+  readonly certificate?: Certificate;
+};
 
 const USERS_MAX = 1000;
 const USER_CHARACTERS_MAX = 256;
@@ -25,9 +35,14 @@ export function findCertificate(view: RoutingView, key: ObjectKey): Certificate 
   return find(view, key, certificateOf);
 }
 
-/** The bundle in `ca.crt`, and whether the Secret holds a client's certificate too. */
-export function findAuthorities(view: RoutingView, key: ObjectKey) {
-  return find(view, key, parseAuthorities);
+/** The CAs in `ca.crt`, and the certificate in `tls.crt` and `tls.key`: at least one of the two. */
+export function findBackendKeys(view: RoutingView, key: ObjectKey) {
+  return find(view, key, parseBackendKeys);
+}
+
+/** The CAs in `ca.crt`, with the revocations in `ca.crl`. */
+export function findClientTrust(view: RoutingView, key: ObjectKey) {
+  return find(view, key, parseClientTrust);
 }
 
 /** The users of an htpasswd file in the key `auth`, or of one key for each user. */
@@ -50,10 +65,29 @@ function find<T extends object>(
   return 'problem' in parsed ? { problem: `Secret ${formatKey(key)} ${parsed.problem}` } : parsed;
 }
 
-const parseAuthorities = cachedByVersion(({ data }: Secret): Authorities | Unfit => {
-  const bundle = authoritiesOf(decodeBase64Text(data?.['ca.crt']));
-  if ('problem' in bundle) return { problem: `has a ca.crt that ${bundle.problem}` };
-  return { pem: bundle.pem, hasKey: data?.['tls.key'] !== undefined };
+function parseAuthorities({ data }: Secret): { readonly pem: string } | Unfit {
+  if (data?.['ca.crt'] === undefined) return { problem: 'has no key ca.crt' };
+  const bundle = authoritiesOf(decodeBase64Text(data['ca.crt']));
+  return 'problem' in bundle ? { problem: `has a ca.crt that ${bundle.problem}` } : bundle;
+}
+
+const parseBackendKeys = cachedByVersion((secret: Secret): BackendKeys | Unfit => {
+  const certificate = secret.data?.['tls.key'] ? certificateOf(secret) : undefined;
+  if (certificate && 'problem' in certificate) return certificate;
+  const authorities =
+    certificate && !secret.data?.['ca.crt'] ? undefined : parseAuthorities(secret);
+  if (authorities && 'problem' in authorities) return authorities;
+  return { ...(authorities && { authorities }), ...(certificate && { certificate }) };
+});
+
+const parseClientTrust = cachedByVersion((secret: Secret): ClientTrust | Unfit => {
+  const authorities = parseAuthorities(secret);
+  if ('problem' in authorities) return authorities;
+  const lists = secret.data?.['ca.crl'];
+  const revocations = lists ? revocationsOf(decodeBase64Text(lists)) : undefined;
+  if (revocations && 'problem' in revocations)
+    return { problem: `has a ca.crl that ${revocations.problem}` };
+  return clientTrustOf({ ...authorities, ...revocations });
 });
 
 const parseUserFile = cachedByVersion(({ data }: Secret): Users | Unfit => {

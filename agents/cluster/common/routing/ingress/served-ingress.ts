@@ -44,6 +44,7 @@ const RESTRICTIONS: readonly (keyof Settings)[] = [
   'auth-type',
   'auth-secret',
   'auth-url',
+  'auth-tls-secret',
 ];
 
 const readingOf = cachedByVersion(({ metadata }: Ingress) => readAnnotations(metadata.annotations));
@@ -103,7 +104,12 @@ export function isRestricted({ settings, closes }: ServedIngress): boolean {
 /** The object that a setting names. Only a class may name one of another namespace. */
 export function referenceOf(
   { settings, defaults, namespace }: ServedIngress,
-  setting: 'auth-secret' | 'proxy-ssl-secret' | 'custom-headers' | 'auth-proxy-set-headers',
+  setting:
+    | 'auth-secret'
+    | 'auth-tls-secret'
+    | 'proxy-ssl-secret'
+    | 'custom-headers'
+    | 'auth-proxy-set-headers',
 ): ObjectKey | Unfit | undefined {
   const reference = settings[setting];
   if (reference === undefined) return undefined;

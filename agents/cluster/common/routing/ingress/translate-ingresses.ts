@@ -14,6 +14,7 @@ import { oldestFirst, widerHosts } from '../precedence.ts';
 import type { RoutingView, StatusUpdate, Translation } from '../translation.ts';
 import { Warnings } from '../warnings.ts';
 import { type Classes, readClasses } from './classes.ts';
+import { type GuardedRules, withClientCertificates } from './client-certificates.ts';
 import { HOST_PATHS_MAX, type HostTable, mergeHosts } from './hosts.ts';
 import { otherNamesOf } from './other-names.ts';
 import { EVERY_PATH } from './paths.ts';
@@ -79,12 +80,11 @@ function* socketsOf(
   });
 
   const trustsForwardedHeaders = classes.entrance.forwardedHeadersFrom !== undefined;
-  const rules = new Map<string, HostRules>();
-  for (const [name, host] of hosts)
-    rules.set(
-      name,
-      yield* rulesOf({ host, hosts, hasTls: secured.has(name), trustsForwardedHeaders }),
-    );
+  const rules = new Map<string, GuardedRules>();
+  for (const [name, host] of hosts) {
+    const own = yield* rulesOf({ host, hosts, hasTls: secured.has(name), trustsForwardedHeaders });
+    rules.set(name, yield* withClientCertificates(host, own));
+  }
   for (const [name, { host, owner, redirects }] of otherNames) {
     const redirect = [
       plainRule(owner, EVERY_PATH, { type: 'redirect', status: 308, hostname: host.name }),
@@ -95,7 +95,11 @@ function* socketsOf(
 
   const entrance = formatKey(SHARED_ENTRANCE);
   const hostsFor = (scheme: keyof HostRules): VirtualHost[] =>
-    [...served].map(([name, both]) => ({ name, rules: both[scheme] }));
+    [...served].map(([name, { clientTrust, ...both }]) => ({
+      name,
+      rules: both[scheme],
+      ...(scheme === 'https' && clientTrust && { clientTrust }),
+    }));
   return [
     { entrance, port: HTTP_PORT, protocol: 'HTTP', hosts: hostsFor('http') },
     { entrance, port: HTTPS_PORT, protocol: 'TLS', serverNames, hosts: hostsFor('https') },
@@ -104,16 +108,16 @@ function* socketsOf(
 
 /** A solver's host goes on serving whatever it served before, also by the rules of a wildcard. */
 function* withChallenges(
-  rules: ReadonlyMap<string, HostRules>,
+  rules: ReadonlyMap<string, GuardedRules>,
   challenges: HostTable['challenges'],
   owners: Owners,
-): Steps<ReadonlyMap<string, HostRules>> {
+): Steps<ReadonlyMap<string, GuardedRules>> {
   const all = new Map(rules);
   const copiedBy = new Map<ServedIngress, number>();
   for (const [name, routes] of challenges) {
     // A host that a Gateway serves gets no rules of a wider Ingress.
     const serving = widerHosts(name).find((host) => rules.has(host) || owners.holdingOf(host));
-    const { http = [], https = [] } = rules.get(serving ?? '') ?? {};
+    const { http = [], https = [], ...rest } = rules.get(serving ?? '') ?? {};
     const affordable = routes.filter(({ owner }) => {
       const copied = copiedBy.get(owner) ?? 0;
       if (!rules.has(name)) copiedBy.set(owner, copied + https.length);
@@ -122,7 +126,8 @@ function* withChallenges(
       return copied <= HOST_PATHS_MAX;
     });
     const first = affordable.map(challengeRule);
-    if (first.length > 0) all.set(name, { http: [...first, ...http], https: [...first, ...https] });
+    if (first.length > 0)
+      all.set(name, { ...rest, http: [...first, ...http], https: [...first, ...https] });
     yield;
   }
   return all;

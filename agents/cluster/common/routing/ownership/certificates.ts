@@ -74,6 +74,10 @@ function choose(
   const isInherited = (one: ServerName) =>
     one.mode === 'https' && (mayInherit || ledger.had(namespace, factOf(one)));
   const chosen = wider.find((one) => isTrusted(one) || isInherited(one));
-  if (chosen !== undefined && !isTrusted(chosen)) ledger.note(namespace, factOf(chosen));
-  return chosen;
+  if (chosen === undefined || isTrusted(chosen)) return chosen;
+  ledger.note(namespace, factOf(chosen));
+  if (chosen.mode !== 'https' || chosen.clientTrust === undefined) return chosen;
+  // A stranger lends its certificate, and has no say in who may connect.
+  const { clientTrust: _, ...lent } = chosen;
+  return lent;
 }

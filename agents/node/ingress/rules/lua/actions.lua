@@ -45,6 +45,10 @@ local ACTIONS = {}
 
 function ACTIONS.forward(request, action)
   local target = remembered_target(request, action.targets) or weighted_target(action.targets)
+  if target and target.redirect then
+    filters.append(request, target.filters)
+    return ACTIONS.redirect(request, target.redirect)
+  end
   if not (target and target.backend) then return { status = 500 } end
   request.target = target
   filters.append(request, target.filters)

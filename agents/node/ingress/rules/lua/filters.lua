@@ -14,6 +14,7 @@ local KINDS = {
   ["affinity"] = { on_request = function(request, filter) request.affinity = filter end },
   ["basic-auth"] = require("basic-auth"),
   ["body-limit"] = require("body").limit,
+  ["client-certificate"] = require("client-certificate"),
   ["connection-limit"] = limits.connections,
   ["cors"] = require("cors"),
   ["external-auth"] = require("external-auth"),

@@ -22,6 +22,10 @@ const named = (externalName: string, ports: object[] = []) => ({
 });
 const backendOf = (rule: Rule | undefined) =>
   rule?.action.type === 'forward' ? rule.action.targets[0]?.backend : undefined;
+function placeOf(rule: Rule | undefined) {
+  const { name, port } = backendOf(rule)?.external ?? {};
+  return { name, port };
+}
 
 t.test(
   'external names: a name outside the cluster is left to the nodes, with its port',
@@ -42,7 +46,7 @@ t.test(
       }),
     );
     t.strictSame(
-      [1, 2, 3, 4].map((path) => backendOf(world.rule(`x.test/${path}`))?.external),
+      [1, 2, 3, 4].map((path) => placeOf(world.rule(`x.test/${path}`))),
       [
         { name: 'db.example.test', port: 8443 },
         { name: '192.0.2.7', port: 8123 },
@@ -129,9 +133,31 @@ t.test('external names: routes reach a name outside the cluster, but not by UDP'
     httpRoute('r', [to('far')], on({ name: 'web' })),
     routeOf('UDPRoute')('r', [to('far')], on({ name: 'web' })),
   );
-  t.strictSame(backendOf(rulesOf(world.translate())[0])?.external, {
+  t.strictSame(placeOf(rulesOf(world.translate())[0]), {
     name: 'db.example.test',
     port: 80,
   });
   t.ok(world.facts('UDPRoute', 'r').includes('ResolvedRefs=False InvalidKind'));
 });
+
+t.test(
+  'external names: auth-url reaches a server outside the cluster, and verifies it',
+  async (t) => {
+    const asking = (url: string) => translate(ingress('web', ['x.test/ a'], { 'auth-url': url }));
+    t.match(asking('https://sso.example.test/check').rule('x.test/')?.filters, [
+      {
+        host: 'sso.example.test',
+        backend: {
+          external: { name: 'sso.example.test', port: 443, source: 'Ingress/default/web' },
+          tls: { serverName: 'sso.example.test', authorities: 'system' },
+        },
+      },
+    ]);
+    for (const host of ['sso.app.localhost', '127.0.0.1:4180'])
+      t.match(
+        asking(`http://${host}/`).warnings,
+        [/auth-url: .* is (a loopback|no name outside).* 503/],
+        host,
+      );
+  },
+);

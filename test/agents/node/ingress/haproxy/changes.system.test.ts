@@ -20,6 +20,7 @@ import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/command.ts';
 import { ask, connect } from '../../../../e2e/ingress/clients.ts';
+import { clientCertificateCases } from './client-certificate-cases.ts';
 import { externalNameCases } from './external-name-cases.ts';
 import {
   AUTHORITY,
@@ -385,3 +386,4 @@ t.test('haproxy: a configuration that fails does not replace the last good one',
 });
 
 externalNameCases(t);
+clientCertificateCases(t);

@@ -326,7 +326,7 @@ t.test(
       { name: 'bare.test', mode: 'https', certificates: [] },
     ];
     const files = atOnce(
-      crtListFiles(serverNames, { port: PORT, fallback: 'self-signed', isUsable: () => true }),
+      crtListFiles(serverNames, { listName: PORT, fallback: 'self-signed', isUsable: () => true }),
     );
     t.same(
       linesOf(files, crtListOf(PORT)).map((line) =>

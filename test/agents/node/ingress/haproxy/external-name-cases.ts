@@ -32,7 +32,7 @@ export function externalNameCases(t: Test): void {
     const cluster = await TestCluster.start();
     t.teardown(() => cluster.stop());
     const { proxy, successor, reloads } = await createProxy(t);
-    const external = { name: 'far.test', port: PORT };
+    const external = { name: 'far.test', port: PORT, source: 'Service/shop/far' };
     const listeners = [httpAt(HTTP, [hostTo('', targetAt(80, { external }))])];
 
     /** The function that waits until a process of Skein shows this answer and problem. */
@@ -50,7 +50,7 @@ export function externalNameCases(t: Test): void {
       const endpoints = new ExternalEndpoints({ client: cluster.client, clock, host }, () => {});
       t.teardown(() => endpoints.clear());
       const state = stateOf(listeners, {
-        endpointsOf: (backend) => endpoints.of(backend, external),
+        endpointsOf: () => endpoints.of(external),
       });
       return (expected: string | number, problem = /^$/) =>
         waitUntil(`${expected} ${problem}`, async () => {

@@ -10,6 +10,7 @@ import {
   on,
   passthrough,
   tcp,
+  terminate,
   to,
   udp,
 } from '../../../../../e2e/ingress/gateway/case.ts';
@@ -181,31 +182,61 @@ t.test('gateway: infrastructure that a shared Service cannot take is a warning',
   t.strictSame(new World(pool(), annotated({ a: 'b' })).translate().warnings, []);
 });
 
-t.test('gateway: a listener that should validate client certificates is closed', async (t) => {
+t.test('gateway: tls.frontend guards the server names and rules of HTTPS listeners', async (t) => {
   const validation = { caCertificateRefs: [{ group: '', kind: 'ConfigMap', name: 'ca' }] };
   const listeners = [http('a'), https('b'), https('c', { port: 8443 })];
+  const route = httpRoute('r', [to('a')], on({ name: 'web' }));
+  /** Each port, with whether its handshake and its rule ask for a certificate. */
+  const outline = (world: World) =>
+    world.translate().sockets.map((socket) => {
+      const [name] = socket.protocol === 'TLS' ? socket.serverNames : [];
+      const filter = 'hosts' in socket && socket.hosts[0]?.rules[0]?.filters[0]?.type;
+      const asks = name?.mode === 'https' && name.clientTrust?.failsHandshake;
+      return [socket.port, asks && 'asks', filter && 'checks'].filter(Boolean).join(' ');
+    });
   const portsWith = (tls: object, own: readonly object[] = listeners) =>
-    new World(gateway('web', own, { tls })).translate().sockets.map(({ port }) => port);
-  t.strictSame(portsWith({ frontend: { default: { validation } } }), [80]);
-  t.strictSame(
-    portsWith({ frontend: { default: {}, perPort: [{ port: 443, tls: { validation } }] } }),
-    [80, 8443],
-  );
+    outline(new World(gateway('web', own, { tls }), route));
+  const ofAll = { frontend: { default: { validation } } };
+  t.strictSame(portsWith(ofAll), ['80', '443 asks checks', '8443 asks checks']);
   t.strictSame(
     portsWith({ frontend: { default: { validation }, perPort: [{ port: 443, tls: {} }] } }),
-    [80, 443],
+    ['80', '443', '8443 asks checks'],
   );
+  t.strictSame(portsWith(ofAll, [terminate('b')]), [], 'a stream cannot be guarded');
   const older = { tls: { certificateRefs: [{ name: 'wild' }], frontendValidation: validation } };
   t.strictSame(portsWith({}, [https('b', older)]), [], 'the field of older definitions');
   const world = new World(
-    gateway('web', [http('a')], {
-      tls: { frontend: { default: { validation } } },
-      allowedListeners: { namespaces: { from: 'Same' } },
-    }),
+    gateway('web', [http('a')], { tls: ofAll, allowedListeners: { namespaces: { from: 'Same' } } }),
     manifest('ListenerSet', 'set', { parentRef: { name: 'web' }, listeners: [https('b')] }),
   );
-  t.equal(world.translate().sockets.length, 1, "and a ListenerSet's");
+  t.strictSame(outline(world), ['80', '443 asks'], "and a ListenerSet's");
 });
+
+t.test(
+  "gateway: a route's backends get the certificate of the Gateway that a request came by",
+  async (t) => {
+    const tlsOf = (name: string) => ({ tls: { backend: { clientCertificateRef: { name } } } });
+    const specs = { good: tlsOf('wild'), none: {}, unfit: tlsOf('missing') };
+    const world = new World(
+      ...Object.entries(specs).map(([name, spec], index) =>
+        gateway(name, [http('a', { port: 8000 + index })], spec),
+      ),
+      httpRoute('r', [to('a', { port: 443 })], {
+        parentRefs: Object.keys(specs).map((name) => ({ name })),
+      }),
+      manifest('BackendTLSPolicy', 'p', {
+        targetRefs: [{ kind: 'Service', name: 'a' }],
+        validation: { hostname: 'a.test', wellKnownCACertificates: 'System' },
+      }),
+    );
+    const shown = world.translate().sockets.map((socket) => {
+      const action = 'hosts' in socket ? socket.hosts[0]?.rules[0]?.action : undefined;
+      const backend = action?.type === 'forward' ? action.targets[0]?.backend : undefined;
+      return backend ? (backend.tls?.certificate?.secret ?? 'none') : 'no backend';
+    });
+    t.strictSame(shown, ['gateway/wild', 'none', 'no backend']);
+  },
+);
 
 t.test('gateway: objects of other controllers get neither sockets nor statuses', async (t) => {
   const { sockets, statuses } = new World(

@@ -114,10 +114,6 @@ t.test(
         { filters: [{ type: 'URLRewrite', urlRewrite: { path } }] },
         'filters[0].urlRewrite.path.replacePrefixMatch needs',
       ],
-      [
-        to('a', { filters: [{ type: 'RequestRedirect', requestRedirect: {} }] }),
-        'backendRefs[0].filters cannot',
-      ],
       [{ matches: [exact('/admin'), regex('a)|(b')] }, 'matches[1].path.value is not in RE2'],
       [{ matches: [exact('/admin'), exact('/a/../b')] }, 'matches[1].path.value must be'],
     ];

@@ -159,7 +159,7 @@ t.test('annotations: a protection that cannot be applied answers 503', async (t)
     [{ ...BASIC, 'auth-secret': 'none' }, /default\/none does not exist/],
     [{ ...BASIC, 'auth-secret': 'other/users' }, /in the namespace default/],
     [{ ...BASIC, 'auth-secret': 'bare' }, /^(?!.*hunter2).*entry 1/],
-    [{ 'auth-url': 'https://sso.example.com/check' }, /neither a Service/],
+    [{ 'auth-url': 'https://sso/check' }, /no name outside the cluster/],
     [{ 'auth-url': 'https://$host/app/check' }, /no Ingress without restrictions/],
     [{ 'backend-protocol': 'HTTPS', 'proxy-ssl-secret': 'users' }, /ca.crt/],
     [{ 'ssl-passthrough': 'true', ...BASIC }, /would bypass/],
@@ -184,21 +184,24 @@ t.test('annotations: a protection that cannot be applied answers 503', async (t)
   }
 });
 
-t.test('annotations: client certificates close the host for their namespace', async (t) => {
-  const neighbours = [
-    ingress('same', ['x.test/same a']),
-    ingress('team/other', ['x.test/other a']),
-    service('team/a'),
-  ];
-  const { answer } = annotated(
-    { 'auth-tls-secret': 'default/ca', 'skein.io/share-with': 'team' },
-    ...neighbours,
-  );
-  t.same(
-    ['/app', '/same', '/other'].map((path) => answer(`x.test${path}`)),
-    ['503', '503', 'a'],
-  );
-});
+t.test(
+  'annotations: client certificates without their Secret close the host for their namespace',
+  async (t) => {
+    const neighbours = [
+      ingress('same', ['x.test/same a']),
+      ingress('team/other', ['x.test/other a']),
+      service('team/a'),
+    ];
+    const { answer } = annotated(
+      { 'auth-tls-secret': 'default/ca', 'skein.io/share-with': 'team' },
+      ...neighbours,
+    );
+    t.same(
+      ['/app', '/same', '/other'].map((path) => answer(`x.test${path}`)),
+      ['503', '503', 'a'],
+    );
+  },
+);
 
 t.test('annotations: users come from a file or a map, also of the class', async (t) => {
   const map = secret('users', { ann: `${HASH}\n`, bob: '$2y$31$slow', cy: '$6$rounds=100001$x' });
@@ -232,10 +235,9 @@ t.test('annotations: auth-url leads to a Service, also by way of an Ingress', as
       [{ type: 'external-auth', backend: { service: name }, host }],
       url,
     );
-  t.equal(
-    annotated({ 'auth-url': 'https://sso.example.com/' }, ...items).answer('x.test/app'),
-    '503',
-  );
+  t.has(annotated({ 'auth-url': 'https://sso.example.com/' }, ...items).filters, [
+    { backend: { namespace: 'default', external: { name: 'sso.example.com' } } },
+  ]);
   const global = classWith('main', { 'auth-url': 'http://auth.sso.svc/' });
   t.same(annotated({ 'enable-global-auth': 'false' }, ...items, ...global).filters, []);
 });

@@ -138,6 +138,13 @@ export class Site {
     return found?.certificates[0]?.secret ?? 'self-signed';
   }
 
+  /** True if the handshake asks for a client's certificate. */
+  asksClients(host: string): boolean {
+    const socket = this.#socket(`https://${host}`);
+    const found = mostSpecific(socket?.protocol === 'TLS' ? socket.serverNames : [], host);
+    return found?.mode === 'https' && found.clientTrust !== undefined;
+  }
+
   /** The patterns of the host and of the server name that get a request. */
   patterns(url: string): { host: string; serverName: string } {
     const [socket, { hostname }] = [this.#socket(url), new URL(url)];

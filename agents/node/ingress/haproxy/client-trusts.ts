@@ -1,0 +1,57 @@
+/**
+ * The inner sockets that ask clients for certificates: one for each ClientTrust of a listener, and
+ * named by its id. So a rule can tell exactly which CAs have verified its request's connection,
+ * whatever the server name was and however long ago the handshake.
+ */
+
+import type { ClientTrust, ServerName } from '../../../cluster/common/routing/model.ts';
+import type { Listener } from '../proxy-state.ts';
+import { authoritiesFileOf, crtListOf, digest, REVOCATIONS } from './names.ts';
+
+export type VerifyingSocket = {
+  readonly trust: ClientTrust;
+  /** Takes the place of the port in the name of its crt-list. */
+  readonly listName: string;
+  /** Those with this trust, and the default. */
+  readonly serverNames: readonly ServerName[];
+};
+
+/** The session cache is shared by all sockets, and a resumed session is not verified again. */
+export const NO_SESSION_CACHE = 'tune.ssl.cachesize 0';
+
+/** In the order of their ids. */
+export function verifyingSocketsOf({ socket, port }: Listener): VerifyingSocket[] {
+  const all = socket.protocol === 'TLS' ? socket.serverNames : [];
+  const fallback = all.filter(({ name }) => name === '');
+  const byId = Map.groupBy(all.filter(trustOf), (name) => trustOf(name)?.id);
+  return [...byId.values()]
+    .flatMap((names) => {
+      const trust = names[0] && trustOf(names[0]);
+      if (trust === undefined) return [];
+      const serverNames = [...new Set([...names, ...fallback])];
+      return [{ trust, listName: `${port}-${trust.id}`, serverNames }];
+    })
+    .sort((a, b) => (a.trust.id < b.trust.id ? -1 : 1));
+}
+
+/** The end of a `bind` line. Unless the handshake is to fail, it leaves the verdict to the rules. */
+export function verifySettings({ trust, listName }: VerifyingSocket): string {
+  const { id, pem, crl, failsHandshake } = trust;
+  return [
+    ` name ${id} ssl crt-list ${crtListOf(listName)} alpn h2,http/1.1 no-tls-tickets`,
+    `ca-file ${authoritiesFileOf(pem)}`,
+    ...(crl === undefined ? [] : [`crl-file ${revocationsFileOf(crl)}`]),
+    failsHandshake ? 'verify required' : 'verify optional ca-ignore-err all crt-ignore-err all',
+  ].join(' ');
+}
+
+/** The files of CAs and revocations that `verifySettings` names. */
+export function trustFiles({ pem, crl }: ClientTrust): [name: string, content: string][] {
+  const authorities: [string, string] = [authoritiesFileOf(pem), pem];
+  return crl === undefined ? [authorities] : [authorities, [revocationsFileOf(crl), crl]];
+}
+
+const trustOf = (name: ServerName): ClientTrust | undefined =>
+  name.mode === 'https' ? name.clientTrust : undefined;
+
+const revocationsFileOf = (crl: string): string => `${REVOCATIONS}${digest(crl)}.pem`;
