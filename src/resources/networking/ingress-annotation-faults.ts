@@ -18,7 +18,7 @@ const PROTECTS =
 const PROTECTS_ELSEWHERE =
   /^(oauth(-uri-prefix)?|waf|config-backend|whitelist-x-forwarded-for|allowed-hosts|allowlist-source-header|secure-verify-ca-secret|request-modifier|rule-type)$/;
 /** Without these the same clients are admitted. */
-const HARMLESS = /^auth-(cache-|keepalive|realm$|signin|always-set-cookie$)/;
+const HARMLESS = /^auth-(cache-|keepalive|realm$|signin(-|$)|always-set-cookie$)/;
 /** In ingress-nginx these covered the other Ingresses of the host too. */
 const PROTECTS_HOST = /^(auth-tls-|server-snippet$)/;
 

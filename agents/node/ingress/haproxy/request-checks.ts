@@ -2,6 +2,9 @@
 
 import { PATH_BYTES_MAX } from './path-keys.ts';
 
+/** After `Content-Length : 9`, HAProxy would take the body for the next request. */
+const REFUSE_AND_CLOSE = String.raw`http-request return status 400 hdr connection close content-type text/plain string "400 Bad Request\n"`;
+
 /**
  * HAProxy takes bytes other than ASCII in a target only by an option that also lets through a
  * malformed version or header name, a fragment, and a URL of another host than the Host header's.
@@ -12,15 +15,15 @@ export const CHECK_LINES = [
   'option accept-invalid-http-request',
   "http-request set-var(req.odd_names) bool(1) if { req.hdr_names(:) -m reg '[^a-zA-Z0-9:-]' }",
   'acl odd_names var(req.odd_names) -m found',
-  // The class is that of a token; \x27 is the apostrophe.
-  String.raw`http-request deny status 400 if odd_names { req.hdr_names(:) -m reg '[^\w:!#$%&\x27*+.^\x60|~-]' }`,
-  'http-request deny status 400 unless { req.ver 1.1 1.0 2.0 } { path -m beg / }',
+  // The characters of a token (RFC 9110, 5.6.2), and the colon that joins the names.
+  String.raw`${REFUSE_AND_CLOSE} if odd_names { req.hdr_names(:) -m reg '[^\w:!#$%&\x27*+.^\x60|~-]' }`,
+  `${REFUSE_AND_CLOSE} unless { req.ver 1.1 1.0 2.0 } { path -m beg / }`,
   "http-request deny status 400 if { url -m sub '#' }",
   String.raw`http-request deny status 400 if { req.fhdr(host) -m reg '^(?!([\w.-]*|\[[\w:.]+\])(:\d*)?$)' }`,
   // In HTTP/2 every URL is absolute, and HAProxy takes the Host header from it.
   'acl relative url -m beg /',
   'acl relative fc_http_major 2',
-  'http-request deny status 400 unless relative || { url,field(3,/),field(1,:),lower,rtrim(.),strcmp(txn.host) eq 0 }',
+  'http-request deny status 400 if !relative { var(txn.host) -m found } !{ url,field(3,/),field(1,:),lower,rtrim(.),strcmp(txn.host) eq 0 }',
   'http-request set-uri %[pathq] unless relative',
   `http-request return status 414 if { path,length gt ${PATH_BYTES_MAX} }`,
   String.raw`http-request set-var(req.unusual) bool(1) if { path -m reg '[^!-~]|[%\\;]|//|/\.\.?(/|$)' }`,

@@ -35,7 +35,7 @@ local function ask(request, filter)
     headers[header[1]] = template.fill(header[2], request)
   end
   local head = relay.head_of(request, {
-    method = filter.method or "GET",
+    method = assert((filter.method or "GET"):match("^%u+$"), "the method is no word"),
     uri = uri:find("^/") and uri or "/" .. uri,
     backend = filter.backend,
     timeout_ms = TIMEOUT_MS,

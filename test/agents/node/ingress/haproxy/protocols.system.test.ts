@@ -382,6 +382,13 @@ t.test('haproxy: malformed requests are refused and reach no backend', async (t)
   const hidden = 'GET /hidden HTTP/1.1\r\nHost: a.test\r\n\r\n';
   await exchange(HTTP, `POST /both HTTP/1.1\r\nHost: a.test\r\n${both}${hidden}`);
   t.notOk(seen.includes('/hidden'), 'a length and a coding end the connection');
+  await exchange(
+    HTTP,
+    `POST /both HTTP/1.1\r\nHost: a.test\r\nContent-Length : 40\r\n\r\n${hidden}`,
+  );
+  t.notOk(seen.includes('/hidden'), 'a malformed name ends it too');
+  await exchange(HTTP, 'GET http://A.test:80/whole?q HTTP/1.0\r\nHost: a.test\r\n\r\n');
+  t.equal(seen.at(-1), '/whole?q', 'a URL of the same host arrives as its path');
 });
 
 t.test('haproxy: every line of the access log is JSON, and a full file is rotated', async (t) => {

@@ -49,6 +49,11 @@ function rulesWith(text: string, backend: Backend): Partial<Rule>[] {
     ...headers.map((changes) => ({ type: 'request-headers', ...changes }) as const),
     ...headers.map((changes) => ({ type: 'response-headers', ...changes }) as const),
     { type: 'rewrite-host', host: text },
+    { type: 'request-header-template', header: [text, ['a']] },
+    { type: 'request-header-template', header: ['host', [text]] },
+    { type: 'request-header-template', header: ['a', [text, { field: 'query', name: text }]] },
+    { type: 'rewrite-location', from: '/', to: [text] },
+    { type: 'rewrite-cookie', attribute: 'path', from: '/', to: text },
     { type: 'rewrite-path', path: { type: 'prefix', value: text } },
     { type: 'rewrite-path', path: { type: 'full', value: [text, '?', text] } },
     {
@@ -60,6 +65,9 @@ function rulesWith(text: string, backend: Backend): Partial<Rule>[] {
       ],
     },
     { ...auth, host: text },
+    { ...auth, headers: [['a', [text]]] },
+    { ...auth, method: text },
+    { ...auth, uri: ['/refuse'], signIn: ['/'], signInParameter: text },
     { ...auth, uri: [text], responseHeaders: [text] },
     { ...auth, uri: ['/refuse'], signIn: [text] },
     { ...cors, methods: [text], headers: [text] },
@@ -93,7 +101,13 @@ export function hostileCases(t: Test, fixture: Fixture): void {
     'hostile text in any field of a rule breaks no message and is not evaluated',
     async (t) => {
       const service = await fixture.service({
-        handle: ({ url }, response) => response.writeHead(url === '/refuse' ? 401 : 200).end(),
+        handle: ({ url }, response) =>
+          response
+            .writeHead(url === '/refuse' ? 401 : 200, {
+              location: '/',
+              'set-cookie': 'a=b; Path=/',
+            })
+            .end(),
       });
       const malformed: string[] = [];
       service.servers[0]?.on('clientError', (error, socket) => {
