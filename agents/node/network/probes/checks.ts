@@ -84,7 +84,8 @@ export async function probeBack(
     reachesAddress(deps, asker, limits),
     ...others.map((other) => reachesTunnel(deps, other, limits)),
   ]);
-  return { reachesTunnel: tunnel, reachesAddress: address, reachesOthers: third.includes(true) };
+  const reachedNodes = others.filter((_, index) => third[index]).map(({ name }) => name);
+  return { reachesTunnel: tunnel, reachesAddress: address, reachedNodes };
 }
 
 type Limits = { readonly attempts: number; readonly signal: AbortSignal };

@@ -45,12 +45,13 @@ export function ringOf(nodes: readonly Node[], self: string): Node[] {
 }
 
 /**
- * The nodes of a round: the one that `answered` last, so that a node with a working tunnel never takes
- * itself for isolated, and others in turn, so that every pair is probed in time.
+ * The nodes of a round: the one that is `likely` to answer, so that a node with a working tunnel does not
+ * take itself for isolated, and others in turn, so that every pair is probed in time. The first round
+ * has both neighbours by name, of which one is probably at the same site.
  */
-export function choosePeers(ring: readonly Node[], round: number, answered?: string): Node[] {
-  const start = (round * (PEERS_MAX - 1)) % ring.length;
-  const known = ring.filter(({ metadata }) => metadata.name === answered);
+export function choosePeers(ring: readonly Node[], round: number, likely?: string): Node[] {
+  const start = (round * (PEERS_MAX - 1) - 1) % ring.length;
+  const known = ring.filter(({ metadata }) => metadata.name === likely);
   return [...new Set([...known, ...ring.slice(start), ...ring.slice(0, start)])].slice(
     0,
     PEERS_MAX,

@@ -9,7 +9,14 @@ import { NETWORK_UNAVAILABLE } from '../../../cluster/common/host-state.ts';
 import { type ConditionWriter, writeCondition } from '../../common/node-condition.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
-import { OWN_REASONS, type PeerView, type TunnelSettings, Verdicts, WORKS } from './verdict.ts';
+import {
+  likelyToAnswer,
+  OWN_REASONS,
+  type PeerView,
+  type TunnelSettings,
+  Verdicts,
+  WORKS,
+} from './verdict.ts';
 
 export type ProberDeps = CheckDeps &
   ConditionWriter & {
@@ -34,7 +41,7 @@ export class Prober {
   readonly #nodes: Informer<Node>;
   readonly #verdicts: Verdicts;
   #rounds = 0;
-  #answered: string | undefined;
+  #likely: string | undefined;
 
   constructor(deps: ProberDeps, options: ProberOptions) {
     this.#deps = deps;
@@ -80,7 +87,7 @@ export class Prober {
     const peers = this.#choose(ring);
     const results = await Promise.all(peers.map((peer) => checkPeer(this.#deps, peer, signal)));
     this.#rounds++;
-    this.#answered = results.find(({ kind }) => kind === 'reached')?.peer.name;
+    this.#likely = likelyToAnswer(results);
     this.#verdicts.judge(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
   }
 
@@ -111,7 +118,7 @@ export class Prober {
   }
 
   #choose(ring: readonly Node[]): Peer[] {
-    const chosen = choosePeers(ring, this.#rounds, this.#answered);
+    const chosen = choosePeers(ring, this.#rounds, this.#likely);
     return chosen.flatMap((node) => peerOf(node, this.#options.families) ?? []);
   }
 

@@ -10,8 +10,8 @@ import type { Peer } from './peers.ts';
 export type PeerView = {
   readonly reachesTunnel: boolean;
   readonly reachesAddress: boolean;
-  /** The tunnel of a third node. */
-  readonly reachesOthers: boolean;
+  /** The third nodes whose tunnels answered. */
+  readonly reachedNodes: readonly string[];
 };
 
 /** A live peer whose tunnel does not answer. */
@@ -85,7 +85,7 @@ export class Verdicts {
     this.#suspicion = undefined;
     if (reached.length > 0 || results.length === 0) {
       // A peer that reaches nobody reports that itself.
-      const pairs = failures.filter(({ view }) => view?.reachesOthers ?? true);
+      const pairs = failures.filter((one) => one.view === undefined || reachesOthers(one));
       for (const { kind, peer } of results) {
         if (kind !== 'silent' && !pairs.some((one) => one.peer === peer))
           this.#broken.delete(peer.name);
@@ -118,6 +118,18 @@ export class Verdicts {
   }
 }
 
+/**
+ * The node that the next round has to include: one that has answered, or else one that a peer reaches.
+ * Without the latter, a node would be blamed for a few peers whose firewalls drop probes.
+ */
+export function likelyToAnswer(results: readonly Result[]): string | undefined {
+  const reached = results.find(({ kind }) => kind === 'reached')?.peer.name;
+  const views = results.flatMap((result) => (result.kind === 'failed' && result.view) || []);
+  return reached ?? views.flatMap(({ reachedNodes }) => reachedNodes)[0];
+}
+
+const reachesOthers = ({ view }: Failure): boolean => Boolean(view?.reachedNodes.length);
+
 /** The peer's address is at fault, not this node's. */
 const hasWrongAddress = ({ view, answersOutside }: Failure): boolean =>
   !answersOutside && view?.reachesAddress === true;
@@ -134,7 +146,7 @@ function isolation(
     answersOutside && source !== undefined && source !== self.address;
   const hasWitness = failures
     .filter(({ peer, view }) => view !== undefined && (peer.takesPods || !self.takesPods))
-    .some((one) => one.view?.reachesOthers || (isAddressWrong && sendsFromAnother(one)));
+    .some((one) => reachesOthers(one) || (isAddressWrong && sendsFromAnother(one)));
   const status = hasWitness ? 'True' : 'Unknown';
   const cause = "pods of this node reach no other node's pods";
   if (!isAddressWrong) {
@@ -152,7 +164,7 @@ function tunnelRemedy({ mode, encryption }: TunnelSettings): string {
     ...(encryption === 'required' ? [] : [VXLAN_PORT]),
     ...(encryption === 'off' ? [] : WIREGUARD_PORTS),
   ];
-  const firewalls = `let firewalls on and between the nodes pass UDP ${ports.join(', ')}`;
+  const firewalls = `let firewalls on and between the nodes pass UDP ${ports.join(', ')}, and TCP from the pod network to the API's port`;
   if (encryption !== 'off') return `${firewalls}, and run all nodes with --pod-network-encryption`;
   return mode === 'auto' ? `${firewalls}, and try --pod-network=vxlan` : firewalls;
 }

@@ -28,7 +28,10 @@ for (const size of [3, 12]) {
       await site.pass(5);
       site.tunnelDrops = around(3);
       t.strictSame(await site.pass(35), ['n3 True TunnelBlocked']);
-      t.match(site.messageOf(3), /from 10.0.0.3 carries nothing; let firewalls .* pass UDP 4789$/);
+      t.match(
+        site.messageOf(3),
+        /from 10.0.0.3 carries nothing; let firewalls .* pass UDP 4789, and TCP/,
+      );
       site.start(3);
       t.strictSame(await site.pass(200), [], 'nor after a restart');
       site.tunnelDrops = () => false;
@@ -58,7 +61,7 @@ t.test('probes: without a witness nobody is blamed', async (t) => {
     const site = new SimulatedSite(t, all.length, { encryption: 'required' });
     site.tunnelDrops = () => true;
     t.strictSame(await site.pass(120), unknown(...all), `all ${all.length} tunnels are blocked`);
-    t.match(site.messageOf(1), 'pass UDP 61820, 61821, and run all nodes with');
+    t.match(site.messageOf(1), /pass UDP 61820, 61821, .*, and run all nodes with/);
   }
   const cloned = new SimulatedSite(t, 2);
   for (const number of [1, 2]) cloned.advertise(number, '10.0.2.15');
@@ -144,4 +147,19 @@ t.test("probes: a failed write is repeated, and another program's condition stay
   site.refusesWrites = false;
   t.ok((await site.pass(30)).includes('n3 True TunnelBlocked'));
   t.equal(site.messageOf(1), undefined);
+});
+
+t.test('probes: hosts whose firewalls drop probes do not get a starting node blamed', async (t) => {
+  const site = new SimulatedSite(t, 12);
+  site.tunnelDrops = (_, to) => to !== 9;
+  const blamed = async () => (await site.pass(200)).filter((write) => write.includes('True'));
+  t.strictSame(await blamed(), []);
+  site.start(1);
+  t.strictSame(await blamed(), [], 'nor after a restart');
+});
+
+t.test('probes: of two halves without a tunnel between them, no node is blamed', async (t) => {
+  const site = new SimulatedSite(t, 8);
+  site.tunnelDrops = (from, to) => from <= 2 !== to <= 2;
+  t.notMatch((await site.pass(200)).join(), 'True');
 });
