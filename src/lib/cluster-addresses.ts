@@ -12,6 +12,7 @@ import {
   formatRange,
   hostCidr,
   type IpRange,
+  parseIp,
   parseRange,
   unmappedIp,
 } from './ip.ts';
@@ -103,9 +104,11 @@ export function whyNoServiceAddress(
     return `${special[1]}; choose an address that leads to the nodes and is nobody else's`;
   }
   const range = ranges.find(({ cidr }) => cidrContains(cidr, canonical));
-  // The site's network may lie in a range: its nodes still serve load balancers.
+  if (range === undefined) return undefined;
+  // The site's network may lie in a range: its nodes still serve load balancers. Not so at the
+  // first address, where port 443 would displace the Service `kubernetes`.
   const isNode = nodes.some(({ addresses }) => addresses.includes(canonical));
-  if (range === undefined || isNode) return undefined;
+  if (isNode && parseIp(canonical) !== (parseRange(range.cidr)?.first ?? 0n) + 1n) return undefined;
   return `belongs to the cluster's ${range.of} (${range.cidr}); choose an address outside of it`;
 }
 

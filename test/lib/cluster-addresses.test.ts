@@ -105,4 +105,6 @@ t.test("service addresses: a node's address may be used although it lies in a ra
   const cluster = { ...CLUSTER, nodes: [{ name: 'a', addresses: ['10.96.5.1'], ports: [] }] };
   t.equal(whyNoServiceAddress(cluster, '10.96.5.1'), undefined);
   t.match(whyNoServiceAddress({ ...cluster, site: ['10.96.5.0/24'] }, '10.96.5.2'), 'Services');
+  const nodes = [{ name: 'a', addresses: ['10.96.0.1'], ports: [] }];
+  t.match(whyNoServiceAddress({ ...CLUSTER, nodes }, '10.96.0.1'), 'Services', 'the API has it');
 });
