@@ -4,6 +4,9 @@
  *
  * They are in the table `default`, which the kernel consults after `main`: they hide no network of
  * the site, and change nothing on a host that has a default route.
+ *
+ * They lack our protocol number. A kernel without policy routing keeps them in `main`, where
+ * `applyNetwork` would delete them as stale, and each deletion would start the next reconcile.
  */
 
 import { runCommand } from '../../../src/lib/command.ts';
@@ -26,8 +29,7 @@ export async function applyServiceRoutes(serviceCidrs: readonly string[]): Promi
     .filter(({ ifname }) => ifname?.startsWith(DEVICE_PREFIX))
     .flatMap(({ ifname, ifindex }) =>
       serviceCidrs.map(
-        (cidr) =>
-          `route replace ${cidr} dev ${ifname} table default metric ${ifindex} proto ${ROUTE_PROTOCOL}`,
+        (cidr) => `route replace ${cidr} dev ${ifname} table default metric ${ifindex}`,
       ),
     );
   await batch('ip', lines);

@@ -60,7 +60,7 @@ t.test('site networks: the start of a pod is no reason to read them again', asyn
     ['2: eth0    inet 10.96.251.3/24 scope global eth0', true],
     ['Deleted default via 10.96.0.1 dev eth0', true],
     ['10.244.1.7 dev veth0a1b2c3d scope host', false],
-    ['10.96.0.0/16 dev skein.vxlan table default proto 119', false],
+    ['10.96.0.0/16 dev skein.vxlan table default metric 3', false],
     ['2: eth0    inet 192.168.0.3/24 scope global eth0', false],
   ] as const)
     t.equal(concernsRanges(line, RANGES), expected, line);
