@@ -247,6 +247,20 @@ export const ROUTING: readonly Situation[] = [
   },
   {
     ...ingress,
+    name: 'another namespace owns the host of an Ingress',
+    async setUp(scene) {
+      const annotations = { [`${NGINX}/permanent-redirect`]: 'https://shop.test' };
+      const metadata = { namespace: 'bank', name: 'old', annotations };
+      await scene.client.create('Namespace', { metadata: { name: 'bank' } });
+      await create(scene, 'Ingress', 'old', { metadata, spec: rules('none', 80) });
+      await addIngress(rules('web', 80, { path: '/cart' }))(scene);
+    },
+    reason: 'NotShared',
+    cause: /Ingress default\/web gets no requests for web.test\/cart: /,
+    mend: editIngress(rules('web', 80, { host: 'cart.test' })),
+  },
+  {
+    ...ingress,
     name: "an Ingress has another host's certificate",
     setUp: inTurn(
       addIngress({
