@@ -33,6 +33,15 @@ const SWITCHES: readonly (readonly [details: RegExp, switches: readonly string[]
   [/^(proxy-ssl-name|backend-protocol)$/, ['proxy-ssl-verify']],
 ];
 
+/** The values that switch a feature off; the protocols do so for TLS towards backends. */
+const OFF = /^(false|f|0|off|http|grpc)$/i;
+
+/** The annotations that are switched on. `read` gives the text or the value of one. */
+export function switchesOn(read: (name: string) => unknown): string[] {
+  const names = SWITCHES.flatMap(([, switches]) => switches);
+  return names.filter((name) => !OFF.test(`${read(name) ?? false}`));
+}
+
 /** The part of a key behind its prefix. */
 export const nameOf = (key: string): string => key.slice(key.indexOf('/') + 1);
 

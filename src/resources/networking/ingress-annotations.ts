@@ -3,9 +3,17 @@
  * the controller both read them here, so API warnings and events agree.
  */
 
+import { didYouMean } from '../../lib/near-miss.ts';
 import { isOneLine } from '../../lib/one-line.ts';
 import { readForeignAnnotations } from '../foreign/ingress-annotations.ts';
-import { type Finding, faultOf, ignored, nameOf, remark } from './ingress-annotation-faults.ts';
+import {
+  type Finding,
+  faultOf,
+  ignored,
+  nameOf,
+  remark,
+  switchesOn,
+} from './ingress-annotation-faults.ts';
 import {
   AUTH_URL,
   BOOLEAN,
@@ -50,8 +58,6 @@ const OLD_ANNOTATION_PREFIX = 'ingress.kubernetes.io/';
 
 const NO_SNIPPETS =
   'snippets are not supported, since the proxy is not nginx and takes no configuration text: use other annotations or an HTTPRoute';
-/** The values that switch a feature off; the protocols do so for TLS towards backends. */
-const OFF = /^(false|f|0|off|http|grpc)$/i;
 const HEADER_BYTES_MAX = 32 * 1024;
 const VALUE_CHARACTERS_MAX = 32 * 1024;
 const COUNT = integer(0, 1_000_000);
@@ -215,22 +221,19 @@ export const RENAMED: ReadonlyMap<string, keyof Settings> = new Map([
 
 /**
  * Reads the annotations of both prefixes, of which the current one wins, and those of other
- * controllers. `defaults` are those of the class, which may switch on a feature whose details the
- * annotations set.
+ * controllers. `inherited` are the `switchesOn` of the class, whose features the annotations may
+ * set details of.
  */
 export function readAnnotations(
   annotations: Readonly<Record<string, string>> = {},
-  defaults: Settings = {},
+  inherited: readonly string[] = [],
 ): Reading {
   const entries = [OLD_ANNOTATION_PREFIX, ANNOTATION_PREFIX].flatMap((prefix) =>
     Object.entries(annotations).filter(([key]) => key.startsWith(prefix)),
   );
   const texts = new Map(entries.filter(hasValue).map(([key, text]) => [nameOf(key), text.trim()]));
-  const isOn = (name: string) => {
-    const value = texts.get(name) ?? defaults[name as keyof Settings] ?? false;
-    return !OFF.test(`${value}`);
-  };
-  const own = readSettings(entries, isOn);
+  const on = switchesOn((name) => texts.get(name) ?? inherited.includes(name));
+  const own = readSettings(entries, (name) => on.includes(name));
   const foreign = readForeignAnnotations(annotations, own.settings);
   return {
     settings: { ...(foreign.isHttpsOnly && { 'force-ssl-redirect': true }), ...own.settings },
@@ -285,10 +288,9 @@ function readValue(
     // ingress-nginx takes any other unknown protocol for HTTP. FastCGI is one that it speaks.
     return { findings: [faultOf(fault, /^fcgi$/i.test(line) ? () => true : isOn)] };
   }
-  const oldPrefix = key.startsWith(OLD_ANNOTATION_PREFIX)
-    ? `it applies here, but ingress-nginx ignores this prefix: remove it, or write ${ANNOTATION_PREFIX}`
-    : undefined;
-  const problems = [caveat?.(value), oldPrefix].filter((problem) => problem !== undefined);
+  const problems = [caveat?.(value), oldPrefixProblem(key)].filter(
+    (problem) => problem !== undefined,
+  );
   return { value, findings: problems.map((problem) => remark(key, problem)) };
 }
 
@@ -297,10 +299,18 @@ export function isAbsoluteUrl(text: string): boolean {
   return /^https?:\/\/[^/]/.test(text);
 }
 
+function oldPrefixProblem(key: string): string | undefined {
+  if (!key.startsWith(OLD_ANNOTATION_PREFIX)) return undefined;
+  const name = nameOf(key);
+  const change = name === 'rewrite-target' ? ', which replaces the whole path, as in /$2' : '';
+  return `it applies here, but ingress-nginx ignores this prefix: remove it, or write ${ANNOTATION_PREFIX}${name}${change}`;
+}
+
 function unsupported([key, text]: Entry, isOn: (name: string) => boolean): Finding {
   if (/-snippets?$/.test(key))
     return faultOf({ key, reason: 'Snippet', problem: NO_SNIPPETS }, isOn);
-  const [reason, problem] = ['UnsupportedAnnotation', 'not supported'] as const;
+  const reason = 'UnsupportedAnnotation';
+  const problem = `not supported${didYouMean(nameOf(key), [...Object.keys(ANNOTATIONS), ...RENAMED.keys()])}`;
   // A protection that is switched off is not missed.
   if (BOOLEAN.parse(text) === false) return ignored(key, reason, problem);
   return faultOf({ key, reason, problem }, isOn);

@@ -107,6 +107,10 @@ t.test(
   },
 );
 
+t.test('ingress annotations: a misspelled name gets the right one', async (t) => {
+  t.match(read('ssl-redirekt', 'true').findings[0]?.message, '(did you mean ssl-redirect?)');
+});
+
 t.test('ingress annotations: a guard under the old prefix applies or closes', async (t) => {
   const old = (name: string, text: string) =>
     readAnnotations({ [`ingress.kubernetes.io/${name}`]: text });

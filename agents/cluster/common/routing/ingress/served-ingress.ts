@@ -3,8 +3,10 @@
 import { keyOf } from '../../../../../src/client/keys.ts';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
 import type { Ingress } from '../../../../../src/resources/generated/kinds.ts';
+import { switchesOn } from '../../../../../src/resources/networking/ingress-annotation-faults.ts';
 import {
   ANNOTATION_PREFIX,
+  type Reading,
   readAnnotations,
   type Settings,
 } from '../../../../../src/resources/networking/ingress-annotations.ts';
@@ -47,7 +49,8 @@ const RESTRICTIONS: readonly (keyof Settings)[] = [
   'auth-tls-secret',
 ];
 
-const readingOf = cachedByVersion(({ metadata }: Ingress) => readAnnotations(metadata.annotations));
+/** By the features that its class switches on: whether a fault closes an Ingress depends on them. */
+const readingsOf = cachedByVersion((_: Ingress) => new Map<string, Reading>());
 
 /** Reads the annotations and warns of their faults. Undefined if the Ingress is too large. */
 export function readIngress(
@@ -68,12 +71,7 @@ export function readIngress(
     );
     return undefined;
   }
-  const cached = readingOf(ingress);
-  // Whether a fault closes the Ingress can depend on the features that its class switches on.
-  const dependsOnClass = cached.findings.length > 0 && Object.keys(defaults).length > 0;
-  const { settings: own, findings } = dependsOnClass
-    ? readAnnotations(ingress.metadata.annotations, defaults)
-    : cached;
+  const { settings: own, findings } = readingOf(ingress, defaults);
   if (whyClosed !== undefined)
     warn('InvalidParameters', `${GETS_503} because of its class: ${whyClosed}`);
   const closing = findings.filter(({ closes }) => closes !== undefined);
@@ -116,6 +114,14 @@ export function referenceOf(
   const key = { namespace, ...reference };
   if (key.namespace === namespace || reference === defaults[setting]) return key;
   return { problem: `must name an object in the namespace ${namespace}` };
+}
+
+function readingOf(ingress: Ingress, defaults: Settings): Reading {
+  const inherited = switchesOn((name) => defaults[name as keyof Settings]);
+  const [readings, key] = [readingsOf(ingress), inherited.join()];
+  const reading = readings.get(key) ?? readAnnotations(ingress.metadata.annotations, inherited);
+  readings.set(key, reading);
+  return reading;
 }
 
 function rewritesPrefix(
