@@ -170,8 +170,8 @@ export const accessCases = (client: string): readonly IngressCase[] => [
           `nginx.ingress.kubernetes.io/${pair}`,
         ]);
       t.match(
-        (await annotate('satisfy=any')).stderr,
-        /^Warning: annotation \S+satisfy: not supported/m,
+        (await annotate('limit-rate=100')).stderr,
+        /^Warning: annotation \S+limit-rate: not supported/m,
       );
       t.match(
         (await annotate('server-snippet=deny all;')).stderr,
