@@ -1,5 +1,6 @@
 /** Decides which namespace a name belongs to, and so which claims to it count. Pure. */
 
+import { endsStep, type Steps } from '../../../src/lib/slices.ts';
 import { howToShare } from '../../../src/resources/networking/share-with.ts';
 import { type NameState, observeName } from './name-state.ts';
 import type { Zone } from './rfc2136/zone.ts';
@@ -13,36 +14,43 @@ type Input = {
 };
 
 /** Of the `candidates` for a name, in their order, those of its owner or with its consent. */
-export function admitClaims(
+export function* admitClaims(
   input: Input,
   { name, state }: { readonly name: string; readonly state: NameState },
   candidates: readonly Claim[],
-): { readonly admitted: readonly Claim[]; readonly problems: readonly Problem[] } {
+): Steps<{ readonly admitted: readonly Claim[]; readonly problems: readonly Problem[] }> {
   const claims = input.claims.get(name) ?? [];
-  const holders = holdersOf(state, claims);
   const wider = state.ours.length === 0 ? wildcardHolders(name, input) : [];
-  const belowWildcard = candidates.filter((one) => isAdmitted(one, wider));
-  const first = claims.find(({ holdsHost }) => holdsHost) ?? belowWildcard[0];
-  const owners =
-    holders.length > 0
-      ? holders
-      : claims.filter((one) => namespaceOf(one) === (first && namespaceOf(first)));
-  const admitted = belowWildcard.filter((one) => isAdmitted(one, owners));
-  const problems = candidates.flatMap((claim): Problem[] => {
-    if (admitted.includes(claim)) return [];
-    const objectors = isAdmitted(claim, wider) ? owners : wider;
+  const ofNamespace = (first: Claim) =>
+    claims.filter((one) => namespaceOf(one) === namespaceOf(first));
+  const first = holdersOf(state, claims)[0] ?? claims.find(({ holdsHost }) => holdsHost);
+  let owners = first && ofNamespace(first);
+  const admitted: Claim[] = [];
+  const problems: Problem[] = [];
+  for (const claim of candidates) {
+    const isCovered = !isAdmitted(claim, wider);
+    if (!isCovered) owners ??= ofNamespace(claim);
+    const objectors = isCovered ? wider : (owners ?? []);
     const [owner] = objectors;
-    // The name resolves as this object wants it to.
-    if (!owner || objectors.some((one) => sameRecords(one, claim))) return [];
-    const whose = `${owner.name === name ? 'it' : owner.name} belongs to the namespace ${namespaceOf(owner)}`;
-    const remedy = `To consent: ${howToShare(owner.object, namespaceOf(claim))}`;
-    return [{ object: claim.object, message: `Cannot publish ${name}: ${whose}. ${remedy}` }];
-  });
+    if (owner === undefined || isAdmitted(claim, objectors)) admitted.push(claim);
+    // With the same records the name resolves as this object wants it to.
+    else if (!objectors.some((one) => sameRecords(one, claim)))
+      problems.push(refusalOf(claim, owner));
+    if (admitted.at(-1) !== claim || endsStep()) yield;
+  }
   return { admitted, problems };
 }
 
+/** True if both claims give their name the same targets. */
 export const sameRecords = (a: Claim, b: Claim): boolean =>
   JSON.stringify(a.records) === JSON.stringify(b.records);
+
+function refusalOf(claim: Claim, owner: Claim): Problem {
+  const { name, object } = claim;
+  const whose = `${owner.name === name ? 'it' : owner.name} belongs to the namespace ${namespaceOf(owner)}`;
+  const remedy = `To consent: ${howToShare(owner.object, namespaceOf(claim))}`;
+  return { object, message: `Cannot publish ${name}: ${whose}. ${remedy}` };
+}
 
 /** The claims of the namespace that the name's owner records show. */
 function holdersOf({ ours }: NameState, claims: readonly Claim[]): readonly Claim[] {

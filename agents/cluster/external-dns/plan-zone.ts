@@ -61,7 +61,7 @@ export function* planZone(input: ZoneInput): Steps<ZonePlan> {
       if (nowMs - sinceMs < TARGETLESS_MS_MAX) continue;
     }
     const withTargets = claims.filter(hasTargets).sort(byPrecedence);
-    const { admitted: candidates, problems: refusals } = admitClaims(
+    const { admitted: candidates, problems: refusals } = yield* admitClaims(
       input,
       { name, state },
       withTargets,

@@ -1,13 +1,8 @@
 /** Writes the record of what each namespace has at the shared entrance. */
 
+import { inSlices } from '../../../src/lib/slices.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import {
-  type Facts,
-  LEDGER,
-  LEFT,
-  ledgerData,
-  type NextLedger,
-} from '../common/routing/ownership/ledger.ts';
+import { LEDGER, LEFT, ledgerData, type NextLedger } from '../common/routing/ownership/ledger.ts';
 import { sameStatus } from '../common/writes.ts';
 
 /** How long a namespace may return to a host that it has left. A new leader counts anew. */
@@ -26,34 +21,26 @@ export class LedgerWriter {
   }
 
   /** Does nothing if the record has changed since it was read: another translation follows. */
-  async write({ facts, before }: NextLedger): Promise<void> {
-    const { client } = this.#context;
+  async write(next: NextLedger): Promise<void> {
+    const { client, clock } = this.#context;
+    const before = this.#leftAtMs;
+    this.#leftAtMs = new Map();
+    const lasts = (namespace: string, fact: string): boolean =>
+      !fact.startsWith(LEFT) || this.#lasts(`${namespace} ${fact}`, before);
+    const data = await inSlices(ledgerData(next, lasts), clock);
     const present = client.informer('ConfigMap').get(LEDGER);
-    if (present?.metadata.resourceVersion !== before?.metadata.resourceVersion) return;
-    const data = ledgerData({ facts: this.#withoutExpired(facts), before });
+    if (present?.metadata.resourceVersion !== next.before?.metadata.resourceVersion) return;
     if (present === undefined) await client.create('ConfigMap', { metadata: LEDGER, data });
     else if (!sameStatus(data, present.data ?? {}))
       await client.update('ConfigMap', { ...present, data });
   }
 
-  #withoutExpired(facts: Facts): Facts {
+  #lasts(key: string, before: ReadonlyMap<string, number>): boolean {
     const nowMs = this.#context.clock.monotonicMs();
-    const before = this.#leftAtMs;
-    this.#leftAtMs = new Map();
-    const lasts = (namespace: string, fact: string): boolean => {
-      if (!fact.startsWith(LEFT)) return true;
-      const key = `${namespace} ${fact}`;
-      const leftAtMs = before.get(key) ?? nowMs;
-      this.#leftAtMs.set(key, leftAtMs);
-      const remainingMs = leftAtMs + RETURN_MS - nowMs;
-      if (remainingMs > 0) this.#callAgain(remainingMs);
-      return remainingMs > 0;
-    };
-    return new Map(
-      [...facts].map(([namespace, own]) => [
-        namespace,
-        new Set([...own].filter((fact) => lasts(namespace, fact))),
-      ]),
-    );
+    const leftAtMs = before.get(key) ?? nowMs;
+    this.#leftAtMs.set(key, leftAtMs);
+    const remainingMs = leftAtMs + RETURN_MS - nowMs;
+    if (remainingMs > 0) this.#callAgain(remainingMs);
+    return remainingMs > 0;
   }
 }

@@ -9,7 +9,7 @@ import {
 } from '../../../../agents/cluster/common/routing/proxy-ports.ts';
 import { keyOf } from '../../../../src/client/keys.ts';
 import { installGatewayDefinitions } from '../gateway-definitions/install.ts';
-import { startWorld, TUNNELS } from './world.ts';
+import { SHARED, startWorld, TUNNELS } from './world.ts';
 
 const { a: A, b: B } = TUNNELS;
 const apiVersion = 'gateway.networking.k8s.io/v1';
@@ -116,4 +116,16 @@ t.test("gateway: a UDP port has its backends' endpoints, with weights", async (t
   });
   t.equal(endpoints(entrance)[2], 'udp-53:5353 10.244.2.4,10.244.2.5');
   t.strictSame(weights(), ['1', '6']);
+});
+
+t.test('gateway: a port of the shared entrance waits for room in the quota', async (t) => {
+  const { add, create, get, remove } = await start(t);
+  const ports = () => get('Service', SHARED)?.spec.ports?.map(({ port }) => port);
+  const metadata = { namespace: 'default', name: 'none' };
+  await create('ResourceQuota', { metadata, spec: { hard: { 'services.loadbalancers': '0' } } });
+  const listeners = [listener(80, 'HTTP'), listener(3306)];
+  await add('Gateway', 'db', { gatewayClassName: 'skein', listeners });
+  t.strictSame(ports(), [80]);
+  await remove('ResourceQuota', 'default/none');
+  t.strictSame(ports(), [80, 3306]);
 });

@@ -175,3 +175,46 @@ t.test('ingress: a refused Service is told on the Ingress, and tried again', asy
   await remove('ResourceQuota', 'kube-system/q');
   await cluster.until('the entrance', () => get('Service', SHARED) !== undefined);
 });
+
+t.test(
+  'ingress: the owner of a host is recorded, and an older Ingress cannot take it',
+  async (t) => {
+    const { lead, create, get, patch, remove, events, cluster } = await startWorld(t);
+    const ledger = () => get('ConfigMap', 'kube-system/skein-ingress-owners')?.data;
+    await create('Namespace', { metadata: { name: 'team' } });
+    await lead();
+    await create('Ingress', { ...ingress('old'), metadata: { namespace: 'team', name: 'old' } });
+    await cluster.pass(2000);
+    const shop = ingress('shop');
+    await create('Ingress', shop);
+    await patch('Ingress', 'team/old', { spec: shop.spec });
+    t.strictSame(ledger(), { default: 'holds host shop.test' });
+    t.ok(events('old').some((text) => /NotShared: host shop.test is not served/.test(text)));
+
+    await remove('Ingress', 'default/shop');
+    t.strictSame(ledger(), { default: 'left host shop.test', team: 'holds host shop.test' });
+    cluster.clock.advance(10 * 60_000);
+    await cluster.pass(100);
+    await create('Ingress', shop);
+    t.strictSame(
+      ledger(),
+      { team: 'holds host shop.test' },
+      'the way back is open for ten minutes',
+    );
+  },
+);
+
+t.test('ingress: hosts stay shared only in a cluster that has served them', async (t) => {
+  for (const isUpgrade of [true, false]) {
+    const { lead, create, events } = await startWorld(t);
+    await create('Namespace', { metadata: { name: 'team' } });
+    await create('Ingress', ingress('shop'));
+    await create('Ingress', { ...ingress('shop'), metadata: { namespace: 'team', name: 'guest' } });
+    const metadata = { namespace: 'kube-system', name: 'skein-ingress-ports' };
+    if (isUpgrade) await create('ConfigMap', { metadata });
+    await lead();
+    const reasons = events('guest').map((text) => text.split(/[ :]/)[1]);
+    t.equal(reasons.includes('SharedWithoutConsent'), isUpgrade);
+    t.equal(reasons.includes('NotShared'), !isUpgrade);
+  }
+});

@@ -80,7 +80,7 @@ export function* mergeHosts(
   const primaries = ingresses.filter(({ settings }) => !settings.canary);
   for (const asGuest of [false, true])
     for (const owner of primaries) yield* addRules(table, owner, asGuest);
-  if (table.hosts.get('')?.fallback === undefined) takeUnknownHosts(table, primaries);
+  if (table.hosts.get('')?.fallback === undefined) yield* takeUnknownHosts(table, primaries);
   for (const { host: name, refusal } of table.refused) {
     const host = table.hosts.get(name);
     host?.refused.push(refusal);
@@ -125,11 +125,12 @@ function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Step
 }
 
 /** Without an Ingress that exists for them, unknown hosts go to any default backend, and stay there. */
-function takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]): void {
-  const willing = primaries.filter(
-    ({ ingress, owners }) =>
-      ingress.spec.defaultBackend && owners.allows({ object: ingress, name: ROOT }),
-  );
+function* takeUnknownHosts(table: HostTable, primaries: readonly ServedIngress[]): Steps<void> {
+  const willing: ServedIngress[] = [];
+  for (const one of primaries.filter(({ ingress }) => ingress.spec.defaultBackend)) {
+    if (one.owners.allows({ object: one.ingress, name: ROOT })) willing.push(one);
+    yield;
+  }
   const owner =
     willing.find(({ owners, namespace }) => owners.ledger.had(namespace, TAKES_UNKNOWN_HOSTS)) ??
     willing[0];

@@ -74,14 +74,14 @@ function* spotsOf({ ingress, settings }: ServedIngress): Iterable<Spot> {
   const { rules = [], defaultBackend } = ingress.spec;
   const hasFallback = defaultBackend !== undefined || settings['default-backend'] !== undefined;
   if (rules.length === 0 && hasFallback) yield { host: '' };
-  for (const { host = '', http } of rules) {
+  const served = rules.filter(({ http }) => !http?.paths.length || !http.paths.every(isSolverPath));
+  for (const { host = '', http } of served) {
     const paths = http?.paths ?? [];
-    if (paths.length > 0 && paths.every(isSolverPath)) continue;
     if (host !== '' || hasFallback || settings['app-root']) yield { host };
     if (host === '') for (const path of paths) if (!isSolverPath(path)) yield { host, path };
     const twin = host !== '' && settings['from-to-www-redirect'] && twinOf(host);
     if (twin) yield { host: twin };
   }
-  if (rules.some(({ host }) => host))
+  if (served.some(({ host }) => host))
     for (const host of settings['server-alias'] ?? []) yield { host };
 }

@@ -1,11 +1,12 @@
 /** The record of what each namespace has at the shared entrance: read by all, written by the leader. */
 
+import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { ConfigMap } from '../../../../../src/resources/generated/kinds.ts';
 import { PORTS_RECORD } from '../proxy-ports.ts';
 import type { RoutingView } from '../translation.ts';
 
 /** By namespace. The README lists the forms of facts. */
-export type Facts = ReadonlyMap<string, ReadonlySet<string>>;
+type Facts = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** The facts that a translation relied on. */
 export type NextLedger = {
@@ -64,25 +65,42 @@ export class Ledger {
   }
 }
 
-/** The record's `data`. Room is divided evenly, so one namespace cannot crowd out another. */
-export function ledgerData({ facts, before }: NextLedger): Record<string, string> {
-  const data: Record<string, string> = {};
+/**
+ * The record's `data`, with the facts that `lasts` accepts. Room is divided evenly, so one namespace
+ * cannot crowd out another.
+ */
+export function* ledgerData(
+  { facts, before }: NextLedger,
+  lasts: (namespace: string, fact: string) => boolean = () => true,
+): Steps<Record<string, string>> {
   const texts = new Map(Object.entries(before?.data ?? {}));
-  const smallestFirst = [...facts]
-    .map(([namespace, lines]) => ({ namespace, lines, bytes: bytesOf([...lines].join()) }))
-    .sort((a, b) => a.bytes - b.bytes || (a.namespace < b.namespace ? -1 : 1));
+  const wanted: { namespace: string; knownFirst: string[]; bytes: number }[] = [];
+  for (const [namespace, own] of facts) {
+    const recorded = new Set(texts.get(namespace)?.split('\n'));
+    const [known, fresh]: [string[], string[]] = [[], []];
+    let bytes = 0;
+    for (const fact of own) {
+      if (lasts(namespace, fact)) (recorded.has(fact) ? known : fresh).push(fact);
+      bytes += bytesOf(fact);
+      if (endsStep()) yield;
+    }
+    wanted.push({ namespace, knownFirst: known.concat(fresh), bytes });
+  }
+  wanted.sort((a, b) => a.bytes - b.bytes || (a.namespace < b.namespace ? -1 : 1));
+  const data: Record<string, string> = {};
   let room = LEDGER_BYTES_MAX;
-  for (const [index, { namespace, lines }] of smallestFirst.entries()) {
-    const known = new Set(texts.get(namespace)?.split('\n'));
-    const knownFirst = [...lines].sort().sort((a, b) => +known.has(b) - +known.has(a));
-    let share = room / (smallestFirst.length - index) - namespace.length;
-    const fitting = knownFirst.filter((line) => {
-      share -= bytesOf(line) + 1;
-      return share >= 0;
-    });
+  for (const [index, { namespace, knownFirst }] of wanted.entries()) {
+    let share = room / (wanted.length - index) - namespace.length;
+    const fitting: string[] = [];
+    for (const fact of knownFirst) {
+      share -= bytesOf(fact) + 1;
+      if (share < 0) break;
+      fitting.push(fact);
+    }
     const text = fitting.sort().join('\n');
     if (text !== '') data[namespace] = text;
     room -= namespace.length + bytesOf(text);
+    yield;
   }
   return data;
 }

@@ -169,12 +169,15 @@ function* holdingsOf(uses: readonly Use[]): Steps<Holding[]> {
       const known = holdings.get(key);
       if (known === undefined)
         holdings.set(key, { namespace, name, uses: [use], consents: new Map() });
-      else known.uses.push(use);
+      else if (!isSameUser(known.uses.at(-1), use)) known.uses.push(use);
       if (endsStep()) yield;
     }
   }
   return [...holdings.values()];
 }
+
+const isSameUser = (a: Use | undefined, b: Use): boolean =>
+  a?.object === b.object && a.gateway === b.gateway;
 
 const namespaceOf = ({ metadata }: KubeObject): string => metadata.namespace ?? '';
 

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { ledgerData } from '../../../../../../agents/cluster/common/routing/ownership/ledger.ts';
+import { atOnce } from '../../../../../../src/lib/slices.ts';
 import { backend, classWith, ingress, item, tlsSecret } from '../ingress/world.ts';
 import { aged, CHALLENGE, gateway, route, SHARE, Site, SOLVER, sharing } from './site.ts';
 
@@ -261,10 +262,8 @@ t.test('ownership: a namespace that fills the ledger loses only its own new fact
     ['a', new Set(['holds host x.test'])],
     ['b', new Set([...flood, 'holds host z.test'])],
   ]);
-  const data = ledgerData({
-    facts,
-    before: { metadata: { name: '' }, data: { b: 'holds host z.test' } },
-  });
+  const before = { metadata: { name: '' }, data: { b: 'holds host z.test' } };
+  const data = atOnce(ledgerData({ facts, before }));
   t.equal(data['a'], 'holds host x.test');
   t.match(data['b'], 'holds host z.test');
   t.ok(JSON.stringify(data).length < 2 ** 20);

@@ -107,7 +107,7 @@ export class Site {
       list: (name) => all.filter(({ kind }) => (NAMES[kind] ?? kind) === name) as unknown,
     } as RoutingView;
     this.#translation = atOnce(translateAll(view));
-    this.ledger = ledgerData(this.#translation.ledger);
+    this.ledger = atOnce(ledgerData(this.#translation.ledger));
     const record = item('ConfigMap', formatKey(LEDGER), { data: this.ledger });
     this.#objects.set(idOf(record), record);
     return this;
