@@ -78,7 +78,7 @@ export const RULE_CASES: readonly IngressCase[] = [
         spec: { type: 'ExternalName', externalName: 'b.ingress.svc' },
       }),
     ],
-    answers: { '/far': 'b' },
+    answers: { '/far': 'b /far' },
     async check(t, { get }) {
       t.equal((await get('/')).echo?.version, '2.0');
     },
