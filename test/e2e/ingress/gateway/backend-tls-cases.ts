@@ -6,12 +6,17 @@ import { configMap, secureGateway, service, VERIFYING } from './base.ts';
 import {
   type Cases,
   exact,
+  gateway,
+  grpcRoute,
   httpRoute,
   type Manifest,
   manifest,
   on,
   served,
   showing,
+  taking,
+  terminate,
+  tlsRoute,
   to,
 } from './case.ts';
 
@@ -59,6 +64,12 @@ const routed = (paths: readonly string[], ...more: object[]) =>
 const url = (path: string) => `http://${HOST}/${path}`;
 const named = (serverName: string) => ({ outcome: 'a', echo: { serverName } });
 
+const GRPC = { protocol: 'grpc' } as const;
+const call = (path: string) => ({
+  ...rule(path),
+  matches: [{ method: { service: 'test.Echo', method: path } }],
+});
+
 const CHANGING = policy('@-changing', trusting('@-later'), FIRST_PORT);
 const later = (text: string) => configMap('@-later', { 'ca.crt': text });
 const TRUSTED = {
@@ -94,6 +105,33 @@ export const BACKEND_TLS_CASES: Cases = {
     { objects: [later(''), withoutAuthority(CHANGING)], probes: [[url('changing'), 500]] },
     TRUSTED,
   ],
+  BackendTLSPolicyGRPCRoute: {
+    objects: [
+      ...services(['good', 'name', 'signer']),
+      ...served(
+        grpcRoute('@', [call('good'), call('name')], on({}, HOST)),
+        grpcRoute('@-signer', [call('signer')], on({}, 'signer.example.test')),
+      ),
+      configMap('@', { 'ca.crt': STRANGER.certificatePem }),
+      policy('@-good', {}, FIRST_PORT),
+      policy('@-name', { hostname: 'another.test' }, FIRST_PORT),
+      policy('@-signer', trusting('@'), FIRST_PORT),
+    ],
+    probes: [
+      [url('test.Echo/good'), named('backend.test'), GRPC],
+      [url('test.Echo/name'), 'grpc 2', GRPC],
+      ['http://signer.example.test/test.Echo/signer', 'grpc 2', GRPC],
+    ],
+  },
+  BackendTLSPolicyTLSRouteTerminate: {
+    objects: [
+      ...services(['one']),
+      gateway('@', [terminate('ends', { port: 8443, hostname: HOST, ...taking('TLSRoute') })]),
+      tlsRoute('@', [to('@-one', { port: 443 })], on({}, HOST)),
+      policy('@-one', {}, FIRST_PORT),
+    ],
+    probes: [[`https://${HOST}:8443/`, named('backend.test'), VERIFYING]],
+  },
   BackendTLSPolicyObservedGenerationBump: [
     { objects: [...services(['one']), ...routed(['one']), policy('@-one', {}, FIRST_PORT)] },
     {

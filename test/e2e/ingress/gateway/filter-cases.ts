@@ -128,6 +128,23 @@ const marked = (name: string) => ({
 });
 
 export const FILTER_CASES: Cases = {
+  HTTPRouteBackendURLRewrite: {
+    objects: served(
+      httpRoute(
+        '@',
+        Object.entries({ '/whole': newPath('/new'), '/part': newPrefix('/newer') }).map(
+          ([path, change]) => ({
+            matches: [prefix(path)],
+            ...to('a', { filters: [rewrite(change)] }),
+          }),
+        ),
+      ),
+    ),
+    probes: [
+      ['/whole/old', seenAs({ url: '/new' })],
+      ['/part/old', seenAs({ url: '/newer/old' })],
+    ],
+  },
   HTTPRouteRewriteHost: {
     objects: served(
       httpRoute(

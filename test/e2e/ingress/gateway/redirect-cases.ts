@@ -13,6 +13,7 @@ import {
   prefix,
   type Round,
   served,
+  to,
 } from './case.ts';
 
 /** A redirect's settings, and the Location for `{path}`, the path of its rule and of the request. */
@@ -72,6 +73,23 @@ const AT_443 = routeAndProbes(
 );
 
 export const REDIRECT_CASES: Cases = {
+  HTTPRouteBackendRequestRedirect: {
+    objects: served(
+      httpRoute(
+        '@',
+        Object.entries({ '/whole': newPath('/new'), '/part': newPrefix('/newer') }).map(
+          ([path, requestRedirect]) => ({
+            matches: [prefix(path)],
+            ...to('a', { filters: [{ type: 'RequestRedirect', requestRedirect }] }),
+          }),
+        ),
+      ),
+    ),
+    probes: [
+      ['/whole/old', { outcome: 302, response: { location: 'http://GATEWAY/new' } }],
+      ['/part/old', { outcome: 302, response: { location: 'http://GATEWAY/newer/old' } }],
+    ],
+  },
   HTTPRouteRedirectHostAndStatus: redirects([
     [NEW, 'http://new.test{path}'],
     [NEW, 'http://new.test{path}', '?kept=1'],

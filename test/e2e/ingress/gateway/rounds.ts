@@ -4,6 +4,7 @@ import { ATTACHMENT_CASES } from './attachment-cases.ts';
 import { BACKEND_CASES } from './backend-cases.ts';
 import { BACKEND_TLS_CASES } from './backend-tls-cases.ts';
 import type { Cases, Round } from './case.ts';
+import { CLIENT_CERTIFICATE_CASES } from './client-certificate-cases.ts';
 import { CORS_CASES } from './cors-cases.ts';
 import { FILTER_CASES } from './filter-cases.ts';
 import { GATEWAY_CASES } from './gateway-cases.ts';
@@ -32,6 +33,7 @@ export const CASES: Cases = {
   ...CORS_CASES,
   ...TLS_CASES,
   ...BACKEND_TLS_CASES,
+  ...CLIENT_CERTIFICATE_CASES,
   ...STREAM_CASES,
 };
 
