@@ -1,7 +1,7 @@
 /** Explains any object by the conventions of the API: finalizers, conditions and Warning Events. */
 
 import type { KubeObject } from '../../resources/types.ts';
-import { kubectl, kubectlPatch } from './common/commands.ts';
+import { kubectl, patching } from './common/commands.ts';
 import {
   type Condition,
   conditionEvidence,
@@ -49,7 +49,7 @@ export function heldByFinalizers(object: KubeObject, world: World): Finding | un
     remedies: [
       {
         text: 'Start the controller that owns the finalizer. If it is gone for good, skip its cleanup',
-        command: kubectlPatch(refOf(object), { metadata: { finalizers: null } }),
+        ...patching(refOf(object), { metadata: { finalizers: null } }),
       },
     ],
   };

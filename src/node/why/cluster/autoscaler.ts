@@ -3,7 +3,7 @@
 import type { ObjectRef } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { HorizontalPodAutoscaler as Autoscaler } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch, shell } from '../common/commands.ts';
+import { kubectl, patching, shell } from '../common/commands.ts';
 import {
   type Condition,
   causedBy,
@@ -127,12 +127,12 @@ function* withoutMetrics(autoscaler: Autoscaler, active: Condition, world: World
 
 function atMaximum(autoscaler: Autoscaler): Finding {
   const { maxReplicas } = autoscaler.spec;
-  const command = kubectlPatch(refOf(autoscaler), { spec: { maxReplicas: maxReplicas * 2 } });
+  const change = patching(refOf(autoscaler), { spec: { maxReplicas: maxReplicas * 2 } });
   return {
     severity: 'warning',
     reason: 'AtMaximum',
     cause: `${titleOf(autoscaler)} needs more replicas than its maxReplicas of ${maxReplicas}`,
-    remedies: [{ text: 'Raise the maximum', command }],
+    remedies: [{ text: 'Raise the maximum', ...change }],
   };
 }
 

@@ -3,7 +3,7 @@
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { PodDisruptionBudget as Budget, Pod } from '../../../resources/generated/kinds.ts';
-import { kubectlPatch } from '../common/commands.ts';
+import { patching } from '../common/commands.ts';
 import { causedBy, conditionEvidence, diagnose, type Finding, fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable } from '../common/lookups.ts';
@@ -47,11 +47,11 @@ function* judge(budget: Budget, world: World): Steps<Finding> {
   const root = first && (yield* world.explain(refOf(first)));
   if (root && root.severity !== 'ok') return causedBy(root, effect);
   if (currentHealthy < expectedPods) return fine('WaitingForPods', `${effect} for now: ${state}`);
-  const command = kubectlPatch(refOf(budget), { spec: { minAvailable: null, maxUnavailable: 1 } });
+  const change = patching(refOf(budget), { spec: { minAvailable: null, maxUnavailable: 1 } });
   return {
     severity: drained ? 'error' : 'ok',
     reason: 'BudgetBlocks',
     cause: `${effect}: ${state}`,
-    remedies: [{ text: 'Add a replica, or allow one pod to be unavailable', command }],
+    remedies: [{ text: 'Add a replica, or allow one pod to be unavailable', ...change }],
   };
 }

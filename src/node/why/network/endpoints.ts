@@ -12,7 +12,7 @@ import type { Client } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { isServedByNodes } from '../../../resources/core/dns-service.ts';
 import type { Pod, Service, ServicePort } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch, shell } from '../common/commands.ts';
+import { kubectl, patching, shell } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
@@ -127,7 +127,7 @@ function* judgeTargetPorts(service: Service, pods: readonly Pod[]): Steps<Findin
     remedies: [
       {
         text: 'Send to the port on which the pods listen',
-        command: kubectlPatch(refOf(service), patch, 'json'),
+        ...patching(refOf(service), patch, 'json'),
       },
     ],
   };

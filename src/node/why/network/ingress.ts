@@ -8,7 +8,7 @@ import {
   classNameOf,
   DEFAULT_CLASS_ANNOTATION,
 } from '../../../resources/networking/ingress-class.ts';
-import { kubectl, kubectlPatch } from '../common/commands.ts';
+import { kubectl, patching } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { mayReadAll, readable, warningsOf } from '../common/lookups.ts';
@@ -81,15 +81,15 @@ function* judgeClass(ingress: Ingress, world: World): Steps<Finding | undefined>
   const why = name
     ? `its IngressClass ${name} does not exist`
     : 'it names no IngressClass, and none is the default';
-  const command = known && kubectlPatch(refOf(ingress), { spec: { ingressClassName: known } });
+  const change = known && patching(refOf(ingress), { spec: { ingressClassName: known } });
   return {
     severity: 'error',
     reason: 'NoIngressClass',
     cause: `No controller serves ${titleOf(ingress)}: ${why}`,
     evidence: [{ text: `IngressClasses: ${listOf(classes.map(keyOf)) || 'none'}` }],
     remedies: [
-      command
-        ? { text: 'Use a class that exists', command }
+      change
+        ? { text: 'Use a class that exists', ...change }
         : { text: 'Run a node without --ingress off, or install a controller' },
     ],
   };

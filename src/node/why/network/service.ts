@@ -6,7 +6,7 @@ import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { keyOf } from '../../../client/keys.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch } from '../common/commands.ts';
+import { kubectl, patching } from '../common/commands.ts';
 import { conditionEvidence, diagnose, type Finding, isNew } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { readable, warningsOf } from '../common/lookups.ts';
@@ -77,11 +77,11 @@ function* judgeLocal(service: Service, world: World): Steps<Finding | undefined>
     .filter(({ metadata, spec }) => !all.nodes.has(metadata.name) && !spec?.taints?.length)
     .map(keyOf);
   if (unserved.length === 0 || ready.count === 0) return undefined;
-  const command = kubectlPatch(refOf(service), { spec: { internalTrafficPolicy: 'Cluster' } });
+  const change = patching(refOf(service), { spec: { internalTrafficPolicy: 'Cluster' } });
   return {
     severity: 'warning',
     reason: 'NoLocalEndpoint',
     cause: `${titleOf(service)} does not answer clients on node ${listOf(unserved)}: its internalTrafficPolicy is Local, and it has no pod there`,
-    remedies: [{ text: 'Run a pod on every node, or let traffic cross nodes', command }],
+    remedies: [{ text: 'Run a pod on every node, or let traffic cross nodes', ...change }],
   };
 }

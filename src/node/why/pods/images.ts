@@ -137,7 +137,10 @@ function describeDenial(of: ContainerCase, registry: string) {
   const use = changeSpec(of, 'If it is private, log in with your USER and PASSWORD', {
     imagePullSecrets: [{ name: 'registry' }],
   });
-  const remedy = { ...use, command: [create('registry'), use.command ?? []].flat().join(' && ') };
+  const remedy = {
+    text: use.text,
+    command: [create('registry'), use.command ?? []].flat().join(' && '),
+  };
   return {
     reason,
     text: 'does not exist, or is private and the pod has no image pull secret',

@@ -1,11 +1,13 @@
 /** Remedies that change a pod's spec where the user has written it. */
 
 import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
-import { kubectl, kubectlPatch, shell } from '../common/commands.ts';
+import { kubectl, kubectlPatch, patching, shell } from '../common/commands.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import type { ContainerCase, PodCase } from './pod-case.ts';
 
 const MIRROR = 'kubernetes.io/config.mirror';
+/** A patch with a value for the user to fill in cannot be applied as it is. */
+const PLACEHOLDER = /"(AMOUNT|IMAGE|PROGRAM)"/;
 const JOB_LABELS = { 'controller-uid': null, 'batch.kubernetes.io/controller-uid': null };
 
 /**
@@ -13,20 +15,23 @@ const JOB_LABELS = { 'controller-uid': null, 'batch.kubernetes.io/controller-uid
  * are replaced. Of other controllers' templates nothing is known: the remedy then has no command.
  */
 export function changeTemplate(source: ObjectRef, text: string, spec: object): Remedy {
-  const patch = (body: object) => kubectlPatch(source, body, 'strategic');
+  const patch = (body: object) => {
+    const change = patching(source, body, 'strategic');
+    return PLACEHOLDER.test(change.command) ? { command: change.command } : change;
+  };
   switch (`${source.apiVersion} ${source.kind}`) {
     case 'v1 Pod':
       return { text: `${text} (replaces the pod)`, command: replace(source, { spec }) };
     case 'batch/v1 Job':
       return { text: `${text} (replaces the Job)`, command: replaceJob(source, {}, spec) };
     case 'batch/v1 CronJob':
-      return { text, command: patch({ spec: { jobTemplate: { spec: { template: { spec } } } } }) };
+      return { text, ...patch({ spec: { jobTemplate: { spec: { template: { spec } } } } }) };
     case 'v1 ReplicationController':
     case 'apps/v1 ReplicaSet':
     case 'apps/v1 Deployment':
     case 'apps/v1 StatefulSet':
     case 'apps/v1 DaemonSet':
-      return { text, command: patch({ spec: { template: { spec } } }) };
+      return { text, ...patch({ spec: { template: { spec } } }) };
     default:
       return { text: `${text}, in ${titleOf(source)}` };
   }

@@ -6,7 +6,7 @@ import { claimsFor } from '../../../../agents/cluster/scheduler/storage.ts';
 import type { Evidence } from '../../../lib/insight.ts';
 import { endsStep, type Steps } from '../../../lib/slices.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
-import { kubectlPatch } from '../common/commands.ts';
+import { patching } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { lookUp } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
@@ -46,7 +46,7 @@ function* explainUndecided(of: PodCase): Steps<Finding> {
       severity: isLate ? 'warning' : 'ok',
       reason: 'SchedulingGated',
       cause: `${title} is held by the scheduling gate ${listOf(schedulingGates.map(({ name }) => name))}`,
-      remedies: [{ text, command: kubectlPatch(refOf(pod), { spec: { schedulingGates: null } }) }],
+      remedies: [{ text, ...patching(refOf(pod), { spec: { schedulingGates: null } }) }],
     };
   }
   if (schedulerName !== DEFAULT_SCHEDULER) {

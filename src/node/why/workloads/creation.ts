@@ -4,7 +4,7 @@ import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { addQuantities, formatQuantity, quantityOf } from '../../../resources/common/quantity.ts';
 import type { PodSpec } from '../../../resources/generated/kinds.ts';
-import { kubectlPatch, shell } from '../common/commands.ts';
+import { patching, shell } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { refTo, titleOf } from '../common/refs.ts';
@@ -88,11 +88,11 @@ function quotaExceeded([name = '', ...lists]: readonly string[], refused: Refuse
     return [one, formatQuantity(addQuantities(all, quantityOf(used[one])))];
   });
   const quota = refTo('ResourceQuota', refused.workload.namespace, name);
-  const command = kubectlPatch(quota, { spec: { hard: Object.fromEntries(enough) } });
+  const change = patching(quota, { spec: { hard: Object.fromEntries(enough) } });
   return {
     reason: 'QuotaExceeded',
     text: `ResourceQuota ${name} has ${amounts.join('; ')}`,
-    remedies: [{ text: 'Raise the quota', command }, edit(refused, 'Or ask for less')],
+    remedies: [{ text: 'Raise the quota', ...change }, edit(refused, 'Or ask for less')],
   };
 }
 

@@ -3,7 +3,7 @@
 import type { Steps } from '../../../lib/slices.ts';
 import { parseSchedule } from '../../../resources/batch/schedule.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch } from '../common/commands.ts';
+import { kubectl, patching } from '../common/commands.ts';
 import { causedBy, type Finding } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { eventsOf } from '../common/lookups.ts';
@@ -86,11 +86,9 @@ function explainMissedRun(
   }
   if (spec.startingDeadlineSeconds !== undefined) {
     const why = `it could not start within its startingDeadlineSeconds of ${spec.startingDeadlineSeconds}`;
-    return missed(
-      why,
-      'Let late runs start',
-      kubectlPatch(refOf(cronJob), { spec: { startingDeadlineSeconds: null } }),
-    );
+    const text = 'Let late runs start';
+    const change = patching(refOf(cronJob), { spec: { startingDeadlineSeconds: null } });
+    return { ...missed(why, text, change.command), remedies: [{ text, ...change }] };
   }
   const command = kubectlIn(
     metadata.namespace,

@@ -3,7 +3,7 @@
 import { controllerOf } from '../../../../agents/cluster/common/owners.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { CronJob, Job } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch, patching } from '../common/commands.ts';
+import { kubectl, patching } from '../common/commands.ts';
 import type { Condition, Finding } from '../common/diagnosis.ts';
 import { fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
@@ -64,16 +64,16 @@ function* explainFailure(
   const remove = { text: 'Or remove the failed Job', command: kubectl('delete', ref) };
   if (reason === 'DeadlineExceeded') {
     const spec = { activeDeadlineSeconds: 2 * Number(activeDeadlineSeconds) };
-    const command =
+    const change =
       culprit.kind === 'CronJob'
-        ? kubectlPatch(culprit, { spec: { jobTemplate: { spec } } })
-        : replaceJob(ref, spec);
+        ? patching(culprit, { spec: { jobTemplate: { spec } } })
+        : { command: replaceJob(ref, spec) };
     const cause = `${title} has failed: it did not finish within its activeDeadlineSeconds of ${activeDeadlineSeconds}`;
     return {
       severity: 'error',
       reason,
       cause,
-      remedies: [{ text: 'Run it with more time', command }, remove],
+      remedies: [{ text: 'Run it with more time', ...change }, remove],
     };
   }
   const effect =

@@ -10,7 +10,7 @@ import type {
   ReplicationController,
   StatefulSet,
 } from '../../../resources/generated/kinds.ts';
-import { kubectl, kubectlPatch } from '../common/commands.ts';
+import { kubectl, patching } from '../common/commands.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
@@ -94,13 +94,13 @@ function heldUpdate(object: StatefulSet): Finding | undefined {
   if (updated >= replicas || lacksReplicas(object) || (!isOnDelete && partition === 0))
     return undefined;
   const rolling = { type: 'RollingUpdate', rollingUpdate: { partition: 0 } };
-  const command = kubectlPatch(refOf(object), { spec: { updateStrategy: rolling } });
+  const change = patching(refOf(object), { spec: { updateStrategy: rolling } });
   const why = isOnDelete ? 'its updateStrategy is OnDelete' : `its partition is ${partition}`;
   return {
     severity: 'ok',
     reason: 'RolloutHeld',
     cause: `${titleOf(object)} has ${updated} of ${countOf(replicas, 'pod')} updated, because ${why}`,
-    remedies: [{ text: 'Update all pods', command }],
+    remedies: [{ text: 'Update all pods', ...change }],
   };
 }
 

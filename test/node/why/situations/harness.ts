@@ -5,9 +5,16 @@
 
 import t, { type Test } from 'tap';
 import type { KindName } from '../../../../src/client/types.ts';
-import type { Explanation, JournalEntry, ObjectRef, Problem } from '../../../../src/lib/insight.ts';
+import type {
+  Explanation,
+  JournalEntry,
+  ObjectRef,
+  Problem,
+  Remedy,
+} from '../../../../src/lib/insight.ts';
 import type { Journal } from '../../../../src/lib/journal.ts';
 import { atOnce } from '../../../../src/lib/slices.ts';
+import { kubectlPatch } from '../../../../src/node/why/common/commands.ts';
 import type { WhyContext } from '../../../../src/node/why/common/explainer.ts';
 import { refTo } from '../../../../src/node/why/common/refs.ts';
 import { explain } from '../../../../src/node/why/explain.ts';
@@ -119,6 +126,7 @@ async function run(test: Test, situation: Situation): Promise<void> {
   test.match(answer?.cause, cause, 'the answer names the cause');
   test.equal(answer?.reason, reason);
   if (command) test.match(answer?.remedies.map((one) => one.command).join('\n'), command);
+  for (const remedy of answer?.remedies ?? []) checkPatch(test, remedy);
   if (mend) {
     const [first] = scene.problems();
     test.match(first?.cause, cause, 'the first line of the overview names the cause');
@@ -128,6 +136,14 @@ async function run(test: Test, situation: Situation): Promise<void> {
   }
   const left = scene.problems().map((problem) => problem.cause);
   test.strictSame(left, [], 'no problem is left');
+}
+
+/** The console gets a patch if, and only if, that is the whole command and nothing is to fill in. */
+function checkPatch(test: Test, { text, command = '', patch }: Remedy): void {
+  const isPatch = /^kubectl (-n \S+ )?patch /.test(command) && !/ (&&|\|) kubectl /.test(command);
+  const isComplete = !/(in place of|with your) [A-Z]{2}/.test(text);
+  const offered = patch && kubectlPatch(patch.object, patch.body, patch.type);
+  test.equal(offered, isPatch && isComplete ? command : undefined, `the patch of "${text}"`);
 }
 
 function memoryJournal(nowMs: () => number): Journal {
