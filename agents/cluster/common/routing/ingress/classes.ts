@@ -18,7 +18,6 @@ import {
   type ValueType,
 } from '../../../../../src/resources/networking/ingress-annotation-values.ts';
 import {
-  ANNOTATIONS,
   readSettings,
   type Settings,
 } from '../../../../../src/resources/networking/ingress-annotations.ts';
@@ -62,8 +61,6 @@ const SHARED = {
   'forwarded-headers-from': CIDRS,
   'enable-underscores-in-headers': BOOLEAN,
 } as const;
-
-const KEYS = [...Object.keys(SHARED), ...Object.keys(ANNOTATIONS)];
 
 /** Reads the classes. Where two set a parameter of the entrance, the older one wins. */
 export function readClasses(view: RoutingView, warnings: Warnings): Classes {
@@ -137,7 +134,7 @@ function readParameters(map: ConfigMap, shared: Shared, warn: (text: string) => 
     entries.filter(([key]) => !Object.hasOwn(SHARED, key)),
   );
   for (const { key, message } of findings) {
-    warn(`${at}: ${message}${KEYS.includes(key) ? '' : didYouMean(key, KEYS)}`);
+    warn(`${at}: ${message}${didYouMean(key, Object.keys(SHARED))}`);
   }
   const closing = findings.find(({ closes }) => closes !== undefined);
   return { defaults: settings, ...(closing && { whyClosed: `${at}: ${closing.message}` }) };

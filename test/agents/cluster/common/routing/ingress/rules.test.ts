@@ -238,7 +238,7 @@ t.test('ingress: the parameters of a class set the entrance and default annotati
     /^new .*an older class/,
     /^new .*worker-processes: not supported; it is ignored$/,
     /^new .*did you mean default-certificate/,
-    /^new .*did you mean proxy-body-size/,
+    /^new .*did you mean proxy-body-size\?\); it is ignored$/,
   ]);
   t.same(world.rule('https://x.test/')?.filters, [{ type: 'body-limit', bytes: 1024 }]);
   t.same(world.rule('https://y.test/')?.filters, []);
