@@ -54,17 +54,19 @@ export function assignsIpv6({ plugins }: CniConfig): boolean {
 }
 
 /**
- * The first configuration in `directory` by name that is no container engine's own, if any. Throws
+ * The first configuration in `directory` by name that is meant for pods, if any. Throws
  * config-invalid, with the path, if it is invalid.
  */
 export async function readConfig(directory: string): Promise<CniConfig | undefined> {
-  const names = (await readdir(directory).catch(() => [])).sort();
-  // Editors' locks (`.#name`) and the side files of macOS (`._name`) would come first.
-  for (const name of names.filter((candidate) =>
-    /^[^.].*\.(conflist|conf|json)$/.test(candidate),
-  )) {
+  const names = (await readdir(directory).catch(() => []))
+    // Editors' locks (`.#name`) and the side files of macOS (`._name`) would come first.
+    .filter((name) => /^[^.].*\.(conflist|conf|json)$/.test(name))
+    .sort();
+  for (const name of names) {
+    if (name.startsWith('nerdctl-')) continue;
     const config = await readConfigFile(`${directory}/${name}`);
-    if (!isOfEngine(config)) return config;
+    const isLoopback = config.plugins.every(({ type }) => type === 'loopback');
+    if (!isLoopback && !isOfEngine(config)) return config;
   }
   return undefined;
 }
@@ -80,12 +82,14 @@ async function readConfigFile(path: string): Promise<CniConfig> {
 }
 
 /**
- * True for a network of Podman, nerdctl, CRI-O or containerd. Their packages and commands put these
- * into the same directory, with one subnet for every machine: pods of two nodes would get one IP.
+ * True for a network of Podman, CRI-O or containerd. Like nerdctl they put these into the same
+ * directory, with one subnet for every machine: pods of two nodes would get one IP. A default
+ * network whose subnet was changed is the administrator's.
  */
 function isOfEngine({ name, plugins }: CniConfig): boolean {
+  const hasStockSubnet = /"10\.8[58]\.0\.0\/16"/.test(JSON.stringify(plugins));
   return (
-    /^(podman|crio|containerd-net)$/.test(name) ||
+    (/^(podman|crio|containerd-net)$/.test(name) && hasStockSubnet) ||
     plugins.some(({ bridge }) => /^(cni-podman|nerdctl)\d+$/.test(String(bridge)))
   );
 }

@@ -202,16 +202,30 @@ t.test('cni: a configuration of the administrator is the first by name', async (
 });
 
 t.test("cni: a container engine's own network is not the pods'", async (t) => {
-  const bridged = (name: string, bridge: string) =>
-    JSON.stringify({ cniVersion: '0.4.0', name, plugins: [{ type: 'bridge', bridge }] });
+  const network = (name: string, plugin: object, more = {}) =>
+    JSON.stringify({
+      cniVersion: '0.4.0',
+      name,
+      ...more,
+      plugins: [{ type: 'bridge', ...plugin }],
+    });
+  const crio = (subnet: string) => network('crio', { ipam: { ranges: [[{ subnet }]] } });
   const engines = {
-    '87-podman-bridge.conflist': bridged('podman', 'cni-podman0'),
-    'backend.conflist': bridged('backend', 'cni-podman1'),
-    'nerdctl-bridge.conflist': bridged('bridge', 'nerdctl0'),
+    '100-crio-bridge.conflist': crio('10.85.0.0/16'),
+    '200-loopback.conflist': network('loopback', { type: 'loopback' }),
+    '87-podman-bridge.conflist': network('podman', { bridge: 'cni-podman0' }),
+    'backend.conflist': network('backend', { bridge: 'cni-podman1' }),
+    'nerdctl-bridge.conflist': network('bridge', { bridge: 'nerdctl0' }),
+    'nerdctl-shop.conflist': network('shop', { bridge: 'br-133034ba36d8' }, { nerdctlID: '1330' }),
   };
-  const root = t.testdir({ engines, own: { ...engines, 'site.conf': bridged('site', 'br0') } });
+  const root = t.testdir({
+    engines,
+    own: { ...engines, 'site.conf': network('site', { bridge: 'br0' }) },
+    edited: { '100-crio-bridge.conflist': crio('10.42.1.0/24') },
+  });
   t.equal(await readConfig(`${root}/engines`), undefined);
   t.equal((await readConfig(`${root}/own`))?.name, 'site');
+  t.equal((await readConfig(`${root}/edited`))?.name, 'crio', "its subnet is the administrator's");
 });
 
 t.test('cni: a file that is no configuration is told by name and reason', async (t) => {
