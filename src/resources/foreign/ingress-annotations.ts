@@ -28,6 +28,8 @@ type Rule = {
   readonly effect?: Effect;
   /** The annotation of ingress-nginx that does the same. Beside it this one closes nothing. */
   readonly replacement?: string;
+  /** Another that counts as the replacement. */
+  readonly alternative?: string;
   /** For one without a single replacement. */
   readonly advice?: string;
 };
@@ -60,7 +62,21 @@ const PREFIX = 'nginx.ingress.kubernetes.io/';
 const OFF = /^(false|off|no|none|disabled|0)$/;
 const ON = /^(true|on|yes|1)$/;
 const RESTRICT = `restrict access with ${PREFIX}auth-type, auth-url or allowlist-source-range`;
+/** The one replacement that is off: with it an Ingress asks this proxy for plain HTTP. */
+const NO_REDIRECT = 'ssl-redirect: false';
 const BOTH_PORTS = 'every Ingress is served on the ports 80 and 443';
+/** These list objects of the other controller, of which only the names are known here. */
+const LISTS_NAMES = /middlewares?$|^plugins$/;
+/** A longer list is not judged name by name. */
+const NAMES_MAX = 16;
+
+const ALLOWS = { effect: 'ingress', replacement: 'allowlist-source-range' } as const;
+const REWRITES = { effect: 'ingress', replacement: 'rewrite-target' } as const;
+const AUTHENTICATES = {
+  effect: 'ingress',
+  replacement: 'auth-url',
+  alternative: 'auth-secret',
+} as const;
 
 /** The first match counts. Controllers name the same things alike, so the rules hold for all. */
 const RULES: readonly Rule[] = [
@@ -74,7 +90,18 @@ const RULES: readonly Rule[] = [
     advice: BOTH_PORTS,
   },
   // Another entry point is another port or address, often one that only the LAN reaches.
-  { name: /entry-?points$/, effect: 'ingress', advice: `${BOTH_PORTS}, so ${RESTRICT}` },
+  { name: /entry-?points$/, ...ALLOWS },
+  // A name never shows that an object is harmless, only which annotation would replace it.
+  { name: LISTS_NAMES, value: /auth|jwt|oidc|sso\b/, ...AUTHENTICATES },
+  { name: LISTS_NAMES, value: /(white|allow)-?list|ip-restriction/, ...ALLOWS },
+  { name: LISTS_NAMES, value: /strip-?(prefix|path)/, ...REWRITES },
+  {
+    name: LISTS_NAMES,
+    value: /(redirect-?(to-?)?(https|scheme)?|https-?only)(@|$)/,
+    effect: 'ingress',
+    replacement: 'force-ssl-redirect',
+    alternative: 'ssl-redirect',
+  },
   {
     name: /middlewares?$|^plugins$|^plugin-config|^skipper-(filter|predicate|routes)|^policies$/,
     effect: 'ingress',
@@ -90,32 +117,32 @@ const RULES: readonly Rule[] = [
   },
   { name: /^server-snippets?$|^config-frontend/, effect: 'host', advice: RESTRICT },
   { name: /snippet|^config-|^cr-backend$/, effect: 'ingress', advice: RESTRICT },
-  { name: /^inbound-cidrs$/, value: /^0\.0\.0\.0\/0(, *::\/0)?$/ },
-  {
-    name: /(white|allow)-?list|^inbound-cidrs$|^allow-source-range$/,
-    effect: 'ingress',
-    replacement: 'allowlist-source-range',
-  },
+  { name: /(white|allow)-?list|^inbound-cidrs$/, value: /^0\.0\.0\.0\/0(, *::\/0)?$/ },
+  { name: /(white|allow)-?list|^inbound-cidrs$|^allow-source-range$/, ...ALLOWS },
   { name: /(black|block|deny)-?list/, effect: 'ingress', replacement: 'denylist-source-range' },
-  { name: /^scheme$/, value: /^internal$/, effect: 'ingress', advice: RESTRICT },
+  { name: /^scheme$/, value: /^internal$/, ...ALLOWS },
+  { name: /security-group|private-ip/, ...ALLOWS },
   { name: /^(basic-)?auth-(secret|realm)$/, effect: 'ingress', replacement: 'auth-secret' },
   { name: /^auth-type$/, value: /^basic(-?auth)?$/, effect: 'ingress', replacement: 'auth-secret' },
   { name: /^allow-(public|websockets$|spdy$|http$)/ },
+  { name: /auth|jwt|oidc|api-?key/, ...AUTHENTICATES },
   {
-    name: /auth|jwt|oidc|api-?key|waf|app-protect|csrf|acl|^allow|^policy$|security-group|private-ip|^conditions\.|methods$|^headers\./,
+    name: /waf|app-protect|csrf|acl|^allow|^policy$|^conditions\.|methods$|^headers\./,
     effect: 'ingress',
     advice: RESTRICT,
   },
+  { name: /^host-.*rewrite|response-rewrite|^rewrite-response/ },
   // Without the rewrite, requests reach paths of the backend that were not published.
-  { name: /rule[.-]type$/, value: /strip/, effect: 'ingress', replacement: 'rewrite-target' },
+  { name: /rule[.-]type$/, value: /strip/, ...REWRITES },
+  { name: /^path$/, value: /^\/./, ...REWRITES },
+  { name: /rewrite|^strip-path$|^backend-path-prefix$|^request-modifier$/, ...REWRITES },
   {
-    name: /rewrite|^strip-path$|^backend-path-prefix$|^request-modifier$/,
+    name: /^server-ca$|^secure-verify-|^tls-verify$|^tls-custom-ca|trusted-root/,
     effect: 'ingress',
-    replacement: 'rewrite-target',
+    replacement: 'proxy-ssl-verify',
   },
-  { name: /^server-ca$|^secure-verify-/, effect: 'ingress', replacement: 'proxy-ssl-verify' },
   { name: /passthrough$/, replacement: 'ssl-passthrough' },
-  { name: /ssl-redirect|redirect-to-https|force-https/, replacement: 'force-ssl-redirect' },
+  { name: /ssl-redirect|(redirect|http)-to-https|force-https/, replacement: 'force-ssl-redirect' },
   {
     name: /serversscheme$|^(ssl|grpc)-services$|^server-(ssl|proto)$|^(backend-)?protocol$|^secure-backends$/,
     replacement: 'backend-protocol',
@@ -129,6 +156,10 @@ const RULES: readonly Rule[] = [
   { name: /^app-root$/, replacement: 'app-root' },
 ];
 
+const REPLACEMENTS = new Set(
+  RULES.flatMap(({ replacement = [], alternative = [] }) => [replacement, alternative].flat()),
+);
+
 const CONSEQUENCES: Readonly<Record<Effect, string>> = {
   none: 'it is ignored',
   'https-only': `it is read as ${PREFIX}force-ssl-redirect`,
@@ -137,12 +168,25 @@ const CONSEQUENCES: Readonly<Record<Effect, string>> = {
 };
 
 /**
- * Reads the annotations of an Ingress, or of a backend's Service. `settings` has the Ingress's valid
- * annotations of ingress-nginx, by name. An empty value counts as none.
+ * The names of those `settings`, an Ingress's valid annotations of ingress-nginx, that can replace
+ * another controller's. One that is off or admits everybody replaces nothing.
+ */
+export function replacementsIn(settings: Readonly<Record<string, unknown>>): string[] {
+  const admitsAll = `${settings['allowlist-source-range']}`.includes('0.0.0.0/0');
+  const names = [...REPLACEMENTS].filter(
+    (name) => settings[name] && !(admitsAll && name === 'allowlist-source-range'),
+  );
+  const isPlain = (settings['force-ssl-redirect'] ?? settings['ssl-redirect']) === false;
+  return isPlain ? [...names, NO_REDIRECT] : names;
+}
+
+/**
+ * Reads the annotations of an Ingress, or of a backend's Service. `present` are the `replacementsIn`
+ * the Ingress. An empty value counts as none.
  */
 export function readForeignAnnotations(
   annotations: Readonly<Record<string, string>>,
-  settings: object,
+  present: readonly string[],
 ): ForeignReading {
   // F5's minions inherit the restrictions of their host's master.
   const isMaster = annotations['nginx.org/mergeable-ingress-type'] === 'master';
@@ -153,8 +197,9 @@ export function readForeignAnnotations(
     const value = text.trim().toLowerCase();
     if (prefix === undefined || value === '') continue;
     const name = key.replace(prefix, '').toLowerCase().replaceAll('_', '-');
-    const rule = RULES.find((one) => one.name.test(name) && (one.value?.test(value) ?? true));
-    const { effect, advice } = judge(rule ?? {}, settings);
+    const verdicts = rulesFor(name, value).map((rule) => judge(rule, present));
+    const { effect = 'none', advice } =
+      verdicts.find(({ effect }) => effect !== 'none') ?? verdicts[0] ?? {};
     const problem = `meant for ${controller}${advice === undefined ? '' : ` (${advice})`}`;
     const message = `${key}: ${problem}; ${CONSEQUENCES[effect]}`;
     const closes = effect === 'ingress' || effect === 'host' ? effect : undefined;
@@ -165,12 +210,29 @@ export function readForeignAnnotations(
   return { findings, isHttpsOnly };
 }
 
+/** The first rule that fits; for a list, all that fit its names, since one may have two purposes. */
+function rulesFor(name: string, value: string): Rule[] {
+  const rules = RULES.filter((rule) => rule.name.test(name));
+  if (!LISTS_NAMES.test(name) || OFF.test(value))
+    return rules.filter((rule) => rule.value?.test(value) ?? true).slice(0, 1);
+  const unknown = rules.filter((rule) => rule.value === undefined).slice(0, 1);
+  const names = value.split(',', NAMES_MAX + 1);
+  if (names.length > NAMES_MAX) return unknown;
+  return names.flatMap((one) => {
+    const fitting = rules.filter((rule) => rule.effect && rule.value?.test(one.trim()));
+    return fitting.length > 0 ? fitting : unknown;
+  });
+}
+
 function judge(
-  { effect = 'none', replacement, advice }: Omit<Rule, 'name'>,
-  settings: object,
+  { effect = 'none', replacement, alternative, advice }: Rule,
+  present: readonly string[],
 ): { readonly effect: Effect; readonly advice: string | undefined } {
+  if (effect === 'https-only' && present.includes(NO_REDIRECT))
+    return { effect: 'none', advice: 'the redirect to HTTPS is switched off' };
   if (replacement === undefined) return { effect, advice };
-  return replacement in settings
-    ? { effect: 'none', advice: `${PREFIX}${replacement} replaces it` }
-    : { effect, advice: `use ${PREFIX}${replacement}` };
+  const found = present.find((name) => name === replacement || name === alternative);
+  return found === undefined
+    ? { effect, advice: `use ${PREFIX}${replacement}${alternative ? ` or ${alternative}` : ''}` }
+    : { effect: 'none', advice: `${PREFIX}${found} replaces it` };
 }

@@ -5,7 +5,7 @@
 
 import { didYouMean } from '../../lib/near-miss.ts';
 import { isOneLine } from '../../lib/one-line.ts';
-import { readForeignAnnotations } from '../foreign/ingress-annotations.ts';
+import { readForeignAnnotations, replacementsIn } from '../foreign/ingress-annotations.ts';
 import {
   type Finding,
   faultOf,
@@ -234,7 +234,7 @@ export function readAnnotations(
   const texts = new Map(entries.filter(hasValue).map(([key, text]) => [nameOf(key), text.trim()]));
   const on = switchesOn((name) => texts.get(name) ?? inherited.includes(name));
   const own = readSettings(entries, (name) => on.includes(name));
-  const foreign = readForeignAnnotations(annotations, own.settings);
+  const foreign = readForeignAnnotations(annotations, replacementsIn(own.settings));
   return {
     settings: { ...(foreign.isHttpsOnly && { 'force-ssl-redirect': true }), ...own.settings },
     findings: [...own.findings, ...foreign.findings],

@@ -2,7 +2,11 @@
 
 import { keyOf } from '../../../../../src/client/keys.ts';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
-import { readForeignAnnotations } from '../../../../../src/resources/foreign/ingress-annotations.ts';
+import {
+  type ForeignFinding,
+  readForeignAnnotations,
+  replacementsIn,
+} from '../../../../../src/resources/foreign/ingress-annotations.ts';
 import type {
   IngressBackend,
   Service,
@@ -23,11 +27,8 @@ const TRIES_DEFAULT = 3;
 const TRIES_MAX = 10;
 const SERVICE_FINDINGS_MAX = 8;
 
-const foreignFindingsOf = cachedByVersion(({ metadata }: Service) =>
-  readForeignAnnotations(metadata.annotations ?? {}, {})
-    .findings.sort((a, b) => Number(!a.closes) - Number(!b.closes))
-    .slice(0, SERVICE_FINDINGS_MAX),
-);
+/** By the replacements that an Ingress has. */
+const findingsOf = cachedByVersion((_: Service) => new Map<string, readonly ForeignFinding[]>());
 
 /** The port that `backend` names, the first if it names none. The `problem` is a whole sentence. */
 export function findPort(
@@ -122,10 +123,26 @@ function isClosedByService(owner: ServedIngress, { service: reference }: Ingress
   const { view, namespace } = owner;
   const service = reference && view.get('Service', { namespace, name: reference.name });
   if (service === undefined) return false;
-  const findings = foreignFindingsOf(service);
+  const findings = foreignFindingsOf(service, owner);
   for (const { reason, message } of findings)
     owner.warn(reason, `Service ${keyOf(service)}: ${message}`);
   return findings.some(({ closes }) => closes !== undefined);
+}
+
+/** As for the Ingress's own annotations, its class's settings replace nothing. */
+function foreignFindingsOf(service: Service, { settings, defaults }: ServedIngress) {
+  const { annotations } = service.metadata;
+  if (annotations === undefined) return [];
+  const isOwn = ([name, value]: [string, unknown]) => value !== defaults[name as keyof Settings];
+  const present = replacementsIn(Object.fromEntries(Object.entries(settings).filter(isOwn)));
+  const [known, key] = [findingsOf(service), present.join()];
+  const findings =
+    known.get(key) ??
+    readForeignAnnotations(annotations, present)
+      .findings.sort((a, b) => Number(!a.closes) - Number(!b.closes))
+      .slice(0, SERVICE_FINDINGS_MAX);
+  known.set(key, findings);
+  return findings;
 }
 
 /** ingress-nginx also accepts the number of the target port. */

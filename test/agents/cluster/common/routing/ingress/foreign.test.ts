@@ -8,8 +8,9 @@ const annotated = (annotations: Record<string, string>) =>
 
 t.test("foreign: another controller's restriction closes the Ingress", async (t) => {
   for (const [key, value, advice] of [
-    [`${TRAEFIK}router.middlewares`, 'default-auth@kubernetescrd', 'auth-type, auth-url'],
-    [`${TRAEFIK}router.entrypoints`, 'websecure,vpn', 'ports 80 and 443'],
+    [`${TRAEFIK}router.middlewares`, 'default-auth@kubernetescrd', 'auth-url'],
+    [`${TRAEFIK}router.middlewares`, 'chain@file', 'auth-type, auth-url'],
+    [`${TRAEFIK}router.entrypoints`, 'websecure,vpn', 'allowlist-source-range'],
     [`${TRAEFIK}whitelist-source-range`, '10.0.0.0/8', 'allowlist-source-range'],
     [`${TRAEFIK}rule-type`, 'PathPrefixStrip', 'rewrite-target'],
     ['haproxy.org/deny-list', '10.0.0.0/8', 'denylist-source-range'],
@@ -23,6 +24,9 @@ t.test("foreign: another controller's restriction closes the Ingress", async (t)
     ['nginx.com/jwt-key', 'key', 'auth-url'],
     ['appprotect.f5.com/app-protect-enable', 'True', 'auth-url'],
     ['konghq.com/plugins', 'key-auth', 'auth-url'],
+    ['konghq.com/path', '/public', 'rewrite-target'],
+    ['konghq.com/tls-verify', 'true', 'proxy-ssl-verify'],
+    ['ingress.pomerium.io/tls_custom_ca_secret', 'ca', 'proxy-ssl-verify'],
     ['k8s.apisix.apache.org/blocklist-source-range', '10.0.0.1', 'denylist-source-range'],
     ['ingress.pomerium.io/allowed_domains', '[example.com]', 'auth-url'],
     ['alb.ingress.kubernetes.io/scheme', 'internal', 'allowlist-source-range'],
@@ -51,6 +55,9 @@ t.test('foreign: other annotations are ignored with a warning', async (t) => {
     [`${TRAEFIK}rule-type`, 'PathPrefix'],
     ['haproxy.org/cors-allow-methods', 'GET'],
     ['haproxy.org/rate-limit-whitelist', '10.0.0.0/8'],
+    ['haproxy.org/allow-list', '0.0.0.0/0, ::/0'],
+    ['ingress.pomerium.io/host_rewrite', 'a.test'],
+    ['k8s.apisix.apache.org/enable-response-rewrite', 'true'],
     ['nginx.org/client-max-body-size', '8m'],
     ['appprotect.f5.com/app-protect-enable', 'False'],
     ['alb.ingress.kubernetes.io/scheme', 'internet-facing'],
@@ -65,11 +72,43 @@ t.test('foreign: other annotations are ignored with a warning', async (t) => {
   t.same(annotated({ ...others, 'ssl-redirect': 'false', 'konghq.com/plugins': '' }).warnings, []);
 });
 
+const MIDDLEWARES = `${TRAEFIK}router.middlewares`;
+const LAN = { 'whitelist-source-range': '10.0.0.0/8' };
+const LOGIN = { 'auth-url': 'http://b.default.svc/auth' };
+
 t.test('foreign: beside its replacement a restriction closes nothing', async (t) => {
-  const foreign = { 'haproxy.org/allow-list': '10.0.0.0/8' };
-  const { answer, warnings } = annotated({ ...foreign, 'whitelist-source-range': '10.0.0.0/8' });
+  for (const [key, value, own] of [
+    ['haproxy.org/allow-list', '10.0.0.0/8', LAN],
+    ['alb.ingress.kubernetes.io/scheme', 'internal', LAN],
+    [`${TRAEFIK}router.entrypoints`, 'vpn', LAN],
+    ['haproxy-ingress.github.io/auth-url', 'http://b/auth', LOGIN],
+    ['konghq.com/plugins', 'oidc', LOGIN],
+    [MIDDLEWARES, 'default-authelia@kubernetescrd, lan-allowlist@file', { ...LAN, ...LOGIN }],
+    [MIDDLEWARES, 'default-redirect-https@kubernetescrd', { 'ssl-redirect': 'true' }],
+    [MIDDLEWARES, 'default-strip-prefix@kubernetescrd', { 'rewrite-target': '/' }],
+  ] as const) {
+    const { answer, warnings } = annotated({ [key]: value, ...own });
+    t.not(answer('https://x.test/'), '503', `${key}: ${value}`);
+    t.match(warnings, [/ replaces it\); it is ignored$/]);
+  }
+});
+
+t.test('foreign: an annotation that does less replaces no restriction', async (t) => {
+  for (const [key, value, own] of [
+    ['haproxy.org/allow-list', '10.0.0.0/8', { 'whitelist-source-range': '0.0.0.0/0' }],
+    ['haproxy.org/server-ca', 'ca', { 'proxy-ssl-verify': 'off' }],
+    ['haproxy-ingress.github.io/auth-url', 'http://b/auth', LAN],
+    [MIDDLEWARES, 'lan-allowlist@file,default-auth@kubernetescrd', LAN],
+    [MIDDLEWARES, 'auth-allowlist@kubernetescrd', LOGIN],
+    [MIDDLEWARES, 'auth-redirect@file', { 'ssl-redirect': 'true' }],
+    [MIDDLEWARES, 'chain@file', { ...LAN, ...LOGIN }],
+  ] as const)
+    t.equal(annotated({ [key]: value, ...own }).answer('https://x.test/'), '503', value);
+});
+
+t.test('foreign: an Ingress that switches the redirect off is served over HTTP', async (t) => {
+  const { answer } = annotated({ [`${TRAEFIK}router.tls`]: 'true', 'ssl-redirect': 'false' });
   t.equal(answer('x.test/'), 'a');
-  t.match(warnings, [/allowlist-source-range replaces it/]);
 });
 
 t.test('foreign: an Ingress for HTTPS only is not served over HTTP', async (t) => {
@@ -88,11 +127,14 @@ t.test("foreign: a restriction on a backend's Service closes its paths", async (
     item('Service', name, { spec: { ports: [{ port: 80 }] } }, annotations);
   const { answer, warnings } = translate(
     ingress('web', ['x.test/ sticky', 'x.test/admin admin']),
+    ingress('guarded', ['y.test/ admin'], LOGIN),
     service('sticky', { [`${TRAEFIK}service.sticky.cookie`]: 'true' }),
     service('admin', { 'konghq.com/plugins': 'key-auth' }),
   );
   t.same([answer('x.test/'), answer('x.test/admin')], ['sticky', '503']);
+  t.not(answer('y.test/'), '503', 'but not those of an Ingress with the replacement');
   t.match(warnings.sort(), [
+    /^guarded .*auth-url replaces it/,
     /Service default\/admin: .*503/,
     /Service default\/sticky: .*affinity/,
   ]);
