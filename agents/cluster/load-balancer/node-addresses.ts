@@ -136,10 +136,11 @@ function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
   const selected = nodes.filter((node) => choiceOf(node) === 'true');
   if (selected.length === 0)
     return nodes.filter(({ metadata }) => metadata.labels?.[SERVICELB_LABELS.select] !== 'false');
-  const group = service.metadata.labels?.[SERVICELB_LABELS.group];
-  return selected.filter(
-    ({ metadata }) => !group || metadata.labels?.[SERVICELB_LABELS.group] === group,
-  );
+  const groupOf = ({ metadata }: Node | Service) => metadata.labels?.[SERVICELB_LABELS.group];
+  const group = groupOf(service);
+  // Without groups of nodes, the Service's label is a leftover.
+  if (!group || !nodes.some(groupOf)) return selected;
+  return selected.filter((node) => groupOf(node) === group);
 }
 
 function freePortsOf({ metadata }: Node): FreePorts | undefined {

@@ -131,8 +131,9 @@ t.test("aliases: ServiceLB's labels select the nodes", async (t) => {
   await label('Node', 'a', 'enablelb', 'true');
   t.same(ips('web'), [A]);
   await label('Node', 'b', 'enablelb', 'true');
-  await label('Node', 'b', 'lbpool', 'dmz');
   await label('Service', 'web', 'lbpool', 'dmz');
+  t.same(ips('web'), [A, B], 'a group counts only once some node is in one');
+  await label('Node', 'b', 'lbpool', 'dmz');
   t.same(ips('web'), [B]);
 });
 
