@@ -9,7 +9,6 @@ import 'reflect-metadata';
 import { createPrivateKey } from 'node:crypto';
 import { X509Certificate, X509CertificateGenerator } from '@peculiar/x509';
 import { isClockSet } from '../../lib/unset-clock.ts';
-import { signDeterministically } from './deterministic-signature.ts';
 import { type KeyPair, NO_END, SIGNING, signingKeyOf } from './pki.ts';
 
 const FORMER_LIFETIME_MS = 3650 * 86_400_000;
@@ -19,9 +18,11 @@ export async function maybeExtendAuthority(authority: KeyPair): Promise<string> 
   const present = new X509Certificate(authority.certificatePem);
   // Not by the present time, on which members may disagree.
   if (isClockSet(present.notAfter.getTime() - FORMER_LIFETIME_MS)) return authority.certificatePem;
-  const key = createPrivateKey(authority.keyPem);
+  // Node's ECDSA has random nonces; this library's follow from key and message (RFC 6979).
+  const { p256 } = await import('@noble/curves/nist.js');
+  const { d = '' } = createPrivateKey(authority.keyPem).export({ format: 'jwk' });
   const sign = async (_algorithm: unknown, _key: unknown, data: ArrayBuffer) =>
-    Uint8Array.from(signDeterministically(key, new Uint8Array(data))).buffer;
+    Uint8Array.from(p256.sign(new Uint8Array(data), Buffer.from(d, 'base64url'))).buffer;
   const extended = await X509CertificateGenerator.create(
     {
       // Browsers refuse two certificates with one issuer and serial number.

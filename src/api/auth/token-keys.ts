@@ -16,7 +16,6 @@ import type { JWK } from 'jose';
 import { internalKey } from '../../store/keys.ts';
 import type { Revision, Store, StoreReader } from '../../store/types.ts';
 import { conflict } from '../status.ts';
-import { P256_ORDER } from './deterministic-signature.ts';
 
 /** One ES256 key. */
 export type TokenKey = {
@@ -39,7 +38,8 @@ const RECORD = internalKey('token-keys', 'record');
 const FIRST: KeyRecord = { signing: 0, oldest: 0 };
 /** Maximum of accepted earlier keys: a forged token costs one more check for each. */
 const EARLIER_MAX = 4;
-const SCALARS = P256_ORDER - 1n;
+/** Order of the P-256 group, minus one. */
+const SCALARS = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632550n;
 
 /** Keys that never change, PKCS #8 PEM, the signing key first. */
 export function fixedTokenKeys(...pems: readonly string[]): TokenKeys {

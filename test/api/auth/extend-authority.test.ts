@@ -1,9 +1,8 @@
-import { generateKeyPairSync, verify, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:tls';
 import t from 'tap';
-import { signDeterministically } from '../../../src/api/auth/deterministic-signature.ts';
 import { maybeExtendAuthority } from '../../../src/api/auth/extend-authority.ts';
 import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
@@ -35,17 +34,6 @@ t.test('pki: a CA of 1970 is extended, to the same bytes on every member', async
   };
   await t.resolves(handshake(certificatePem));
   await t.rejects(handshake(ended.certificatePem), { code: 'CERT_HAS_EXPIRED' });
-});
-
-t.test('pki: OpenSSL accepts deterministic signatures, and no nonce repeats', async (t) => {
-  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  const messages = Array.from({ length: 300 }, (_, index) => Buffer.from(`${index}`));
-  const signatures = messages.map((message) => signDeterministically(privateKey, message));
-  const key = { key: publicKey, dsaEncoding: 'ieee-p1363' } as const;
-  t.ok(
-    messages.every((message, index) => verify('sha256', message, key, signatures[index] as Buffer)),
-  );
-  t.equal(new Set(signatures.map((one) => one.toString('hex', 0, 32))).size, messages.length);
 });
 
 t.test('pki: a CA of a right clock stays as it is', async (t) => {
