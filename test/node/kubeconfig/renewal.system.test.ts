@@ -1,6 +1,7 @@
 /** A node renews the contexts that were written into users' files. */
 
-import { chown, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { renameSync, symlinkSync } from 'node:fs';
+import { chmod, chown, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { parse } from 'yaml';
 import { maybeExtendAuthority } from '../../../src/api/auth/extend-authority.ts';
@@ -9,6 +10,7 @@ import { createAuthority, issueClient, type KeyPair } from '../../../src/api/aut
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { dataPaths } from '../../../src/node/disk/data-dir.ts';
+import { changeKubeconfig } from '../../../src/node/kubeconfig/kubeconfig-file.ts';
 import {
   mergeForUser,
   mergeIntoFile,
@@ -92,4 +94,30 @@ t.test("kubeconfig renewal: a file without the administrator's key gets none", a
   }
   await writeFile(path, 'no kubeconfig');
   t.match(await renewAfter(dataDir, 31), [/named cannot be changed as a kubeconfig/]);
+});
+
+t.test('kubeconfig renewal: a group keeps its access to the file', async (t) => {
+  const [dataDir, home] = [t.testdir(), await homeOfUser(t)];
+  const { path } = await mergeForUser(dataDir, expired);
+  const named = `${home}/named`;
+  await mergeIntoFile(dataDir, named, expired);
+  for (const file of [path, named]) {
+    await chown(file, -1, 4343);
+    await chmod(file, 0o640);
+  }
+  t.strictSame(await renewAfter(dataDir, 31), []);
+  for (const file of [path, named]) t.strictSame(await read(file), renewed);
+  t.has(await stat(named), { uid: 0, gid: 4343, mode: 0o100640 });
+  t.has(await stat(path), { gid: 4242, mode: 0o100600 }, 'no other group gets that access');
+});
+
+t.test('kubeconfig renewal: the new key goes only to the file that had the old', async (t) => {
+  const root = t.testdir({ first: { config: expired }, second: { config: 'other' } });
+  await changeKubeconfig(`${root}/first/config`, () => {
+    renameSync(`${root}/first`, `${root}/moved`);
+    symlinkSync('second', `${root}/first`);
+    return { text: 'renewed' };
+  });
+  t.equal(await readFile(`${root}/second/config`, 'utf8'), 'other');
+  t.equal(await readFile(`${root}/moved/config`, 'utf8'), 'renewed');
 });
