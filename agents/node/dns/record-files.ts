@@ -50,10 +50,7 @@ export class RecordFiles {
   /** Replaces the hosts and rewrites of the ConfigMaps, and the TTL of the cluster's records. */
   setCustom({ records, forwards, ttlSeconds }: CustomConfig): void {
     const stubDomains = [...forwards.keys()].filter((zone) => zone !== '.');
-    this.searchDomains.setSiteNames(
-      stubDomains,
-      records.map(({ name }) => name),
-    );
+    this.searchDomains.setSiteNames(stubDomains, records);
     if (ttlSeconds !== this.#ttlSeconds) {
       for (const file of this.#shards.keys()) this.#dirty.add(file);
       this.#ttlSeconds = ttlSeconds;

@@ -48,11 +48,15 @@ export const isInDomain = (name: string, domain: string): boolean =>
 export const isInZone = (name: string, zone: string): boolean =>
   zone === '.' || isInDomain(name, zone);
 
+/** `name` and the domains above it, the longest first. */
+export function suffixesOf(name: string): string[] {
+  const labels = name.split('.');
+  return labels.map((_, index) => labels.slice(index).join('.'));
+}
+
 /** The longest of `zones` that has `name`; `.` if there is none. */
 export function zoneOf(name: string, zones: ReadonlySet<string>): string {
-  const labels = name.split('.');
-  const suffixes = labels.map((_, index) => labels.slice(index).join('.'));
-  return suffixes.find((suffix) => zones.has(suffix)) ?? '.';
+  return suffixesOf(name).find((suffix) => zones.has(suffix)) ?? '.';
 }
 
 /** The records of a Service with its EndpointSlices. May contain duplicates. */

@@ -4,11 +4,13 @@
  * silent. Pure.
  */
 
-import { isDnsName, isInDomain, normalizeName } from './records.ts';
+import { type DnsRecord, isDnsName, isInDomain, normalizeName, suffixesOf } from './records.ts';
 
 /** Among the resolver's files: the host's present and former search domains, one a line. */
 export const SEARCH_FILE = 'search-domains';
 const HOST_DOMAINS_MAX = 64;
+/** As many as one pod may have. */
+const NAMESPACE_DOMAINS_MAX = 32;
 const SITE_NAMES_MAX = 256;
 
 export class SearchDomains {
@@ -18,7 +20,10 @@ export class SearchDomains {
   readonly #byPod = new Map<string, readonly string[]>();
   /** Shrinks only when it has to grow: each change reloads the resolver. */
   #ofPods = new Set<string>();
+  #hasNewPodDomain = false;
   #siteNames: readonly string[] = [];
+  /** Stub domains and targets of rewrites, with the domains above them. They are never denied. */
+  #configured = new Set<string>();
 
   constructor(domain: string) {
     this.#domain = domain;
@@ -36,34 +41,54 @@ export class SearchDomains {
     this.#ofHost = [...former, ...added].slice(-HOST_DOMAINS_MAX);
   }
 
-  /** Replaces the `dnsConfig.searches` of a pod. */
+  /** Replaces the `dnsConfig.searches` of a pod; `key` is `namespace/name`. */
   setOfPod(key: string, searches: readonly string[]): void {
     // With the cluster domain `example`, a tenant's `com` would hide svc.example.com from all.
-    const domains = this.#domain.endsWith('.local') ? this.#valid(searches) : [];
+    const valid = this.#domain.endsWith('.local') ? this.#valid(searches) : [];
+    // A name below the wildcard of another search domain would make a hole in it (RFC 4592).
+    const domains = valid.filter((domain) => !`.${domain}`.includes(`.${this.#domain}.`));
     if (domains.length > 0) this.#byPod.set(key, domains);
     else this.#byPod.delete(key);
-    if (domains.every((domain) => this.#ofPods.has(domain))) return;
-    this.#ofPods = new Set([...this.#byPod.values()].flat());
+    this.#hasNewPodDomain ||= domains.some((domain) => !this.#ofPods.has(domain));
   }
 
   /** Replaces the stub domains, hosts and rewritten names, which need no uplink either. */
-  setSiteNames(stubDomains: readonly string[], names: readonly string[]): void {
+  setSiteNames(stubDomains: readonly string[], records: readonly DnsRecord[]): void {
     // A single label is meant to be completed: `nas.lan` may well exist.
     const isFull = (name: string) => name.includes('.') && !name.endsWith('.arpa');
     const below = stubDomains.filter(isFull).map((zone) => `*.${zone}`);
-    this.#siteNames = [...new Set([...below, ...names.filter(isFull)])].slice(0, SITE_NAMES_MAX);
+    const names = records.map(({ name }) => name).filter(isFull);
+    this.#siteNames = [...new Set([...below, ...names])].slice(0, SITE_NAMES_MAX);
+    const targets = records.filter(({ type }) => type === 'CNAME').map(({ data }) => data);
+    this.#configured = new Set([...stubDomains, ...targets].flatMap(suffixesOf));
   }
 
   /** The names to deny, sorted. `*.` stands for all names below. */
   deniedNames(): string[] {
-    const ofCluster = [`*.svc.${this.#domain}`, `*.pod.${this.#domain}`];
-    const join = (names: readonly string[], searches: Iterable<string>) =>
-      [...searches].flatMap((search) => names.map((name) => `${name}.${search}`));
-    const names = [
-      ...join([...ofCluster, ...this.#siteNames], this.#ofHost),
-      ...join(ofCluster, this.#ofPods),
-    ];
-    return [...new Set(names)].filter((name) => isDnsName(name.replace(/^\*\./, ''))).sort();
+    if (this.#hasNewPodDomain) this.#ofPods = this.#podDomains();
+    this.#hasNewPodDomain = false;
+    const ofCluster = [...this.#ofHost, ...this.#ofPods]
+      .map((search) => `${this.#domain}.${search}`)
+      .filter((zone) => !this.#configured.has(zone))
+      .flatMap((zone) => [`*.svc.${zone}`, `*.pod.${zone}`]);
+    const ofSite = this.#ofHost.flatMap((search) =>
+      this.#siteNames.map((name) => `${name}.${search}`),
+    );
+    const isDenied = (name: string) => isDnsName(name) && !this.#configured.has(name);
+    return [...new Set([...ofCluster, ...ofSite])]
+      .filter((name) => isDenied(name.replace(/^\*\./, '')))
+      .sort();
+  }
+
+  #podDomains(): Set<string> {
+    const byNamespace = new Map<string, Set<string>>();
+    for (const [key, domains] of this.#byPod) {
+      const [namespace = ''] = key.split('/');
+      const taken = byNamespace.get(namespace) ?? new Set();
+      byNamespace.set(namespace, taken);
+      for (const domain of domains) if (taken.size < NAMESPACE_DOMAINS_MAX) taken.add(domain);
+    }
+    return new Set([...byNamespace.values()].flatMap((taken) => [...taken]));
   }
 
   #valid(domains: readonly string[]): string[] {

@@ -203,10 +203,10 @@ test("dns: a Service's full name needs no upstream, whatever the search domains"
   const upstream = await startUpstream(t, '127.0.0.53:53', '192.0.2.53');
   upstream.isSilent = true;
   rig.setResolvConf('search Lan. corp.example\nnameserver 127.0.0.53\n');
-  const spec = { nodeName: 'node1', dnsConfig: { searches: ['own.example'] } };
+  const spec = { nodeName: 'node1', dnsConfig: { searches: ['own.example', `${SUFFIX}.lan`] } };
   rig.put({ kind: 'Pod', metadata: { namespace: 'default', name: 'p' }, spec } as KubeObject);
-  for (const search of ['lan', 'own.example'])
-    await rig.expect(`web.${SUFFIX}.${search} A`, 'NXDOMAIN');
+  for (const search of ['own.example', 'lan'])
+    await rig.expect(`frontend.${SUFFIX}.${search} A`, 'NXDOMAIN');
   rig.configure('coredns-custom', { 'a.override': 'rewrite name shop.example example.org' });
   rig.configure('kube-dns', { stubDomains: '{"site.example": ["127.0.0.1:5309"]}' });
   for (const name of ['shop.example', 'a.site.example'])
