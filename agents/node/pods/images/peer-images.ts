@@ -262,13 +262,13 @@ export class PeerImages {
     throw new SkeinError('store-full', text);
   }
 
-  /** The peers' offers, without nodes that recently sent corrupt content. */
   /** Now, or later than the peers' times: a wrong clock must not let an older image win. */
   async #newestTime(name: string, signal: AbortSignal): Promise<number> {
     const offers = await this.#offers(name, signal);
     return Math.max(this.#deps.clock.nowMs(), ...offers.map(({ sinceMs }) => sinceMs + 1));
   }
 
+  /** The peers' offers, without nodes that recently sent corrupt content. */
   async #offers(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
     const { nodes, clock } = this.#deps;
     const options = { deadlineMs: ASK_DEADLINE_MS, clock, what: 'asking other nodes', signal };
