@@ -63,8 +63,13 @@ export class ImagePins {
   }
 
   async #load(): Promise<Pins> {
+    // A file that cannot be read now may be whole, and holds pins that cannot be inferred.
+    const text = await readFile(this.#path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+      return '';
+    });
     try {
-      return new Map(JSON.parse(await readFile(this.#path, 'utf8')) as Pin[]);
+      return new Map(JSON.parse(text) as Pin[]);
     } catch {
       const pins = new Map((await this.#infer()).map(([name, id]) => [keyOf(name), id]));
       // A full disk must not keep the collector from freeing it; they are inferred again.

@@ -1,7 +1,7 @@
 /** Images between nodes whose stores are in memory and whose links break, lie and are slow as told. */
 
 import { randomBytes } from 'node:crypto';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
 import type { Offer } from '../../../../../agents/node/pods/images/peer-images.ts';
@@ -314,6 +314,22 @@ t.test('pins: what a release without pins loaded is pinned, but no pulled image'
   await a.images.loaded(['docker.io/library/app:1', 'docker.io/library/web:1'], never);
   await rm(`${a.directory}/pins.json`);
   t.same(await afterPressure(cluster.add('a')), ['docker.io/library/app:1']);
+});
+
+t.test('pins: a file that cannot be read is kept, and a damaged one replaced', async (t) => {
+  const cluster = new Cluster(t);
+  const a = cluster.add('a');
+  a.store.add('web:1', { digests: [`web@sha256:${'a'.repeat(64)}`] });
+  await a.images.loaded(['web:1'], never);
+  const [path, aside] = [`${a.directory}/pins.json`, `${a.directory}/aside`];
+  await rename(path, aside);
+  await symlink(path, path);
+  const restarted = cluster.add('a');
+  await t.rejects(restarted.images.pins.read(), { code: 'ELOOP' });
+  await rename(aside, path);
+  t.same(await afterPressure(restarted), ['web:1']);
+  await writeFile(path, '[["web');
+  t.same(await afterPressure(cluster.add('a')), []);
 });
 
 t.test('pins: a removal takes one name or the image, and unpins one in use', async (t) => {
