@@ -22,7 +22,7 @@ const RETRY_MS = 30_000;
 /** Reads the output of each run once: it does not change after the run has ended. */
 export class LastOutputs {
   readonly #components: Components;
-  /** By container ID, the oldest first. */
+  /** By `keyOf`, the oldest first. */
   readonly #known = new Map<string, Known>();
 
   constructor(components: Components) {
@@ -34,13 +34,13 @@ export class LastOutputs {
     const wanted = new Map<string, EndedRun>();
     const nowMs = this.#components.clock.monotonicMs();
     const first = await answer((run) => {
-      const known = this.#known.get(run.containerId);
+      const known = this.#known.get(keyOf(run));
       const isDue = known === undefined || known.retryAtMs <= nowMs;
-      if (isDue && wanted.size < READS_PER_QUESTION_MAX) wanted.set(run.containerId, run);
+      if (isDue && wanted.size < READS_PER_QUESTION_MAX) wanted.set(keyOf(run), run);
       return known?.text;
     });
     const texts = await Promise.all(wanted.values().map((run) => this.#learn(run)));
-    return texts.some(Boolean) ? answer((run) => this.#known.get(run.containerId)?.text) : first;
+    return texts.some(Boolean) ? answer((run) => this.#known.get(keyOf(run))?.text) : first;
   }
 
   async #learn(run: EndedRun): Promise<string | undefined> {
@@ -49,7 +49,7 @@ export class LastOutputs {
     const reading = withDeadline((signal) => this.#read(run, signal), limit);
     const text = await reading.catch(() => undefined);
     const retryAtMs = text === undefined ? clock.monotonicMs() + RETRY_MS : Infinity;
-    this.#known.set(run.containerId, { text, retryAtMs });
+    this.#known.set(keyOf(run), { text, retryAtMs });
     const [oldest = ''] = this.#known.keys();
     if (this.#known.size > RUNS_KEPT_MAX) this.#known.delete(oldest);
     return text;
@@ -64,3 +64,6 @@ export class LastOutputs {
     return (await buffer(output)).subarray(-BYTES_KEPT_MAX).toString();
   }
 }
+
+/** Whoever writes a pod's status can give it the container ID of a pod whose log is not theirs. */
+const keyOf = ({ pod, containerId }: EndedRun): string => `${pod.metadata.uid} ${containerId}`;
