@@ -19,7 +19,12 @@ import { waitForReplica } from '../common/replica.ts';
 import { BackendEndpoints } from './backend-endpoints.ts';
 import { deadRanges } from './dead-hosts.ts';
 import { ExternalEndpoints, type HostNetwork } from './external-endpoints.ts';
-import type { IngressProxy, Listener, SyncResult } from './proxy-state.ts';
+import {
+  type IngressProxy,
+  type Listener,
+  REFUSAL_REPEAT_MS,
+  type SyncResult,
+} from './proxy-state.ts';
 import { IDLE } from './report.ts';
 
 export type IngressAgentDeps = {
@@ -55,7 +60,8 @@ export class IngressAgent {
   #outOfReach: ReadonlySet<string> = new Set();
   /** Undefined while it is outdated. */
   #listeners: Promise<readonly Listener[] | undefined> | undefined;
-  #refused: ReadonlySet<string> = new Set();
+  /** When each refusal that lasts was last told. */
+  #toldAtMs: ReadonlyMap<string, number> = new Map();
   /** The pod ranges whose connections have been reset. */
   #dead: readonly string[] = [];
   #problem: string | undefined;
@@ -216,23 +222,32 @@ export class IngressAgent {
     });
   }
 
-  /** Each refusal is told once, while it lasts. */
+  /** By the repetition `skein why` tells a refusal that lasts from one that has ended. */
   #warnOfRefusals(refused: SyncResult['refused']): void {
-    const idOf = ({ source, message }: SyncResult['refused'][number]) => `${source} ${message}`;
-    for (const one of refused) {
-      if (!this.#refused.has(idOf(one))) this.#warn(one.source, 'NotServed', one.message);
+    const nowMs = this.#deps.clock.monotonicMs();
+    const toldAtMs = new Map<string, number>();
+    for (const { source, message } of refused) {
+      const id = `${source} ${this.#objectOf(source)?.metadata.resourceVersion} ${message}`;
+      const lastMs = this.#toldAtMs.get(id) ?? -Infinity;
+      const isDue = nowMs - lastMs >= REFUSAL_REPEAT_MS;
+      if (isDue) this.#warn(source, 'NotServed', message);
+      toldAtMs.set(id, isDue ? nowMs : lastMs);
     }
-    this.#refused = new Set(refused.map(idOf));
+    this.#toldAtMs = toldAtMs;
+  }
+
+  #warn(source: string, reason: string, message: string): void {
+    const { events, logger } = this.#deps;
+    logger.warn({ source, reason }, message);
+    const object = this.#objectOf(source);
+    if (object) events.event(object, 'Warning', reason, `On node ${this.#nodeName}: ${message}`);
   }
 
   /** `source` is `<kind>/<key>`. */
-  #warn(source: string, reason: string, message: string): void {
-    const { client, events, logger } = this.#deps;
-    logger.warn({ source, reason }, message);
+  #objectOf(source: string) {
     const [kind = '', ...key] = source.split('/');
     const name = (GATEWAY_KINDS as Record<string, KindName>)[kind] ?? (kind as KindName);
-    const object = client.informer(name).get(parseKey(key.join('/')));
-    if (object) events.event(object, 'Warning', reason, `On node ${this.#nodeName}: ${message}`);
+    return this.#deps.client.informer(name).get(parseKey(key.join('/')));
   }
 
   #watch(kind: KindName, watched: string, onChange: () => void): () => void {

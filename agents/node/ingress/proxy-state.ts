@@ -12,6 +12,9 @@ export type Listener = Pick<
   readonly port: number;
 };
 
+/** A refusal that lasts is told again after this time and when its object changes. */
+export const REFUSAL_REPEAT_MS = 300_000;
+
 /** A canonical IP address of either family. */
 export type Endpoint = { readonly ip: string; readonly port: number };
 

@@ -1,11 +1,13 @@
 /** Follows a reference to a Service, as Ingresses, routes, webhooks and APIServices make it. */
 
+import { isManaged } from '../../../../agents/cluster/common/endpoint-pods.ts';
+import type { ObjectKey } from '../../../client/types.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import { kubectl, shell } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { lookUp, readableNames } from '../common/lookups.ts';
+import { lookUp, mayReadAll, readableNames } from '../common/lookups.ts';
 import { listOf, refOf, titleOf } from '../common/refs.ts';
 import { judgeEndpoints } from './endpoints.ts';
 
@@ -63,4 +65,12 @@ export function* judgeBackend(
     return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
   const isSound = finding.severity === 'ok' && !NOT_YET.includes(finding.reason);
   return isSound ? undefined : causedBy(diagnose(service, finding), effect);
+}
+
+/** True if the user may not read enough for `judgeBackend` to tell whether something answers. */
+export function isBackendHidden(key: ObjectKey, world: World): boolean {
+  const service = lookUp(world, 'Service', key);
+  if (typeof service === 'string') return service === 'hidden';
+  if (service.spec.type === 'ExternalName') return false;
+  return !mayReadAll(world, isManaged(service) ? 'Pod' : 'EndpointSlice', key.namespace);
 }

@@ -15,6 +15,7 @@ import type { Explainer, World } from '../common/explainer.ts';
 import { lookUp, mayReadAll, readable } from '../common/lookups.ts';
 import { refOf, titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
+import { judgeRefusal } from './refusals.ts';
 
 export type Listener = {
   readonly name: string;
@@ -36,8 +37,9 @@ export const secretExplainer: Explainer<Secret> = {
     !!secret.data?.['tls.crt'] && judgeValidity(secret, world).severity !== 'ok',
   *explain(secret, world) {
     if (!secret.data?.['tls.crt']) return yield* genericExplainer.explain(secret, world);
-    const finding = judgeValidity(secret, world);
-    if (finding.severity === 'ok') return diagnose(secret, finding);
+    const finding = judgeUsable(secret, world);
+    if (finding.severity === 'ok' || finding.reason === 'NotServed')
+      return diagnose(secret, finding);
     const users = (yield* findUsers(secret, world)).slice(0, USERS_MAX);
     const evidence = users.map((object) => ({ text: `${titleOf(object)} uses it`, object }));
     if (users.length > 0) return diagnose(secret, { ...finding, evidence });
@@ -85,8 +87,14 @@ export function judgeCertificate(
           cause: `${titleOf(secret)} ${parsed.problem}`,
           remedies: [replacement(key)],
         }
-      : judgeValidity(secret, world);
+      : judgeUsable(secret, world);
   return finding.severity === 'ok' ? undefined : causedBy(diagnose(secret, finding), effect);
+}
+
+function judgeUsable(secret: Secret, world: World): Finding {
+  const refusal = judgeRefusal(secret, world);
+  if (refusal === undefined) return judgeValidity(secret, world);
+  return { ...refusal, remedies: [replacement(secret.metadata)] };
 }
 
 function judgeValidity(secret: Secret, { nowMs }: World): Finding {

@@ -18,6 +18,7 @@ import type { World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { groupPods, type PodGroup, type Selection } from '../common/selected-pods.ts';
+import { judgeRefusal } from './refusals.ts';
 import { judgeSelector } from './selector.ts';
 
 /** The reason is `Serving` if ready pods can be reached. */
@@ -25,7 +26,10 @@ export function* judgeEndpoints(service: Service, world: World): Steps<Finding> 
   const title = titleOf(service);
   const { type, externalName, publishNotReadyAddresses } = service.spec;
   if (type === 'ExternalName')
-    return fine('ExternalName', `${title} is an alias of ${externalName}`);
+    return (
+      judgeRefusal(service, world) ??
+      fine('ExternalName', `${title} is an alias of ${externalName}`)
+    );
   if (isServedByNodes(service))
     return fine('ServedByNodes', `Each node's resolver serves ${title}`);
   if (!isManaged(service)) return judgeSlices(service, world);

@@ -35,6 +35,7 @@ import {
   gravest,
   judgeEntrance,
   judgeHandshake,
+  judgeUnchecked,
   judgeWarnings,
   type Served,
   servedOf,
@@ -89,7 +90,9 @@ const routeExplainer: Explainer<Route> = {
     ]);
     const isAccepted =
       of.status !== undefined && reportsOf(of).length > 0 && (found?.severity ?? 'ok') === 'ok';
-    return conclude(of, gravest([isAccepted ? yield* judgeRules(route, of) : undefined, found]));
+    if (!isAccepted) return conclude(of, found);
+    const ofRules = yield* judgeRules(route, of);
+    return conclude(of, gravest([ofRules, found, yield* judgeUnchecked(of, backendsOf(route))]));
   },
 };
 

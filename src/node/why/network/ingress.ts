@@ -2,6 +2,7 @@
 
 import { SHARED_ENTRANCE } from '../../../../agents/cluster/common/routing/entrances.ts';
 import { keyOf } from '../../../client/keys.ts';
+import type { ObjectKey } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/slices.ts';
 import type { Ingress } from '../../../resources/generated/kinds.ts';
 import {
@@ -16,10 +17,13 @@ import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { judgeCertificate } from './certificate.ts';
 import { judgeNamedBackends, judgePaths } from './ingress-paths.ts';
 import { judgeProxyPolicies } from './proxy-policies.ts';
+import { judgeRefusal } from './refusals.ts';
 import {
   gravest,
+  hasService,
   judgeEntrance,
   judgeHandshake,
+  judgeUnchecked,
   judgeUses,
   judgeWarnings,
   type Served,
@@ -47,11 +51,18 @@ function* judgeOwn(ingress: Ingress, of: Served): Steps<Finding> {
     yield* judgeUses(of, usesOf(of.rules)),
     yield* judgeProxyPolicies(of, usesOf(of.rules)),
     (yield* judgeSecrets(ingress, of)) ?? (yield* judgeHandshakes(ingress, of)),
+    judgeRefusal(ingress, of.world),
     judgeWarnings(of),
     yield* judgeAddress(ingress, of, judgeEntrance(of, needed)),
+    yield* judgeUnchecked(of, servicesOf(of)),
   ]);
   if (found) return withRefusal(of, found);
   return fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+}
+
+function* servicesOf({ rules }: Served): Iterable<ObjectKey> {
+  for (const { backend } of usesOf(rules))
+    if (hasService(backend)) yield { namespace: backend.namespace, name: backend.service };
 }
 
 /** Of another controller only the references and the address can be checked. */

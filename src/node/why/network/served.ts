@@ -11,15 +11,16 @@ import type {
 import { widerHosts } from '../../../../agents/cluster/common/routing/precedence.ts';
 import type { Warning } from '../../../../agents/cluster/common/routing/translation.ts';
 import { parseKey } from '../../../client/keys.ts';
+import type { ObjectKey } from '../../../client/types.ts';
 import type { Evidence, Remedy } from '../../../lib/insight.ts';
 import { endsStep, type Steps } from '../../../lib/slices.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { kubectl } from '../common/commands.ts';
-import { type Finding, isNew } from '../common/diagnosis.ts';
+import { type Finding, fine, isNew } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
-import { judgeBackend } from './backend.ts';
+import { isBackendHidden, judgeBackend } from './backend.ts';
 import { judgeCertificate } from './certificate.ts';
 import { matchKeyOf, type PlacedRule, type Routing, routingOf, type Share } from './routing.ts';
 
@@ -137,7 +138,7 @@ export function* judgeUses(of: Served, uses: Iterable<Use>): Steps<Finding | und
   for (const { backend, place } of uses) {
     const { namespace, service: name, port } = backend;
     if (endsStep()) yield;
-    if (judged.has(`${namespace}/${name}:${port}`)) continue;
+    if (!hasService(backend) || judged.has(`${namespace}/${name}:${port}`)) continue;
     judged.add(`${namespace}/${name}:${port}`);
     const effect = `${of.title} cannot serve ${place}`;
     const finding = yield* judgeBackend({ namespace, name, port }, effect, of.world);
@@ -145,6 +146,25 @@ export function* judgeUses(of: Served, uses: Iterable<Use>): Steps<Finding | und
     starting ??= finding;
   }
   return starting;
+}
+
+/** Stands in for the verdict "served" if a Service or its pods are hidden from the user. */
+export function* judgeUnchecked(
+  { world, title }: Served,
+  services: Iterable<ObjectKey>,
+): Steps<Finding | undefined> {
+  for (const key of services) {
+    if (endsStep()) yield;
+    if (!isBackendHidden(key, world)) continue;
+    const cause = `${title} has no known fault, but you may not read a Service or the pods behind it`;
+    return fine('BackendHidden', cause);
+  }
+  return undefined;
+}
+
+/** False for a server that only a URL names, such as an auth-url outside the cluster. */
+export function hasService({ external }: Backend): boolean {
+  return external === undefined || external.source.startsWith('Service/');
 }
 
 /** Why clients that ask a socket for `host` cannot trust the certificate that they get. */

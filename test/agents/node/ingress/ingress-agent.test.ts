@@ -10,6 +10,7 @@ import type {
   ProxyState,
   SyncResult,
 } from '../../../../agents/node/ingress/proxy-state.ts';
+import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import type { EventRecorder } from '../../../../src/client/events.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -177,6 +178,20 @@ t.test('ingress agent: failures and refusals are told once, and retried', async 
     'Node IngressProxyFailed On node node1: no haproxy',
     'Ingress NotServed On node node1: too weak',
   ]);
+});
+
+t.test('ingress agent: a refusal that lasts is repeated, also after a change', async (t) => {
+  const proxy = new MemoryProxy();
+  proxy.refused = [{ source: 'Ingress/default/web', message: 'too weak' }];
+  const { cluster, seen } = await setUp(t, proxy);
+  await cluster.until('the refusal', () => seen.events.length === 1);
+  const body = { metadata: { labels: { edited: 'yes' } } };
+  await cluster.client.patch('Ingress', web, { type: 'merge', body });
+  await cluster.pass(1000);
+  t.equal(seen.events.length, 2);
+  cluster.clock.advance(REFUSAL_REPEAT_MS);
+  await cluster.pass(1000);
+  t.equal(seen.events.length, 3);
 });
 
 t.test('ingress agent: reports a proxy that fails to start, until it runs', async (t) => {

@@ -7,6 +7,7 @@ import {
 } from '../../../../agents/cluster/common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
 import { PORTS_RECORD } from '../../../../agents/cluster/common/routing/proxy-ports.ts';
+import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import { installGatewayDefinitions } from '../../../agents/cluster/gateway-definitions/install.ts';
 import { inDefault, Scene, type Situation } from './harness.ts';
 import { create, DAY_MS, key, patch, serveWeb, tlsSecret } from './steps.ts';
@@ -25,6 +26,8 @@ const TLS = { tls: [{ hosts: ['web.test'], secretName: 'tls' }] };
 
 const NGINX = 'nginx.ingress.kubernetes.io';
 const BASIC_AUTH = { [`${NGINX}/auth-type`]: 'basic', [`${NGINX}/auth-secret`]: 'users' };
+const OUTSIDE_AUTH = { [`${NGINX}/auth-url`]: 'https://login.example.test/check' };
+const FAR = { type: 'ExternalName', externalName: 'far.test' };
 
 function rules(name: string, number: number, { host = 'web.test', path = '/' } = {}) {
   const backend = { service: { name, port: { number } } };
@@ -83,6 +86,16 @@ const inTurn =
     for (const step of steps) await step(scene);
   };
 const editIngress = (spec: object) => (scene: Scene) => patch(scene, 'Ingress', 'web', { spec });
+
+/** Plays a node's ingress agent. */
+const refuse = (kind: 'Ingress' | 'Secret' | 'Service', name: string) => async (scene: Scene) => {
+  await scene.settle(() => scene.explain(ingress.subject)?.reason === 'Serving');
+  await create(scene, 'Event', 'refusal', {
+    ...{ type: 'Warning', reason: 'NotServed', message: 'On node a: refused' },
+    involvedObject: inDefault(kind, name),
+    lastTimestamp: `${new Date(scene.cluster.clock.nowMs()).toISOString().slice(0, 19)}Z`,
+  });
+};
 
 const addRoute = (gatewaySpec: object, routeSpec: object) => async (scene: Scene) => {
   await installGatewayDefinitions(scene.client, ['GatewayClass', 'Gateway', 'HTTPRoute']);
@@ -236,6 +249,47 @@ export const ROUTING: readonly Situation[] = [
     reason: 'SelectorMatchesNothing',
     cause: /selector app=wbe of Service default\/login/,
     mend: (scene) => patch(scene, 'Service', 'login', { spec: { selector: { app: 'web' } } }),
+  },
+  {
+    ...ingress,
+    name: 'the auth-url of an Ingress leads out of the cluster',
+    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openEntrance),
+    reason: 'Serving',
+    cause: /is served at 192.0.2.1/,
+  },
+  {
+    ...ingress,
+    name: 'a node cannot resolve the auth-url of an Ingress',
+    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openEntrance, refuse('Ingress', 'web')),
+    reason: 'NotServed',
+    cause: /Ingress default\/web is not served in full: On node a: refused/,
+    mend: async (scene) => {
+      scene.laterMs = 2 * REFUSAL_REPEAT_MS;
+    },
+  },
+  {
+    ...ingress,
+    name: 'a node cannot resolve the ExternalName behind an Ingress',
+    setUp: inTurn(
+      addIngress(rules('far', 80)),
+      (scene) => create(scene, 'Service', 'far', { spec: FAR }),
+      openEntrance,
+      refuse('Service', 'far'),
+    ),
+    reason: 'NotServed',
+    cause:
+      /cannot serve web.test\/: Service default\/far is not served in full: On node a: refused/,
+    culprit: inDefault('Service', 'far'),
+    mend: editIngress(rules('web', 80)),
+  },
+  {
+    ...ingress,
+    name: 'HAProxy refuses the certificate of an Ingress',
+    setUp: inTurn(addIngress(TLS), addCertificate, openEntrance, refuse('Secret', 'tls')),
+    reason: 'NotServed',
+    cause: /no valid certificate: Secret default\/tls is not served in full: On node a: refused/,
+    culprit: inDefault('Secret', 'tls'),
+    mend: async (scene) => patch(scene, 'Secret', 'tls', await tlsSecret(scene, 30)),
   },
   {
     ...ingress,
@@ -433,4 +487,19 @@ export function testRoutingPermissions(): void {
     t.match(answer, { severity: 'error', cause: /with 503: you may not read the Events/ });
     t.notMatch(JSON.stringify(answer), /users/);
   });
+
+  for (const [{ subject, ...options }, add] of [
+    [ingress, addIngress({})],
+    [route, addRoute({}, {})],
+  ] as const) {
+    t.test(`why: an ${subject.kind} with a hidden backend is not called served`, async (t) => {
+      const scene = await Scene.start(t, options);
+      await inTurn(add, openEntrance)(scene);
+      await scene.settle(() => /served( at|$)/.test(scene.explain(subject)?.cause ?? ''));
+      for (const hidden of ['Service', 'Pod']) {
+        scene.mayRead = ({ kind }) => kind !== hidden;
+        t.match(scene.explain(subject), { severity: 'ok', reason: 'BackendHidden' }, hidden);
+      }
+    });
+  }
 }
