@@ -2,7 +2,9 @@
 
 import { X509Certificate } from 'node:crypto';
 import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
+import type { Certificate } from '../../../../agents/cluster/common/routing/model.ts';
 import { certificateOf } from '../../../../agents/cluster/common/routing/references.ts';
+import { parseKey } from '../../../client/keys.ts';
 import type { ObjectKey } from '../../../client/types.ts';
 import { decodeBase64Text } from '../../../lib/decode-text.ts';
 import type { ObjectRef, Remedy } from '../../../lib/insight.ts';
@@ -89,6 +91,24 @@ export function judgeCertificate(
         }
       : judgeUsable(secret, world);
   return finding.severity === 'ok' ? undefined : causedBy(diagnose(secret, finding), effect);
+}
+
+/** As `judgeCertificate`, for one that a proxy presents: every client can read when it ends. */
+export function judgePresented(
+  { secret, pem }: Certificate,
+  effect: string,
+  world: World,
+): Finding | undefined {
+  const key = parseKey(secret);
+  if (lookUp(world, 'Secret', key) !== 'hidden') return judgeCertificate(key, effect, world);
+  const { validToDate } = new X509Certificate(pem);
+  if (world.nowMs <= validToDate.getTime()) return undefined;
+  return {
+    severity: 'error',
+    reason: 'CertificateExpired',
+    cause: `${effect}: clients get one that expired on ${format(validToDate)}`,
+    remedies: [{ text: 'Ask someone who may write its Secret to replace it' }],
+  };
 }
 
 function judgeUsable(secret: Secret, world: World): Finding {

@@ -21,7 +21,7 @@ import type { World } from '../common/explainer.ts';
 import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { isBackendHidden, judgeBackend } from './backend.ts';
-import { judgeCertificate } from './certificate.ts';
+import { judgePresented } from './certificate.ts';
 import { matchKeyOf, type PlacedRule, type Routing, routingOf, type Share } from './routing.ts';
 
 /** An Ingress, Gateway or route, with its share of the translation. */
@@ -179,7 +179,7 @@ export function judgeHandshake(of: Served, socket: Socket, host: HostPattern): F
   const effect = `${of.title} has no valid certificate for ${spellHost(host)}`;
   const certificates = serverName?.certificates ?? [];
   const fitting = certificates.find((one) => isFor(one, host));
-  if (fitting) return judgeCertificate(parseKey(fitting.secret), effect, of.world);
+  if (fitting) return judgePresented(fitting, effect, of.world);
   const [other] = certificates;
   const remedy = `Name a Secret whose certificate is for ${spellHost(host)}`;
   return {

@@ -488,6 +488,19 @@ export function testRoutingPermissions(): void {
     t.notMatch(JSON.stringify(answer), /users/);
   });
 
+  t.test('why: a user who may not read Secrets learns of an expired certificate', async (t) => {
+    const scene = await Scene.start(t, ingress);
+    await inTurn(addCertificate, addIngress(TLS), openEntrance)(scene);
+    scene.mayRead = ({ kind }) => kind !== 'Secret';
+    await scene.settle(() => scene.explain(ingress.subject)?.reason === 'Serving');
+    t.match(scene.explain(ingress.subject), { reason: 'Serving' });
+    scene.laterMs = 2 * DAY_MS;
+    t.match(scene.explain(ingress.subject), {
+      reason: 'CertificateExpired',
+      cause: /for web.test: clients get one that expired on 2020-01-02/,
+    });
+  });
+
   for (const [{ subject, ...options }, add] of [
     [ingress, addIngress({})],
     [route, addRoute({}, {})],
