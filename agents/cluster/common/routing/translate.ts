@@ -14,7 +14,7 @@ export type WholeTranslation = Translation & { readonly ledger: NextLedger };
 /** The result depends on the objects alone, not on the order in which the view lists them. */
 export function* translateAll(view: RoutingView): Steps<WholeTranslation> {
   const { consent, warnings: ofGrants } = yield* readConsent(view);
-  const owners = new Owners(consent, new Ledger(view));
+  const owners = new Owners(consent, yield* Ledger.read(view));
   const gateways = yield* readGatewayApi(view, owners);
   const ingresses = yield* readIngresses(view, owners);
   yield* owners.settle([...gateways.uses, ...ingresses.uses]);

@@ -80,7 +80,7 @@ export function* collectClaims(view: SourceView, zones: readonly string[]): Step
   const claims = new Map(zones.map((zone) => [zone, new Map<string, Claim[]>()]));
   const problems: Problem[] = [];
   const { consent } = yield* readConsent(view as RoutingView);
-  const ledger = new Ledger(view as RoutingView);
+  const ledger = yield* Ledger.read(view as RoutingView);
   for (const [prefix, source] of SOURCES) {
     for (const object of view.list(source.kind)) {
       yield;

@@ -20,7 +20,7 @@ export const LEDGER = { namespace: 'kube-system', name: 'skein-ingress-owners' }
 /** Begins the facts that the controller lets expire. */
 export const LEFT = 'left ';
 
-/** A ConfigMap holds 1 MiB. */
+/** Of its JSON. A ConfigMap holds 1 MiB. */
 const LEDGER_BYTES_MAX = 900_000;
 
 export class Ledger {
@@ -31,11 +31,21 @@ export class Ledger {
   readonly #recorded = new Map<string, Set<string>>();
   readonly #noted = new Map<string, Set<string>>();
 
-  constructor(view: RoutingView) {
+  /** Reads the record, whose size tenants set. */
+  static *read(view: RoutingView): Steps<Ledger> {
+    const ledger = new Ledger(view);
+    for (const [namespace, text] of Object.entries(ledger.#before?.data ?? {})) {
+      for (const fact of text.split('\n')) {
+        addTo(ledger.#recorded, fact, namespace);
+        if (endsStep()) yield;
+      }
+    }
+    return ledger;
+  }
+
+  private constructor(view: RoutingView) {
     this.#before = view.get('ConfigMap', LEDGER);
     this.isAdopting = !this.#before && view.get('ConfigMap', PORTS_RECORD) !== undefined;
-    for (const [namespace, text] of Object.entries(this.#before?.data ?? {}))
-      for (const fact of text.split('\n')) addTo(this.#recorded, fact, namespace);
   }
 
   get next(): NextLedger {
@@ -50,6 +60,11 @@ export class Ledger {
   /** The namespaces of which the record has this fact. */
   whoHad(fact: string): ReadonlySet<string> {
     return this.#recorded.get(asLine(fact)) ?? new Set();
+  }
+
+  /** The facts of the record, of whichever namespace. */
+  recorded(): Iterable<string> {
+    return this.#recorded.keys();
   }
 
   /** Puts the fact into the next record. */
@@ -93,7 +108,7 @@ export function* ledgerData(
     let share = room / (wanted.length - index) - namespace.length;
     const fitting: string[] = [];
     for (const fact of knownFirst) {
-      share -= bytesOf(fact) + 1;
+      share -= bytesOf(fact);
       if (share < 0) break;
       fitting.push(fact);
     }
@@ -109,7 +124,8 @@ function addTo(sets: Map<string, Set<string>>, key: string, value: string): void
   sets.set(key, (sets.get(key) ?? new Set()).add(value));
 }
 
-const bytesOf = (text: string): number => Buffer.byteLength(text);
+/** As stored. The quotes of a fact stand for its escaped line end. */
+const bytesOf = (text: string): number => Buffer.byteLength(JSON.stringify(text));
 
 /** Paths are users' text. */
 const asLine = (fact: string): string => fact.replaceAll('\n', ' ').toWellFormed().trim();

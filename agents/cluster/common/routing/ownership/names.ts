@@ -37,14 +37,10 @@ export function pathName(kind: 'path' | 'expression' | 'route', { type, value }:
   return { kind: isOrdered ? kind : 'expression', value: sure.toLowerCase() || '/' };
 }
 
-/** Of the names of paths that are `held`, those whose requests a new name could take. */
-export function overlappedPaths(name: Name, held: readonly Name[]): Name[] {
-  const wider = held.filter(({ value }) => name.value.startsWith(value));
-  const nearest = wider.reduce((most, { value }) => Math.max(most, value.length), 0);
-  const narrower = held.filter(
-    ({ kind, value }) => value.startsWith(name.value) && (name.kind !== 'path' || kind === 'route'),
-  );
-  return [...wider.filter(({ value }) => value.length === nearest), ...narrower];
+/** The name in a fact that begins with `holds` or `left`; undefined for other facts. */
+export function nameIn(fact: string): Name | undefined {
+  const [, kind, value] = /^(?:holds|left) (host|path|expression|route) (.+)$/.exec(fact) ?? [];
+  return value === undefined ? undefined : ({ kind, value } as Name);
 }
 
 /** For messages. */

@@ -5,19 +5,13 @@ import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import { howToShare } from '../../../../../src/resources/networking/share-with.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import type { HostPattern } from '../model.ts';
-import { oldestFirst, widerHosts } from '../precedence.ts';
+import { oldestFirst } from '../precedence.ts';
 import type { Translation } from '../translation.ts';
 import { Warnings } from '../warnings.ts';
 import type { Consent } from './consent.ts';
 import { LEFT, type Ledger } from './ledger.ts';
-import {
-  describeName,
-  formatName,
-  holdsFact,
-  hostName,
-  type Name,
-  overlappedPaths,
-} from './names.ts';
+import { NameIndex } from './name-index.ts';
+import { describeName, formatName, holdsFact, hostName, type Name, nameIn } from './names.ts';
 
 export type Use = {
   /** An Ingress, Gateway, ListenerSet or route. */
@@ -44,9 +38,7 @@ export class Owners {
   readonly ledger: Ledger;
   /** `NotShared` for each use that is refused, `SharedWithoutConsent` for each that is kept. */
   readonly warnings = new Warnings();
-  /** By `formatName`. */
-  readonly #holdings = new Map<string, Holding>();
-  readonly #paths = new Map<Name, Holding>();
+  readonly #holdings = new NameIndex<Holding>();
 
   constructor(consent: Consent, ledger: Ledger) {
     this.consent = consent;
@@ -56,22 +48,30 @@ export class Owners {
   /** Gives the names their holders: first as recorded, then by age. Precedes all questions. */
   *settle(uses: readonly Use[]): Steps<void> {
     const wanted = yield* holdingsOf(uses);
+    const { ledger } = this;
     for (const factOf of [leftFact, holdsFact]) {
       for (const one of wanted) {
-        if (this.ledger.had(one.namespace, factOf(one.name))) this.#hold(one);
+        if (ledger.had(one.namespace, factOf(one.name))) this.#hold(one);
         if (endsStep()) yield;
       }
     }
+    const vacated = yield* this.#vacatedNames();
     for (const one of wanted) {
-      if (this.#holdings.has(formatName(one.name))) continue;
-      if (this.ledger.isAdopting || one.uses.some((use) => !this.#objectorTo(use))) this.#hold(one);
       if (one.name.kind !== 'host' || endsStep()) yield;
+      if (this.#holdings.get(one.name) !== undefined) continue;
+      if (!ledger.isAdopting && !one.uses.some((use) => this.allows(use))) continue;
+      const overlapped = vacated.get(one.name)
+        ? undefined
+        : vacated.findOverlapped(one.name, ({ name }) => this.#noteLeft(name, one.namespace));
+      // It is not recorded while the former owner may return, which then objects to it as before.
+      if (overlapped !== undefined) this.#holdings.add(one);
+      else this.#hold(one);
     }
   }
 
   /** The holding of exactly this host. */
   holdingOf(host: HostPattern): Holding | undefined {
-    return this.#holdings.get(formatName(hostName(host)));
+    return this.#holdings.get(hostName(host));
   }
 
   /** True if the use has the consent of all whom it concerns. It need not have been settled. */
@@ -81,18 +81,21 @@ export class Owners {
 
   /**
    * Why the use is not served, of which its object is warned; undefined if it is. What was shared
-   * before the upgrade is kept for each `path` of a host, so it cannot grow.
+   * before the upgrade is kept for each `part` of a host, so it cannot grow: a path, or the name of
+   * a setting that acts on the whole host.
    */
-  whyRefused(use: Use, path = ''): string | undefined {
+  whyRefused(use: Use, part = ''): string | undefined {
     const objector = this.#objectorTo(use);
     if (objector === undefined) return undefined;
     const { object, name } = use;
     const namespace = namespaceOf(object);
-    const subject = (path && `path ${path.slice(0, 100)} of `) + describeName(name);
+    const isPath = part.startsWith('/');
+    const subject =
+      (part && `${isPath ? 'path ' : ''}${part.slice(0, 100)} of `) + describeName(name);
     const owned = describeName(objector.name);
     const whose = `${subject === owned ? 'it' : owned} belongs to the namespace ${objector.namespace}`;
     const remedy = `To consent: ${howToShare(objector.uses[0].object, namespace)}`;
-    if (this.ledger.keeps(namespace, formatName(name) + path)) {
+    if (this.ledger.keeps(namespace, formatName(name) + (isPath ? part : ` ${part}`))) {
       const message = `${subject} is served as before the upgrade, although ${whose}. ${remedy}`;
       this.warnings.add(object, 'SharedWithoutConsent', message);
       return undefined;
@@ -114,32 +117,41 @@ export class Owners {
 
   #hold(holding: Holding): void {
     const { name, namespace } = holding;
-    const key = formatName(name);
-    if (this.#holdings.has(key)) return;
-    this.#holdings.set(key, holding);
-    if (name.kind !== 'host') this.#paths.set(name, holding);
+    if (this.#holdings.get(name) !== undefined) return;
+    this.#holdings.add(holding);
+    this.ledger.note(namespace, holdsFact(name));
+    if (!this.ledger.had(namespace, leftFact(name))) this.#noteLeft(name, namespace);
+  }
+
+  /** The recorded names that their namespaces no longer use. Some fall to the holder of a wider one. */
+  *#vacatedNames(): Steps<NameIndex<{ readonly name: Name }>> {
+    const vacated = new NameIndex();
+    for (const fact of this.ledger.recorded()) {
+      if (endsStep()) yield;
+      const name = nameIn(fact);
+      if (name === undefined || this.#holdings.get(name) || vacated.get(name)) continue;
+      vacated.add({ name });
+      this.#holdings.findOverlapped(name, ({ namespace }) => this.#noteLeft(name, namespace));
+      yield;
+    }
+    return vacated;
+  }
+
+  /**
+   * A chart that is installed anew must not lose a name to the `successor` that serves it meanwhile.
+   * False if no other namespace had the name.
+   */
+  #noteLeft(name: Name, successor: string): boolean {
     const { ledger } = this;
-    ledger.note(namespace, holdsFact(name));
-    // A chart that is installed anew must not lose its host to a namespace that was waiting.
-    if (ledger.had(namespace, leftFact(name))) return;
-    for (const former of [...ledger.whoHad(holdsFact(name)), ...ledger.whoHad(leftFact(name))])
-      if (former !== namespace) ledger.note(former, leftFact(name));
+    const all = [...ledger.whoHad(holdsFact(name)), ...ledger.whoHad(leftFact(name))];
+    const formers = all.filter((namespace) => namespace !== successor);
+    for (const former of formers) ledger.note(former, leftFact(name));
+    return formers.length > 0;
   }
 
   /** A holding whose requests the use could take, and whose namespace has not consented. */
   #objectorTo(use: Use): Holding | undefined {
-    return this.#concernedBy(use.name).find((holding) => !this.#consents(holding, use));
-  }
-
-  #concernedBy(name: Name): Holding[] {
-    const own = this.#holdings.get(formatName(name));
-    if (own !== undefined) return [own];
-    if (name.kind === 'host')
-      return widerHosts(name.value)
-        .flatMap((host) => this.holdingOf(host) ?? [])
-        .slice(0, 1);
-    const overlapped = overlappedPaths(name, [...this.#paths.keys()]);
-    return overlapped.flatMap((path) => this.#paths.get(path) ?? []);
+    return this.#holdings.findOverlapped(use.name, (holding) => !this.#consents(holding, use));
   }
 
   /** Whoever uses a Gateway trusts its namespace, and all that its `allowedRoutes` admit. */

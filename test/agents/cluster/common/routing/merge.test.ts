@@ -50,7 +50,7 @@ function merge(ofGateways: Socket[], ofIngresses: Socket[]): Translation {
     mergeTranslations(
       { entrances: [shared], sockets: ofGateways, statuses, warnings: [] },
       { entrances: [selected], sockets: ofIngresses, statuses: [], warnings: [] },
-      new Owners(new Consent(EMPTY, () => false), new Ledger(EMPTY)),
+      new Owners(new Consent(EMPTY, () => false), atOnce(Ledger.read(EMPTY))),
     ),
   );
 }

@@ -268,3 +268,37 @@ t.test('ownership: a namespace that fills the ledger loses only its own new fact
   t.match(data['b'], 'holds host z.test');
   t.ok(JSON.stringify(data).length < 2 ** 20);
 });
+
+t.test('ownership: the ledger fits into the store, whatever JSON has to escape', async (t) => {
+  const flood = Array.from({ length: 5000 }, (_, n) => `holds path /${n}${'"'.repeat(190)}`);
+  const data = atOnce(ledgerData({ facts: new Map([['b', new Set(flood)]]), before: undefined }));
+  t.ok(JSON.stringify(data).length < 2 ** 20);
+});
+
+t.test(
+  'ownership: a name below a wider one of another namespace survives a reinstall',
+  async (t) => {
+    for (const [own, wider] of [
+      ['x.test/app', '*.test/'],
+      ['/app', '/'],
+    ] as const) {
+      const app = ingress('a/app', [`${own} web`]);
+      const site = new Site(app).apply(ingress('b/rest', [`${wider} web`])).remove(app);
+      t.equal(site.answer('x.test/app'), 'b/web');
+      t.equal(site.apply(app).answer('x.test/app'), 'a/web', own);
+    }
+    t.same(new Site(shop).remove(shop).ledger, {}, 'a name that nobody covers is free at once');
+  },
+);
+
+t.test('ownership: one that waits below a name gains nothing from a reinstall', async (t) => {
+  for (const [own, below] of [
+    ['*.test/', 'x.test/login'],
+    ['/', '/login'],
+  ] as const) {
+    const app = ingress('a/app', [`${own} web`]);
+    const site = new Site(app).apply(ingress('b/login', [`${below} web`])).remove(app);
+    t.equal(site.answer('x.test/login'), 'b/web');
+    t.equal(site.apply(app).answer('x.test/login'), 'a/web', own);
+  }
+});
