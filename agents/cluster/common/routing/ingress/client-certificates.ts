@@ -7,7 +7,7 @@ import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import { isAbsoluteUrl } from '../../../../../src/resources/networking/ingress-annotations.ts';
 import type { ClientTrust, Filter, Rule } from '../model.ts';
 import { type Unfit, whyNoRegex } from '../references.ts';
-import { describeHost, type Host } from './hosts.ts';
+import { describeHost, type Host, hasRuleFor } from './hosts.ts';
 import type { HostRules } from './rules.ts';
 import { findClientTrust } from './secrets.ts';
 import { GETS_503, referenceOf, type ServedIngress } from './served-ingress.ts';
@@ -129,8 +129,4 @@ function guardedRule(rule: Rule, guards: readonly Filter[] | undefined): Rule {
   if (guards === undefined)
     return { ...rule, filters: [], action: { type: 'respond', status: 503 } };
   return { ...rule, filters: [...guards, ...rule.filters] };
-}
-
-function hasRuleFor({ ingress: { spec } }: ServedIngress, { name }: Host): boolean {
-  return name !== '' || !spec.rules?.length || spec.rules.some(({ host }) => !host);
 }

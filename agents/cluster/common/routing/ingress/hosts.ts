@@ -11,12 +11,13 @@ import {
   isSolverPath,
   literalStartOf,
   matchesPath,
+  PATH_CHARACTERS_MAX,
   type PlainMatch,
   plainMatchOf,
   whyNoPathRegex,
 } from './paths.ts';
 import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
-import { type IngressUses, isGuest, ROOT } from './uses.ts';
+import { type IngressUses, isGuest, maySet, ROOT } from './uses.ts';
 
 export type Route = {
   readonly owner: ServedIngress;
@@ -67,8 +68,6 @@ export const HOST_PATHS_MAX = 5000;
 /** A request is tried against each expression in turn. */
 const HOST_REGEX_PATHS_MAX = 500;
 const HOST_CHALLENGES_MAX = 100;
-/** Leaves room for quoting and anchoring within the length of a regular expression. */
-const PATH_CHARACTERS_MAX = 500;
 const TAKES_UNKNOWN_HOSTS = 'answers unknown hosts';
 
 /** Takes the Ingresses, the oldest first, and warns those that lose. */
@@ -97,6 +96,11 @@ export function describeHost(name: string): string {
   return name === '' ? 'any host' : `host ${name}`;
 }
 
+/** False for an Ingress of the host whose default backend gets unknown hosts by chance. */
+export function hasRuleFor({ ingress: { spec } }: ServedIngress, { name }: Host): boolean {
+  return name !== '' || !spec.rules?.length || spec.rules.some(({ host }) => !host);
+}
+
 function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Steps<void> {
   const { uses } = table;
   const { rules = [], defaultBackend } = owner.ingress.spec;
@@ -114,7 +118,8 @@ function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Step
     const isHostWide = host !== '' || fallback || owner.settings['app-root'];
     const ofHost = isHostWide ? uses.whyRefused(owner, { host }) : undefined;
     if (ofHost === undefined && (isHostWide || paths.length === 0)) hostOf(table, host, owner);
-    if (ofHost === undefined && fallback) setFallback(hostOf(table, host, owner), owner, fallback);
+    if (ofHost === undefined && fallback && maySet(owner, host, 'the default backend'))
+      setFallback(hostOf(table, host, owner), owner, fallback);
     for (const path of others) {
       const why = (host !== '' && ofHost) || uses.whyRefused(owner, { host, path });
       if (why === undefined) addPath(hostOf(table, host, owner), path, owner);
@@ -155,7 +160,8 @@ function closeWiderPaths(host: Host, { owner, path: { path = '/' } }: Refusal): 
     );
     return { owner: route.owner, path: route.path, match: route.match };
   };
-  for (const [key, route] of host.routes) host.routes.set(key, close(route));
+  if (host.counts.has(owner.namespace))
+    for (const [key, route] of host.routes) host.routes.set(key, close(route));
   if (host.fallback !== undefined) host.fallback = close(host.fallback);
 }
 

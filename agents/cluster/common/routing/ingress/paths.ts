@@ -10,6 +10,8 @@ export type PlainMatch = Exclude<PathMatch, { type: 'regex' }>;
 export const EVERY_PATH: PlainMatch = { type: 'prefix', value: '/' };
 /** ACME servers ask below this path, by plain HTTP (RFC 8555, 8.3). */
 export const CHALLENGES = '/.well-known/acme-challenge';
+/** Leaves room for quoting and anchoring within the length of a regular expression. */
+export const PATH_CHARACTERS_MAX = 500;
 
 const SOLVER_SERVICE = 'cm-acme-http-solver-';
 const SPECIAL = /[\\.+*?()|[\]{}^$]/;

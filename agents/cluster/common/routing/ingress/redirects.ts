@@ -4,7 +4,7 @@ import type { Action, Rule, Template } from '../model.ts';
 import { isUrl } from './filters.ts';
 import { describeHost, type Host } from './hosts.ts';
 import type { ServedIngress } from './served-ingress.ts';
-import { ROOT } from './uses.ts';
+import { maySet, ROOT } from './uses.ts';
 
 const ORIGIN: Template = [{ variable: 'scheme' }, '://', { variable: 'authority' }];
 
@@ -27,8 +27,11 @@ export function redirectOf({ settings }: ServedIngress): Action | undefined {
 /** `app-root` applies to the whole host, whichever paths its Ingress has. */
 export function appRootOf({ name, ingresses }: Host): Rule[] {
   const [owner, ...others] = [...ingresses].filter(
-    ({ settings, owners, ingress }) =>
-      settings['app-root'] && (name !== '' || owners.allows({ object: ingress, name: ROOT })),
+    (one) =>
+      one.settings['app-root'] &&
+      (name === ''
+        ? one.owners.allows({ object: one.ingress, name: ROOT })
+        : maySet(one, name, 'app-root')),
   );
   const root = owner?.settings['app-root'];
   if (owner === undefined || root === undefined) return [];

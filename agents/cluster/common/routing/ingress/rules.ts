@@ -6,7 +6,7 @@ import type { Place } from './authentication.ts';
 import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
 import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
-import { describeHost, type Host, type Route } from './hosts.ts';
+import { describeHost, type Host, hasRuleFor, type Route } from './hosts.ts';
 import { CHALLENGES, regexMatchOf } from './paths.ts';
 import { appRootOf, redirectOf, slashRedirectsOf } from './redirects.ts';
 import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
@@ -36,7 +36,8 @@ export function* rulesOf(options: RuleOptions): Steps<HostRules> {
   const http = [...appRootOf(host), ...slashRedirectsOf(host)];
   const https = [...http];
   const closer = new Map<string, ServedIngress>();
-  for (const one of host.ingresses) if (one.closes === 'host') closer.set(one.namespace, one);
+  for (const one of host.ingresses)
+    if (one.closes === 'host' && hasRuleFor(one, host)) closer.set(one.namespace, one);
   const filtersByOwner = new Map<ServedIngress, readonly Filter[] | undefined>();
   for (const route of orderedRoutes(host)) {
     const { owner } = route;

@@ -2,13 +2,14 @@
 
 import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { Certificate, ServerName } from '../model.ts';
-import { wasProvider } from '../ownership/certificates.ts';
+import { providingNamespace, wasProvider } from '../ownership/certificates.ts';
 import { hostName } from '../ownership/names.ts';
 import { resolvePort } from './backends.ts';
 import type { Host } from './hosts.ts';
 import type { OtherName } from './other-names.ts';
 import { findCertificate } from './secrets.ts';
 import { isRestricted, type ServedIngress } from './served-ingress.ts';
+import { maySet } from './uses.ts';
 
 export type ServerNames = {
   readonly serverNames: readonly ServerName[];
@@ -58,7 +59,9 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
     const wildcard = wildcardOf(name);
     const certificate =
       listed.get(name) ?? covered.get(name) ?? covered.get(wildcard) ?? listed.get(wildcard);
-    if (certificate || listed.has(name) || listed.has(wildcard)) secured.add(name);
+    const wantsTls = certificate || listed.has(name) || listed.has(wildcard);
+    if (!wantsTls || !maySet(owner, name, 'TLS')) return;
+    secured.add(name);
     if (certificate === undefined) return;
     if (certificate.names.includes(name) || certificate.names.includes(wildcard))
       claim(claims, owner, { ...terminating(name, certificate), provider: owner.source });
@@ -70,7 +73,8 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
   };
   for (const host of hosts.values()) {
     for (const owner of host.ingresses) {
-      if (owner.settings['ssl-passthrough']) passThrough(claims, host, owner);
+      if (owner.settings['ssl-passthrough'] && maySet(owner, host.name, 'ssl-passthrough'))
+        passThrough(claims, host, owner);
       if (host.name !== '') choose(host.name, owner);
     }
     yield;
@@ -90,12 +94,37 @@ export function* serverNamesOf(inputs: Inputs): Steps<ServerNames> {
       for (const name of ['', ...unnamed.names.filter(isHostPattern)])
         spare.push({ owner, name, certificate: unnamed });
   }
-  for (const { owner, name, certificate } of [...spare.filter(wasServed), ...spare]) {
-    if (!names.has(name) && mayOffer(owner, name))
-      names.set(name, { ...terminating(name, certificate), provider: owner.source });
+  yield* addSpares(names, spare, [...hosts.keys(), ...otherNames.keys()]);
+  return { serverNames: [...names.values()], secured };
+}
+
+/** A wildcard that is another namespace's still serves the `hosts` of the namespace that lists it. */
+function* addSpares(
+  names: Map<string, ServerName>,
+  spares: readonly Spare[],
+  hosts: readonly string[],
+): Steps<void> {
+  const add = (name: string, { owner, certificate }: Spare) =>
+    names.set(name, { ...terminating(name, certificate), provider: owner.source });
+  /** By namespace and name. */
+  const lost = new Map<string, Spare>();
+  for (const spare of [...spares.filter(wasServed), ...spares]) {
+    const { owner, name, certificate } = spare;
+    if (!names.has(name) && mayOffer(owner, name)) add(name, spare);
+    const [winner, key] = [names.get(name), `${owner.namespace} ${name}`];
+    const isLost = winner === undefined || providingNamespace(winner) !== owner.namespace;
+    if (isLost && certificate.names.includes(name) && !lost.has(key)) lost.set(key, spare);
     if (endsStep()) yield;
   }
-  return { serverNames: [...names.values()], secured };
+  const owners = spares[0]?.owner.owners;
+  for (const host of lost.size > 0 ? hosts : []) {
+    const holding = owners?.holdingOf(host);
+    const spare = lost.get(`${holding?.namespace} ${wildcardOf(host)}`);
+    // Unlike the wildcard, the host's own name could displace a listener.
+    if (spare && !names.has(host) && !holding?.uses.some(({ gateway }) => gateway))
+      add(host, spare);
+    if (endsStep()) yield;
+  }
 }
 
 /** `*.example.com` for `a.example.com`. */
@@ -129,7 +158,7 @@ function wasServed({ owner: { owners, namespace }, name }: Spare): boolean {
 /** A wildcard is listed for the sake of a host below it, so its loss is worth no warning. */
 function mayOffer({ owners, ingress: object }: ServedIngress, name: string): boolean {
   const use = { object, name: hostName(name) };
-  return name === '' || name.startsWith('*') ? owners.allows(use) : !owners.whyRefused(use);
+  return name === '' || name.startsWith('*') ? owners.allows(use) : !owners.whyRefused(use, 'TLS');
 }
 
 function claim(claims: Map<string, Claim>, owner: ServedIngress, serverName: ServerName): void {

@@ -4,7 +4,13 @@ import { endsStep, type Steps } from '../../../../../src/lib/slices.ts';
 import type { HTTPIngressPath } from '../../../../../src/resources/generated/kinds.ts';
 import { hostName, type Name, pathName } from '../ownership/names.ts';
 import type { Use } from '../ownership/owners.ts';
-import { asksForRegex, EVERY_PATH, isSolverPath, plainMatchOf } from './paths.ts';
+import {
+  asksForRegex,
+  EVERY_PATH,
+  isSolverPath,
+  PATH_CHARACTERS_MAX,
+  plainMatchOf,
+} from './paths.ts';
 import type { ServedIngress } from './served-ingress.ts';
 
 /** A path of a rule; without `path`, the host as such and its default backend. */
@@ -52,7 +58,10 @@ export class IngressUses {
     if (host !== '') return hostName(host);
     const value = path?.path || '/';
     if (path === undefined || value === '/') return ROOT;
-    return this.#withRegex.has(owner.namespace) && !owner.rewritesPrefix && !isSolverPath(path)
+    const isRegex =
+      this.#withRegex.has(owner.namespace) && !owner.rewritesPrefix && !isSolverPath(path);
+    // A path that is too long may be closed from its literal start on.
+    return isRegex || value.length > PATH_CHARACTERS_MAX
       ? pathName('expression', { type: 'regex', value })
       : pathName('path', plainMatchOf(path, owner));
   }
@@ -62,6 +71,15 @@ export class IngressUses {
 export function isGuest({ owners, ingress, namespace }: ServedIngress, host: string): boolean {
   const holder = owners.holdingOf(host)?.namespace ?? namespace;
   return holder !== namespace && owners.allows({ object: ingress, name: hostName(host) });
+}
+
+/** True if the Ingress may set this for all of a host at which it is served. Warns if not. */
+export function maySet(
+  { owners, ingress: object }: ServedIngress,
+  host: string,
+  setting: 'app-root' | 'ssl-passthrough' | 'the default backend' | 'TLS',
+): boolean {
+  return host === '' || !owners.whyRefused({ object, name: hostName(host) }, setting);
 }
 
 /** The name with or without `www.`, for `from-to-www-redirect`. */

@@ -3,7 +3,7 @@
 import t from 'tap';
 import { ledgerData } from '../../../../../../agents/cluster/common/routing/ownership/ledger.ts';
 import { atOnce } from '../../../../../../src/lib/slices.ts';
-import { backend, classWith, ingress, item, tlsSecret } from '../ingress/world.ts';
+import { backend, classWith, type Item, ingress, item, tlsSecret } from '../ingress/world.ts';
 import { aged, CHALLENGE, gateway, route, SHARE, Site, SOLVER, sharing } from './site.ts';
 
 const [A_TLS, B_TLS] = [await tlsSecret('a/tls', '*.test'), await tlsSecret('b/tls', '*.test')];
@@ -166,6 +166,12 @@ t.test("ownership: a wider certificate or passthrough leaves another's host alon
   const own = ingress('a/shop', ['x.test/ web'], {}, tlsFor('*.test'));
   const both = new Site(wild, A_TLS, B_TLS).apply(own);
   t.same([both.tls('x.test'), both.warnings('a/shop')], ['a/tls', []], 'tls.hosts claim nothing');
+  const beside = new Site(A_TLS, shop, ingress('a/tls', [], {}, tlsFor('*.test')));
+  t.equal(
+    beside.apply(ingress('b/all', ['*.test/ web'])).tls('x.test'),
+    'a/tls',
+    'nor is one lost',
+  );
   const raw = [gateway('b/raw', ['TLS 443']), route('b/all', 'b/raw', '', 'TLSRoute')];
   const withDefault = classWith('main', { 'default-certificate': 'a/tls' });
   const site = new Site(A_TLS, ...withDefault, ...raw).apply(shop);
@@ -275,6 +281,13 @@ t.test('ownership: the ledger fits into the store, whatever JSON has to escape',
   t.ok(JSON.stringify(data).length < 2 ** 20);
 });
 
+t.test('ownership: a path that is too long closes nothing of another namespace', async (t) => {
+  const long = ingress('b/long', [`~/app.${'x'.repeat(500)} web`], {
+    'allowlist-source-range': '::1',
+  });
+  t.equal(new Site(ingress('a/app', ['/app web'])).apply(long).answer('any/app'), 'a/web');
+});
+
 t.test(
   'ownership: a name below a wider one of another namespace survives a reinstall',
   async (t) => {
@@ -291,6 +304,30 @@ t.test(
   },
 );
 
+t.test('ownership: paths kept at the upgrade give no new say over the whole host', async (t) => {
+  const owner = ingress('a/shop', ['=x.test/ web'], {}, tlsFor('x.test'));
+  const guest = (settings = {}, spec = {}) => ingress('b/api', ['x.test/api web'], settings, spec);
+  const answers = (site: Site) =>
+    ['/', '/other', '/api'].map((path) => site.answer(`https://x.test${path}`)).join(' ');
+  const upgraded = (...objects: Item[]) => Site.upgraded(A_TLS, B_TLS, ...objects);
+  const withBackend = { defaultBackend: backend('gate') };
+  for (const [part, edited] of [
+    ['app-root', guest({ 'app-root': '/api' })],
+    ['ssl-passthrough', guest({ 'ssl-passthrough': 'true' })],
+    ['the default backend', guest({}, withBackend)],
+    ['TLS', guest({}, tlsFor('x.test'))],
+  ] as const) {
+    const site = upgraded(owner, guest()).apply(aged(edited));
+    t.same([answers(site), site.tls('x.test')], ['a/web 404 b/web', 'a/tls'], part);
+    t.match(site.warnings('b/api').join('\n'), `NotShared: ${part} of host x.test is not served`);
+  }
+  const before = upgraded(
+    ingress('a/shop', ['=x.test/ web']),
+    guest({ 'app-root': '/api' }, { ...withBackend, ...tlsFor('x.test') }),
+  );
+  t.same([answers(before), before.tls('x.test')], ['302 b/gate b/web', 'b/tls'], 'as it had it');
+});
+
 t.test('ownership: one that waits below a name gains nothing from a reinstall', async (t) => {
   for (const [own, below] of [
     ['*.test/', 'x.test/login'],
@@ -301,4 +338,11 @@ t.test('ownership: one that waits below a name gains nothing from a reinstall', 
     t.equal(site.answer('x.test/login'), 'b/web');
     t.equal(site.apply(app).answer('x.test/login'), 'a/web', own);
   }
+});
+
+t.test('ownership: who gets unknown hosts does not decide whether a path is closed', async (t) => {
+  const spec = { defaultBackend: backend('gate') };
+  const closed = ingress('a/closed', ['x.test/ web'], { 'server-snippet': 'deny all;' }, spec);
+  const site = new Site(ingress('a/app', ['/app web']), closed);
+  t.same([site.answer('any/app'), site.answer('any/')], ['a/web', '503']);
 });
