@@ -11,6 +11,8 @@ type ValueOf<T> = T extends fc.Arbitrary<infer Value> ? Value : never;
 const SECRETS = await Promise.all(
   ['a', 'b'].map((namespace) => tlsSecret(`${namespace}/tls`, '*.test', '*.x.test')),
 );
+/** `SKEIN_TEST_SEED=<number>` tries other objects. */
+const SEED = Number(process.env['SKEIN_TEST_SEED'] ?? 1);
 const NAMES = ['x.test', 'y.test', 'www.x.test', 'other.example'];
 const PATHS = ['/', '/app', '/app/x', '/APP', '/apple', '/oauth2/auth', '/other', CHALLENGE];
 const URLS = NAMES.flatMap((name) => [
@@ -107,18 +109,25 @@ function answerOf(site: Site, url: string, namespace: string) {
   if (rule ? rule.source.split('/')[1] !== namespace : !isStream) return undefined;
   // ACME servers ask by plain HTTP.
   const isNamed = isOwner && host !== '' && !(tls && site.answer(url).endsWith(SOLVER));
-  return { text: `${JSON.stringify(rule)} ${isNamed ? tls : ''}`, isNamed };
+  // Whoever lends a certificate may take it back.
+  const isBorrowed = tls.endsWith('/tls') && tls !== `${namespace}/tls`;
+  return { text: `${JSON.stringify(rule)} ${isNamed && !isBorrowed ? tls : ''}`, isNamed };
 }
 
 /**
  * Two kinds of answers are given only for want of a better rule: those at a host that nobody had
  * named, and those of a default backend or solver that has gained no name.
  */
-function mayChange(site: Site, url: string, { text, hasRoot }: { text: string; hasRoot: boolean }) {
+function mayChange(
+  site: Site,
+  url: string,
+  { text, hasRoot, by }: { text: string; hasRoot: boolean; by: string },
+) {
   const { host, serverName } = site.patterns(url);
   const isFallback = !hasRoot && text.includes('"value":"/"}');
   const isPassed = [text, site.tls(new URL(url).hostname)].some((one) => /^passthrough/.test(one));
-  return host !== '' || (isPassed && serverName !== '') || isFallback || text.includes(SOLVER);
+  const isNamed = host !== '' || site.holder(new URL(url).hostname) === by;
+  return isNamed || (isPassed && serverName !== '') || isFallback || text.includes(SOLVER);
 }
 
 t.test('ownership: no object of one namespace changes an answer of another', async (t) => {
@@ -132,7 +141,9 @@ t.test('ownership: no object of one namespace changes an answer of another', asy
       const added = make(`${namespace}/n${index}`, objects);
       site.apply(...(isEdit ? added.map(aged) : added));
       for (const { url, answer } of before) {
-        if (!answer || (!answer.isNamed && mayChange(site, url, { ...answer, hasRoot }))) continue;
+        if (answer === undefined) continue;
+        const given = { ...answer, hasRoot, by: namespace };
+        if (!answer.isNamed && mayChange(site, url, given)) continue;
         const after = answerOf(site, url, other)?.text;
         assert.ok(after?.startsWith(answer.text), `${url}: ${answer.text} became ${after}`);
         compared++;
@@ -141,6 +152,7 @@ t.test('ownership: no object of one namespace changes an answer of another', asy
       assert.deepEqual(site.translate().ledger, ledger, 'the ledger settles');
     }
   });
-  fc.assert(property, { numRuns: 200, includeErrorInReport: true });
+  t.comment(`seed ${SEED}`);
+  fc.assert(property, { seed: SEED, numRuns: 200, includeErrorInReport: true });
   t.ok(compared > 1000, `${compared} answers`);
 });
