@@ -15,6 +15,8 @@ export type Unfit = { readonly problem: string };
 const PEM_BYTES_MAX = 30_000;
 const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const CRL_BLOCK = /-----BEGIN X509 CRL-----[\s\w+/=]+-----END X509 CRL-----/g;
+/** OpenSSL compares each list with all earlier ones. */
+const CRLS_MAX = 100;
 const RSA_BITS_MIN = 2048;
 const RSA_BITS_MAX = 8192;
 const REGEX_CHARACTERS_MAX = 1024;
@@ -31,10 +33,13 @@ export function authoritiesOf(text: string): { readonly pem: string } | Unfit {
 
 /** The certificate revocation lists in a PEM text, without any other text. */
 export function revocationsOf(text: string): { readonly crl: string } | Unfit {
-  const lists = (text.match(CRL_BLOCK) ?? []).map(
-    (block) => `${block.replace(/\s*\n\s*/g, '\n')}\n`,
+  const blocks = text.match(CRL_BLOCK) ?? [];
+  if (blocks.length === 0) return { problem: 'holds no revocation list in PEM' };
+  if (blocks.length > CRLS_MAX)
+    return { problem: `holds more than ${CRLS_MAX} revocation lists: keep each CA's newest` };
+  const lists = blocks.map(
+    (block) => `${block.replace(/\s+/g, (blanks) => (blanks.includes('\n') ? '\n' : blanks))}\n`,
   );
-  if (lists.length === 0) return { problem: 'holds no revocation list in PEM' };
   try {
     createSecureContext({ crl: lists, ca: [] });
     return { crl: lists.join('') };

@@ -91,10 +91,14 @@ t.test('client certificates: a default backend stays guarded at unknown hosts', 
 
 t.test('client certificates: a demand that cannot be met closes what it would cover', async (t) => {
   const damaged = '-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----';
+  const revoking = (name: string, lists: string) =>
+    secret(name, { 'ca.crt': AUTHORITY.certificatePem, 'ca.crl': lists });
   for (const [settings, warning] of [
     [{ 'auth-tls-secret': 'none' }, /Secret default\/none does not exist/],
     [{ 'auth-tls-secret': 'empty' }, /has no key ca.crt/],
     [{ 'auth-tls-secret': 'listed' }, /ca.crl that holds a damaged revocation list/],
+    [{ 'auth-tls-secret': 'padded' }, /ca.crl that holds a damaged revocation list/],
+    [{ 'auth-tls-secret': 'many' }, /ca.crl that holds more than 100 revocation lists/],
     [{ 'auth-tls-secret': 'team/ca' }, /in the namespace default/],
     [{ ...ASKING, 'auth-tls-match-cn': 'CN=(?!a)' }, /match-cn: it is not in RE2/],
     [{ ...ASKING, 'auth-tls-verify-client': 'maybe' }, /must be one of/],
@@ -102,7 +106,10 @@ t.test('client certificates: a demand that cannot be met closes what it would co
   ] as const) {
     const { answer, warnings } = guarded(
       secret('empty', {}),
-      secret('listed', { 'ca.crt': AUTHORITY.certificatePem, 'ca.crl': damaged }),
+      revoking('listed', damaged),
+      // An expression that backtracks over these blanks would not end within the test's time.
+      revoking('padded', damaged.replace('AAAA', `AA${' '.repeat(700_000)}AA`)),
+      revoking('many', `${damaged}\n`.repeat(101)),
       ingress('web', ['x.test/ a'], settings),
       ingress('beside', ['x.test/beside a']),
     );
