@@ -6,6 +6,7 @@
 import { isIP } from 'node:net';
 import type { Client } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
 import { cidrContains, familyOf, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { localKindOf } from '../../cluster/common/routing/external-names.ts';
@@ -16,7 +17,7 @@ import type { Endpoint, SyncResult } from './proxy-state.ts';
 export type HostNetwork = {
   readonly lookUp: LookUp;
   /** The addresses of the host's interfaces. */
-  readonly addresses: () => readonly string[];
+  readonly addresses: () => Promise<readonly string[]>;
   /** The ranges of pods and of Services. A name's addresses of the first one's family are preferred. */
   readonly clusterRanges: readonly string[];
 };
@@ -25,6 +26,8 @@ type Components = { readonly client: Client; readonly clock: Clock; readonly hos
 type External = NonNullable<Backend['external']>;
 
 const ADDRESSES_MAX = 16;
+const THIS_HOST = 'this host';
+const OWN_TTL_MS = 10_000;
 const BY_ADDRESS = 'ingress-address';
 const REMEDY =
   'write name.namespace.svc for a Service, and give a server on a node a Service with an EndpointSlice';
@@ -34,9 +37,10 @@ export class ExternalEndpoints {
   readonly #components: Components;
   readonly #onChange: () => void;
   readonly #names: NameCache;
+  /** Holds only THIS_HOST. */
+  readonly #own: NameCache;
   /** By source, since the last `endRound`. */
   readonly #problems = new Map<string, string>();
-  #hostAddresses: readonly string[] | undefined;
   #unsubscribes: (() => void)[] = [];
   #isIndexed = false;
 
@@ -45,6 +49,7 @@ export class ExternalEndpoints {
     this.#components = components;
     this.#onChange = onChange;
     this.#names = new NameCache(components.host.lookUp, components.clock, onChange);
+    this.#own = new NameCache(() => ownAnswerOf(components.host), components.clock, onChange);
   }
 
   /** Of one family. Undefined while DNS has never answered. */
@@ -54,7 +59,10 @@ export class ExternalEndpoints {
     const answer: NameAnswer | undefined = isIP(name)
       ? { kind: 'answered', addresses: [name], ttlMs: 0 }
       : this.#names.get(name);
-    if (answer === undefined || !this.#isIndexed) return undefined;
+    const own = this.#own.get(THIS_HOST);
+    if (answer === undefined || own === undefined || !this.#isIndexed) return undefined;
+    if (own.kind === 'failed')
+      return complain(`cannot be compared with the node's own addresses: ${own.reason}`);
     if (answer.kind === 'failed')
       return complain(`gets no answer from DNS (${answer.reason}): check the node's name servers`);
     if (answer.addresses.length === 0)
@@ -64,7 +72,7 @@ export class ExternalEndpoints {
       .map(unmappedIp)
       .sort()
       .slice(0, 4 * ADDRESSES_MAX)) {
-      const kind = this.#forbiddenKindOf({ ip, port });
+      const kind = this.#forbiddenKindOf({ ip, port }, own.addresses);
       if (kind === undefined) allowed.push({ ip, port });
       else complain(`leads to ${ip}, ${kind}, which gets no request: ${REMEDY}`);
     }
@@ -77,28 +85,28 @@ export class ExternalEndpoints {
   endRound(): SyncResult['refused'] {
     const problems = [...this.#problems].map(([source, message]) => ({ source, message }));
     this.#problems.clear();
-    this.#hostAddresses = undefined;
     this.#names.sweep();
+    this.#own.sweep();
     return problems;
   }
 
   /** Ends all lookups and watches, until the next `of`. */
   clear(): void {
     this.#names.clear();
+    this.#own.clear();
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
   }
 
   /** Node ports, host ports and load balancers would all lead to pods of any namespace. */
-  #forbiddenKindOf({ ip, port }: Endpoint): string | undefined {
+  #forbiddenKindOf({ ip, port }: Endpoint, own: readonly string[]): string | undefined {
     const { client, host } = this.#components;
     const local = localKindOf(ip);
     if (local !== undefined) return local;
     if (host.clusterRanges.some((cidr) => cidrContains(cidr, ip)))
       return 'an address of pods or Services';
-    this.#hostAddresses ??= host.addresses();
     const isHeld = (kind: 'Node' | 'Service', value: string) =>
       client.informer(kind).byIndex(BY_ADDRESS, value).length > 0;
-    if (this.#hostAddresses.includes(ip) || isHeld('Node', ip)) return 'an address of a node';
+    if (own.includes(ip) || isHeld('Node', ip)) return 'an address of a node';
     return isHeld('Service', joinHostPort(ip, port)) ? 'an address of a Service' : undefined;
   }
 
@@ -123,6 +131,14 @@ export class ExternalEndpoints {
       client.informer('Node').subscribe(follow(nodeAddressesOf), undefined, options),
       client.informer('Service').subscribe(follow(servicePortsOf), undefined, options),
     ];
+  }
+}
+
+async function ownAnswerOf(host: HostNetwork): Promise<NameAnswer> {
+  try {
+    return { kind: 'answered', addresses: await host.addresses(), ttlMs: OWN_TTL_MS };
+  } catch (error) {
+    return { kind: 'failed', reason: messageOf(error) };
   }
 }
 

@@ -3,17 +3,16 @@
 import { Resolver } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { canonicalIp, joinHostPort } from '../../../src/lib/ip.ts';
+import { hostAddresses } from '../announcer/host.ts';
 import { RESOLVER_ADDRESSES, RESOLVER_PORT } from '../common/resolver-address.ts';
 import type { NameAnswer } from './name-cache.ts';
 
 const QUERY = { timeout: 2000, tries: 2 };
 const NO_RECORD: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
 
-/** The addresses of the host's interfaces, in canonical form. */
-export function hostAddresses(): string[] {
-  return Object.values(networkInterfaces()).flatMap((entries = []) =>
-    entries.map(({ address }) => canonicalIp(address)),
-  );
+/** The addresses of the host's interfaces, also of those without a carrier, in canonical form. */
+export async function ownAddresses(): Promise<string[]> {
+  return (await hostAddresses()).map(({ address }) => canonicalIp(address));
 }
 
 /**
@@ -21,7 +20,7 @@ export function hostAddresses(): string[] {
  * the servers of /etc/resolv.conf.
  */
 export async function lookUpOnNode(name: string): Promise<NameAnswer> {
-  const own = hostAddresses();
+  const own = (networkInterfaces()['lo'] ?? []).map(({ address }) => address);
   const address = Object.values(RESOLVER_ADDRESSES).find((one) => own.includes(one));
   if (address === undefined) return lookUp(name);
   const answer = await lookUp(name, joinHostPort(address, RESOLVER_PORT));

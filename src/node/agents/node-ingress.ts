@@ -114,7 +114,7 @@ class NodeIngress {
     const { Haproxy } = await import('../../../agents/node/ingress/haproxy/haproxy.ts');
     const { IngressAgent } = await import('../../../agents/node/ingress/ingress-agent.ts');
     const { resetConnections } = await import('../../../agents/node/ingress/dead-hosts.ts');
-    const { hostAddresses, lookUpOnNode } = await import(
+    const { lookUpOnNode, ownAddresses } = await import(
       '../../../agents/node/ingress/host-network.ts'
     );
     const { clusterCidrs, serviceCidrs } = cidrsOf(this.#components.cluster);
@@ -140,7 +140,7 @@ class NodeIngress {
         clock,
         random,
         logger: log,
-        host: { lookUp: lookUpOnNode, addresses: hostAddresses, clusterRanges },
+        host: { lookUp: lookUpOnNode, addresses: ownAddresses, clusterRanges },
         report,
         resetConnections,
         followReach: (listener) => followOutOfReach(this.#components, nodeName, listener),

@@ -104,7 +104,7 @@ async function setUp(t: Test, proxy = new MemoryProxy()) {
           seen.lookups++;
           return seen.answer;
         },
-        addresses: () => ['172.17.0.1'],
+        addresses: async () => ['172.17.0.1'],
         clusterRanges: ['10.244.0.0/16', '10.96.0.0/12'],
       },
       resetConnections: async (cidr) => void seen.resets.push(cidr),

@@ -7,7 +7,7 @@ import packet from 'dns-packet';
 import type { Test } from 'tap';
 import { ExternalEndpoints } from '../../../../../agents/node/ingress/external-endpoints.ts';
 import type { Haproxy } from '../../../../../agents/node/ingress/haproxy/haproxy.ts';
-import { lookUp } from '../../../../../agents/node/ingress/host-network.ts';
+import { lookUp, ownAddresses } from '../../../../../agents/node/ingress/host-network.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/command.ts';
@@ -22,6 +22,27 @@ const [ONE, TWO] = ['198.51.100.1', '198.51.100.2'];
 const RCODES = { SERVFAIL: 2, NXDOMAIN: 3 };
 
 export function externalNameCases(t: Test): void {
+  t.test("an ExternalName leads to no address of the node's idle bridge", async (t) => {
+    // As docker0 without containers: it has no carrier, and yet its address is the node's.
+    const name = '198.51.100.3';
+    await runCommand('ip', ['link', 'add', 'idle', 'up', 'type', 'veth']);
+    t.teardown(() => runCommand('ip', ['link', 'delete', 'idle']));
+    await runCommand('ip', ['address', 'add', name, 'dev', 'idle']);
+    const cluster = await TestCluster.start();
+    t.teardown(() => cluster.stop());
+    const host = { lookUp, addresses: ownAddresses, clusterRanges: ['10.244.0.0/16'] };
+    const components = { client: cluster.client, clock: systemClock, host };
+    const endpoints = new ExternalEndpoints(components, () => {});
+    t.teardown(() => endpoints.clear());
+    const found = () => endpoints.of({ name, port: PORT, source: 'Service/shop/near' });
+    await waitUntil('the check', async () => {
+      await cluster.pass(1);
+      return found() !== undefined;
+    });
+    t.same(found(), []);
+    t.match(endpoints.endRound(), [{ message: /an address of a node/ }]);
+  });
+
   t.test('haproxy: an ExternalName follows DNS, and outlasts its failure', async (t) => {
     for (const ip of [ONE, TWO]) await runCommand('ip', ['address', 'add', ip, 'dev', 'lo']);
     for (const ip of [ONE, TWO, LOOPBACK]) {
@@ -39,7 +60,7 @@ export function externalNameCases(t: Test): void {
     const processOf = (haproxy: Haproxy) => {
       const host = {
         lookUp: (name: string) => lookUp(name, dns.server),
-        addresses: () => [],
+        addresses: async () => [],
         clusterRanges: ['10.244.0.0/16'],
       };
       // Refreshes are a hundred times as frequent.
