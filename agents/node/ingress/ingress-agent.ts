@@ -35,6 +35,8 @@ export type IngressAgentDeps = {
   readonly random: Random;
   readonly logger: Logger;
   readonly host: HostNetwork;
+  /** Otherwise the node passes on its clients' marks, and must not report the proxy's user. */
+  readonly enforcesPolicies: boolean;
   /** Calls the listener with the names and addresses of unreachable nodes, at each change. */
   readonly followReach: (listener: (outOfReach: ReadonlySet<string>) => void) => () => void;
   /** See dead-hosts.ts. */
@@ -173,7 +175,7 @@ export class IngressAgent {
         backend.external ? this.#external.of(backend.external) : this.#endpoints.of(backend),
     });
     this.#warnOfRefusals([...refused, ...this.#external.endRound()]);
-    const { uid } = proxy;
+    const uid = this.#deps.enforcesPolicies ? proxy.uid : undefined;
     report({
       addresses,
       ports: ports.toSorted((a, b) => a - b),

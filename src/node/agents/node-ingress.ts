@@ -141,6 +141,7 @@ class NodeIngress {
         random,
         logger: log,
         host: { lookUp: lookUpOnNode, addresses: ownAddresses, clusterRanges },
+        enforcesPolicies: this.#config.networkPolicy,
         report,
         resetConnections,
         followReach: (listener) => followOutOfReach(this.#components, nodeName, listener),

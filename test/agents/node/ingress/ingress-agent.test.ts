@@ -66,7 +66,7 @@ const slice = (...readiness: boolean[]) => ({
   })),
 });
 
-async function setUp(t: Test, proxy = new MemoryProxy()) {
+async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true) {
   const cluster = await TestCluster.start({ namespaces: ['default', 'kube-system'] });
   const { client, clock, random } = cluster;
   await client.create('Node', { ...node('node1'), spec: { podCIDRs: ['10.244.1.0/24'] } });
@@ -97,6 +97,7 @@ async function setUp(t: Test, proxy = new MemoryProxy()) {
       clock,
       random,
       proxy,
+      enforcesPolicies,
       logger: silentLogger,
       events: { event },
       host: {
@@ -144,6 +145,11 @@ t.test(
     t.same(seen.report, { addresses: [], ports: [] });
   },
 );
+
+t.test('ingress agent: a node that enforces no policies vouches for no mark', async (t) => {
+  const { seen } = await setUp(t, new MemoryProxy(), false);
+  t.same(seen.report, { addresses: ['10.244.1.0'], ports: [28_000] });
+});
 
 t.test('ingress agent: endpoints follow readiness and reach, without a translation', async (t) => {
   const { cluster, client, proxy, seen, until } = await setUp(t);
