@@ -11,6 +11,7 @@ import {
   poolAddressesOf,
   portKey,
 } from '../../cluster/common/load-balancers.ts';
+import type { HostAddress } from '../common/host-addresses.ts';
 
 /** An address that this node may own. */
 export type Announcement = {
@@ -24,13 +25,6 @@ export type Announcement = {
 };
 
 export type VirtualRouter = Announcement & { readonly device: string };
-
-/** An address on a device of the host; `cidr` is the address with its prefix length. */
-export type HostAddress = {
-  readonly device: string;
-  readonly address: string;
-  readonly cidr: string;
-};
 
 export type PlanView = {
   readonly node: Node;

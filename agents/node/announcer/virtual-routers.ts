@@ -8,12 +8,12 @@ import { runCommand } from '../../../src/lib/command.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { hostCidr } from '../../../src/lib/ip.ts';
 import { type Daemon, findProgram } from '../common/daemon.ts';
+import { hostAddresses } from '../common/host-addresses.ts';
 import {
   removeTables,
   TableSyncer,
   type TableSyncerDeps,
 } from '../common/nftables/table-syncer.ts';
-import { hostAddresses } from './host.ts';
 import { keepalivedConfig } from './keepalived-config.ts';
 import { type Announcement, deviceFor, type VirtualRouter } from './plan.ts';
 import { GUARD_TABLE, guardFragment, LEASE_TABLE, leaseFragment } from './rules.ts';

@@ -3,7 +3,7 @@
 import { Resolver } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { canonicalIp, joinHostPort } from '../../../src/lib/ip.ts';
-import { hostAddresses } from '../announcer/host.ts';
+import { hostAddresses } from '../common/host-addresses.ts';
 import { RESOLVER_ADDRESSES, RESOLVER_PORT } from '../common/resolver-address.ts';
 import type { NameAnswer } from './name-cache.ts';
 
