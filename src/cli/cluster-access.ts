@@ -26,8 +26,8 @@ export function withKubeconfig(command: Command): Command {
 
 /**
  * True if the command is to go through kubectl: by its flags, or because there is a kubeconfig and no
- * node to ask. With `isOfThisNode` a stopped node counts as one to ask, and `~/.kube/config` as no
- * kubeconfig: scripts learn from the failure that no node runs here.
+ * node to ask. A stopped node is one to ask, as the kubeconfig may be another cluster's. With
+ * `isOfThisNode`, `~/.kube/config` does not count: scripts learn from the failure that no node runs.
  */
 export function usesKubeconfig(command: Command, { isOfThisNode = false } = {}): boolean {
   const { kubeconfig, context, dataDir } = command.opts<AccessFlags>();
@@ -37,9 +37,9 @@ export function usesKubeconfig(command: Command, { isOfThisNode = false } = {}):
     const problem = '--data-dir names the node of this machine, and a kubeconfig any cluster';
     throw new SkeinError('config-invalid', `${problem}; give only one of them`);
   }
-  if (hasDataDir || mayUseSocket(dataDir)) return false;
-  if (isOfThisNode) return Boolean(process.env['KUBECONFIG']) && !holdsNode(dataDir);
-  return Boolean(process.env['KUBECONFIG']) || existsSync(join(homedir(), '.kube', 'config'));
+  if (hasDataDir || mayUseSocket(dataDir) || holdsNode(dataDir)) return false;
+  if (process.env['KUBECONFIG']) return true;
+  return !isOfThisNode && existsSync(join(homedir(), '.kube', 'config'));
 }
 
 /** True if this user may open the control socket in the data directory. */

@@ -62,6 +62,12 @@ await t.test(
   },
 );
 
+await t.test('cli: a stopped node is an error, also beside a kubeconfig', async (t) => {
+  const env = { KUBECONFIG, SKEIN_DATA_DIR: t.testdir({ 'node.json': '{}' }) };
+  t.match(await skein(['why'], env), { code: 1, text: /no Skein process answers/ });
+  t.match(await skein(['status'], env), { code: 3 });
+});
+
 await t.test('cli: a kubeconfig that cannot be used is an error with the remedy', async (t) => {
   t.match(await skein(['status', '--context', 'none']), {
     code: 3,
