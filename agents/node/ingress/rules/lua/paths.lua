@@ -57,13 +57,20 @@ local function drop_host(path)
   return rest == "" and "/" or rest or path
 end
 
+-- A server that reads the request line as Latin-1 takes these two bytes for white space.
+local function trim(path)
+  return path:match("^.*[^\x85\xA0]")
+end
+
 -- What servers do to a path, in this order. Each does some of it, before or after it decodes.
 local STEPS = {
   replacing("\\", "\\", "/"),
+  drop_host,
   drop_parameters,
   merge_slashes,
   resolve_dots,
   replacing("%2E", "%%2E", "."),
+  resolve_dots,
   replacing("%2F", "%%2F", "/"),
   replacing("%5C", "%%5C", "/"),
   replacing("%3B", "%%3B[^/]*", ""),
@@ -97,6 +104,8 @@ end
 function paths.readings(path)
   local first = spell(template.escape(path), UPPER_CASE)
   local found, known, bytes = { first }, { [first] = true }, #first
+  local trimmed = trim(path)
+  if trimmed ~= path then found[2] = spell(template.escape(trimmed), UPPER_CASE) end
   for _, step in ipairs(STEPS) do
     for index = 1, #found do
       local reading = step(found[index])

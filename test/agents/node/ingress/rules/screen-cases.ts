@@ -68,6 +68,11 @@ export function screenCases(t: Test, fixture: Fixture): void {
       '/x/..%2F..%2Fetc': 400,
       '/admin//open?a//b': '/admin/open?a//b',
       '//x/admin': '/x/admin',
+      '//x//admin': '/x/admin',
+      '//x%2Fy@h/admin%2Fz': '/x%2Fy@h/admin%2Fz',
+      '/a%2Fb/%2e%2e/admin%2Fz': 400,
+      '/admin\xa0': '/admin%A0',
+      '/admin\x85\xa0': '/admin%85%A0',
     });
   });
 
