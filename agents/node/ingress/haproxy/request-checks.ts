@@ -7,9 +7,10 @@ const REFUSE_AND_CLOSE = String.raw`http-request return status 400 hdr connectio
 
 /**
  * HAProxy takes bytes other than ASCII in a target only by an option that also lets through a
- * malformed version or header name, a fragment, and a URL of another host than the Host header's.
- * These lines refuse those again. They define two ACLs: `unusual` for a path that may not be in
- * normal form, and `odd_names` for a header whose name has more than letters, digits and hyphens.
+ * malformed version or header, a fragment, and a URL of another host than the Host header's.
+ * These lines refuse those again. No rule sees the names of trailers, or the `RTSP` of `RTSP/1.0`.
+ * The lines define two ACLs: `unusual` for a path that may not be in normal form, and `odd_names`
+ * for a header whose name has more than letters, digits and hyphens.
  */
 export const CHECK_LINES = [
   'option accept-invalid-http-request',
@@ -18,6 +19,9 @@ export const CHECK_LINES = [
   // The characters of a token (RFC 9110, 5.6.2), and the colon that joins the names.
   String.raw`${REFUSE_AND_CLOSE} if odd_names { req.hdr_names(:) -m reg '[^\w:!#$%&\x27*+.^\x60|~-]' }`,
   `${REFUSE_AND_CLOSE} unless { req.ver 1.1 1.0 2.0 } { path -m beg / }`,
+  // HAProxy takes `X/1.1` for HTTP/1.0 and passes it on, so a backend may frame it differently.
+  `${REFUSE_AND_CLOSE} if { capture.req.ver HTTP/1.0 } !{ req.ver 1.0 }`,
+  String.raw`${REFUSE_AND_CLOSE} if { req.hdrs -m reg '\x00' }`,
   "http-request deny status 400 if { url -m sub '#' }",
   String.raw`http-request deny status 400 if { req.fhdr(host) -m reg '^(?!([\w.-]*|\[[\w:.]+\])(:\d*)?$)' }`,
   // In HTTP/2 every URL is absolute, and HAProxy takes the Host header from it.

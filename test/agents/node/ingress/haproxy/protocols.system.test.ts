@@ -369,7 +369,7 @@ t.test('haproxy: malformed requests are refused and reach no backend', async (t)
     'a control character in the path': 'GET /bad\x01 HTTP/1.1\r\nHost: a.test\r\n\r\n',
     'two hosts': `${head}Host: shop.test\r\n\r\n`,
     'a list of hosts': 'GET /bad HTTP/1.0\r\nHost: a.test:80, shop.test\r\n\r\n',
-    'another host in the target': 'GET http://shop.test/bad HTTP/1.1\r\nHost: a.test\r\n\r\n',
+    'another host in the target': `${head.replace('/bad', 'http://shop.test/bad')}\r\n`,
     'a tunnel': 'CONNECT a.test:80 HTTP/1.0\r\nHost: a.test:80\r\n\r\n',
     'oversized headers': `${head}X: ${'x'.repeat(50_000)}\r\n\r\n`,
   })) {
@@ -387,6 +387,13 @@ t.test('haproxy: malformed requests are refused and reach no backend', async (t)
     `POST /both HTTP/1.1\r\nHost: a.test\r\nContent-Length : 40\r\n\r\n${hidden}`,
   );
   t.notOk(seen.includes('/hidden'), 'a malformed name ends it too');
+  for (const rest of ['HTTPP/1.1', 'HTTP/1.1\r\nA: 1\x002']) {
+    const answer = await exchange(
+      HTTP,
+      `GET / ${rest}\r\nHost: a.test\r\nConnection: close\r\n\r\n`,
+    );
+    t.match(answer, /\r\n400 Bad Request\n$/, `the proxy itself refuses ${JSON.stringify(rest)}`);
+  }
   await exchange(HTTP, 'GET http://A.test:80/whole?q HTTP/1.0\r\nHost: a.test\r\n\r\n');
   t.equal(seen.at(-1), '/whole?q', 'a URL of the same host arrives as its path');
 });
