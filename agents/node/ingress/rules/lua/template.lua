@@ -2,11 +2,13 @@
 
 local template = {}
 
-local function percent(character) return ("%%%02X"):format(character:byte()) end
+-- A table, since a client can send thousands of characters to escape.
+local ESCAPES = {}
+for byte = 0, 255 do ESCAPES[string.char(byte)] = ("%%%02X"):format(byte) end
 
 -- Percent-encodes the characters that match `class`; by default, all but visible ASCII.
 function template.escape(text, class)
-  return (text:gsub(class or "[^!-~]", percent))
+  return (text:gsub(class or "[^!-~]", ESCAPES))
 end
 
 function template.unescape(text)
