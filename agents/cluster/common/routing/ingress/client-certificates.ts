@@ -40,8 +40,9 @@ export function* withClientCertificates(host: Host, rules: HostRules): Steps<Gua
   }
   if (asked.size === 0) return rules;
   const forHost = [...asked.values()].filter(({ owner }) => hasRuleFor(owner, host));
-  const first = forHost.find((one) => 'trust' in one);
   const byNamespace = Map.groupBy(forHost, ({ owner }) => owner.namespace);
+  const covering = [...byNamespace.values()].flatMap((some) => some.slice(0, 1));
+  const first = chooseDemand(host, covering);
   const guards = new Map<string, readonly Filter[] | undefined>();
   for (const owner of host.ingresses) {
     const demands = new Set([byNamespace.get(owner.namespace)?.[0], asked.get(owner)]);
@@ -61,6 +62,32 @@ export function* withClientCertificates(host: Host, rules: HostRules): Steps<Gua
   };
   const [http, https] = [yield* guard(rules.http, false), yield* guard(rules.https, true)];
   return { http, https, ...(first && { clientTrust: first.trust }) };
+}
+
+/**
+ * Of one demand for each namespace, that whose CAs the host gets: its owner's, or else the one that
+ * the ledger has. Age comes last, since an old Ingress may have been edited just now.
+ */
+function chooseDemand({ name }: Host, all: readonly Asked[]): Demand | undefined {
+  const asks = `asks clients of ${describeHost(name)}`;
+  const asksFor = ({ trust }: Demand) => `${asks} for ${trust.id}`;
+  const had = ({ owner }: Asked, fact: string) => owner.owners.ledger.had(owner.namespace, fact);
+  const note = ({ owner }: Asked, fact: string) => owner.owners.ledger.note(owner.namespace, fact);
+  const fit = all.filter((one) => 'trust' in one);
+  const entitled =
+    fit.find(({ owner }) => owner.owners.holdingOf(name)?.namespace === owner.namespace) ??
+    fit.find((one) => had(one, asksFor(one))) ??
+    fit.find((one) => had(one, asks));
+  const chosen = entitled ?? fit[0];
+  // While a Secret is missing or unfit, others are served but not recorded.
+  const absent = entitled ? [] : all.filter((one) => had(one, asks));
+  for (const one of absent) note(one, asks);
+  for (const one of fit) {
+    if (absent.length > 0 || one.trust.id !== chosen?.trust.id) continue;
+    note(one, asks);
+    note(one, asksFor(one));
+  }
+  return chosen;
 }
 
 function demandOf(owner: ServedIngress): Asked | undefined {

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { createAuthority } from '../../../../../../src/api/auth/pki.ts';
-import { gateway, Site } from '../ownership/site.ts';
+import { aged, gateway, Site, sharing } from '../ownership/site.ts';
 import {
   AUTHORITY,
   backend,
@@ -146,3 +146,25 @@ t.test(
     );
   },
 );
+
+t.test('client certificates: the namespace that brings other CAs loses', async (t) => {
+  const third = await createAuthority();
+  const cas = (namespace: string, { certificatePem }: typeof OTHER) =>
+    secret(`${namespace}/ca`, { 'ca.crt': certificatePem });
+  const answers = (site: Site) => ['a', 'b'].map((path) => site.answer(`https://x.test/${path}`));
+  const [own, late] = [ingress('a/web', ['/a web'], ASKING), ingress('b/web', ['/b web'], ASKING)];
+  const ofA = cas('a', AUTHORITY);
+  const site = new Site(ofA, cas('b', OTHER), own, aged(ingress('b/web', ['/b web'])));
+  t.same(answers(site.apply(aged(late))), ['a/web', '503'], 'although its Ingress is older');
+  t.match(site.warnings('b/web'), [/^Conflict: .* has the CAs of Ingress\/a\/web/]);
+  t.same(answers(site.remove(ofA).apply(ofA)), ['a/web', '503'], 'a Secret may be made anew');
+  t.same(answers(site.apply(cas('a', third))), ['a/web', '503'], 'or get new CAs');
+  t.same(answers(site.apply(cas('b', third))), ['a/web', 'b/web']);
+  t.same(answers(site.apply(cas('b', OTHER))), ['a/web', '503'], 'of two, the one that changes');
+  t.same(answers(site.remove(own)), ['404', 'b/web']);
+
+  const guest = ingress('b/web', ['x.test/b web'], ASKING);
+  const shared = new Site(ofA, cas('b', OTHER), sharing(ingress('a/web', ['x.test/a web']), 'b'));
+  shared.apply(aged(guest)).apply(sharing(ingress('a/web', ['x.test/a web'], ASKING), 'b'));
+  t.same(answers(shared), ['a/web', '503'], "but never the host's owner");
+});
