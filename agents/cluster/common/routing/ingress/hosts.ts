@@ -101,6 +101,20 @@ export function hasRuleFor({ ingress: { spec } }: ServedIngress, { name }: Host)
   return name !== '' || !spec.rules?.length || spec.rules.some(({ host }) => !host);
 }
 
+/** The Ingress whose restrictions cover `owner`, and would be bypassed by its `ssl-passthrough`. */
+export function bypassedBy(owner: ServedIngress, host: Host): ServedIngress | undefined {
+  if (!owner.settings['ssl-passthrough']) return undefined;
+  if (isRestricted(owner)) return owner;
+  const [oldest] = host.ingresses;
+  if (owner !== oldest || host.name === '') return undefined;
+  const coversHost = ({ closes, settings }: ServedIngress) =>
+    closes === 'host' ||
+    ('auth-tls-secret' in settings && settings['auth-tls-verify-client'] !== 'off');
+  return host.ingresses
+    .values()
+    .find((one) => one.namespace === owner.namespace && coversHost(one));
+}
+
 function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Steps<void> {
   const { uses } = table;
   const { rules = [], defaultBackend } = owner.ingress.spec;

@@ -6,10 +6,10 @@ import type { Place } from './authentication.ts';
 import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
 import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
-import { describeHost, type Host, hasRuleFor, type Route } from './hosts.ts';
+import { bypassedBy, describeHost, type Host, hasRuleFor, type Route } from './hosts.ts';
 import { CHALLENGES, regexMatchOf } from './paths.ts';
 import { appRootOf, redirectOf, slashRedirectsOf } from './redirects.ts';
-import { GETS_503, isRestricted, type ServedIngress } from './served-ingress.ts';
+import { GETS_503, type ServedIngress } from './served-ingress.ts';
 
 export type HostRules = { readonly http: readonly Rule[]; readonly https: readonly Rule[] };
 
@@ -96,11 +96,14 @@ function filtersOf(owner: ServedIngress, place: Place, closer: ServedIngress | u
     const why = `${closer.source} restricts ${describeHost(place.host.name)} in a way that is not supported`;
     return close('UnsupportedAnnotation', why);
   }
-  if (owner.settings['ssl-passthrough'] && isRestricted(owner))
-    return close(
-      'InvalidAnnotation',
-      'ssl-passthrough would bypass authentication and source ranges',
-    );
+  const bypassed = bypassedBy(owner, place.host);
+  if (bypassed !== undefined) {
+    const what =
+      bypassed === owner
+        ? 'authentication and source ranges'
+        : `the client certificates that ${bypassed.source} asks for`;
+    return close('InvalidAnnotation', `ssl-passthrough would bypass ${what}`);
+  }
   const filters = ingressFiltersOf(owner, place);
   return 'problem' in filters ? close('InvalidAnnotation', filters.problem) : filters;
 }

@@ -5,7 +5,7 @@ import type { Certificate, ServerName } from '../model.ts';
 import { providingNamespace, wasProvider } from '../ownership/certificates.ts';
 import { hostName } from '../ownership/names.ts';
 import { resolvePort } from './backends.ts';
-import type { Host } from './hosts.ts';
+import { bypassedBy, type Host } from './hosts.ts';
 import type { OtherName } from './other-names.ts';
 import { findCertificate } from './secrets.ts';
 import { isRestricted, type ServedIngress } from './served-ingress.ts';
@@ -174,7 +174,12 @@ function passThrough(claims: Map<string, Claim>, host: Host, owner: ServedIngres
   if (host.name === '') owner.warn('InvalidAnnotation', 'ssl-passthrough needs rules with a host');
   else if (oldest !== owner)
     owner.warn('Conflict', `ssl-passthrough: ${host.name} belongs to ${oldest?.source}`);
-  if (host.name === '' || oldest !== owner || isRestricted(owner)) return;
+  if (host.name === '' || oldest !== owner || bypassedBy(owner, host)) return;
+  for (const other of host.ingresses.values().filter(isRestricted))
+    other.warn(
+      'Conflict',
+      `its restrictions do not apply to TLS connections for ${host.name}, which ${owner.source} passes through: use another host`,
+    );
   const routes = [host.routes.get('prefix /'), ...host.routes.values(), host.fallback];
   const reference = routes.find((route) => route?.owner === owner)?.backend;
   const port = reference && resolvePort(owner, reference);

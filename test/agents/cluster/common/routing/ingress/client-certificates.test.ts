@@ -168,3 +168,28 @@ t.test('client certificates: the namespace that brings other CAs loses', async (
   shared.apply(aged(guest)).apply(sharing(ingress('a/web', ['x.test/a web'], ASKING), 'b'));
   t.same(answers(shared), ['a/web', '503'], "but never the host's owner");
 });
+
+t.test('client certificates: ssl-passthrough is no way around what covers its host', async (t) => {
+  const through = ingress('raw', ['x.test/ a'], { 'ssl-passthrough': 'true' });
+  const beside = (name: string, settings: Record<string, string>) =>
+    guarded(sharing(through, 'b'), ingress(name, ['x.test/admin a'], settings));
+  for (const settings of [
+    ASKING,
+    { 'auth-tls-secret': 'none' },
+    { 'server-snippet': 'deny all;' },
+  ]) {
+    const { secrets, answer, warnings } = beside('admin', settings);
+    t.not(secrets['x.test'], 'passthrough');
+    t.equal(answer('https://x.test/'), '503');
+    t.match(warnings.join('\n'), /^raw .*Ingress\/default\/admin .*503/m);
+  }
+  for (const [name, settings] of [
+    ['admin', { 'allowlist-source-range': '::1' }],
+    ['b/admin', ASKING],
+  ] as const) {
+    const { secrets, warnings } = beside(name, settings);
+    t.equal(secrets['x.test'], 'passthrough', 'what covers only its own paths closes no others');
+    t.match(warnings.join('\n'), /^admin Conflict: .* do not apply .* Ingress\/default\/raw/m);
+  }
+  t.same(beside('admin', {}).warnings, []);
+});
