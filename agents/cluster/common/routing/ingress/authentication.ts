@@ -16,7 +16,7 @@ import { isRestricted, referenceOf, type ServedIngress } from './served-ingress.
 export type Place = { readonly host: Host; readonly hosts: ReadonlyMap<string, Host> };
 
 /** `name.namespace`, alone or before `.svc` and any cluster domain. */
-const SERVICE_NAME = /^([a-z\d-]+)\.([a-z\d-]+)(?:\.svc(?:\..+)?)?$/;
+const SERVICE_NAME = /^([a-z\d-]+)\.([a-z\d-]+)(\.svc(?:\..+)?)?$/;
 
 /** The filters in order, or why the requests cannot be authenticated. */
 export function authenticationOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
@@ -132,8 +132,14 @@ function isTrusted({ owner: other }: Route, owner: ServedIngress, host: string):
 function findService(owner: ServedIngress, url: AuthUrl): Backend | Unfit {
   const { view, owners, ingress, settings, defaults } = owner;
   const { host, port, isTls } = url;
-  const [, name, namespace] = SERVICE_NAME.exec(host) ?? [];
+  const [, name, namespace, suffix] = SERVICE_NAME.exec(host) ?? [];
   if (name === undefined || namespace === undefined) return outsideOf(owner, url);
+  // `example.com` has the form of `name.namespace`.
+  const isOfCluster =
+    suffix ??
+    view.get('Namespace', { name: namespace }) ??
+    view.get('Service', { namespace, name });
+  if (!isOfCluster) return outsideOf(owner, url);
   const service = serviceOrItsName(view, { namespace, name });
   const problem =
     settings['auth-url'] === defaults['auth-url']

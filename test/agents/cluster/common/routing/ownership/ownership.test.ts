@@ -146,6 +146,22 @@ t.test("ownership: auth-url asks another namespace's Service only with consent",
   }
 });
 
+t.test(
+  'ownership: two labels in auth-url are a Service only if its namespace exists',
+  async (t) => {
+    const asking = (host: string) =>
+      ingress('b/app', ['y.test/ web'], { 'auth-url': `https://${host}/` });
+    const site = new Site(asking('example.com'));
+    t.has(site.rule('y.test/')?.filters, [
+      { backend: { external: { name: 'example.com', port: 443 }, tls: { authorities: 'system' } } },
+    ]);
+    t.same(site.warnings('b/app'), []);
+    t.equal(askedBy(site.apply(item('Namespace', 'com')), 'y.test/'), '503');
+    t.match(site.warnings('b/app'), [/Service com\/example is not shared/]);
+    t.equal(askedBy(new Site(asking('example.com.svc')), 'y.test/'), '503', '.svc never leaves');
+  },
+);
+
 t.test('ownership: another namespace answers auth-url only if it is trusted', async (t) => {
   for (const host of ['x.test', '']) {
     const app = ingress('a/app', [`${host}/app web`], { 'auth-url': 'http://$host/oauth2/auth' });
