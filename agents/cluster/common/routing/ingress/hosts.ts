@@ -61,6 +61,15 @@ export type HostTable = {
 type Merging = HostTable & {
   readonly uses: IngressUses;
   readonly refused: { readonly host: string; readonly refusal: Refusal }[];
+  /** Kept paths that the ledger does not show as served. They get what all others leave. */
+  readonly waiting: KeptPath[];
+};
+
+/** It is served without consent, as before the upgrade. */
+type KeptPath = {
+  readonly host: Host;
+  readonly path: HTTPIngressPath;
+  readonly owner: ServedIngress;
 };
 
 /** Of one namespace. */
@@ -75,10 +84,20 @@ export function* mergeHosts(
   ingresses: readonly ServedIngress[],
   uses: IngressUses,
 ): Steps<HostTable> {
-  const table: Merging = { hosts: new Map(), challenges: new Map(), uses, refused: [] };
+  const table: Merging = {
+    hosts: new Map(),
+    challenges: new Map(),
+    uses,
+    refused: [],
+    waiting: [],
+  };
   const primaries = ingresses.filter(({ settings }) => !settings.canary);
   for (const asGuest of [false, true])
     for (const owner of primaries) yield* addRules(table, owner, asGuest);
+  for (const kept of table.waiting) {
+    addKeptPath(kept);
+    yield;
+  }
   if (table.hosts.get('')?.fallback === undefined) yield* takeUnknownHosts(table, primaries);
   for (const { host: name, refusal } of table.refused) {
     const host = table.hosts.get(name);
@@ -136,11 +155,30 @@ function* addRules(table: Merging, owner: ServedIngress, asGuest: boolean): Step
       setFallback(hostOf(table, host, owner), owner, fallback);
     for (const path of others) {
       const why = (host !== '' && ofHost) || uses.whyRefused(owner, { host, path });
-      if (why === undefined) addPath(hostOf(table, host, owner), path, owner);
-      else table.refused.push({ host, refusal: { owner, path, why } });
+      if (why !== undefined) table.refused.push({ host, refusal: { owner, path, why } });
+      else if (uses.allows(owner, { host, path })) addPath(hostOf(table, host, owner), path, owner);
+      else offerKeptPath(table, { host: hostOf(table, host, owner), path, owner });
       if (why || asksForRegex(path.path ?? '', owner) || endsStep()) yield;
     }
   }
+}
+
+/** Age counts only for a path that has won before: an old Ingress may have been edited just now. */
+function offerKeptPath({ waiting }: Merging, kept: KeptPath): void {
+  const { owners, namespace } = kept.owner;
+  if (owners.ledger.isAdopting || owners.ledger.had(namespace, servesFact(kept))) addKeptPath(kept);
+  else waiting.push(kept);
+}
+
+function addKeptPath(kept: KeptPath): void {
+  const { host, path, owner } = kept;
+  addPath(host, path, owner);
+  if (host.routes.get(keyOf(plainMatchOf(path, owner)))?.owner === owner)
+    owner.owners.ledger.note(owner.namespace, servesFact(kept));
+}
+
+function servesFact({ host, path, owner }: KeptPath): string {
+  return `serves ${describeHost(host.name)} ${keyOf(plainMatchOf(path, owner))}`;
 }
 
 /** Without an Ingress that exists for them, unknown hosts go to any default backend, and stay there. */

@@ -54,6 +54,11 @@ export class IngressUses {
     return owner.owners.whyRefused(use, host === '' ? '' : path && (path.path || '/'));
   }
 
+  /** False where the Ingress is refused, or only kept as before the upgrade. */
+  allows(owner: ServedIngress, spot: Spot): boolean {
+    return owner.owners.allows({ object: owner.ingress, name: this.#nameOf(owner, spot) });
+  }
+
   #nameOf(owner: ServedIngress, { host, path }: Spot): Name {
     if (host !== '') return hostName(host);
     const value = path?.path || '/';
@@ -67,10 +72,14 @@ export class IngressUses {
   }
 }
 
-/** True if the Ingress is at this host by the consent of the namespace that holds it. */
+/** True at another namespace's host, unless the Ingress has kept its place since the upgrade. */
 export function isGuest({ owners, ingress, namespace }: ServedIngress, host: string): boolean {
   const holder = owners.holdingOf(host)?.namespace ?? namespace;
-  return holder !== namespace && owners.allows({ object: ingress, name: hostName(host) });
+  if (holder === namespace) return false;
+  return (
+    owners.allows({ object: ingress, name: hostName(host) }) ||
+    !owners.ledger.keeps(namespace, `host ${host} Ingress ${ingress.metadata.name}`)
+  );
 }
 
 /** True if the Ingress may set this for all of a host at which it is served. Warns if not. */

@@ -344,6 +344,25 @@ t.test('ownership: paths kept at the upgrade give no new say over the whole host
   t.same([answers(before), before.tls('x.test')], ['302 b/gate b/web', 'b/tls'], 'as it had it');
 });
 
+t.test('ownership: a conflict that was lost at the upgrade stays lost', async (t) => {
+  for (const host of ['x.test', '']) {
+    const first = ingress('a/first', [`${host}/ web`]);
+    const old = ingress('b/old', [`${host}/old web`]);
+    const own = ingress('a/api', [`${host}/api web`, `${host}/old web`]);
+    const site = Site.upgraded(first, old, own, ingress('b/api', [`${host}/api web`]));
+    const answers = () => ['/api', '/old'].map((path) => site.answer(`x.test${path}`));
+    t.same(answers(), ['a/web', 'b/web']);
+    const { spec } = ingress('b/old', [`${host}/old web`, `${host}/api web`]);
+    site.apply({ ...old, spec });
+    t.same(answers(), ['a/web', 'b/web'], `at ${host || 'any host'}`);
+    t.match(site.warnings('b/old').join(), 'is already served by Ingress/a/api');
+  }
+  const asking = { 'ssl-passthrough': 'true' };
+  const site = Site.upgraded(shop, ingress('b/api', ['x.test/api web'], asking));
+  site.apply(aged(ingress('b/old', ['x.test/api web'], asking)));
+  t.equal(site.tls('x.test'), 'self-signed', 'also one about the whole host');
+});
+
 t.test('ownership: one that waits below a name gains nothing from a reinstall', async (t) => {
   for (const [own, below] of [
     ['*.test/', 'x.test/login'],
