@@ -54,6 +54,8 @@ const ROOT = new URL('../../../', import.meta.url).href;
 const SOURCES = ['raft/', 'src/', 'agents/', 'test/agents/node/'].map(
   (folder) => `${ROOT}${folder}`,
 );
+/** Configures koffi, which a thread can do only before it loads its first library. */
+const SHARED = `${ROOT}src/lib/ffi.ts`;
 const DOORS = [
   'raft/raw-node.ts',
   'src/consensus/consensus.ts',
@@ -82,6 +84,7 @@ const SHIMS: readonly {
   { of: 'node:crypto', under: 'src/sealing/', by: '../machine/crypto-shim.ts' },
   { of: 'node:crypto', under: 'src/api/', by: '../agents/shims/crypto.ts' },
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
+  { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },
   { of: 'node:os', under: 'agents/node/pods/', by: '../agents/shims/os.ts' },
   { of: 'node:os', under: 'src/node/', by: '../agents/shims/os.ts' },
 ];
@@ -123,7 +126,7 @@ function hook(): void {
         return { url: new URL(shim.by, import.meta.url).href, shortCircuit: true };
       }
       const found = next(specifier, context);
-      const ours = SOURCES.some((folder) => found.url.startsWith(folder));
+      const ours = found.url !== SHARED && SOURCES.some((folder) => found.url.startsWith(folder));
       return ours ? { ...found, url: `${found.url}?copy=${name}` } : found;
     },
     load(url, context, next) {
