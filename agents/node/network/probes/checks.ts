@@ -34,6 +34,8 @@ export type CheckDeps = {
 const ATTEMPTS = 10;
 const ATTEMPTS_BACK = 4;
 const ATTEMPT_INTERVAL_MS = 500;
+/** The peer's attempts then end with the last of this node. */
+const ASK_AFTER_MS = (ATTEMPTS - ATTEMPTS_BACK) * ATTEMPT_INTERVAL_MS;
 
 /** The network of this process. */
 export const hostNetwork: ProbeNetwork = {
@@ -55,8 +57,19 @@ export const hostNetwork: ProbeNetwork = {
 
 /** Probes a peer's tunnel, and gathers evidence if that fails. Never rejects. */
 export async function checkPeer(deps: CheckDeps, peer: Peer, signal: AbortSignal): Promise<Result> {
-  if (await reachesTunnel(deps, peer, { attempts: ATTEMPTS, signal }))
-    return { kind: 'reached', peer };
+  const answered = new AbortController();
+  const ended = AbortSignal.any([answered.signal, signal]);
+  const evidence = sleep(ASK_AFTER_MS, deps.clock, ended).then(
+    () => gatherEvidence(deps, peer, ended),
+    (): Result => ({ kind: 'silent', peer }),
+  );
+  if (!(await reachesTunnel(deps, peer, { attempts: ATTEMPTS, signal }))) return evidence;
+  answered.abort();
+  return { kind: 'reached', peer };
+}
+
+/** The result of a check if the peer's tunnel stays silent. Never rejects. */
+async function gatherEvidence(deps: CheckDeps, peer: Peer, signal: AbortSignal): Promise<Result> {
   const [view, answersOutside, source] = await Promise.all([
     deps
       .ask(peer.name, signal)

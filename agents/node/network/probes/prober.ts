@@ -32,8 +32,10 @@ export type ProberOptions = TunnelSettings & {
 };
 
 const ROUND_INTERVAL_MS = 10_000;
-/** Before the first round, which gives routes time to appear, and before one that confirms a failure. */
-const SHORT_INTERVAL_MS = 1000;
+/** Gives routes time to appear. */
+const FIRST_ROUND_DELAY_MS = 1000;
+/** Before the round that confirms a failure, so that a short outage does not span both. */
+const CONFIRMATION_DELAY_MS = 5000;
 
 export class Prober {
   readonly #deps: ProberDeps;
@@ -58,16 +60,16 @@ export class Prober {
   /** Probes until the signal fires, and then rejects with aborted. */
   async run(signal: AbortSignal): Promise<never> {
     await this.#nodes.whenSynced(signal);
-    let waitMs = SHORT_INTERVAL_MS;
+    let waitMs = FIRST_ROUND_DELAY_MS;
     for (;;) {
       await sleep(waitMs, this.#deps.clock, signal);
       await this.#round(signal);
       signal.throwIfAborted();
       const isWritten = await this.#publish();
-      waitMs = this.#verdicts.isPending ? SHORT_INTERVAL_MS : ROUND_INTERVAL_MS;
+      waitMs = this.#verdicts.isPending ? CONFIRMATION_DELAY_MS : ROUND_INTERVAL_MS;
       if (!isWritten || this.#verdicts.verdict !== WORKS || this.#ring().length > 0) continue;
       await this.#untilPeerAppears(signal);
-      waitMs = SHORT_INTERVAL_MS;
+      waitMs = FIRST_ROUND_DELAY_MS;
     }
   }
 

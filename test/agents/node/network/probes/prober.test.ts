@@ -45,7 +45,7 @@ for (const size of [2, 3]) {
   t.test(`probes: of ${size} nodes, one with a wrong address is told the right one`, async (t) => {
     const site = new SimulatedSite(t, size);
     site.advertise(2, '10.0.2.15');
-    t.strictSame(await site.pass(13), []);
+    t.strictSame(await site.pass(8), []);
     t.match(site.problemOf(2), /address 10.0.2.15; .* --advertise-address=10.0.0.2$/, 'at once');
     t.strictSame(await site.pass(100), ['n2 True AddressUnreachable']);
   });
