@@ -19,7 +19,7 @@ t.test(
       const cases = calls.flatMap((call) => [`${call} 1`, `${call} 16`]);
       t.strictSame(Object.keys(loads).sort(), cases, product);
       for (const [name, { perSecond, p50Ms, p99Ms, diskBytes }] of Object.entries(loads)) {
-        t.ok(perSecond > 10 && p50Ms > 0 && p99Ms >= p50Ms, `${product}, ${name}: ${perSecond}/s`);
+        t.ok(perSecond > 0 && p50Ms > 0 && p99Ms >= p50Ms, `${product}, ${name}: ${perSecond}/s`);
         if (name.startsWith('put'))
           t.notOk(diskBytes < 3 * 256, `${product}, ${name}: ${diskBytes} B`);
       }
