@@ -73,13 +73,19 @@ export function selectsProxy(
  * them. Undefined without a reported user: such a node may pass on its clients' marks.
  */
 export function proxyFragment(node: Node, isOwn: boolean): Fragment | undefined {
-  const { uid } = parseReport(node) ?? {};
-  if (typeof uid !== 'number' || !Number.isInteger(uid) || uid < 0 || uid > UID_MAX)
-    return undefined;
+  const uid = proxyUidOf(node);
+  if (uid === undefined) return undefined;
   const addresses = validIps((node.spec?.podCIDRs ?? []).filter(parseCidr).map(cidrAddress));
   const elements = addresses.map((key) => ({ set: `proxies${SYNTAX[familyOf(key)].suffix}`, key }));
   if (isOwn) elements.push({ set: 'proxy_user', key: `${uid}` });
   return { sets: [], chains: [], elements };
+}
+
+/** The user that a node reports for its proxy. Without one, no rule selects that proxy. */
+export function proxyUidOf(node: Node): number | undefined {
+  const { uid } = parseReport(node) ?? {};
+  const isValid = typeof uid === 'number' && Number.isInteger(uid) && uid >= 0 && uid <= UID_MAX;
+  return isValid ? uid : undefined;
 }
 
 const usualLabelsOf = (name: string): Labels => ({

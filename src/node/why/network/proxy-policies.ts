@@ -8,6 +8,7 @@ import { proxyNodeOf } from '../../../../agents/cluster/ingress/proxies.ts';
 import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import {
   CONTROLLER_NAMESPACES,
+  proxyUidOf,
   selectsProxy,
 } from '../../../../agents/node/policy/ingress-proxy.ts';
 import { type Policy, parsePolicy } from '../../../../agents/node/policy/policy.ts';
@@ -29,6 +30,14 @@ type Denial = {
   readonly node: string;
   readonly port: number;
   readonly policies: readonly string[];
+  /** The proxy's address, if only an `ipBlock` can admit it. */
+  readonly cidr?: string;
+};
+
+type Policies = {
+  readonly asWritten: Policy[];
+  /** Here a rule that selects the proxy admits every address. */
+  readonly forMarked: Policy[];
 };
 
 const PROXY_PEER = {
@@ -46,20 +55,23 @@ export function* judgeProxyPolicies(of: Served, uses: Iterable<Use>): Steps<Find
     judged.add(`${namespace}/${service}:${backend.port}`);
     const denial = yield* findDenial(backend, of.world);
     if (denial === undefined) continue;
-    const { node, port, policies } = denial;
+    const { node, port, policies, cidr } = denial;
     const policy = refTo('NetworkPolicy', namespace, parseKey(policies[0] ?? '').name);
-    const value = { from: [PROXY_PEER], ports: [{ port }] };
+    const value = { from: [cidr ? { ipBlock: { cidr } } : PROXY_PEER], ports: [{ port }] };
     const patch = [{ op: 'add', path: '/spec/ingress/-', value }];
     const hasRules = !!of.world.client.informer('NetworkPolicy').get(policy)?.spec?.ingress?.length;
     const change = hasRules
       ? patching(policy, patch, 'json')
       : patching(policy, { spec: { ingress: [value] } });
     const where = of.world.mayRead(refTo('Node', undefined, node)) ? ` of node ${node}` : '';
+    const text = cidr
+      ? 'Admit the proxy by its address, and with it the clients of node ports there: no selector matches the proxy of a node with --network-policy false or an older release'
+      : 'Admit the proxy';
     return {
       severity: 'error',
       reason: 'BlockedByPolicy',
       cause: `${of.title} cannot serve ${place}: NetworkPolicy ${listOf(policies)} does not admit the proxy${where} to the pods of Service ${namespace}/${service} on port ${port}`,
-      remedies: [{ text: 'Admit the proxy', ...change }],
+      remedies: [{ text, ...change }],
       culprit: policy,
     };
   }
@@ -70,8 +82,8 @@ function* findDenial(
   { namespace, service: name, port }: Backend,
   world: World,
 ): Steps<Denial | undefined> {
-  const policies = yield* policiesForProxy(namespace, world);
-  const service = policies.length > 0 ? lookUp(world, 'Service', { namespace, name }) : 'missing';
+  const { asWritten, forMarked } = yield* policiesOf(namespace, world);
+  const service = asWritten.length > 0 ? lookUp(world, 'Service', { namespace, name }) : 'missing';
   if (typeof service === 'string' || !service.spec.selector) return undefined;
   const used = service.spec.ports?.find((one) => one.port === port && one.protocol === 'TCP');
   const { ready } = yield* groupPods(world, selectionOf(service), { ready: isPodReady });
@@ -80,6 +92,7 @@ function* findDenial(
     const { isUp, addresses = [], name: nodeName = '' } = proxyNodeOf(node) ?? {};
     // A node always reaches its own pods.
     if (!isUp || addresses.length === 0 || ready.nodes.has(nodeName)) continue;
+    const isMarked = proxyUidOf(node) !== undefined;
     const denials = ready.sample.map((pod) => {
       const endpoint = podEndpoint(pod);
       const [ip = ''] = endpoint.ips;
@@ -87,29 +100,28 @@ function* findDenial(
       const target = (used && targetPortOf(pod, used)) ?? port;
       const connection = { from, to: { ip, endpoint }, protocol: 'TCP', port: target };
       const verdict = decideConnection(connection, 'ingress', {
-        policies,
+        policies: isMarked ? forMarked : asWritten,
         aliases: nodeAliases(node),
       });
-      return verdict.kind === 'denied'
-        ? { node: nodeName, port: target, policies: verdict.policies }
-        : undefined;
+      if (verdict.kind !== 'denied') return undefined;
+      const cidr = !isMarked && from.ip && `${from.ip}/${from.ip.includes(':') ? 128 : 32}`;
+      return { node: nodeName, port: target, policies: verdict.policies, ...(cidr && { cidr }) };
     });
     if (denials[0] && denials.every(Boolean)) return denials[0];
   }
   return undefined;
 }
 
-/** The policies of a namespace, in which a rule that selects the proxy admits every address. */
-function* policiesForProxy(namespace: string, world: World): Steps<Policy[]> {
+function* policiesOf(namespace: string, world: World): Steps<Policies> {
+  const policies: Policies = { asWritten: [], forMarked: [] };
   if (!mayReadAll(world, 'NetworkPolicy', namespace) || !mayReadAll(world, 'Pod', namespace))
-    return [];
+    return policies;
   const labels = new Map(
     [...CONTROLLER_NAMESPACES].map((name) => [
       name,
       world.client.informer('Namespace').get({ name })?.metadata.labels ?? {},
     ]),
   );
-  const policies: Policy[] = [];
   for (const stored of yield* readable(world, 'NetworkPolicy', namespace)) {
     const policy = parsePolicy(stored);
     const ingress = policy.rules.ingress?.map((rule) =>
@@ -117,7 +129,8 @@ function* policiesForProxy(namespace: string, world: World): Steps<Policy[]> {
         ? { ...rule, peers: 'all' as const }
         : rule,
     );
-    policies.push({ ...policy, rules: { ...policy.rules, ingress } });
+    policies.asWritten.push(policy);
+    policies.forMarked.push({ ...policy, rules: { ...policy.rules, ingress } });
     yield;
   }
   return policies;

@@ -87,6 +87,21 @@ const inTurn =
   };
 const editIngress = (spec: object) => (scene: Scene) => patch(scene, 'Ingress', 'web', { spec });
 
+/** The pods run on another node than the proxy, whose `report` is added to. */
+const admitOnly = (peer: object, report: object) => async (scene: Scene) => {
+  await patch(scene, 'Node', 'a', { spec: { unschedulable: true } });
+  await inTurn(addIngress({}), openEntrance)(scene);
+  await reportProxy(scene, { addresses: ['10.244.9.0'], ports: recordedPorts(scene), ...report });
+  await patch(scene, 'Node', 'a', { spec: { unschedulable: false } });
+  const spec = { podSelector: {}, ingress: [{ from: [peer] }] };
+  await create(scene, 'NetworkPolicy', 'own', { spec });
+};
+
+function patchPolicyAsTold(scene: Scene) {
+  const body = scene.explain(ingress.subject)?.remedies[0]?.patch?.body ?? [];
+  return scene.client.patch('NetworkPolicy', key('own'), { type: 'json', body } as never);
+}
+
 /** Plays a node's ingress agent. */
 const refuse = (kind: 'Ingress' | 'Secret' | 'Service', name: string) => async (scene: Scene) => {
   await scene.settle(() => scene.explain(ingress.subject)?.reason === 'Serving');
@@ -373,20 +388,20 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     name: 'a NetworkPolicy admits its own namespace, and not the proxy',
-    async setUp(scene) {
-      await patch(scene, 'Node', 'a', { spec: { unschedulable: true } });
-      await inTurn(addIngress({}), openEntrance)(scene);
-      await patch(scene, 'Node', 'a', { spec: { unschedulable: false } });
-      const spec = { podSelector: {}, ingress: [{ from: [{ podSelector: {} }] }] };
-      await create(scene, 'NetworkPolicy', 'own', { spec });
-    },
+    setUp: admitOnly({ podSelector: {} }, { uid: 99 }),
     reason: 'BlockedByPolicy',
     cause: /NetworkPolicy default\/own does not admit the proxy of node a to the pods of Service/,
     culprit: inDefault('NetworkPolicy', 'own'),
-    mend(scene) {
-      const body = scene.explain(ingress.subject)?.remedies[0]?.patch?.body ?? [];
-      return scene.client.patch('NetworkPolicy', key('own'), { type: 'json', body } as never);
-    },
+    mend: patchPolicyAsTold,
+  },
+  {
+    ...ingress,
+    name: 'a NetworkPolicy selects the proxy, whose node reports no user',
+    setUp: admitOnly({ namespaceSelector: {} }, {}),
+    reason: 'BlockedByPolicy',
+    cause: /NetworkPolicy default\/own does not admit the proxy of node a to the pods of Service/,
+    culprit: inDefault('NetworkPolicy', 'own'),
+    mend: patchPolicyAsTold,
   },
   {
     ...ingress,
