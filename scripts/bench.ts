@@ -1,6 +1,6 @@
 /**
  * Measures what users wait for and prints tables: API throughput on one node and on three, fail-over,
- * resident memory; pods beside raw Docker; the API beside kube-apiserver; and consensus and store beside etcd. `--save` keeps them in docs/benchmarks.md.
+ * resident memory; pods beside raw Docker; the API beside kube-apiserver; and consensus and store beside etcd. `--save` keeps them in docs/reference/benchmarks.md.
  * Exits with 1 if a figure misses its limit; goals are only printed.
  */
 
@@ -45,7 +45,7 @@ const HELP = `scripts/bench [--save] [--quick] [api] [pods] [start] [failover] [
            kubernetes: programs to compare with, or KUBE_APISERVER and ETCD; else those of the search path
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
-  --save   writes the tables to docs/benchmarks.md
+  --save   writes the tables to docs/reference/benchmarks.md
   --quick  consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
 
 /** A node has released the memory of its start by then. */

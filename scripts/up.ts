@@ -7,8 +7,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { labLoadImage, labStatus, labUp } from '../src/lab/index.ts';
-import { runCommand } from '../src/lib/command.ts';
 import { messageOf } from '../src/lib/errors.ts';
+import { runCommand } from '../src/lib/linux/command.ts';
 import { buildImages } from './lib/images.ts';
 
 const HELP = `scripts/up [--nodes N] [--name LAB]

@@ -2,7 +2,7 @@
 
 import type { Aggregator } from '../../src/client/aggregated-client.ts';
 import type { Client, KindName } from '../../src/client/types.ts';
-import type { ClusterUsage, CustomMetrics } from '../../src/lib/usage.ts';
+import type { ClusterUsage, CustomMetrics } from '../../src/contracts/usage.ts';
 import type { ResourceKind } from '../../src/resources/types.ts';
 import { createApiServicesController } from './api-services/api-services-controller.ts';
 import { createAttachDetachController } from './attach-detach/attach-detach-controller.ts';

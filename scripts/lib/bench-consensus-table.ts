@@ -14,7 +14,7 @@ const CALL_NAMES: Readonly<Record<string, string>> = {
   'lease-get': 'linearizable get, Skein with `--reads lease`',
 };
 
-/** The section of docs/benchmarks.md. */
+/** The section of docs/reference/benchmarks.md. */
 export function consensusSection(figures: ConsensusFigures): string {
   const { hardware, etcdVersion, logBytes } = figures;
   return [

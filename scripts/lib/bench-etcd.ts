@@ -1,8 +1,8 @@
 /** etcd as Debian ships it: the one in the path, or unpacked into a cache, which starts no service and changes nothing else. */
 
 import { access, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
-import { runCommand } from '../../src/lib/command.ts';
 import { messageOf } from '../../src/lib/errors.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 
 const CACHE = new URL('../../node_modules/.cache/etcd', import.meta.url).pathname;
 const DOWNLOAD_MS = 120_000;

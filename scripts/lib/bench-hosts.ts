@@ -9,7 +9,7 @@ import { labDown } from '../../src/lab/index.ts';
 import { ensureHostLink, ensureSwitch } from '../../src/lab/network.ts';
 import type { HostPlan } from '../../src/lab/plan.ts';
 import { createState, planOf } from '../../src/lab/state.ts';
-import { PROCESS_NICE } from '../../src/lib/thread-priority.ts';
+import { PROCESS_NICE } from '../../src/lib/linux/thread-priority.ts';
 
 const CLOCK_TICKS_PER_SECOND = 100;
 

@@ -7,7 +7,7 @@ import { tableOf } from './bench-report.ts';
 /** Requests per second as a multiple of kube-apiserver's that are to be reached. */
 const GOALS = { first: 2, warm: 4 };
 
-/** The section of docs/benchmarks.md. `versions` names the programs, `cores` the hardware. */
+/** The section of docs/reference/benchmarks.md. `versions` names the programs, `cores` the hardware. */
 export function kubernetesSection(turns: readonly Turn[], versions: string, cores: string): string {
   return [
     `One node beside ${versions}, on one host: its loopback, its disk and its processors, ${cores}, which they share with the

@@ -1,7 +1,7 @@
 /** Rows with a limit: times that the product promises. A run that misses one exits with 1. */
 
 import { LOOP_CPU_MS_MAX, longStalls } from '../../src/lab/access.ts';
-import type { StallFacts } from '../../src/lib/loop-watch.ts';
+import type { StallFacts } from '../../src/lib/event-loop/loop-watch.ts';
 import type { Row } from './bench-report.ts';
 
 export type Limit = { readonly medianMs?: number; readonly worstMs?: number };

@@ -1,4 +1,4 @@
-/** Tables for people, and the sections of docs/benchmarks.md: a run replaces the sections it measured and leaves the others. */
+/** Tables for people, and the sections of docs/reference/benchmarks.md: a run replaces the sections it measured and leaves the others. */
 
 import { readFile, writeFile } from 'node:fs/promises';
 
@@ -11,7 +11,7 @@ export type Row = {
   readonly isMissed?: boolean;
 };
 
-const PATH = new URL('../../docs/benchmarks.md', import.meta.url).pathname;
+const PATH = new URL('../../docs/reference/benchmarks.md', import.meta.url).pathname;
 const TITLE = '# Benchmarks';
 
 /** The three cells of a row. */
@@ -39,7 +39,7 @@ export function withSection(text: string, heading: string, body: string): string
   return parts.join('');
 }
 
-/** Replaces one section of docs/benchmarks.md. */
+/** Replaces one section of docs/reference/benchmarks.md. */
 export async function saveSection(heading: string, body: string): Promise<void> {
   const text = await readFile(PATH, 'utf8').catch(() => `${TITLE}\n`);
   await writeFile(PATH, withSection(text, heading, body));

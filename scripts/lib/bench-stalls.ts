@@ -64,7 +64,7 @@ export function pastLimit(measured: readonly FileTurns[]): string[] {
     );
 }
 
-/** The section of docs/benchmarks.md, for the machine that `cores` describes. Pure. */
+/** The section of docs/reference/benchmarks.md, for the machine that `cores` describes. Pure. */
 export function stallsSection(measured: readonly FileTurns[], cores: string): string {
   const count = measured.flatMap(({ turns }) => turns).length;
   return `\`scripts/bench stalls\` runs ${count} of the largest requests and workloads, prints the CPU time of the longest turn of the event loop in each, and exits with 1 if one is past

@@ -1,8 +1,9 @@
 /**
- * The import rules of raft/, src/ and agents/ (docs/architecture.md, "Folders"). The gate fails on:
+ * The import rules of raft/, src/ and agents/ (docs/concepts/architecture.md, "Folders"). The gate fails on:
  *
  * - an import between layers that MAY_IMPORT does not list, and an entry there that nothing uses;
  * - an import of a controller or node agent by another one, or by their common code;
+ * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
  * - any package in raft/, and libp2p outside src/mesh/;
  * - in src/console/, which runs in a browser: Node's modules, and more than types of other layers;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
@@ -15,19 +16,33 @@ import { dirname, join, relative, resolve } from 'node:path';
 export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   raft: [],
   'src/lib': [],
+  'src/contracts': ['src/lib'],
   'src/actors': ['src/lib', 'src/mesh'],
-  'src/mesh': ['raft', 'src/lib'],
+  'src/mesh': ['raft', 'src/lib', 'src/contracts'],
   'src/consensus': ['raft', 'src/lib', 'src/mesh'],
   'src/sealing': ['src/lib'],
   'src/store': ['raft', 'src/lib', 'src/consensus', 'src/sealing'],
   'src/resources': ['src/lib'],
-  'src/api': ['src/lib', 'src/store', 'src/resources'],
+  'src/api': ['src/lib', 'src/contracts', 'src/store', 'src/resources'],
   'src/client': ['src/lib', 'src/store', 'src/resources', 'src/api'],
-  agents: ['src/lib', 'src/actors', 'src/client', 'src/resources'],
+  agents: ['src/lib', 'src/contracts', 'src/actors', 'src/client', 'src/resources'],
   'src/control': ['src/lib'],
+  'src/diagnostics': [
+    'src/lib',
+    'src/contracts',
+    'src/mesh',
+    'src/consensus',
+    'src/resources',
+    'src/api',
+    'src/client',
+    'src/control',
+    'agents',
+  ],
   'src/node': [
     'raft',
     'src/lib',
+    'src/contracts',
+    'src/diagnostics',
     'src/actors',
     'src/mesh',
     'src/consensus',
@@ -39,10 +54,18 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/control',
     'agents',
   ],
-  'src/console': ['src/lib', 'src/resources'],
+  'src/console': ['src/contracts', 'src/resources'],
   'src/lab': ['src/lib', 'src/control'],
   'src/chaos': ['src/lib', 'src/lab'],
-  'src/cli': ['src/lib', 'src/actors', 'src/control', 'src/node', 'src/lab', 'src/chaos'],
+  'src/cli': [
+    'src/lib',
+    'src/contracts',
+    'src/actors',
+    'src/control',
+    'src/node',
+    'src/lab',
+    'src/chaos',
+  ],
 };
 
 /** Outside the product: they may import everything, and no layer imports them. */
@@ -68,7 +91,7 @@ function layerOf(path: string): string | undefined {
  */
 function agentOf(path: string): string | undefined {
   const parts = path.split('/');
-  return parts[2] === 'common' ? undefined : parts.slice(0, 3).join('/');
+  return parts[1] === 'common' || parts[2] === 'common' ? undefined : parts.slice(0, 3).join('/');
 }
 
 /** Why `file` may not import `target` (both relative to the repository), or undefined when it may. */
@@ -79,8 +102,11 @@ export function whyForbidden(file: string, target: string): string | undefined {
   if (to === undefined || (to === 'src/cli' && from !== to))
     return `${from} may not import ${target}: it composes the layers`;
   if (from !== to && !MAY_IMPORT[from]?.includes(to)) return `${from} may not import ${to}`;
-  const isRegistry = file.split('/').length === 3;
+  const isRegistry = /^agents\/(cluster|node)\/index\.ts$/.test(file);
   if (from !== 'agents' || to !== 'agents' || isRegistry) return undefined;
+  const half = target.split('/')[1];
+  if (half !== 'common' && half !== file.split('/')[1])
+    return 'what controllers and node agents share belongs in agents/common';
   const agent = agentOf(target);
   return agent === undefined || agent === agentOf(file) ? undefined : 'no agent imports another';
 }
@@ -89,7 +115,8 @@ export function whyForbidden(file: string, target: string): string | undefined {
 function whyPackageForbidden(file: string, name: string): string | undefined {
   if (file.startsWith('raft/')) return 'raft imports nothing';
   if (file.startsWith(CONSOLE) && name.startsWith('node:')) return 'the console runs in a browser';
-  if (name === 'koffi' && file !== 'src/lib/ffi.ts') return 'import koffi from src/lib/ffi.ts';
+  if (name === 'koffi' && file !== 'src/lib/linux/ffi.ts')
+    return 'import koffi from src/lib/linux/ffi.ts';
   const isMisplaced = name.includes('libp2p') && !file.startsWith('src/mesh/');
   return isMisplaced ? 'only src/mesh imports libp2p' : undefined;
 }

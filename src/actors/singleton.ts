@@ -15,9 +15,9 @@ import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf } from '../lib/errors.ts';
+import { TimeBudget } from '../lib/event-loop/time-budget.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { Slices } from '../lib/slices.ts';
 import type { ActorRef, ActorSystem, Behaviour, LeadershipScope } from './types.ts';
 
 /** A leadership event of consensus. */
@@ -194,12 +194,12 @@ class Host implements SingletonHost {
       {
         // All at once they would hold up the heartbeats and requests of a new leader.
         init: async (context) => {
-          const slices = new Slices(this.#options.clock);
+          const timeBudget = new TimeBudget(this.#options.clock);
           for (const registration of registrations) {
             spawnSingleton(context, registration, scope);
             // It begins in a microtask of its own.
             await undefined;
-            if (slices.isOver) await slices.rest();
+            if (timeBudget.isSpent) await timeBudget.yieldNow();
           }
           return null;
         },

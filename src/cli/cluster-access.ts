@@ -5,8 +5,8 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { controlSocketPath } from '../control/client.ts';
-import { runCommand } from '../lib/command.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
 
 export type KubeconfigFlags = { readonly kubeconfig?: string; readonly context?: string };
 export type AccessFlags = KubeconfigFlags & { readonly dataDir: string };

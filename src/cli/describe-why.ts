@@ -1,6 +1,6 @@
 /** The answers of `skein why` for a terminal. They quote messages of users' programs. */
 
-import type { Explanation, Overview, Problem, Remedy } from '../lib/insight.ts';
+import type { Explanation, Overview, Problem, Remedy } from '../contracts/diagnostics.ts';
 
 /** Control characters, line separators, and the marks that reorder text. */
 const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;

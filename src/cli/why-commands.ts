@@ -1,10 +1,10 @@
 /** `skein why`: lists the cluster's problems, and explains an object, the leader or a connection. */
 
 import type { Command } from 'commander';
+import type { Explanation, Overview } from '../contracts/diagnostics.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { ConnectionAnswer } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
-import type { Explanation, Overview } from '../lib/insight.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import {
   type AccessFlags,

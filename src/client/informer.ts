@@ -286,15 +286,15 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
    * loop.
    */
   async #walk(): Promise<void> {
-    const slices = TimeSlices.ofReaders(this.#components.clock);
+    const timeBudget = TimeSlices.ofReaders(this.#components.clock);
     for (let used = 0; this.#pass !== undefined; used++) {
-      while (slices.isOver) await slices.rest(used);
-      if (!this.#walkPage(slices)) this.#endPass();
+      while (timeBudget.isSpent) await timeBudget.yieldNow(used);
+      if (!this.#walkPage(timeBudget)) this.#endPass();
     }
   }
 
   /** Visits objects until the slice is over, one at least. False when the pass has ended. */
-  #walkPage(slices: TimeSlices): boolean {
+  #walkPage(timeBudget: TimeSlices): boolean {
     const { store } = this.#components;
     const revision = store.revision();
     const items = this.#items(this.#prefix, this.#pass, PAGE_OBJECTS);
@@ -308,7 +308,7 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
         }
       }
       // A listener wrote, so the page is outdated.
-      if (store.revision() !== revision || slices.isOver) return true;
+      if (store.revision() !== revision || timeBudget.isSpent) return true;
     }
     return items.length === PAGE_OBJECTS && !this.#stop.signal.aborted;
   }

@@ -69,7 +69,7 @@ export class InformerSet {
  * work. Runs as long as the informer. The parse cache keeps the results.
  */
 function readAhead(informer: Informer<unknown>, clock: Clock): void {
-  const slices = TimeSlices.ofReaders(clock);
+  const timeBudget = TimeSlices.ofReaders(clock);
   const waiting = new Map<string, ObjectKey>();
   let isReading = false;
   const read = async () => {
@@ -77,7 +77,7 @@ function readAhead(informer: Informer<unknown>, clock: Clock): void {
     // Never in the turn in which the object was written.
     await new Promise<void>((resolve) => clock.soon(resolve));
     for (const [name, key] of waiting) {
-      while (slices.isOver) await slices.rest();
+      while (timeBudget.isSpent) await timeBudget.yieldNow();
       waiting.delete(name);
       informer.get(key);
     }

@@ -157,7 +157,7 @@ async function work(
   queue: WorkQueue,
   signal: AbortSignal,
 ): Promise<void> {
-  const slices = TimeSlices.ofReconcilers(options.clock);
+  const timeBudget = TimeSlices.ofReconcilers(options.clock);
   for (;;) {
     let key: string;
     try {
@@ -168,7 +168,7 @@ async function work(
     try {
       // Events of the same write join this key first: one reconcile serves all.
       await undefined;
-      while (slices.isOver) await slices.rest();
+      while (timeBudget.isSpent) await timeBudget.yieldNow();
       if (signal.aborted) return;
       queue.begin(key);
       await reconcileOnce(options, queue, key, signal);

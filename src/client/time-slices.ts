@@ -1,13 +1,13 @@
 /**
  * Yields to the event loop during long work. Steps that only await promises run within one turn of
  * the event loop: a thousand short ones delay requests, timers and heartbeats like one long one. So
- * code with many steps checks `isOver` before each. All users of a clock share its slices, because
+ * code with many steps checks `isSpent` before each. All users of a clock share its slices, because
  * they share its event loop: reconcilers have one set, and readers (informers that pass through
  * stored objects) another, so that reconciling does not wait for such passes.
  */
 
 import type { Clock } from '../lib/clock.ts';
-import type { Steps } from '../lib/slices.ts';
+import type { Steps } from '../lib/event-loop/time-budget.ts';
 
 /** How long all reconcilers, or all readers together, run before the event loop continues. */
 const SLICE_MS = 4;
@@ -36,16 +36,16 @@ export class TimeSlices {
   }
 
   static #of(clock: Clock, shared: WeakMap<Clock, TimeSlices>): TimeSlices {
-    let slices = shared.get(clock);
-    if (slices === undefined) {
-      slices = new TimeSlices(clock);
-      shared.set(clock, slices);
+    let timeBudget = shared.get(clock);
+    if (timeBudget === undefined) {
+      timeBudget = new TimeSlices(clock);
+      shared.set(clock, timeBudget);
     }
-    return slices;
+    return timeBudget;
   }
 
   /** True when this turn has no time for another step. */
-  get isOver(): boolean {
+  get isSpent(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#endMs !== undefined) return nowMs >= this.#endMs;
     this.#endMs = nowMs + SLICE_MS;
@@ -55,10 +55,10 @@ export class TimeSlices {
 
   /**
    * Resolves in a later turn of the event loop. The first of several that resume may use up the new
-   * slice: check `isOver` again before the next step. Those that have `used` the fewest slices
+   * slice: check `isSpent` again before the next step. Those that have `used` the fewest slices
    * (default 0) resume first, so that short work does not wait for long work.
    */
-  rest(used = 0): Promise<void> {
+  yieldNow(used = 0): Promise<void> {
     return new Promise((wake) => this.#waiting.push({ used, wake }));
   }
 
@@ -78,12 +78,12 @@ export async function inSharedSlices<T>(
   { clock, signal }: { readonly clock: Clock; readonly signal?: AbortSignal },
   steps: Steps<T>,
 ): Promise<T> {
-  const slices = TimeSlices.ofReconcilers(clock);
+  const timeBudget = TimeSlices.ofReconcilers(clock);
   for (let used = 0; ; ) {
     const step = steps.next();
     if (step.done) return step.value;
-    while (slices.isOver) {
-      await slices.rest(++used);
+    while (timeBudget.isSpent) {
+      await timeBudget.yieldNow(++used);
       signal?.throwIfAborted();
     }
   }

@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import type { LogIndex } from '../../raft/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
-import { readProcessStat } from '../lib/process-stat.ts';
-import { LogReplay } from './log-replay.ts';
-import { SnapshotFiles } from './snapshot-files.ts';
+import { readProcessStat } from '../lib/linux/process-stat.ts';
+import { SnapshotFiles } from './snapshot/files.ts';
 import type { Storage, StoredState } from './storage.ts';
-import { WriteAheadLog, type WriteAheadLogOptions } from './write-ahead-log.ts';
+import { LogReplay } from './wal/log-replay.ts';
+import { WriteAheadLog, type WriteAheadLogOptions } from './wal/write-ahead-log.ts';
 
 export type FileStorageOptions = Omit<WriteAheadLogOptions, 'directory'> & {
   /** Created if missing. */

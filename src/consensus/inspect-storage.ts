@@ -12,18 +12,18 @@ import { decodeConfChange } from '../../raft/raw-node.ts';
 import type { ConfState, Entry, LogIndex, Term } from '../../raft/types.ts';
 import { hasCode, messageOf } from '../lib/errors.ts';
 import { complete } from './file-storage.ts';
-import { LogReplay } from './log-replay.ts';
-import { segmentNumber } from './segment-file.ts';
 import {
   inspectSnapshot,
   readSnapshotFile,
   refuseForeign,
   type SnapshotFile,
   snapshotNames,
-} from './snapshot-files.ts';
+} from './snapshot/files.ts';
 import type { StoredState } from './storage.ts';
-import { decodeSegmentHeader, type WalRecord } from './wal-format.ts';
-import { LogDamage, type LogIdentity, refuseGap, scanSegment } from './wal-segment.ts';
+import { decodeSegmentHeader, type WalRecord } from './wal/format.ts';
+import { LogReplay } from './wal/log-replay.ts';
+import { LogDamage, type LogIdentity, refuseGap, scanSegment } from './wal/segment.ts';
+import { segmentNumber } from './wal/segment-file.ts';
 
 /** A damaged place in a file. */
 export type Finding = {

@@ -36,9 +36,9 @@ import { ProposalRouter } from './proposal-router.ts';
 import { type LocalOutcome, Proposals } from './proposals.ts';
 import { QuorumProbe } from './quorum-probe.ts';
 import { diskSilence, ReadBarrier } from './read-barrier.ts';
-import type { SnapshotVerdict } from './snapshot-receiver.ts';
-import { SnapshotTransfer } from './snapshot-transfer.ts';
-import { lowestMatchIndex, Snapshotter } from './snapshotter.ts';
+import type { SnapshotVerdict } from './snapshot/receiver.ts';
+import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
+import { SnapshotTransfer } from './snapshot/transfer.ts';
 import type { OldestStored } from './storage.ts';
 import { Transport } from './transport.ts';
 import {

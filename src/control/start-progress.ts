@@ -5,7 +5,7 @@
  */
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
-import { parseCpuTicks, parseProcessStat } from '../lib/process-stat.ts';
+import { parseCpuTicks, parseProcessStat } from '../lib/linux/process-stat.ts';
 
 /** What a wait sees at one moment. */
 export type Progress = {

@@ -3,7 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
-import type { StallFacts } from '../lib/loop-watch.ts';
+import type { StallFacts } from '../lib/event-loop/loop-watch.ts';
 import { execInHost, pathInHost } from './host.ts';
 import { hostOf } from './plan.ts';
 import { isAlive } from './processes.ts';
@@ -93,7 +93,7 @@ async function loadArchive(
 }
 
 /**
- * Event loop stalls of a lab's nodes, from the logs of their own watchdogs (src/lib/loop-watch.ts).
+ * Event loop stalls of a lab's nodes, from the logs of their own watchdogs (src/lib/event-loop/loop-watch.ts).
  * Returns the log lines of all nodes of a lab about stalls beyond the limit, since it was started;
  * none for a missing lab.
  */

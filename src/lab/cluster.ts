@@ -3,9 +3,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
-import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { IpFamily } from '../lib/ip.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import type { DiskCondition } from './disk-condition.ts';
 import {
   type LabKilled,

@@ -6,7 +6,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, read, writeSync } from 'node:fs';
-import { koffi } from '../lib/ffi.ts';
+import { koffi } from '../lib/linux/ffi.ts';
 
 type Link = {
   readonly a: string;

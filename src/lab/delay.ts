@@ -5,8 +5,8 @@
  * the receiver's port.
  */
 
-import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import { endAllIn } from './host-processes.ts';
 import { launch } from './launch.ts';
 import { portsOf } from './network.ts';

@@ -6,8 +6,8 @@
 
 import { access, mkdir, open, readFile, rename } from 'node:fs/promises';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
-import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 

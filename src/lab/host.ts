@@ -8,8 +8,8 @@
 import { spawn } from 'node:child_process';
 import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { constants } from 'node:os';
-import { runCommand } from '../lib/command.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import { endAllIn } from './host-processes.ts';
 import { childOf, launch, START_DEADLINE_MS, waitFor } from './launch.ts';
 import type { HostPlan, LabPlan } from './plan.ts';

@@ -4,7 +4,7 @@
  */
 
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { runCommand } from '../lib/command.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import { labRoot } from './state.ts';
 
 /**

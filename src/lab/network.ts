@@ -4,8 +4,8 @@
  * two ports are dropped, as when a remote cable breaks, while the hosts' interfaces stay up.
  */
 
-import { runCommand } from '../lib/command.ts';
 import { familyOf } from '../lib/ip.ts';
+import { runCommand } from '../lib/linux/command.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 
 const BRIDGE = 'br0';

@@ -3,7 +3,7 @@
  * reused pid is never mistaken for ours.
  */
 
-import { readProcessStat } from '../lib/process-stat.ts';
+import { readProcessStat } from '../lib/linux/process-stat.ts';
 
 /** A process in the machine's pid namespace. `startTime` is field 22 of /proc/pid/stat. */
 export type ProcessId = { readonly pid: number; readonly startTime: string };

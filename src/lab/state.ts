@@ -5,7 +5,7 @@
 
 import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { type FileLock, lockFile } from '../lib/file-lock.ts';
+import { type FileLock, lockFile } from '../lib/linux/file-lock.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { type ProcessId, pause } from './processes.ts';

@@ -4,7 +4,7 @@
  * compares it, and a `number` that was written is read as a `number`.
  */
 
-import { atOnce, endsStep, type Steps } from './slices.ts';
+import { atOnce, endsStep, type Steps } from './event-loop/time-budget.ts';
 
 /** A signed 64-bit integer. Compare it as it is; calculate with `Number(x)` or `toBigInt(x)`. */
 export type Int64 = number | bigint;

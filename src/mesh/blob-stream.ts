@@ -1,7 +1,7 @@
 /** Transfers image blobs between nodes: one stream per transfer, with backpressure. */
 
+import type { BlobRequest, BlobSource, OpenBlob } from '../contracts/blobs.ts';
 import { abortError, withDeadline } from '../lib/async.ts';
-import type { BlobRequest, BlobSource, OpenBlob } from '../lib/blobs.ts';
 import type { Clock } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';

@@ -1,14 +1,14 @@
 /** ContainerStreams of another node, over the mesh. */
 
-import { abortError } from '../lib/async.ts';
-import { encode } from '../lib/codec.ts';
 import type {
   ByteDuplex,
   ContainerStreams,
   ExecExit,
   ExecOutput,
   ExecSession,
-} from '../lib/container-streams.ts';
+} from '../contracts/container-streams.ts';
+import { abortError } from '../lib/async.ts';
+import { encode } from '../lib/codec.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { Channel } from './channel.ts';
 import {

@@ -1,6 +1,6 @@
 /** Serves this node's containers to other nodes: logs, exec, attach and port-forward over the mesh. */
 
-import type { ByteDuplex, ContainerStreams, ExecSession } from '../lib/container-streams.ts';
+import type { ByteDuplex, ContainerStreams, ExecSession } from '../contracts/container-streams.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import {
   CONTAINER_PROTOCOL,

@@ -1,13 +1,13 @@
 /** The wire format of container tunnels: one session per stream. */
 
-import { decode, encode } from '../lib/codec.ts';
 import type {
   ContainerTarget,
   ExecExit,
   ExecOptions,
   LogOptions,
   PortTarget,
-} from '../lib/container-streams.ts';
+} from '../contracts/container-streams.ts';
+import { decode, encode } from '../lib/codec.ts';
 import { SkeinError, toSkeinError } from '../lib/errors.ts';
 
 export const CONTAINER_PROTOCOL = '/skein/containers/1';

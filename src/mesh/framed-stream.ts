@@ -7,7 +7,7 @@
 import type { Stream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { SkeinError } from '../lib/errors.ts';
-import { atTurnEnd } from '../lib/turn-end.ts';
+import { atTurnEnd } from '../lib/event-loop/turn-end.ts';
 import { FRAME_HEADER_BYTES, FrameDecoder } from './frame-decoder.ts';
 import type { MeshLimits } from './limits.ts';
 import type { MeshStream, PeerId } from './types.ts';

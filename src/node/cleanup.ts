@@ -26,7 +26,7 @@ import type { Logger } from '../lib/logger.ts';
 import { removeAnnouncements } from './agents/node-announcer.ts';
 import { removeNodeDns } from './agents/node-dns.ts';
 import { removeNodeEncryption } from './agents/node-encryption.ts';
-import { LOG_DIRECTORY } from './agents/node-inside.ts';
+import { LOG_DIRECTORY } from './agents/node-internals.ts';
 import { removePolicyRules } from './agents/node-policy.ts';
 import { dataPaths, readClusterFile } from './disk/data-dir.ts';
 import { undoHostChanges } from './machine/host-changes.ts';

@@ -24,13 +24,13 @@ import type { ConsensusThread } from './consensus-thread.ts';
 import { type ClusterFile, clusterKeyOf, type DataPaths, logDirectory } from './disk/data-dir.ts';
 import { FreeSpace } from './disk/free-space.ts';
 import { clearMachineRecord } from './disk/machine-record.ts';
-import { type PlaceOptions, resolveMembership } from './joining/cluster-place.ts';
+import { type PlaceOptions, resolveMembership } from './joining/cluster-bootstrap.ts';
 import { refusedError } from './joining/own-identity.ts';
 import { Supersession } from './joining/superseded.ts';
+import { followKnowledge, memberKnowledge } from './member-facts.ts';
 import { admissionOf } from './members/members.ts';
 import { guardedRanges, SiteOverlaps } from './members/site-overlaps.ts';
 import { VotersFreeSpace } from './members/voters-free-space.ts';
-import { followKnowledge, memberKnowledge } from './peer-knowledge.ts';
 import { cidrsOf } from './settings/cluster-cidrs.ts';
 import {
   completeAddresses,

@@ -10,10 +10,10 @@ import {
 import type { StateMachine } from '../consensus/types.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
+import { createBeatTable } from '../lib/event-loop/loop-beats.ts';
+import { ThreadCalls } from '../lib/event-loop/thread-calls.ts';
+import { threadPort } from '../lib/event-loop/thread-port.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
-import { createBeatTable } from '../lib/loop-beats.ts';
-import { ThreadCalls } from '../lib/thread-calls.ts';
-import { threadPort } from '../lib/thread-port.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
 import { releaseMemory } from './machine/release-memory.ts';

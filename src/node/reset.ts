@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
+import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
-import { removeTree, unmountBelow } from '../lib/remove-tree.ts';
 import { cleanUpHost } from './cleanup.ts';
 import { dataPaths, KEPT_WITH_PODS, readClusterFile, takeDataDir } from './disk/data-dir.ts';
 import { clearMachineRecord, readMachineRecord } from './disk/machine-record.ts';

@@ -20,7 +20,7 @@ import { type Announcer, startAnnouncer } from './agents/node-announcer.ts';
 import { startNodeDns } from './agents/node-dns.ts';
 import { startClusterImages } from './agents/node-images.ts';
 import { startNodeIngress } from './agents/node-ingress.ts';
-import { nodeDetails, serveNodeInside } from './agents/node-inside.ts';
+import { nodeDetails, serveNodeInside } from './agents/node-internals.ts';
 import { createNodeNetwork } from './agents/node-network.ts';
 import { startNodePods, startNodeVolumes, withVolumeUsage } from './agents/node-pods.ts';
 import type { ClusterCore } from './cluster-core.ts';
@@ -28,7 +28,6 @@ import { type ControlComponents, controlRoutes } from './control/control-routes.
 import { NodeHealthChecks } from './control/health.ts';
 import { reportStatus } from './control/status-report.ts';
 import type { DataPaths } from './disk/data-dir.ts';
-import { startHistory } from './history/start.ts';
 import { acceptJoin } from './joining/join-grant.ts';
 import { tokenSecret } from './joining/join-tokens.ts';
 import { startManifests } from './manifests/start.ts';
@@ -41,6 +40,7 @@ import { type ApiComponents, type NodeApi, startApi } from './serving/api-server
 import { auditLogOf } from './serving/audit.ts';
 import { keepCertificatesFresh } from './serving/cluster-names.ts';
 import { serveUsage } from './serving/cluster-usage.ts';
+import { startHistory } from './serving/history.ts';
 import { startInsight } from './serving/insight.ts';
 import type { NodeConfig } from './settings/settings.ts';
 import type { StopList } from './stop-list.ts';

@@ -1,7 +1,7 @@
 import { access, constants } from 'node:fs/promises';
 import t from 'tap';
 import { serviceUnit } from '../../src/cli/service-unit.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 
 t.test('service: the unit runs the program that printed it', async (t) => {
   const skein = new URL('../../scripts/skein', import.meta.url).pathname;

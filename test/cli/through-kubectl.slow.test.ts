@@ -9,7 +9,7 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { startServer } from '../api/http/harness.ts';
-import { FakeMember } from '../node/overview/support.ts';
+import { FakeMember } from '../diagnostics/overview/support.ts';
 
 const MAIN = `${import.meta.dirname}/../../src/cli/main.ts`;
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import t, { type Test } from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
-import { SEGMENT_HEADER_BYTES } from '../../src/consensus/wal-format.ts';
+import { SEGMENT_HEADER_BYTES } from '../../src/consensus/wal/format.ts';
 import { crc32c } from '../../src/lib/crc32c.ts';
 
 const RECORD_HEADER_BYTES = 24;

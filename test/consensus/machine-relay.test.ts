@@ -5,7 +5,7 @@ import { serveMachine } from '../../src/consensus/relay/machine-server.ts';
 import type { ChunkOptions, StateMachine } from '../../src/consensus/types.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
-import { ThreadCalls } from '../../src/lib/thread-calls.ts';
+import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { connectedPorts } from '../support/connected-ports.ts';
 
 /**

@@ -4,7 +4,6 @@
  */
 
 import type { LogIndex, SnapshotMeta } from '../../raft/types.ts';
-import { LogReplay } from '../../src/consensus/log-replay.ts';
 import type {
   IncomingSnapshots,
   LogBatch,
@@ -13,8 +12,9 @@ import type {
   SnapshotWriter,
   Storage,
 } from '../../src/consensus/storage.ts';
-import type { WalRecord } from '../../src/consensus/wal-format.ts';
-import type { LogIdentity } from '../../src/consensus/wal-segment.ts';
+import type { WalRecord } from '../../src/consensus/wal/format.ts';
+import { LogReplay } from '../../src/consensus/wal/log-replay.ts';
+import type { LogIdentity } from '../../src/consensus/wal/segment.ts';
 import { crc32c } from '../../src/lib/crc32c.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { invariant } from '../../src/lib/invariant.ts';

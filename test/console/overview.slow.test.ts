@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { Insight } from '../../src/api/insight/types.ts';
-import { deployment, FakeMember } from '../node/overview/support.ts';
+import { deployment, FakeMember } from '../diagnostics/overview/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
 

@@ -1,11 +1,11 @@
 /** The pages of pictures in a browser, on the real handlers with a recorded history. */
 
 import t, { type Test } from 'tap';
+import type { ActorTree } from '../../src/contracts/views.ts';
+import type { Members } from '../../src/diagnostics/history/ask-members.ts';
+import { pictureHandlers } from '../../src/diagnostics/history/handlers.ts';
+import { NodeHistory } from '../../src/diagnostics/history/node-history.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import type { ActorTree } from '../../src/lib/pictures.ts';
-import type { Members } from '../../src/node/history/ask-members.ts';
-import { pictureHandlers } from '../../src/node/history/handlers.ts';
-import { NodeHistory } from '../../src/node/history/node-history.ts';
 import { node } from '../agents/cluster/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole, type TestConsole } from './support/console.ts';

@@ -7,7 +7,7 @@ import { layOut } from '../../src/console/pictures/map-layout.ts';
 import { place } from '../../src/console/pictures/placement.ts';
 import { graphOf } from '../../src/console/pictures/service-graph.ts';
 import { formatAmount } from '../../src/console/ui/amount.ts';
-import type { ActorTree } from '../../src/lib/pictures.ts';
+import type { ActorTree } from '../../src/contracts/views.ts';
 import type { Ingress, Node, Pod, Service } from '../../src/resources/generated/kinds.ts';
 
 const READY = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };

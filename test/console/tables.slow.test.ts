@@ -2,7 +2,7 @@
 
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import type { ClusterUsage } from '../../src/lib/usage.ts';
+import type { ClusterUsage } from '../../src/contracts/usage.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
 

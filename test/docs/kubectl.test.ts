@@ -1,11 +1,11 @@
-/** docs/kubectl.md promises commands; kubectl says which there are, and the end-to-end tests which are run. */
+/** docs/guides/kubectl.md promises commands; kubectl says which there are, and the end-to-end tests which are run. */
 
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import t from 'tap';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
-const table = readFileSync(`${ROOT}docs/kubectl.md`, 'utf8');
+const table = readFileSync(`${ROOT}docs/guides/kubectl.md`, 'utf8');
 const rows = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, command = '']) => command);
 
 t.test('docs: every command of kubectl has its row', async (t) => {

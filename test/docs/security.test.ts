@@ -1,11 +1,11 @@
-/** The configuration examples of docs/security.md are valid. */
+/** The configuration examples of docs/concepts/security.md are valid. */
 
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { readAuditPolicy } from '../../src/api/audit/policy.ts';
 import { type AuditedRequest, recordingOf } from '../../src/api/audit/rules.ts';
 
-const page = readFileSync(new URL('../../docs/security.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/concepts/security.md', import.meta.url), 'utf8');
 const core = { group: '', subresource: '', namespace: 'default', name: 'a' };
 
 t.test(

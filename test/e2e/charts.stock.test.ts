@@ -1,9 +1,9 @@
-/** Helm, which Debian lacks, on three nodes. `scripts/charts` tries each chart of docs/charts.md. */
+/** Helm, which Debian lacks, on three nodes. `scripts/charts` tries each chart of docs/guides/charts.md. */
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
-import { GATEWAY_KINDS } from '../../agents/cluster/common/routing/gateway/kinds.ts';
+import { GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { foreignDefinition } from '../agents/cluster/gateway-definitions/install.ts';
 import { stockProgram } from '../support/stock-program.ts';
 import { FIRST_PORT, loadStandIn, readCharts, tryChart } from './charts/try-chart.ts';

@@ -1,6 +1,6 @@
 /**
  * Conformance tests of running pods, except those of sig-node and sig-storage, on two nodes.
- * docs/conformance.md lists the rows.
+ * docs/reference/conformance.md lists the rows.
  */
 
 import t from 'tap';

@@ -1,6 +1,6 @@
 /**
  * Conformance tests of sig-storage with running pods: each volume from inside a container.
- * docs/conformance.md lists the rows.
+ * docs/reference/conformance.md lists the rows.
  */
 
 import type { V1ConfigMap, V1PodSecurityContext, V1Volume } from '@kubernetes/client-node';

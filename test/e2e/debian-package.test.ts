@@ -9,7 +9,7 @@ import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { buildDeb } from '../../scripts/lib/package/deb.ts';
 import { withStage } from '../../scripts/lib/package/stage.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
 

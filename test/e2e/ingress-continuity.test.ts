@@ -7,8 +7,8 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { runCommand } from '../../src/lib/command.ts';
 import { hostCidr } from '../../src/lib/ip.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { ask, askUdp } from './ingress/clients.ts';
 import {
   AUTHORITY,

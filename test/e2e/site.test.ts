@@ -122,7 +122,7 @@ for (const [what, [cause, mend]] of Object.entries(FAULTS)) {
     const startMs = performance.now();
     await cause(owner);
     await waitFor('an answer', () => atAddress('get', '--raw=/api/v1/namespaces/shop'));
-    // For the table in docs/api-address.md.
+    // For the table in docs/operate/api-address.md.
     t.comment(`answered after ${Math.round(performance.now() - startMs)} ms`);
     const others = cluster.hosts.filter((host) => host !== owner);
     await t.resolves(ownerAmong(others), 'one of the others has the address');

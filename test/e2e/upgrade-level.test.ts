@@ -1,4 +1,4 @@
-/** A rolling upgrade from a release of a lower feature level, back, and forward again (docs/upgrades.md). */
+/** A rolling upgrade from a release of a lower feature level, back, and forward again (docs/operate/upgrades.md). */
 
 import t from 'tap';
 import { waitFor } from './support/cluster.ts';

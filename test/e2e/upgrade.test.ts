@@ -1,4 +1,4 @@
-/** A rolling upgrade from the last release to this package, and one node's way back (docs/upgrades.md). */
+/** A rolling upgrade from the last release to this package, and one node's way back (docs/operate/upgrades.md). */
 
 import t from 'tap';
 import { installRelease } from './support/releases.ts';

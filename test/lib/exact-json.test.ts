@@ -1,13 +1,13 @@
 /** Integers of 64 bits in JSON. */
 
 import t from 'tap';
+import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
 import {
   parseJson,
   parseJsonInSteps,
   stringifyJsonInSteps,
   toBigInt,
 } from '../../src/lib/exact-json.ts';
-import { atOnce } from '../../src/lib/slices.ts';
 
 const ODD = '9007199254740993';
 

@@ -14,7 +14,10 @@ t.test('layering: imports go up the list, never down', async (t) => {
 t.test('layering: no agent imports another, but both import what they share', async (t) => {
   const scheduler = 'agents/cluster/scheduler/decide-placement.ts';
   t.match(whyForbidden(scheduler, 'agents/cluster/deployment/decide-deployment.ts'), 'no agent');
-  t.match(whyForbidden(scheduler, 'agents/node/pods/ports.ts'), 'no agent');
+  t.match(whyForbidden(scheduler, 'agents/node/pods/ports.ts'), 'agents/common');
+  t.match(whyForbidden('agents/node/dns/a.ts', 'agents/cluster/common/pods.ts'), 'agents/common');
+  t.match(whyForbidden('agents/common/a.ts', 'agents/cluster/common/pods.ts'), 'agents/common');
+  t.equal(whyForbidden(scheduler, 'agents/common/routing/model.ts'), undefined);
   t.match(whyForbidden(scheduler, 'agents/cluster/index.ts'), 'no agent');
   t.match(whyForbidden('agents/cluster/common/pods.ts', scheduler), 'no agent');
   t.equal(whyForbidden(scheduler, 'agents/cluster/common/pods.ts'), undefined);
@@ -59,8 +62,8 @@ t.test(
       'src/node/f.ts': "import { tcp } from '@libp2p/tcp';",
       'src/sealing/g.ts': "import { a } from '../lib/a.ts';",
       'raft/h.ts': "import { join } from 'node:path';",
-      'src/console/i.tsx': "import { a } from '../lib/a.ts';",
-      'src/console/j.tsx': "import type { A } from '../lib/a.ts';",
+      'src/console/i.tsx': "import { a } from '../contracts/a.ts';",
+      'src/console/j.tsx': "import type { A } from '../contracts/a.ts';",
       'src/console/k.ts': "import { join } from 'node:path';",
     };
     for (const [file, text] of Object.entries(files)) {
@@ -81,9 +84,12 @@ t.test(
 );
 
 t.test(
-  'layering: the table in docs/architecture.md is MAY_IMPORT, and points upwards',
+  'layering: the table in docs/concepts/architecture.md is MAY_IMPORT, and points upwards',
   async (t) => {
-    const page = await readFile(new URL('../../docs/architecture.md', import.meta.url), 'utf8');
+    const page = await readFile(
+      new URL('../../docs/concepts/architecture.md', import.meta.url),
+      'utf8',
+    );
     const short = (layer: string) => layer.replace('src/', '');
     const above = new Set<string>();
     for (const [, layer = '', cell = ''] of page.matchAll(

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { build } from 'esbuild';
 import t from 'tap';
 import { positionRows } from '../../scripts/lib/package/position-rows.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { encodeTable, lookUp, TABLE_SUFFIX } from '../../src/lib/position-table.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import t from 'tap';
-import type { BlobRequest, BlobSource } from '../../src/lib/blobs.ts';
+import type { BlobRequest, BlobSource } from '../../src/contracts/blobs.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { remoteBlobs, serveBlobs } from '../../src/mesh/blob-stream.ts';

@@ -4,7 +4,7 @@ import type {
   ContainerStreams,
   ExecOutput,
   ExecSession,
-} from '../../src/lib/container-streams.ts';
+} from '../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { Channel } from '../../src/mesh/channel.ts';
 import { remoteContainerStreams } from '../../src/mesh/container-client.ts';

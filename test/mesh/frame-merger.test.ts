@@ -1,7 +1,7 @@
 import type { MessageStream } from '@libp2p/interface';
 import t from 'tap';
 import { Uint8ArrayList } from 'uint8arraylist';
-import { atTurnEnd } from '../../src/lib/turn-end.ts';
+import { atTurnEnd } from '../../src/lib/event-loop/turn-end.ts';
 import { mergeFrames } from '../../src/mesh/frame-merger.ts';
 
 const DATA = 0;

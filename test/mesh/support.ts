@@ -2,9 +2,9 @@
 
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net';
 import type { Clock } from '../../src/lib/clock.ts';
+import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { ThreadCalls } from '../../src/lib/thread-calls.ts';
 import { createIdentity } from '../../src/mesh/identity.ts';
 import type { MeshLimits } from '../../src/mesh/limits.ts';
 import { createMesh, type MeshNode } from '../../src/mesh/mesh.ts';

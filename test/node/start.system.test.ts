@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { observeStart, START_STEPS, STEP_FILE } from '../../src/control/start-progress.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { createIdentity } from '../../src/mesh/identity.ts';
 import { encodeToken } from '../../src/mesh/join-token.ts';
 import { startDockerd, until, WITHOUT_DAEMONS } from '../support/dockerd.ts';

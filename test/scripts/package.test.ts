@@ -5,7 +5,7 @@ import { rewriteReferences } from '../../scripts/lib/package/file-references.ts'
 import { defaultConfiguration, manualPage } from '../../scripts/lib/package/manual.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { withGivenSettings } from '../../src/cli/run-service.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { SETTING_KEYS } from '../../src/node/settings/settings.ts';
 
 t.test('build: references to files point into the built product', async (t) => {

@@ -280,35 +280,35 @@ export const mutants: readonly Mutant[] = [
   ]),
   amidSnapshots(
     driver('the log is compacted before its snapshot is durable', [
-      'snapshotter.ts',
+      'snapshot/snapshotter.ts',
       '      await writer.commit();\n',
       '      await storage.compact(meta.index);\n      await writer.commit();\n',
     ]),
   ),
   amidSnapshots(
     driver('a log older than the snapshot is read as its continuation', [
-      'log-replay.ts',
+      'wal/log-replay.ts',
       'if (snapshot.index < first.index) return false;',
       'if (snapshot.index >= 0) return false;',
     ]),
   ),
   amidSnapshots(
     driver('an older snapshot is installed than the one on disk', [
-      'snapshot-receiver.ts',
+      'snapshot/receiver.ts',
       'snapshot: newest ?? meta',
       'snapshot: meta',
     ]),
   ),
   amidDamage(
     driver('a corrupt middle is read as the end of the log', [
-      'wal-segment.ts',
+      'wal/segment.ts',
       'if (survivor !== undefined) {',
       'if (survivor !== undefined && survivor < 0) {',
     ]),
   ),
   amidDamage(
     driver('records missing at the end of a segment are not detected', [
-      'wal-segment.ts',
+      'wal/segment.ts',
       'if (former === undefined || firstSequence === former.scanned.nextSequence) return;',
       'if (former === undefined || firstSequence > 0) return;',
     ]),

@@ -1,7 +1,7 @@
 /** Both ends of a connection between threads, in one thread. */
 
 import { MessageChannel } from 'node:worker_threads';
-import { type ThreadPort, threadPort } from '../../src/lib/thread-port.ts';
+import { type ThreadPort, threadPort } from '../../src/lib/event-loop/thread-port.ts';
 
 export function connectedPorts(): readonly [ThreadPort, ThreadPort] {
   const { port1, port2 } = new MessageChannel();

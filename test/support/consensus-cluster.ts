@@ -14,9 +14,9 @@ import { startRelayedConsensus } from '../../src/consensus/relay/relayed-consens
 import type { Storage } from '../../src/consensus/storage.ts';
 import type { Consensus, LeadershipEvent } from '../../src/consensus/types.ts';
 import type { Clock } from '../../src/lib/clock.ts';
+import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { createLogger, type Logger, silentLogger } from '../../src/lib/logger.ts';
 import { type Random, seededRandom } from '../../src/lib/random.ts';
-import { ThreadCalls } from '../../src/lib/thread-calls.ts';
 import type { Mesh } from '../../src/mesh/types.ts';
 import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Docker from 'dockerode';
 import { busyboxTar } from '../../agents/node/pods/runtime/sandbox-image.ts';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 import { until as waitUntil } from './until.ts';
 
 const HIDE_DAEMONS = `

@@ -9,7 +9,7 @@ import { waitUntil } from '../../src/lab/wait.ts';
 /** exit(2) ends only the calling thread. */
 const SYS_EXIT = process.arch === 'arm64' ? 93 : 60;
 const PROGRAM = `
-  const { koffi } = await import('${new URL('../../src/lib/ffi.ts', import.meta.url)}');
+  const { koffi } = await import('${new URL('../../src/lib/linux/ffi.ts', import.meta.url)}');
   koffi.load('libc.so.6').func('long syscall(long number, long status)')(${SYS_EXIT}, 0);`;
 
 /** The process stays so until it is killed, at the latest when `t` ends. */

@@ -4,7 +4,7 @@ import {
   decodeSegmentHeader,
   findRecord,
   SEGMENT_HEADER_BYTES,
-} from '../../src/consensus/wal-format.ts';
+} from '../../src/consensus/wal/format.ts';
 
 export type PlacedRecord = {
   /** Byte offsets in the segment. */

@@ -5,7 +5,7 @@
  */
 
 import type { Test } from 'tap';
-import { Slices } from '../../src/lib/slices.ts';
+import { TimeBudget } from '../../src/lib/event-loop/time-budget.ts';
 import { type Counter, countOperations } from './operations.ts';
 
 export type Workload = {
@@ -61,18 +61,18 @@ async function longestTurn<T>(
     next = setImmediate(onTurn).unref();
   };
   let next = setImmediate(onTurn).unref();
-  const isOver = Object.getOwnPropertyDescriptor(Slices.prototype, 'isOver') ?? {};
+  const isSpent = Object.getOwnPropertyDescriptor(TimeBudget.prototype, 'isSpent') ?? {};
   // A fast machine would do more in a slice than others: so slices end by the count, too.
-  Object.defineProperty(Slices.prototype, 'isOver', {
-    get(this: Slices): boolean {
-      return isOver.get?.call(this) || (!IS_TIMED && counter.read() - last > SLICE_OPERATIONS);
+  Object.defineProperty(TimeBudget.prototype, 'isSpent', {
+    get(this: TimeBudget): boolean {
+      return isSpent.get?.call(this) || (!IS_TIMED && counter.read() - last > SLICE_OPERATIONS);
     },
   });
   try {
     return { result: await work(), longest: Math.max(longest, counter.read() - last) };
   } finally {
     clearImmediate(next);
-    Object.defineProperty(Slices.prototype, 'isOver', isOver);
+    Object.defineProperty(TimeBudget.prototype, 'isSpent', isSpent);
     counter.stop();
   }
 }

@@ -1,7 +1,7 @@
 /** Network namespaces for tests, removed with every process that was started in them. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { runCommand } from '../../src/lib/command.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
 
 /**
  * A set of namespaces that is removed as a whole. Names contain the test's pid, so that concurrent

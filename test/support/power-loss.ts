@@ -23,7 +23,7 @@ import {
   decodeSegmentHeader,
   SEGMENT_HEADER_BYTES,
   TYPE_CODES,
-} from '../../src/consensus/wal-format.ts';
+} from '../../src/consensus/wal/format.ts';
 import { crc32c } from '../../src/lib/crc32c.ts';
 import { hasCode, messageOf } from '../../src/lib/errors.ts';
 import { recordsIn } from './log-records.ts';

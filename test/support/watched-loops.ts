@@ -6,9 +6,9 @@
 
 import { createInterface } from 'node:readline';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { createBeatTable } from '../../src/lib/event-loop/loop-beats.ts';
+import { watchLoop } from '../../src/lib/event-loop/loop-watch.ts';
 import type { Logger } from '../../src/lib/logger.ts';
-import { createBeatTable } from '../../src/lib/loop-beats.ts';
-import { watchLoop } from '../../src/lib/loop-watch.ts';
 import { Registry } from '../../src/lib/metrics.ts';
 
 const CPU_MS = 1000;

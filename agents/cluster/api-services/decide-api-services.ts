@@ -7,7 +7,7 @@ import type {
   Endpoints,
   Service,
 } from '../../../src/resources/generated/kinds.ts';
-import { isoSeconds } from '../common/times.ts';
+import { isoSeconds } from '../../common/times.ts';
 
 /** The result of a check. */
 export type Availability = {

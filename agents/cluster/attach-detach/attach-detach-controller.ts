@@ -12,9 +12,10 @@ import {
   requiresAttach,
   uniqueVolumeName,
 } from '../../../src/resources/storage/csi-volumes.ts';
+import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
+import { isControlledBy } from '../../common/owners.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from '../common/kinds.ts';
-import { isControlledBy } from '../common/owners.ts';
 import { addNodeIndex, podsOn } from '../common/pod-index.ts';
 import {
   addAttachmentIndex,
@@ -22,7 +23,6 @@ import {
   attachmentsOn,
   usersOf,
 } from '../common/volume-index.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 import {
   type AttachStep,
   decideAttachments,

@@ -3,8 +3,8 @@
 import { leaseOf, nodeInstance } from '../../../src/resources/core/pod/fencing-lease.ts';
 import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
 import { attachedVolumes } from '../../../src/resources/storage/csi-volumes.ts';
-import type { Node, PersistentVolume, Pod } from '../common/kinds.ts';
-import { TAINT_NOT_READY, TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../common/taints.ts';
+import type { Node, PersistentVolume, Pod } from '../../common/kinds.ts';
+import { TAINT_NOT_READY, TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
 
 /** A pod that needs the volume attached, and the PersistentVolume by which it does. */
 export type User = { readonly pod: Pod; readonly volume: PersistentVolume };

@@ -4,11 +4,13 @@ import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
+import type { ClusterUsage, CustomMetrics, NodeUsage } from '../../../src/contracts/usage.ts';
 import { withDeadline } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { collect } from '../../../src/lib/slices.ts';
-import type { ClusterUsage, CustomMetrics, NodeUsage } from '../../../src/lib/usage.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
+import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
+import { sameStatus } from '../../common/writes.ts';
 import {
   type ControllerContext,
   type ControllerDeps,
@@ -16,9 +18,7 @@ import {
   identityOf,
 } from '../common/controller.ts';
 import { journalSubject } from '../common/journal.ts';
-import type { HorizontalPodAutoscaler, Pod, Scale } from '../common/kinds.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
-import { sameStatus } from '../common/writes.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
 import { type Fetched, queryOf } from './custom-metrics.ts';
 import {

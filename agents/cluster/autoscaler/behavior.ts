@@ -3,7 +3,7 @@
  * KEP 853.
  */
 
-import type { HorizontalPodAutoscaler, HPAScalingRules } from '../common/kinds.ts';
+import type { HorizontalPodAutoscaler, HPAScalingRules } from '../../common/kinds.ts';
 
 /**
  * Recent recommendations and scale events of one autoscaler. Only in memory: a new leader starts

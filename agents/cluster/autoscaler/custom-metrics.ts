@@ -1,9 +1,9 @@
 /** Metrics of the types Pods, Object and External: their queries and their recommendations. Pure. */
 
-import type { MetricQuery, MetricValue } from '../../../src/lib/usage.ts';
+import type { MetricQuery, MetricValue } from '../../../src/contracts/usage.ts';
 import { formatSelector, requirementsOf } from '../../../src/resources/common/labels.ts';
 import { formatMilli, milliOf, quantityOf } from '../../../src/resources/common/quantity.ts';
-import type { MetricSpec, Pod } from '../common/kinds.ts';
+import type { MetricSpec, Pod } from '../../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
 import {
   groupPods,

@@ -7,8 +7,8 @@ import type {
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerCondition,
   HorizontalPodAutoscalerStatus,
-} from '../common/kinds.ts';
-import { isoSeconds } from '../common/times.ts';
+} from '../../common/kinds.ts';
+import { isoSeconds } from '../../common/times.ts';
 import { bound, changed, type History } from './behavior.ts';
 import { type Fetched, proposeCustom } from './custom-metrics.ts';
 import { type Measured, propose } from './measure.ts';

@@ -10,9 +10,9 @@ import type {
   MetricSpec,
   MetricStatus,
   Pod,
-} from '../common/kinds.ts';
+} from '../../common/kinds.ts';
+import { sinceMs } from '../../common/times.ts';
 import { podCondition } from '../common/pods.ts';
-import { sinceMs } from '../common/times.ts';
 
 /** Usage of a pod's containers by name, in thousandths of the resource's unit. */
 export type PodFigures = {

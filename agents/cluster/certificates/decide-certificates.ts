@@ -11,7 +11,7 @@ import {
   signerProblem,
 } from '../../../src/resources/certificates/signers.ts';
 import type { CertificateSigningRequest } from '../../../src/resources/generated/kinds.ts';
-import { sinceMs } from '../common/times.ts';
+import { sinceMs } from '../../common/times.ts';
 
 const HOUR_MS = 3_600_000;
 /** Denied, failed and signed requests are deleted after an hour, others after a day. */

@@ -7,12 +7,12 @@
 import { isNotFound } from '../../../src/client/errors.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client } from '../../../src/client/types.ts';
-import type { Steps } from '../../../src/lib/slices.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
+import type { LabelSelector, Pod } from '../../common/kinds.ts';
+import { controllerReference, decideClaim, type PodOwner } from '../../common/owners.ts';
 import type { ControllerContext } from './controller.ts';
-import type { LabelSelector, Pod } from './kinds.ts';
 import { claimable } from './owner-index.ts';
-import { controllerReference, decideClaim, type PodOwner } from './owners.ts';
 import { isPodFinished } from './pods.ts';
 
 export type Claimed = {

@@ -8,8 +8,8 @@
 import type { ActorContext, Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
 import { createEventRecorder, type EventRecorder } from '../../../src/client/events.ts';
 import type { Client } from '../../../src/client/types.ts';
+import type { Journal } from '../../../src/contracts/journal.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
-import type { Journal } from '../../../src/lib/journal.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 

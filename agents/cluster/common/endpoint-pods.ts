@@ -7,7 +7,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import type { Pod, Service, ServicePort } from './kinds.ts';
+import type { Pod, Service, ServicePort } from '../../common/kinds.ts';
 import { addLabelIndex, candidatePods } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
 import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';

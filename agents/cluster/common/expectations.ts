@@ -6,7 +6,7 @@
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
-import type { Pod } from './kinds.ts';
+import type { Pod } from '../../common/kinds.ts';
 
 type Expected = {
   readonly kind: 'created' | 'deleted';

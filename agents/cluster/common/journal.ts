@@ -1,6 +1,6 @@
 /** The subjects of the journal's entries. */
 
-import type { JournalEntry } from '../../../src/lib/insight.ts';
+import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 
 /** The object as the subject of an entry. */

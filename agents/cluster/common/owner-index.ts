@@ -5,11 +5,11 @@
 
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/slices.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import type { LabelSelector, Pod } from '../../common/kinds.ts';
+import { controllerOf } from '../../common/owners.ts';
 import type { ControllerContext } from './controller.ts';
-import type { LabelSelector, Pod } from './kinds.ts';
-import { controllerOf } from './owners.ts';
 
 type Label = readonly [key: string, value: string];
 

@@ -1,7 +1,7 @@
 /** Indexes of the shared pod informer by label and by node. */
 
 import type { Informer } from '../../../src/client/types.ts';
-import type { Pod } from './kinds.ts';
+import type { Pod } from '../../common/kinds.ts';
 import { rarest } from './owner-index.ts';
 import { isPodFinished } from './pods.ts';
 

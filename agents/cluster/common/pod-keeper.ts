@@ -6,12 +6,12 @@
 import { isNamespaceTerminating } from '../../../src/client/errors.ts';
 import { formatKey } from '../../../src/client/keys.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import type { Pod } from '../../common/kinds.ts';
+import type { PodOwner } from '../../common/owners.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { BATCH_MAX, inBatches } from './batches.ts';
 import type { ControllerContext } from './controller.ts';
 import { PodExpectations } from './expectations.ts';
-import type { Pod } from './kinds.ts';
-import type { PodOwner } from './owners.ts';
-import { deleteIfPresent } from './writes.ts';
 
 /**
  * Why pods could not be created or deleted; `error` is thrown after the status has been written.

@@ -13,10 +13,10 @@ import type {
   ObjectKey,
   ReconcileResult,
 } from '../../../src/client/types.ts';
+import type { Pod } from '../../common/kinds.ts';
+import { controllerOf, type PodOwner } from '../../common/owners.ts';
 import { type ControllerContext, type ControllerDeps, controller } from './controller.ts';
-import type { Pod } from './kinds.ts';
 import { addOwnerIndex } from './owner-index.ts';
-import { controllerOf, type PodOwner } from './owners.ts';
 import { PodKeeper } from './pod-keeper.ts';
 import { addSelectorIndex, selecting } from './selector-index.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import type { KubeObject, OwnerReference } from '../../../src/resources/types.ts';
-import type { Pod, PodCondition, PodTemplateSpec } from './kinds.ts';
-import { sinceMs } from './times.ts';
+import type { Pod, PodCondition, PodTemplateSpec } from '../../common/kinds.ts';
+import { sinceMs } from '../../common/times.ts';
 
 /** The pod's condition of the given type, if reported. */
 export function podCondition(pod: Pod, type: string): PodCondition | undefined {

@@ -1,7 +1,7 @@
 /** Provisioners of StorageClasses. Pure. */
 
 import { LOCAL_PROVISIONER } from '../../../src/resources/core/volumes/storage.ts';
-import type { Node, StorageClass } from './kinds.ts';
+import type { Node, StorageClass } from '../../common/kinds.ts';
 
 /** Provisioners that only a cloud, or another distribution's host, can run. */
 const ELSEWHERE: ReadonlySet<string> = new Set([

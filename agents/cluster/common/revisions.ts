@@ -7,10 +7,10 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { type Int64, parseJson, toBigInt } from '../../../src/lib/exact-json.ts';
 import { compareInt64, nextCount } from '../../../src/resources/common/int64.ts';
-import type { ControllerRevision, PodTemplateSpec } from './kinds.ts';
+import type { ControllerRevision, PodTemplateSpec } from '../../common/kinds.ts';
+import { controllerOf, controllerReference, type PodOwner } from '../../common/owners.ts';
+import { canonicalJson, deleteIfPresent } from '../../common/writes.ts';
 import { ownedBy } from './owner-index.ts';
-import { controllerOf, controllerReference, type PodOwner } from './owners.ts';
-import { canonicalJson, deleteIfPresent } from './writes.ts';
 
 /** Label with the name of the revision, on pods and revisions. */
 export const REVISION_LABEL = 'controller-revision-hash';

@@ -6,7 +6,7 @@
 import type { Informer } from '../../../src/client/types.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import type { LabelSelector } from './kinds.ts';
+import type { LabelSelector } from '../../common/kinds.ts';
 
 type Label = readonly [key: string, value: string];
 /** Kinds with a LabelSelector, such as Deployments and PodDisruptionBudgets. */

@@ -9,7 +9,7 @@ import {
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
 import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from './kinds.ts';
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { isPodFinished } from './pods.ts';
 
 const VOLUMES = 'cluster/volumes';

@@ -6,13 +6,13 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { collect } from '../../../src/lib/slices.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import type { CronJob, CronJobStatus, Job } from '../../common/kinds.ts';
+import { byName, controllerOf } from '../../common/owners.ts';
+import { isoSeconds } from '../../common/times.ts';
+import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { CronJob, CronJobStatus, Job } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
-import { byName, controllerOf } from '../common/owners.ts';
-import { isoSeconds } from '../common/times.ts';
-import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import { type CronDecision, decideCron } from './decide-cronjob.ts';
 
 const NAME = 'cronjob';

@@ -8,10 +8,12 @@ import { isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/slices.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { isoSeconds } from '../../common/times.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
 import {
@@ -20,8 +22,6 @@ import {
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { isoSeconds } from '../common/times.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 
 type Definition = KindMap['CustomResourceDefinition'];
 

@@ -1,7 +1,7 @@
 /** The pod of a DaemonSet: assigned to one node, with tolerations that keep it there. Pure. */
 
-import type { DaemonSet, Pod, Toleration } from '../common/kinds.ts';
-import { controllerReference, type PodOwner } from '../common/owners.ts';
+import type { DaemonSet, Pod, Toleration } from '../../common/kinds.ts';
+import { controllerReference, type PodOwner } from '../../common/owners.ts';
 import { podFromTemplate } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 

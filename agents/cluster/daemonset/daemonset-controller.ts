@@ -3,9 +3,10 @@
 import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
+import type { DaemonSet, Node } from '../../common/kinds.ts';
+import { sameStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
-import type { DaemonSet, Node } from '../common/kinds.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
@@ -15,7 +16,6 @@ import {
   REVISION_LABEL,
   revisionsOf,
 } from '../common/revisions.ts';
-import { sameStatus } from '../common/writes.ts';
 import { daemonPod, ownerOf } from './daemon-pod.ts';
 import { decideDaemons } from './decide-daemonset.ts';
 

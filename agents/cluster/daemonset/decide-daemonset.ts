@@ -4,12 +4,12 @@
  */
 
 import { rollingLimits } from '../../../src/resources/common/int-or-string.ts';
-import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../common/kinds.ts';
-import { admitsNode } from '../common/node-selectors.ts';
+import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../../common/kinds.ts';
+import { admitsNode } from '../../common/node-selectors.ts';
+import { firstUntolerated } from '../../common/taints.ts';
+import { pastMs } from '../../common/times.ts';
 import { isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
-import { firstUntolerated } from '../common/taints.ts';
-import { pastMs } from '../common/times.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 
 export type DaemonInputs = {

@@ -8,8 +8,8 @@ import type {
   DeploymentCondition,
   DeploymentStatus,
   ReplicaSet,
-} from '../common/kinds.ts';
-import { deadlineStartMs, isoSeconds } from '../common/times.ts';
+} from '../../common/kinds.ts';
+import { deadlineStartMs, isoSeconds } from '../../common/times.ts';
 
 export type Conditions = readonly DeploymentCondition[];
 type News = Pick<DeploymentCondition, 'type' | 'status'> & { reason: string; message: string };

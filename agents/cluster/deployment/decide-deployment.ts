@@ -6,8 +6,8 @@
 
 import { invariant } from '../../../src/lib/invariant.ts';
 import { compareInt64 } from '../../../src/resources/common/int64.ts';
-import type { Deployment, DeploymentStatus, ReplicaSet } from '../common/kinds.ts';
-import { controllerReference } from '../common/owners.ts';
+import type { Deployment, DeploymentStatus, ReplicaSet } from '../../common/kinds.ts';
+import { controllerReference } from '../../common/owners.ts';
 import { REVISION } from '../common/revisions.ts';
 import {
   type Conditions,

@@ -4,9 +4,9 @@
  */
 
 import { compareInt64, parseInt64 } from '../../../src/resources/common/int64.ts';
-import type { Deployment, PodTemplateSpec, ReplicaSet } from '../common/kinds.ts';
+import type { Deployment, PodTemplateSpec, ReplicaSet } from '../../common/kinds.ts';
+import { canonicalJson, sameStatus } from '../../common/writes.ts';
 import { nameHash, REVISION, REVISION_HISTORY } from '../common/revisions.ts';
-import { canonicalJson, sameStatus } from '../common/writes.ts';
 
 const DESIRED = 'deployment.kubernetes.io/desired-replicas';
 const MAX = 'deployment.kubernetes.io/max-replicas';

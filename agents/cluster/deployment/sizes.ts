@@ -6,7 +6,7 @@
  */
 
 import { rollingLimits } from '../../../src/resources/common/int-or-string.ts';
-import type { Deployment, ReplicaSet } from '../common/kinds.ts';
+import type { Deployment, ReplicaSet } from '../../common/kinds.ts';
 import { desiredOf, maxOf } from './metadata.ts';
 
 /** New sizes by ReplicaSet; others do not change. */

@@ -1,11 +1,11 @@
 /** Computes the disruptionsAllowed of a PodDisruptionBudget. Pure. */
 
-import type { Steps } from '../../../src/lib/slices.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
-import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../common/kinds.ts';
+import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../../common/kinds.ts';
+import { isoSeconds, sinceMs } from '../../common/times.ts';
 import { isPodReady } from '../common/pods.ts';
-import { isoSeconds, sinceMs } from '../common/times.ts';
 
 /** An entry in disruptedPods expires after this time if its pod was not deleted. */
 const EVICTION_MS_MAX = 120_000;

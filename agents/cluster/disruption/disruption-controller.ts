@@ -8,13 +8,13 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import type { Pod } from '../../common/kinds.ts';
+import { controllerOf } from '../../common/owners.ts';
+import { sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import type { Pod } from '../common/kinds.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
-import { controllerOf } from '../common/owners.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
-import { sameStatus } from '../common/writes.ts';
 import { decideBudget, type Scaled } from './decide-disruption.ts';
 
 const NAME = 'disruption';

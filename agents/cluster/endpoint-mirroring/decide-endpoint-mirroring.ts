@@ -8,8 +8,8 @@ import type {
   EndpointSubset,
   Endpoints,
   Service,
-} from '../common/kinds.ts';
-import { controllerReference } from '../common/owners.ts';
+} from '../../common/kinds.ts';
+import { controllerReference } from '../../common/owners.ts';
 
 export const SERVICE_LABEL = 'kubernetes.io/service-name';
 export const MANAGED_BY_LABEL = 'endpointslice.kubernetes.io/managed-by';

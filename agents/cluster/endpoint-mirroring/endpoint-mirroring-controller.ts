@@ -6,9 +6,9 @@
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
+import type { EndpointSlice } from '../../common/kinds.ts';
+import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import type { EndpointSlice } from '../common/kinds.ts';
-import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import {
   CONTROLLER,
   isMirrored,

@@ -3,8 +3,18 @@
  * stays in its slice; new ones fill slices that are written anyway or have room. Pure.
  */
 
+import { collect, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import type { IpFamily } from '../../../src/lib/ip.ts';
-import { collect, type Steps } from '../../../src/lib/slices.ts';
+import type {
+  DiscoveryEndpointPort,
+  Endpoint,
+  EndpointSlice,
+  Node,
+  Pod,
+  Service,
+} from '../../common/kinds.ts';
+import { controllerReference } from '../../common/owners.ts';
+import { canonicalJson } from '../../common/writes.ts';
 import {
   addressOf,
   HEADLESS_LABEL,
@@ -15,17 +25,7 @@ import {
   targetPortOf,
   targetRefOf,
 } from '../common/endpoint-pods.ts';
-import type {
-  DiscoveryEndpointPort,
-  Endpoint,
-  EndpointSlice,
-  Node,
-  Pod,
-  Service,
-} from '../common/kinds.ts';
-import { controllerReference } from '../common/owners.ts';
 import { isPodReady } from '../common/pods.ts';
-import { canonicalJson } from '../common/writes.ts';
 import { addHints } from './hints.ts';
 
 export const SERVICE_LABEL = 'kubernetes.io/service-name';

@@ -4,7 +4,9 @@ import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { runReconciler, type WatchOf } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/slices.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import type { EndpointSlice, Node, Service } from '../../common/kinds.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import {
@@ -14,9 +16,7 @@ import {
   servicesOf,
   serviceWatch,
 } from '../common/endpoint-pods.ts';
-import type { EndpointSlice, Node, Service } from '../common/kinds.ts';
 import { addNodeIndex, podsOn } from '../common/pod-index.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 import {
   CONTROLLER,
   decideSlices,

@@ -5,7 +5,7 @@
  */
 
 import { milliOf, quantityOf } from '../../../src/resources/common/quantity.ts';
-import type { Endpoint, Node, Service } from '../common/kinds.ts';
+import type { Endpoint, Node, Service } from '../../common/kinds.ts';
 
 /** A node's weight in `topology-mode: Auto`. */
 type Capacity = { readonly name: string; readonly zone: string; readonly milliCpu: number };

@@ -1,6 +1,15 @@
 /** The Endpoints object of a Service. Pure. */
 
-import type { Steps } from '../../../src/lib/slices.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import type {
+  EndpointAddress,
+  EndpointPort,
+  EndpointSubset,
+  Endpoints,
+  Pod,
+  Service,
+} from '../../common/kinds.ts';
+import { canonicalJson } from '../../common/writes.ts';
 import {
   addressOf,
   HEADLESS_LABEL,
@@ -11,16 +20,7 @@ import {
   targetPortOf,
   targetRefOf,
 } from '../common/endpoint-pods.ts';
-import type {
-  EndpointAddress,
-  EndpointPort,
-  EndpointSubset,
-  Endpoints,
-  Pod,
-  Service,
-} from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
-import { canonicalJson } from '../common/writes.ts';
 
 /**
  * Maximum of addresses in one Endpoints object; it is truncated beyond that, with an annotation.

@@ -4,9 +4,9 @@ import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { candidatesOf, isManaged, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
 const NAME = 'endpoints';

@@ -7,9 +7,9 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import type { PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
+import { controllerOf, controllerReference, isControlledBy } from '../../common/owners.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
-import { controllerOf, controllerReference, isControlledBy } from '../common/owners.ts';
 
 const NAME = 'ephemeral-volumes';
 

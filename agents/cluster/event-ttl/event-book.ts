@@ -4,7 +4,7 @@
  * is ever sorted.
  */
 
-import type { Event } from '../common/kinds.ts';
+import type { Event } from '../../common/kinds.ts';
 
 /** The data kept for an Event. */
 export type BookEntry = {

@@ -1,6 +1,6 @@
 /** Decides which namespace a name belongs to, and so which claims to it count. Pure. */
 
-import { endsStep, type Steps } from '../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { howToShare } from '../../../src/resources/networking/share-with.ts';
 import { type NameState, observeName } from './name-state.ts';
 import type { Zone } from './rfc2136/zone.ts';

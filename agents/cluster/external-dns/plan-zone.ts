@@ -1,6 +1,6 @@
 /** Plans the changes of a zone: which object gets each name, and which names go. Pure. */
 
-import { endsStep, type Steps } from '../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { decideName } from './decide-name.ts';
 import { admitClaims, sameRecords } from './name-owner.ts';
 import { type NameState, observeName, ownerRecordsAt } from './name-state.ts';

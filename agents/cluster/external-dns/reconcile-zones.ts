@@ -7,7 +7,7 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { hasCode, messageOf } from '../../../src/lib/errors.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Secret } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ControllerContext } from '../common/controller.ts';
@@ -122,7 +122,7 @@ class Publisher {
   async #syncZones(configured: Configured, notices: Notice[], signal: AbortSignal) {
     const { secret, settings, keepers } = configured;
     const before = this.#sources.changes;
-    const claims = await inSlices(
+    const claims = await runYielding(
       collectClaims(this.#sources, settings.zones),
       this.#context.clock,
     );

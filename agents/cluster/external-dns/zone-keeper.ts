@@ -2,8 +2,8 @@
 
 import type { EventRecorder } from '../../../src/client/events.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
 import { batchesOf, type Change, planZone, type ZoneInput } from './plan-zone.ts';
 import type { NameServer } from './rfc2136/name-server.ts';
 import type { Zone } from './rfc2136/zone.ts';
@@ -61,7 +61,7 @@ export class ZoneKeeper {
     }
     this.#zone ??= await server.transfer(apex, signal);
     const input = { zone: this.#zone, claims, settings, targetless: this.#targetless, nowMs };
-    const plan = await inSlices(planZone(input), clock);
+    const plan = await runYielding(planZone(input), clock);
     this.#targetless = plan.targetless;
 
     const due = plan.changes.filter((one) => (mayRemove || one.claim) && !this.#refusalOf(one));

@@ -14,7 +14,7 @@ import type { InformerEvent, KindName, ObjectKey } from '../../../src/client/typ
 import { sleep } from '../../../src/lib/async.ts';
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { KindsInUse } from '../common/cluster-kinds.ts';
 import type { ControllerContext } from '../common/controller.ts';
@@ -139,7 +139,7 @@ class AggregatedCache {
       try {
         if (version === undefined) {
           const { items, resourceVersion } = await this.client.list();
-          await inSlices(this.#replaceAll(items, listener), clock);
+          await runYielding(this.#replaceAll(items, listener), clock);
           this.isSynced = true;
           version = resourceVersion;
         }

@@ -10,8 +10,8 @@ import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer, KindName, ReconcileResult } from '../../../src/client/types.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
-import type { Steps } from '../../../src/lib/slices.ts';
 import type { KubeObject, OwnerReference, ResourceKind } from '../../../src/resources/types.ts';
 import {
   KindsInUse,

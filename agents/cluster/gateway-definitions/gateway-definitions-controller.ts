@@ -6,21 +6,21 @@ import type { Client, InformerEvent, KindMap, KindName } from '../../../src/clie
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../src/resources/generated/kinds.ts';
+import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/entrances.ts';
+import {
+  type ClassState,
+  isPendingClass,
+  isPreinstalledClass,
+} from '../../common/routing/gateway/class-state.ts';
+import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { untilIngressEnabled } from '../../common/routing/needed.ts';
+import { isoSeconds } from '../../common/times.ts';
 import {
   API_SERVER,
   type ControllerContext,
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { CLASS_NAME, GATEWAY_CONTROLLER } from '../common/routing/entrances.ts';
-import {
-  type ClassState,
-  isPendingClass,
-  isPreinstalledClass,
-} from '../common/routing/gateway/class-state.ts';
-import { GATEWAY_GROUP, GATEWAY_KINDS } from '../common/routing/gateway/kinds.ts';
-import { untilIngressEnabled } from '../common/routing/needed.ts';
-import { isoSeconds } from '../common/times.ts';
 import type { GatewayKind } from './definitions/index.ts';
 
 export type GatewayDefinitionsOptions = {
@@ -145,7 +145,7 @@ async function ensureClass({ client, clock }: ControllerContext): Promise<void> 
     await createUnlessPresent(client, kind, gatewayClass as KindMap[KindName]);
   } else if (isPreinstalledClass(present) && isPendingClass(present)) {
     // The ingress controller would write the same, but only after loading all of its code.
-    const { SUPPORTED_FEATURES } = await import('../common/routing/gateway/classes.ts');
+    const { SUPPORTED_FEATURES } = await import('../../common/routing/gateway/classes.ts');
     const accepted = { type: 'Accepted', status: 'True', reason: 'Accepted', message: '' };
     const lastTransitionTime = isoSeconds(clock.nowMs());
     const status: unknown = {

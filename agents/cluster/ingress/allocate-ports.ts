@@ -1,9 +1,9 @@
 /** Gives each TCP socket a port on which the proxies listen for it. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
-import { PROXY_PORTS, SHARED_ENTRANCE } from '../common/routing/entrances.ts';
-import type { Socket } from '../common/routing/model.ts';
-import { proxyPortOf, recordKeyOf } from '../common/routing/proxy-ports.ts';
+import { PROXY_PORTS, SHARED_ENTRANCE } from '../../common/routing/entrances.ts';
+import type { Socket } from '../../common/routing/model.ts';
+import { proxyPortOf, recordKeyOf } from '../../common/routing/proxy-ports.ts';
 
 type PortsRecord = Readonly<Record<string, string>>;
 

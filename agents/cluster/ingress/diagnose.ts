@@ -2,9 +2,9 @@
 
 import { formatKey } from '../../../src/client/keys.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
-import { balancerCondition, portKey } from '../common/load-balancers.ts';
-import { PROXY_PORTS } from '../common/routing/entrances.ts';
-import type { Warning } from '../common/routing/translation.ts';
+import { balancerCondition, portKey } from '../../common/load-balancers.ts';
+import { PROXY_PORTS } from '../../common/routing/entrances.ts';
+import type { Warning } from '../../common/routing/translation.ts';
 import type { Plan, PlannedPort } from './plan.ts';
 import type { ProxyNode } from './proxies.ts';
 

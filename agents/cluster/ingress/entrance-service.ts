@@ -2,8 +2,8 @@
 
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
-import { INDEPENDENT_PORTS_ANNOTATION, portKey } from '../common/load-balancers.ts';
-import { controllerReference } from '../common/owners.ts';
+import { INDEPENDENT_PORTS_ANNOTATION, portKey } from '../../common/load-balancers.ts';
+import { controllerReference } from '../../common/owners.ts';
 import { type Plan, portNameOf, SHARED_KEY } from './plan.ts';
 
 type Texts = Readonly<Record<string, string>>;

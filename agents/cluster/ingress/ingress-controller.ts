@@ -3,14 +3,14 @@
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { DEFAULT_CLASS_ANNOTATION } from '../../../src/resources/networking/ingress-class.ts';
+import { CLASS_NAME, INGRESS_CONTROLLER } from '../../common/routing/entrances.ts';
+import { untilIngressEnabled, untilRoutingNeeded } from '../../common/routing/needed.ts';
 import {
   type Controller,
   type ControllerContext,
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { CLASS_NAME, INGRESS_CONTROLLER } from '../common/routing/entrances.ts';
-import { untilIngressEnabled, untilRoutingNeeded } from '../common/routing/needed.ts';
 
 const DEFAULT_CLASS = { [DEFAULT_CLASS_ANNOTATION]: 'true' };
 

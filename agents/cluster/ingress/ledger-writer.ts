@@ -1,9 +1,14 @@
 /** Writes the record of what each namespace has at the shared entrance. */
 
-import { inSlices } from '../../../src/lib/slices.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
+import {
+  LEDGER,
+  LEFT,
+  ledgerData,
+  type NextLedger,
+} from '../../common/routing/ownership/ledger.ts';
+import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { LEDGER, LEFT, ledgerData, type NextLedger } from '../common/routing/ownership/ledger.ts';
-import { sameStatus } from '../common/writes.ts';
 
 /** How long a namespace may return to a host that it has left. A new leader counts anew. */
 const RETURN_MS = 10 * 60_000;
@@ -27,7 +32,7 @@ export class LedgerWriter {
     this.#leftAtMs = new Map();
     const lasts = (namespace: string, fact: string): boolean =>
       !fact.startsWith(LEFT) || this.#lasts(`${namespace} ${fact}`, before);
-    const data = await inSlices(ledgerData(next, lasts), clock);
+    const data = await runYielding(ledgerData(next, lasts), clock);
     const present = client.informer('ConfigMap').get(LEDGER);
     if (present?.metadata.resourceVersion !== next.before?.metadata.resourceVersion) return;
     if (present === undefined) await client.create('ConfigMap', { metadata: LEDGER, data });

@@ -3,11 +3,11 @@
 import { formatKey } from '../../../src/client/keys.ts';
 import type { ConfigMap } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { SHARED_ENTRANCE } from '../common/routing/entrances.ts';
-import { GATEWAY_KINDS } from '../common/routing/gateway/kinds.ts';
-import type { Socket, Target } from '../common/routing/model.ts';
-import { proxyPortOf } from '../common/routing/proxy-ports.ts';
-import type { Entrance, Translation } from '../common/routing/translation.ts';
+import { SHARED_ENTRANCE } from '../../common/routing/entrances.ts';
+import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import type { Socket, Target } from '../../common/routing/model.ts';
+import { proxyPortOf } from '../../common/routing/proxy-ports.ts';
+import type { Entrance, Translation } from '../../common/routing/translation.ts';
 
 export type PlannedPort = { readonly port: number } & (
   | { readonly protocol: 'TCP'; readonly proxyPort: number }

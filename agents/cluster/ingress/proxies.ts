@@ -3,10 +3,10 @@
 import { isIP } from 'node:net';
 import { canonicalIp, cidrContains } from '../../../src/lib/ip.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { isHostUp } from '../common/host-state.ts';
-import { byName } from '../common/owners.ts';
-import { PROXY_FAILURES, type ProxyReport, parseReport } from '../common/routing/entrances.ts';
-import type { Entrance } from '../common/routing/translation.ts';
+import { isHostUp } from '../../common/host-state.ts';
+import { byName } from '../../common/owners.ts';
+import { PROXY_FAILURES, type ProxyReport, parseReport } from '../../common/routing/entrances.ts';
+import type { Entrance } from '../../common/routing/translation.ts';
 
 /** A node that runs without `--ingress off`. */
 export type ProxyNode = ProxyReport & {

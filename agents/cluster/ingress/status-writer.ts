@@ -4,12 +4,12 @@ import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap, KindName, ReconcileResult } from '../../../src/client/types.ts';
-import { inSlices, type Steps } from '../../../src/lib/slices.ts';
+import { runYielding, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import type { StatusUpdate } from '../../common/routing/translation.ts';
+import { isoSeconds } from '../../common/times.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import type { StatusUpdate } from '../common/routing/translation.ts';
-import { isoSeconds } from '../common/times.ts';
 import { withTransitionTimes } from './transition-times.ts';
 
 const WRITES_AT_ONCE_MAX = 8;
@@ -44,7 +44,7 @@ export class StatusWriter {
   /** Replaces the statuses that are still to be written. */
   async set(statuses: readonly StatusUpdate[]): Promise<void> {
     const { clock } = this.#context;
-    this.#pending = await inSlices(changesOf(statuses, isoSeconds(clock.nowMs())), clock);
+    this.#pending = await runYielding(changesOf(statuses, isoSeconds(clock.nowMs())), clock);
     for (const key of this.#pending.keys()) this.#reconciler.add(key);
   }
 

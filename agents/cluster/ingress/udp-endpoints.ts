@@ -2,7 +2,7 @@
 
 import type { IpFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
-import type { Backend, Target } from '../common/routing/model.ts';
+import type { Backend, Target } from '../../common/routing/model.ts';
 
 export type BackendView = {
   serviceOf(backend: Backend): Service | undefined;

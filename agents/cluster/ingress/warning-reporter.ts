@@ -2,8 +2,8 @@
 
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { Warning } from '../../common/routing/translation.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import type { Warning } from '../common/routing/translation.ts';
 
 type Entry = { readonly warning: Warning; dueMs: number };
 

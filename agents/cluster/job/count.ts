@@ -5,7 +5,7 @@
  */
 
 import { IndexSet } from '../../../src/resources/batch/job-indexes.ts';
-import type { Job, Pod, PodFailurePolicyRule } from '../common/kinds.ts';
+import type { Job, Pod, PodFailurePolicyRule } from '../../common/kinds.ts';
 import { earlierFailures, indexOf, isOver, isTracked } from './job-pod.ts';
 
 export type Count = {

@@ -4,10 +4,10 @@
  * once none of its pods runs and all are counted. Pure.
  */
 
+import type { Job, JobCondition, JobStatus, Pod } from '../../common/kinds.ts';
+import { isoSeconds, pastMs, sinceMs } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
-import type { Job, JobCondition, JobStatus, Pod } from '../common/kinds.ts';
 import { isPodReady } from '../common/pods.ts';
-import { isoSeconds, pastMs, sinceMs } from '../common/times.ts';
 import { type Count, countedStatus, countPods } from './count.ts';
 import { earlierFailures, endedMs, indexOf, isOver, jobPod } from './job-pod.ts';
 import { deadlineOf, decideOutcome, holds } from './outcome.ts';

@@ -1,8 +1,8 @@
 /** The pods of a Job: labels, annotations and results. Pure. */
 
 import { JOB_NAME_LABELS } from '../../../src/resources/batch/job-indexes.ts';
-import type { Job, Pod } from '../common/kinds.ts';
-import { controllerReference, type PodOwner } from '../common/owners.ts';
+import type { Job, Pod } from '../../common/kinds.ts';
+import { controllerReference, type PodOwner } from '../../common/owners.ts';
 import { podFromTemplate } from '../common/pods.ts';
 
 /** The tracking finalizer: keeps a finished pod until its Job has counted it. */

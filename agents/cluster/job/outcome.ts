@@ -1,8 +1,8 @@
 /** Decides whether a Job has finished, and how. Pure. */
 
 import { IndexSet } from '../../../src/resources/batch/job-indexes.ts';
-import type { Job, Pod } from '../common/kinds.ts';
-import { deadlineStartMs } from '../common/times.ts';
+import type { Job, Pod } from '../../common/kinds.ts';
+import { deadlineStartMs } from '../../common/times.ts';
 import type { Count } from './count.ts';
 
 export type Outcome =

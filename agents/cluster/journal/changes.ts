@@ -8,7 +8,7 @@ import type {
   NodeCondition,
   Pod,
   ReplicaSet,
-} from '../common/kinds.ts';
+} from '../../common/kinds.ts';
 import { podCondition } from '../common/pods.ts';
 import { REVISION, REVISION_HISTORY } from '../common/revisions.ts';
 

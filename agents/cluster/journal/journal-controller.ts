@@ -2,12 +2,12 @@
 
 import { once } from 'node:events';
 import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
-import type { JournalEntry } from '../../../src/lib/insight.ts';
-import type { Journal } from '../../../src/lib/journal.ts';
+import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
+import type { Journal } from '../../../src/contracts/journal.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { controllerOf } from '../../common/owners.ts';
 import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
 import { journalSubject } from '../common/journal.ts';
-import { controllerOf } from '../common/owners.ts';
 import { REVISION_HISTORY } from '../common/revisions.ts';
 import {
   autoscalerChange,

@@ -4,8 +4,8 @@
  */
 
 import { type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import { isNodeReady, preferPodNetwork } from '../common/host-state.ts';
-import type { EndpointSlice, Endpoints, Node, Service } from '../common/kinds.ts';
+import { isNodeReady, preferPodNetwork } from '../../common/host-state.ts';
+import type { EndpointSlice, Endpoints, Node, Service } from '../../common/kinds.ts';
 
 const NAME = 'kubernetes';
 const NAMESPACE = 'default';

@@ -6,7 +6,7 @@ import {
   ADDRESSES_ANNOTATION,
   POOL_ANNOTATION,
   SHARING_KEY_ANNOTATION,
-} from '../common/address-pools.ts';
+} from '../../common/address-pools.ts';
 
 const ALIASES: readonly (readonly [own: string, aliases: readonly string[]])[] = [
   [ADDRESSES_ANNOTATION, BALANCER_ALIASES.addresses],

@@ -1,7 +1,7 @@
 /** The inputs and the result of a decision, and the claims by which Services exclude each other. Pure. */
 
 import { isIP } from 'node:net';
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { canonicalIp, familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type {
   EndpointSlice,
@@ -11,14 +11,14 @@ import type {
   Pod,
   Service,
 } from '../../../src/resources/generated/kinds.ts';
-import { ADDRESSES_ANNOTATION, type AddressPool, routerSlot } from '../common/address-pools.ts';
+import { ADDRESSES_ANNOTATION, type AddressPool, routerSlot } from '../../common/address-pools.ts';
 import {
   balancerCondition,
   ingressIps,
   isManaged,
   poolAddressesOf,
   portKey,
-} from '../common/load-balancers.ts';
+} from '../../common/load-balancers.ts';
 import { sharingKeyOf } from './aliases.ts';
 
 export type Port = { readonly protocol: string; readonly port: number };

@@ -1,15 +1,15 @@
 /** Decides the addresses and the condition in a Service's status. Pure. */
 
 import type { Service } from '../../../src/resources/generated/kinds.ts';
-import { ADDRESSES_ANNOTATION } from '../common/address-pools.ts';
+import { ADDRESSES_ANNOTATION } from '../../common/address-pools.ts';
 import {
   BALANCER_CONDITION,
   balancerCondition,
   describeAddresses,
   isManaged,
   PORTS_ANNOTATION,
-} from '../common/load-balancers.ts';
-import { isoSeconds } from '../common/times.ts';
+} from '../../common/load-balancers.ts';
+import { isoSeconds } from '../../common/times.ts';
 import { aliasesOf, withAliasesResolved } from './aliases.ts';
 import {
   type Assignment,

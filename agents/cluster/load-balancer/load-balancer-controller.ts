@@ -1,13 +1,13 @@
 /** Gives LoadBalancer Services their addresses. The reconciler is loaded with the first of them. */
 
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
+import { untilBalancerNeeded } from '../../common/load-balancers.ts';
 import {
   type Controller,
   type ControllerContext,
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { untilBalancerNeeded } from '../common/load-balancers.ts';
 import { reportUnservedClasses } from './unserved-classes.ts';
 
 export type LoadBalancerOptions = {

@@ -1,10 +1,10 @@
 /** Gives a Service the addresses of the nodes that can serve its ports. Pure. */
 
-import { whyNoServiceAddress, whyNoServicePort } from '../../../src/lib/cluster-addresses.ts';
+import { whyNoServiceAddress, whyNoServicePort } from '../../../src/contracts/cluster-addresses.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
 import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { LoadBalancerIngress, Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { isHostUp, preferPodNetwork } from '../common/host-state.ts';
+import { isHostUp, preferPodNetwork } from '../../common/host-state.ts';
 import {
   type FreePorts,
   INDEPENDENT_PORTS_ANNOTATION,
@@ -12,7 +12,7 @@ import {
   nodesWithEndpoints,
   PORTS_ANNOTATION,
   portKey,
-} from '../common/load-balancers.ts';
+} from '../../common/load-balancers.ts';
 import {
   type Assignment,
   addressesOfNode,

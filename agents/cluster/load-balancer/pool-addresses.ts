@@ -3,12 +3,15 @@
 import { crc32 } from 'node:zlib';
 import { keyOf } from '../../../src/client/keys.ts';
 import {
+  type ClusterAddresses,
+  whyNoServiceAddress,
+} from '../../../src/contracts/cluster-addresses.ts';
+import {
   type AddressSpan,
   parseSpan,
   SPAN_FORMS,
   spanContains,
 } from '../../../src/lib/address-span.ts';
-import { type ClusterAddresses, whyNoServiceAddress } from '../../../src/lib/cluster-addresses.ts';
 import { cidrAddress, familyOf, formatIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
 import {
@@ -17,8 +20,8 @@ import {
   poolContains,
   ROUTER_SLOTS,
   spansOf,
-} from '../common/address-pools.ts';
-import { poolAddressesOf } from '../common/load-balancers.ts';
+} from '../../common/address-pools.ts';
+import { poolAddressesOf } from '../../common/load-balancers.ts';
 import { sharingKeyOf } from './aliases.ts';
 import { type Assignment, addressesOfNode, CLAIM, familiesOf, type View } from './assignment.ts';
 import { join, type Refusal, type Share, stay } from './sharing.ts';

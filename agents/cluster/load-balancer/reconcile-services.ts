@@ -3,14 +3,13 @@
 import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
 import { BALANCER_FINALIZERS } from '../../../src/resources/foreign/balancer-settings.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { SHARE_ANNOTATION } from '../../../src/resources/networking/share-with.ts';
-import { listPools, POOL_KIND } from '../common/address-pools.ts';
-import type { ControllerContext } from '../common/controller.ts';
-import { isHostUp, lacksPodNetwork } from '../common/host-state.ts';
+import { listPools, POOL_KIND } from '../../common/address-pools.ts';
+import { isHostUp, lacksPodNetwork } from '../../common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -24,8 +23,9 @@ import {
   portKey,
   serviceKeysOf,
   slicesOf,
-} from '../common/load-balancers.ts';
-import { sameStatus } from '../common/writes.ts';
+} from '../../common/load-balancers.ts';
+import { sameStatus } from '../../common/writes.ts';
+import type { ControllerContext } from '../common/controller.ts';
 import { addressesOfNode, CLAIM, claimsOf, type View } from './assignment.ts';
 import { decideAssignment, statusWith } from './decide-load-balancer.ts';
 import { poolProblems } from './pool-addresses.ts';

@@ -2,8 +2,8 @@
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
+import { ingressIps } from '../../common/load-balancers.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { ingressIps } from '../common/load-balancers.ts';
 
 /** The time that the class's controller gets to assign an address. */
 const GRACE_MS = 10_000;

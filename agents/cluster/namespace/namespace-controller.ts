@@ -8,6 +8,8 @@ import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
+import type { Namespace } from '../../common/kinds.ts';
+import { sameStatus } from '../../common/writes.ts';
 import {
   KindsInUse,
   metadataInformer,
@@ -15,8 +17,6 @@ import {
   sweptKinds,
 } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { Namespace } from '../common/kinds.ts';
-import { sameStatus } from '../common/writes.ts';
 import { emptyAggregated } from './aggregated-content.ts';
 import {
   decideConditions,

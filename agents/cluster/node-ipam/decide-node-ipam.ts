@@ -1,6 +1,6 @@
 /** Chooses the pod subnets of a node: one of each of the cluster's families. Pure. */
 
-import { blocksToAvoid, type ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import { blocksToAvoid, type ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { ADDRESS_BITS, familyOf, formatRange, ofFamily, parseRange } from '../../../src/lib/ip.ts';
 

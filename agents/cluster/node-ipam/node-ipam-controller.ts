@@ -6,9 +6,9 @@
 
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
+import type { Node } from '../../common/kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { Node } from '../common/kinds.ts';
 import { decideSubnets, missingRanges } from './decide-node-ipam.ts';
 
 export type NodeIpamOptions = {

@@ -2,8 +2,8 @@
 
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
+import type { Node } from '../../common/kinds.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import type { Node } from '../common/kinds.ts';
 
 type Round = {
   readonly nowMs: number;

@@ -1,15 +1,15 @@
 /** Conditions, taints and evictions that follow from a node's heartbeats and reports. Pure. */
 
-import { isHostUp, SKEIN_DOWN_MESSAGE } from '../common/host-state.ts';
-import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
+import { isHostUp, SKEIN_DOWN_MESSAGE } from '../../common/host-state.ts';
+import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import {
   TAINT_NOT_READY,
   TAINT_OUT_OF_SERVICE,
   TAINT_UNREACHABLE,
   TAINT_UNSCHEDULABLE,
   tolerates,
-} from '../common/taints.ts';
-import { deadlineStartMs, isoSeconds } from '../common/times.ts';
+} from '../../common/taints.ts';
+import { deadlineStartMs, isoSeconds } from '../../common/times.ts';
 import type { ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {

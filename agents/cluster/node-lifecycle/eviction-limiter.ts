@@ -4,9 +4,9 @@
  * their pods have nowhere to go. Takes monotonic time as an input.
  */
 
-import { isNodeReady } from '../common/host-state.ts';
-import type { Node } from '../common/kinds.ts';
-import { TAINT_NOT_READY, TAINT_UNREACHABLE } from '../common/taints.ts';
+import { isNodeReady } from '../../common/host-state.ts';
+import type { Node } from '../../common/kinds.ts';
+import { TAINT_NOT_READY, TAINT_UNREACHABLE } from '../../common/taints.ts';
 
 /** Whether a node that is not ready may have its NoExecute taint. */
 export type EvictionPermit =

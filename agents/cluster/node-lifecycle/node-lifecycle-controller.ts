@@ -10,9 +10,14 @@ import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
-import { collect } from '../../../src/lib/slices.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
+import { isHostUp, isNodeReady } from '../../common/host-state.ts';
+import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
+import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
+import { isoSeconds } from '../../common/times.ts';
+import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import {
   actorController,
@@ -20,15 +25,10 @@ import {
   type ControllerDeps,
   openContext,
 } from '../common/controller.ts';
-import { isHostUp, isNodeReady } from '../common/host-state.ts';
 import { journalSubject } from '../common/journal.ts';
-import type { Node, NodeCondition, Pod, Taint } from '../common/kinds.ts';
 import { addNodeIndex, allPodsOn, podsOn } from '../common/pod-index.ts';
 import { isPodReady, podCondition } from '../common/pods.ts';
 import { mustEndFirst } from '../common/single-writer.ts';
-import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../common/taints.ts';
-import { isoSeconds } from '../common/times.ts';
-import { deleteIfPresent, sameStatus } from '../common/writes.ts';
 import {
   decideConditions,
   decideEviction,

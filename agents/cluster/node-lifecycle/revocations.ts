@@ -8,8 +8,8 @@ import {
   leaseOf,
   nodeInstance,
 } from '../../../src/resources/core/pod/fencing-lease.ts';
-import type { Node, Pod, Taint } from '../common/kinds.ts';
-import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../common/taints.ts';
+import type { Node, Pod, Taint } from '../../common/kinds.ts';
+import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
 import { toleratedSeconds } from './decide-node-lifecycle.ts';
 
 export type FencingStep =

@@ -10,8 +10,8 @@ import {
   BIND_COMPLETED,
   BOUND_BY_CONTROLLER,
 } from '../../../src/resources/core/volumes/storage.ts';
-import type { PersistentVolume, PersistentVolumeClaim } from '../common/kinds.ts';
-import { reserveVolume, sameStatus } from '../common/writes.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
+import { reserveVolume, sameStatus } from '../../common/writes.ts';
 
 /** Set by external-resizer until a node has expanded the file system: a new claim resumes from it. */
 const PRE_RESIZE_CAPACITY = 'volume.alpha.kubernetes.io/pre-resize-capacity';

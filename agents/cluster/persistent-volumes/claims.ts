@@ -18,9 +18,14 @@ import type {
   PersistentVolumeClaim,
   Pod,
   StorageClass,
-} from '../common/kinds.ts';
+} from '../../common/kinds.ts';
+import {
+  findVolume,
+  isDelayed,
+  isReservedFor,
+  whyMismatched,
+} from '../../common/volume-matching.ts';
 import type { Provisioner } from '../common/provisioners.ts';
-import { findVolume, isDelayed, isReservedFor, whyMismatched } from '../common/volume-matching.ts';
 
 /** Reason and message of an event. */
 export type Note = {

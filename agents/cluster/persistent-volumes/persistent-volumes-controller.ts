@@ -13,14 +13,16 @@ import {
   STORAGE_PROVISIONER_BETA,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
-import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { isNodeReady } from '../common/host-state.ts';
+import { isNodeReady } from '../../common/host-state.ts';
 import type {
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../common/kinds.ts';
+} from '../../common/kinds.ts';
+import { isDelayed } from '../../common/volume-matching.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { ProvisionerOptions } from '../common/provisioners.ts';
 import {
   addVolumeIndexes,
@@ -29,8 +31,6 @@ import {
   openClaimsOn,
   volumesOn,
 } from '../common/volume-index.ts';
-import { isDelayed } from '../common/volume-matching.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 import { bind, setClaimStatus, setPhase, unbind } from './binding.ts';
 import { type ClaimDecision, type ClaimView, decideClaim, type Note } from './claims.ts';
 import { viewOf } from './view.ts';

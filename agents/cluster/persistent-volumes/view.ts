@@ -2,10 +2,10 @@
 
 import type { Client } from '../../../src/client/types.ts';
 import { isDefaultClass } from '../../../src/resources/core/volumes/storage.ts';
-import { isNodeReady } from '../common/host-state.ts';
-import type { Node, StorageClass } from '../common/kinds.ts';
+import { isNodeReady } from '../../common/host-state.ts';
+import type { Node, StorageClass } from '../../common/kinds.ts';
+import { firstUntolerated } from '../../common/taints.ts';
 import { allowsNode, type ProvisionerOptions, provisionerOf } from '../common/provisioners.ts';
-import { firstUntolerated } from '../common/taints.ts';
 import { openClaimsOn, usersOf, volumesFor, volumesOn } from '../common/volume-index.ts';
 import type { ClaimView } from './claims.ts';
 

@@ -8,7 +8,7 @@ import {
   nodeOfLocalVolume,
   PROVISIONED_BY,
 } from '../../../src/resources/core/volumes/storage.ts';
-import type { PersistentVolume, PersistentVolumeClaim } from '../common/kinds.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../common/kinds.ts';
 import type { Note } from './claims.ts';
 
 export type VolumeDecision =

@@ -8,11 +8,11 @@ import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/slices.ts';
+import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addNodeIndex, allPodsOn, hasPodsOn } from '../common/pod-index.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 
 export type PodGcOptions = {
   /** How long pods of a missing node are kept. Default 40 s. */

@@ -16,6 +16,8 @@ import { heldSpec, sameResources } from '../../../src/resources/core/pod/resize.
 import { countQuota, type Stock } from '../../../src/resources/core/quota/charge.ts';
 import { chargedUntilMs } from '../../../src/resources/core/quota/pod-usage.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
+import type { Pod, ResourceQuota } from '../../common/kinds.ts';
+import { sameStatus } from '../../common/writes.ts';
 import {
   KindsInUse,
   metadataInformer,
@@ -23,8 +25,6 @@ import {
   sweptKinds,
 } from '../common/cluster-kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { Pod, ResourceQuota } from '../common/kinds.ts';
-import { sameStatus } from '../common/writes.ts';
 
 export type QuotaOptions = {
   /** Every kind the API serves. */

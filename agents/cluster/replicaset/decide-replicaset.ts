@@ -3,11 +3,11 @@
  * the status. Pure: pods, wall time and the last failure are inputs.
  */
 
-import { collect, type Steps } from '../../../src/lib/slices.ts';
+import { collect, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../../common/kinds.ts';
+import { isoSeconds } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
-import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../common/kinds.ts';
 import { isPodReady, msUntilAvailable, podCondition } from '../common/pods.ts';
-import { isoSeconds } from '../common/times.ts';
 
 export type ReplicaDecision =
   | { readonly kind: 'enough' }

@@ -1,7 +1,7 @@
 /** ReplicaSets and ReplicationControllers behind one interface. */
 
 import type { Client } from '../../../src/client/types.ts';
-import type { ReplicaSet, ReplicaSetStatus, ReplicationController } from '../common/kinds.ts';
+import type { ReplicaSet, ReplicaSetStatus, ReplicationController } from '../../common/kinds.ts';
 import { addOwnerIndex, siblingsOf } from '../common/owner-index.ts';
 import { type Owners, ownersOf } from '../common/pod-owners.ts';
 import { addPlainSelectorIndex, plainSelecting } from '../common/selector-index.ts';

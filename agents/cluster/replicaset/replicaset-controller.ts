@@ -5,16 +5,16 @@
 
 import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import type { Steps } from '../../../src/lib/slices.ts';
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import type { Pod, ReplicaSet } from '../../common/kinds.ts';
+import { controllerReference, type PodOwner } from '../../common/owners.ts';
+import { sameStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
-import type { Pod, ReplicaSet } from '../common/kinds.ts';
 import { ownedBy, ownedPods } from '../common/owner-index.ts';
-import { controllerReference, type PodOwner } from '../common/owners.ts';
 import type { PodFailure, PodKeeper } from '../common/pod-keeper.ts';
 import { type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import { isPodActive, isPodFinished, podFromTemplate } from '../common/pods.ts';
-import { sameStatus } from '../common/writes.ts';
 import { decideReplicas, decideStatus } from './decide-replicaset.ts';
 import { REPLICA_SETS, REPLICATION_CONTROLLERS, type ReplicaKind } from './replica-kinds.ts';
 

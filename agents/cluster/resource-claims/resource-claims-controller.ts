@@ -16,11 +16,11 @@ import type {
   PodResourceClaim,
   ResourceClaim,
 } from '../../../src/resources/generated/kinds.ts';
+import { controllerOf, controllerReference } from '../../common/owners.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
-import { controllerOf, controllerReference } from '../common/owners.ts';
 import { isPodFinished } from '../common/pods.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 
 const NAME = 'resource-claims';
 const ENTRY_ANNOTATION = 'resource.kubernetes.io/pod-claim-name';

@@ -4,7 +4,7 @@
  */
 
 import type { Random } from '../../../src/lib/random.ts';
-import type { Node } from '../common/kinds.ts';
+import type { Node } from '../../common/kinds.ts';
 import type { NodeInfo } from './node-info.ts';
 import type { ClusterView, Refusal, ScorePlugin } from './plugin.ts';
 import { FILTERS } from './plugins/filters.ts';

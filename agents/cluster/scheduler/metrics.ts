@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../../src/lib/clock.ts';
 import { exponentialBuckets, type Instruments, type Metric } from '../../../src/lib/instruments.ts';
+import type { Pod } from '../../common/kinds.ts';
 import type { ControllerDeps } from '../common/controller.ts';
-import type { Pod } from '../common/kinds.ts';
 import type { SchedulingQueue } from './queue.ts';
 
 type Result = 'scheduled' | 'unschedulable' | 'error';

@@ -1,8 +1,8 @@
 /** A node in the scheduler's snapshot: the object, and the sums over its pods. */
 
 import { type HostPort, portsClash } from '../../../src/resources/core/pod/host-ports.ts';
-import type { Node } from '../common/kinds.ts';
-import { controllerOf } from '../common/owners.ts';
+import type { Node } from '../../common/kinds.ts';
+import { controllerOf } from '../../common/owners.ts';
 import { amountsOf, type PlacedInfo } from './requests.ts';
 
 export class NodeInfo {

@@ -3,7 +3,7 @@
  * function for single nodes, and computes its sums over the cluster beforehand.
  */
 
-import type { Node, Pod, Service } from '../common/kinds.ts';
+import type { Node, Pod, Service } from '../../common/kinds.ts';
 import type { DevicePlans } from './devices/plan-devices.ts';
 import type { NodeInfo } from './node-info.ts';
 import type { PodInfo } from './requests.ts';

@@ -6,7 +6,7 @@
  * Takes time as an input: `nowMs` is monotonic.
  */
 
-import type { Pod } from '../common/kinds.ts';
+import type { Pod } from '../../common/kinds.ts';
 import { type PodInfo, podInfo } from './requests.ts';
 
 export type QueueOptions = {

@@ -8,7 +8,7 @@
 import { formatKey } from '../../../src/client/keys.ts';
 import type { Client, Informer, InformerEvent, ObjectKey } from '../../../src/client/types.ts';
 import { abortableWait } from '../../../src/lib/async.ts';
-import type { Pod } from '../common/kinds.ts';
+import type { Pod } from '../../common/kinds.ts';
 import { isPodFinished } from '../common/pods.ts';
 import { placedInfo } from './requests.ts';
 import { Snapshot } from './snapshot.ts';

@@ -9,8 +9,8 @@ import { type Combination, combineContainers } from '../../../src/resources/comm
 import { milliOf, quantityOf, unitsOf } from '../../../src/resources/common/quantity.ts';
 import { type HostPort, hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
 import { heldSpec, isResizeInfeasible } from '../../../src/resources/core/pod/resize.ts';
-import type { Container, Pod } from '../common/kinds.ts';
-import { controllerOf } from '../common/owners.ts';
+import type { Container, Pod } from '../../common/kinds.ts';
+import { controllerOf } from '../../common/owners.ts';
 import { claimKeysOf } from '../common/volume-index.ts';
 
 export type Amounts = ReadonlyMap<string, number>;

@@ -10,11 +10,11 @@
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
-import { Slices } from '../../../src/lib/slices.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
+import type { PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import type { PersistentVolumeClaim, Pod } from '../common/kinds.ts';
 import { isPodFinished } from '../common/pods.ts';
 import { addVolumeIndexes } from '../common/volume-index.ts';
 import { type Decision, decide, possibleNodes } from './decide-placement.ts';
@@ -134,9 +134,9 @@ class Scheduler implements PodObserver {
    */
   async #readWaiting(): Promise<void> {
     const { client, signal } = this.#context;
-    const slices = new Slices(this.#context.clock);
+    const timeBudget = new TimeBudget(this.#context.clock);
     for (const key of this.#ready.waiting()) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       if (signal.aborted) return;
       const pod = client.informer('Pod').get(key);
       if (pod !== undefined) this.onPodChanged(pod, false);
@@ -146,15 +146,15 @@ class Scheduler implements PodObserver {
   async #placeAll(batch: readonly PodInfo[]): Promise<void> {
     const { clock, signal } = this.#context;
     // The first pod is scheduled at once, and the event loop runs after the last.
-    const slices = new Slices(clock);
+    const timeBudget = new TimeBudget(clock);
     const endMs = clock.monotonicMs() + SEARCH_WAIT_MS;
     for (const info of batch) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       if (signal.aborted) return;
       if (info.pod.spec.resourceClaims) await this.#searches.add(info, endMs - clock.monotonicMs());
       else if (this.#isPending(info)) this.#place(info, undefined);
     }
-    await slices.rest();
+    await timeBudget.yieldNow();
   }
 
   #subscribe(): (() => void)[] {

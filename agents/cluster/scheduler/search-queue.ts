@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '../../../src/lib/clock.ts';
-import { Slices } from '../../../src/lib/slices.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { PodInfo } from './requests.ts';
 
 export class SearchQueue {
@@ -31,9 +31,9 @@ export class SearchQueue {
   async #drain(): Promise<void> {
     const byNamespace = new Map<string | undefined, number>();
     const usedMs = ({ pod }: PodInfo) => byNamespace.get(pod.metadata.namespace) ?? 0;
-    const slices = new Slices(this.#clock);
+    const timeBudget = new TimeBudget(this.#clock);
     while (this.#pods.length > 0) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       const next = this.#pods.reduce((best, one) =>
         (one.priority - best.priority || usedMs(best) - usedMs(one)) > 0 ? one : best,
       );

@@ -5,7 +5,7 @@
  */
 
 import { invariant } from '../../../src/lib/invariant.ts';
-import type { Node } from '../common/kinds.ts';
+import type { Node } from '../../common/kinds.ts';
 import { NodeInfo } from './node-info.ts';
 import type { PlacedInfo, PodInfo } from './requests.ts';
 

@@ -22,10 +22,10 @@ import type {
   PersistentVolumeClaim,
   Pod,
   StorageClass,
-} from '../common/kinds.ts';
-import { isControlledBy } from '../common/owners.ts';
+} from '../../common/kinds.ts';
+import { isControlledBy } from '../../common/owners.ts';
+import { findVolume, isDelayed, reaches } from '../../common/volume-matching.ts';
 import { allowsNode, isDynamic } from '../common/provisioners.ts';
-import { findVolume, isDelayed, reaches } from '../common/volume-matching.ts';
 
 /** The storage objects for decisions. */
 export interface StorageView {

@@ -10,10 +10,10 @@ import { withDeadline } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../src/resources/core/volumes/storage.ts';
 import type { CSIStorageCapacity } from '../../../src/resources/generated/kinds.ts';
-import type { Node, PersistentVolumeClaim } from '../common/kinds.ts';
+import type { Node, PersistentVolumeClaim } from '../../common/kinds.ts';
+import { reaches } from '../../common/volume-matching.ts';
+import { reserveVolume } from '../../common/writes.ts';
 import { addAttachmentIndex, attachmentsOn, volumesFor } from '../common/volume-index.ts';
-import { reaches } from '../common/volume-matching.ts';
-import { reserveVolume } from '../common/writes.ts';
 import type { StorageView, VolumePlan } from './storage.ts';
 
 /** Timeout of a provisioner; the pod is then scheduled again. */

@@ -6,9 +6,9 @@
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
+import type { ConfigMap, ServiceAccount } from '../../common/kinds.ts';
+import { sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import type { ConfigMap, ServiceAccount } from '../common/kinds.ts';
-import { sameStatus } from '../common/writes.ts';
 
 export type ServiceAccountOptions = {
   /** The cluster CA's certificate, PEM. */

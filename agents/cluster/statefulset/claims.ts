@@ -5,8 +5,8 @@
 
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
-import type { PersistentVolumeClaim, Pod, StatefulSet } from '../common/kinds.ts';
-import { deleteIfPresent } from '../common/writes.ts';
+import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { claimsOf, ordinalOf } from './identity.ts';
 
 type Owners = PersistentVolumeClaim['metadata']['ownerReferences'];

@@ -5,8 +5,8 @@
  */
 
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
+import type { Pod, StatefulSet, StatefulSetStatus } from '../../common/kinds.ts';
 import { BURST_MAX } from '../common/batches.ts';
-import type { Pod, StatefulSet, StatefulSetStatus } from '../common/kinds.ts';
 import { hasBeenReady, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 import { ordinalOf } from './identity.ts';

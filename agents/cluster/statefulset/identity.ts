@@ -2,8 +2,13 @@
  * The identity of a StatefulSet's pods, which survives replacement: name, ordinal, storage. Pure.
  */
 
-import type { PersistentVolumeClaim, Pod, PodTemplateSpec, StatefulSet } from '../common/kinds.ts';
-import { controllerReference, type PodOwner } from '../common/owners.ts';
+import type {
+  PersistentVolumeClaim,
+  Pod,
+  PodTemplateSpec,
+  StatefulSet,
+} from '../../common/kinds.ts';
+import { controllerReference, type PodOwner } from '../../common/owners.ts';
 import { podFromTemplate } from '../common/pods.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 

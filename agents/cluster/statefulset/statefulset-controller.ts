@@ -5,11 +5,12 @@
 import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
+import { controllerOf } from '../../common/owners.ts';
+import { sameStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
-import type { PersistentVolumeClaim, Pod, StatefulSet } from '../common/kinds.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
-import { controllerOf } from '../common/owners.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import {
@@ -19,7 +20,6 @@ import {
   revisionsOf,
   templateOf,
 } from '../common/revisions.ts';
-import { sameStatus } from '../common/writes.ts';
 import { addClaimIndex, makeClaims, reconcileClaims, setsOfClaim } from './claims.ts';
 import { decideSteps, describeSet, type StatefulInputs } from './decide-statefulset.ts';
 import { ordinalOf, ownerOf, statefulPod } from './identity.ts';

@@ -13,13 +13,13 @@ import {
   claimsOf,
   PROTECTION,
 } from '../../../src/resources/common/protection.ts';
-import { type ControllerDeps, controller } from '../common/controller.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
   Pod,
   VolumeAttributesClass,
-} from '../common/kinds.ts';
+} from '../../common/kinds.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { addVolumeIndexes, allUsersOf } from '../common/volume-index.ts';
 
 const NAME = 'storage-protection';

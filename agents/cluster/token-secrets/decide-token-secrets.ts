@@ -1,6 +1,6 @@
 /** Decides the next step of a Secret that holds a token. Pure. */
 
-import type { Secret, ServiceAccount } from '../common/kinds.ts';
+import type { Secret, ServiceAccount } from '../../common/kinds.ts';
 
 export const ACCOUNT_TOKEN = 'kubernetes.io/service-account-token';
 export const BOOTSTRAP_TOKEN = 'bootstrap.kubernetes.io/token';

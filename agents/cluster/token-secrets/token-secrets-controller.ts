@@ -3,9 +3,9 @@
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import type { Secret } from '../../common/kinds.ts';
+import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import type { Secret } from '../common/kinds.ts';
-import { deleteIfPresent } from '../common/writes.ts';
 import {
   ACCOUNT_TOKEN,
   accountOf,

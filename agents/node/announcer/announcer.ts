@@ -9,8 +9,8 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { listPools, POOL_KIND } from '../../cluster/common/address-pools.ts';
-import { lacksPodNetwork } from '../../cluster/common/host-state.ts';
+import { listPools, POOL_KIND } from '../../common/address-pools.ts';
+import { lacksPodNetwork } from '../../common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -20,7 +20,7 @@ import {
   portKey,
   serviceKeysOf,
   slicesOf,
-} from '../../cluster/common/load-balancers.ts';
+} from '../../common/load-balancers.ts';
 import { type Announcement, announcementsOf } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 

@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import type { Clock, Timer } from '../../../src/lib/clock.ts';
 import { joinHostPort } from '../../../src/lib/ip.ts';
-import { type RunningProgram, startProgram } from '../../../src/lib/program.ts';
+import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
 import { LEAVE_CGROUP_SCRIPT } from '../common/daemon.ts';
 import { API_FAULT_FILE } from './keepalived-config.ts';
 

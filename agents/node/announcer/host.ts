@@ -1,8 +1,8 @@
 /** Reads the host's listening sockets with iproute2. */
 
-import { runCommand } from '../../../src/lib/command.ts';
 import { unmappedIp } from '../../../src/lib/ip.ts';
-import { portKey } from '../../cluster/common/load-balancers.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
+import { portKey } from '../../common/load-balancers.ts';
 
 const WILDCARDS = ['*', '0.0.0.0', '::'];
 

@@ -1,7 +1,7 @@
 /** Renders keepalived.conf(5): one VRRPv3 router (RFC 5798) for each address. Pure. */
 
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
-import { routerSlot } from '../../cluster/common/address-pools.ts';
+import { routerSlot } from '../../common/address-pools.ts';
 import type { VirtualRouter } from './plan.ts';
 
 /** A backup takes over after three to four of these intervals without an advertisement. */

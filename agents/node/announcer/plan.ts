@@ -3,14 +3,14 @@
 import { crc32 } from 'node:zlib';
 import { canonicalIp, cidrContains, familyOf, hostCidr, ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { type AddressPool, poolContains } from '../../cluster/common/address-pools.ts';
-import { isNodeReady, lacksPodNetwork } from '../../cluster/common/host-state.ts';
+import { type AddressPool, poolContains } from '../../common/address-pools.ts';
+import { isNodeReady, lacksPodNetwork } from '../../common/host-state.ts';
 import {
   isExcluded,
   nodesWithEndpoints,
   poolAddressesOf,
   portKey,
-} from '../../cluster/common/load-balancers.ts';
+} from '../../common/load-balancers.ts';
 import type { HostAddress } from '../common/host-addresses.ts';
 
 /** An address that this node may own. */

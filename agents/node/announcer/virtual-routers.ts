@@ -4,9 +4,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sleep } from '../../../src/lib/async.ts';
-import { runCommand } from '../../../src/lib/command.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { hostCidr } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type Daemon, findProgram } from '../common/daemon.ts';
 import { hostAddresses } from '../common/host-addresses.ts';
 import {

@@ -8,10 +8,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { runCommand } from '../../../src/lib/command.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { type ProcessStat, parseProcessStat } from '../../../src/lib/process-stat.ts';
-import { PROCESS_NICE } from '../../../src/lib/thread-priority.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
+import { type ProcessStat, parseProcessStat } from '../../../src/lib/linux/process-stat.ts';
+import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
 
 export type DaemonCommand = {
   /** A name in PATH or an sbin directory, or an absolute path. It must stay in the foreground. */

@@ -1,6 +1,6 @@
 /** Reads the host's addresses with iproute2. */
 
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 
 /** An address on a device of the host; `cidr` is the address with its prefix length. */
 export type HostAddress = {

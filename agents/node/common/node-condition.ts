@@ -6,7 +6,7 @@ import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { isoSeconds } from '../../cluster/common/times.ts';
+import { isoSeconds } from '../../common/times.ts';
 
 export type ConditionWriter = {
   /** Acts as the node. */

@@ -8,8 +8,8 @@ import { abortableWait, sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { configMapTexts, readTextFile } from '../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
 import { DNS_SERVICE, isServedByNodes } from '../../../src/resources/core/dns-service.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
@@ -169,8 +169,8 @@ export class DnsAgent {
     const { forwards, problem } = await relay
       .sync(direct)
       .catch((error: unknown) => ({ forwards: direct, problem: messageOf(error) }));
-    await inSlices(this.#records.flush(this.#files), clock);
-    const files = await inSlices(this.#files.render(), clock);
+    await runYielding(this.#records.flush(this.#files), clock);
+    const files = await runYielding(this.#files.render(), clock);
     const { directory } = unbound;
     const customNames = records.map(({ name }) => name);
     const settings = { directory, domain, clusterCidrs, cacheSeconds, ttlSeconds };

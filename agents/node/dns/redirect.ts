@@ -1,8 +1,8 @@
 /** Leads port 53 of the resolver's addresses and of the Service kube-dns to this node's resolver. */
 
 import { networkInterfaces } from 'node:os';
-import { runCommand } from '../../../src/lib/command.ts';
 import { familyOf, hostCidr, joinHostPort, ofFamily } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import { deleteTableScript } from '../common/nftables/script.ts';
 import type { Fragment, NftTable } from '../common/nftables/table.ts';

@@ -5,9 +5,9 @@ import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/
 import { join } from 'node:path';
 import { sleep } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
-import { runCommand } from '../../../src/lib/command.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { Daemon, findProgram } from '../common/daemon.ts';
 import { ALIAS_FILE, CONFIG_FILE, controlConfig } from './unbound-config.ts';
 import { type ControlStep, changedFiles, type Files, planUpdate } from './update-plan.ts';
@@ -137,7 +137,7 @@ export class Unbound {
     const loaded = this.#loaded;
     if (loaded === undefined) return;
     this.#loaded = undefined;
-    await this.#control((await inSlices(planUpdate(loaded, files), this.#clock)).steps);
+    await this.#control((await runYielding(planUpdate(loaded, files), this.#clock)).steps);
     this.#loaded = files;
   }
 
@@ -158,7 +158,7 @@ export class Unbound {
     if (loaded.get(CONFIG_FILE) !== files.get(CONFIG_FILE)) return false;
     // An alias needs a local zone. In Unbound 1.17, adding one by command hides other names.
     if (loaded.get(ALIAS_FILE) !== files.get(ALIAS_FILE)) return false;
-    const { steps, garbageBytes } = await inSlices(planUpdate(loaded, files), this.#clock);
+    const { steps, garbageBytes } = await runYielding(planUpdate(loaded, files), this.#clock);
     this.#garbageBytes += garbageBytes;
     const lines = steps.reduce((sum, { input = [] }) => sum + input.length, 0);
     if (lines > UPDATE_LINES_MAX || this.#garbageBytes > GARBAGE_BYTES_MAX) return false;

@@ -3,12 +3,8 @@
 import { formatKey } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { IpFamily } from '../../../src/lib/ip.ts';
-import {
-  addBalancerIndexes,
-  serviceKeysOf,
-  slicesOf,
-} from '../../cluster/common/load-balancers.ts';
-import type { Backend } from '../../cluster/common/routing/model.ts';
+import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../common/load-balancers.ts';
+import type { Backend } from '../../common/routing/model.ts';
 import { chooseBackends, type Viewpoint } from '../common/endpoints.ts';
 import type { Endpoint } from './proxy-state.ts';
 

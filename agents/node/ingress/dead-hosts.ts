@@ -4,10 +4,10 @@
  * TCP_USER_TIMEOUT is no remedy: it would also cut uploads that a backend reads slowly.
  */
 
-import { runCommand } from '../../../src/lib/command.ts';
 import { formatRange, parseRange } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { isHostUp } from '../../cluster/common/host-state.ts';
+import { isHostUp } from '../../common/host-state.ts';
 
 /** Of the nodes that this one cannot reach: the pod ranges of those whose host the leader has lost too. */
 export function deadRanges(outOfReach: readonly Node[]): string[] {

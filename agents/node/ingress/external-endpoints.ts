@@ -9,8 +9,8 @@ import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { cidrContains, familyOf, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
-import { localKindOf } from '../../cluster/common/routing/external-names.ts';
-import type { Backend } from '../../cluster/common/routing/model.ts';
+import { localKindOf } from '../../common/routing/external-names.ts';
+import type { Backend } from '../../common/routing/model.ts';
 import { type LookUp, type NameAnswer, NameCache } from './name-cache.ts';
 import type { Endpoint, SyncResult } from './proxy-state.ts';
 

@@ -1,7 +1,7 @@
 /** The interface between the ingress agent and its proxy. */
 
-import type { Backend, Socket } from '../../cluster/common/routing/model.ts';
-import type { Entrance } from '../../cluster/common/routing/translation.ts';
+import type { Backend, Socket } from '../../common/routing/model.ts';
+import type { Entrance } from '../../common/routing/translation.ts';
 
 export type Listener = Pick<
   Entrance,

@@ -1,7 +1,7 @@
 /** Writes a node's `ProxyReport`. */
 
 import type { Client } from '../../../src/client/types.ts';
-import { PROXY_ANNOTATION, type ProxyReport } from '../../cluster/common/routing/entrances.ts';
+import { PROXY_ANNOTATION, type ProxyReport } from '../../common/routing/entrances.ts';
 
 /** The report of a node that would serve, but has nothing to. */
 export const IDLE: ProxyReport = { addresses: [], ports: [] };

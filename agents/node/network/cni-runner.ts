@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { access } from 'node:fs/promises';
 import { abortError } from '../../../src/lib/async.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
-import { type RunningProgram, startProgram } from '../../../src/lib/program.ts';
+import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
 import { assignsIpv6, type CniConfig, type CniPlugin } from './cni.ts';
 import { disableDad } from './sysctls.ts';
 

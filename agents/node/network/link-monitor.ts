@@ -6,8 +6,8 @@
 import { createInterface } from 'node:readline';
 import type { Clock, Timer } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { type RunningProgram, startProgram } from '../../../src/lib/program.ts';
 
 export type LinkMonitorOptions = {
   /** Losses within this time are reported together. Default 100 ms. */

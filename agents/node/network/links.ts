@@ -4,8 +4,8 @@
  * others are never touched.
  */
 
-import { runCommand } from '../../../src/lib/command.ts';
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { HostLinks } from './attachment-repair.ts';
 import { addressesOn, addressLine, type LinkState } from './host-side.ts';
 import { type NetworkPlan, type RoutePlan, VXLAN_DEVICE, type VxlanPlan } from './plan.ts';

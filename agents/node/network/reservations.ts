@@ -9,7 +9,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { type FileLock, lockFile } from '../../../src/lib/file-lock.ts';
+import { type FileLock, lockFile } from '../../../src/lib/linux/file-lock.ts';
 import type { Attachment } from './attachments.ts';
 import { type CniConfig, defaultConfig } from './cni.ts';
 import { INTERFACE } from './cni-runner.ts';

@@ -9,8 +9,8 @@
  * `applyNetwork` would delete them as stale, and each deletion would start the next reconcile.
  */
 
-import { runCommand } from '../../../src/lib/command.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { batch, DEVICE_PREFIX, ROUTE_PROTOCOL, show } from './links.ts';
 
 type Link = { readonly ifindex: number; readonly ifname?: string };

@@ -1,9 +1,9 @@
 /** The kernel settings that pods need, on the host and in their own network namespaces. */
 
 import { readdir, readFile, writeFile } from 'node:fs/promises';
-import { runCommand } from '../../../src/lib/command.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import type { IpFamily } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 
 /** Values by their path below /proc/sys. */
 export type Sysctls = Readonly<Record<string, string>>;

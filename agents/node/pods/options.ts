@@ -2,9 +2,9 @@
 
 import type { ActorSystem } from '../../../src/actors/types.ts';
 import type { Client } from '../../../src/client/types.ts';
+import type { NodeDetails } from '../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { NodeDetails } from '../../../src/lib/node-details.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import {
   type ClusterDns,

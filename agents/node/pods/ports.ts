@@ -8,7 +8,7 @@ import type {
   ExecOptions,
   ExecSession,
   LogOptions,
-} from '../../../src/lib/container-streams.ts';
+} from '../../../src/contracts/container-streams.ts';
 import type {
   ClusterTrustBundle,
   ConfigMap,

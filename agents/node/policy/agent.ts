@@ -7,8 +7,8 @@ import { abortableWait } from '../../../src/lib/async.ts';
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import type { Timer } from '../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { entropyRandom } from '../../../src/lib/random.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import type { NftTable } from '../common/nftables/table.ts';
 import {
@@ -146,7 +146,7 @@ export class PolicyAgent {
     const { desired, table } = this.#phase;
     if (this.#due.delete('sandboxes')) desired.setSandboxes(await sandboxes());
     if (this.#due.delete('table')) await table.verify();
-    if (await table.apply(await inSlices(desired.take(), clock))) return this.#quarantine.lift();
+    if (await table.apply(await runYielding(desired.take(), clock))) return this.#quarantine.lift();
     if (ruleHealth.causeOf(POLICY_TABLE) !== undefined) {
       await this.#quarantine.impose(desired.isolations());
     }

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import {
   attribute,
   NETLINK_NETFILTER,
@@ -11,8 +11,8 @@ import {
   NLM_F_ACK,
   NLM_F_DUMP,
   readAttributes,
-} from '../../../src/lib/netlink.ts';
-import { Slices } from '../../../src/lib/slices.ts';
+} from '../../../src/lib/linux/netlink.ts';
+import type { Logger } from '../../../src/lib/logger.ts';
 import type { Conntrack, Flow, FlowEnd } from './ports.ts';
 
 /** Messages of the subsystem ctnetlink (1): IPCTNL_MSG_CT_GET and IPCTNL_MSG_CT_DELETE. */
@@ -37,18 +37,18 @@ export function kernelConntrack(log: Logger, clock: Clock): Conntrack {
       let deleted = 0;
       try {
         socket = new NetlinkSocket(NETLINK_NETFILTER);
-        const slices = new Slices(clock);
+        const timeBudget = new TimeBudget(clock);
         const stale: Buffer[] = [];
         for (const messages of socket.ask(GET_FLOWS, NLM_F_DUMP, Buffer.alloc(FAMILY_BYTES))) {
           for (const message of messages) {
             const flow = readUdpFlow(message);
             if (flow && isStale(flow)) stale.push(deletionOf(message));
           }
-          if (slices.isOver) await slices.rest();
+          if (timeBudget.isSpent) await timeBudget.yieldNow();
         }
         for (const deletion of stale) {
           if (deleteEntry(socket, deletion)) deleted++;
-          if (slices.isOver) await slices.rest();
+          if (timeBudget.isSpent) await timeBudget.yieldNow();
         }
       } catch (error) {
         log.warn({ error: messageOf(error) }, 'deleting stale UDP conntrack entries failed');

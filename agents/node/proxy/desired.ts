@@ -5,12 +5,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
 import type { EndpointSlice, Pod, Service } from '../../../src/resources/generated/kinds.ts';
-import { isWeighted } from '../../cluster/common/load-balancers.ts';
+import { isWeighted } from '../../common/load-balancers.ts';
 import { countLocalEndpoints, placeOf, type Viewpoint } from '../common/endpoints.ts';
 import { type Claimant, Claims } from './claims.ts';
 import {
@@ -202,7 +202,7 @@ export class DesiredRules {
   /** Stages the fragments of all owners that changed. */
   stageChanges(): Promise<void> {
     this.#refreshAddresses();
-    return inSlices(this.#collect(), this.#deps.clock);
+    return runYielding(this.#collect(), this.#deps.clock);
   }
 
   /**

@@ -9,9 +9,9 @@ import {
   whyNoHostPort,
   whyNoServiceAddress,
   whyNoServicePort,
-} from '../../../src/lib/cluster-addresses.ts';
+} from '../../../src/contracts/cluster-addresses.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
-import { balancerCondition, ingressIps } from '../../cluster/common/load-balancers.ts';
+import { balancerCondition, ingressIps } from '../../common/load-balancers.ts';
 import type { Claims } from './claims.ts';
 import type { HostPortRule } from './host-ports.ts';
 import type { ServicePortModel } from './service-model.ts';

@@ -4,8 +4,8 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import { runCommand } from '../../../src/lib/command.ts';
 import type { IpFamily } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { LegacyFirewall } from './ports.ts';
 import { SYNTAX } from './ruleset.ts';
 

@@ -6,14 +6,14 @@
 
 import { networkInterfaces } from 'node:os';
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import type { Clock, Timer } from '../../../src/lib/clock.ts';
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { entropyRandom, type Random } from '../../../src/lib/random.ts';
-import { inSlices } from '../../../src/lib/slices.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
@@ -257,7 +257,7 @@ class NodeProxy implements ServiceProxy {
   async #deleteStaleFlows(force: boolean): Promise<void> {
     const { flows, clock, log, localAddresses = ownAddresses } = this.#deps;
     const options = () => ({ ...this.#options, localAddresses: localAddresses() });
-    const routes = await inSlices(this.#desired.takeUdpRoutes(options, force), clock);
+    const routes = await runYielding(this.#desired.takeUdpRoutes(options, force), clock);
     if (routes === undefined) return;
     const deleted = await flows.deleteStaleUdp((flow) => routes.isStale(flow));
     if (deleted > 0) log.info({ flows: deleted }, 'deleted stale UDP conntrack entries');

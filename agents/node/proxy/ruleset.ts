@@ -3,9 +3,9 @@
  * maps, masquerading, and the exemption of the nodes' own ports. Pure.
  */
 
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import { PROXY_PORTS } from '../../cluster/common/routing/entrances.ts';
+import { PROXY_PORTS } from '../../common/routing/entrances.ts';
 import {
   type Fragment,
   type NftChain,

@@ -9,7 +9,7 @@ import {
 } from '../../../src/lib/ip.ts';
 import { SOURCE_RANGES_ANNOTATION } from '../../../src/resources/core/service/service-validation.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
-import { BALANCER_CONDITION } from '../../cluster/common/load-balancers.ts';
+import { BALANCER_CONDITION } from '../../common/load-balancers.ts';
 import {
   addressOf,
   type Backend,

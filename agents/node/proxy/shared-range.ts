@@ -3,7 +3,7 @@
  * backend is refused; here that would cut the host off from its neighbours. Pure.
  */
 
-import { type ClusterAddresses, siteWithin } from '../../../src/lib/cluster-addresses.ts';
+import { type ClusterAddresses, siteWithin } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, hostCidr, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Fragment } from '../common/nftables/table.ts';
 import { clusterIpElement } from './ruleset.ts';

@@ -1,6 +1,6 @@
 /** The proxy's tables in the kernel, one per IP family, and the changes that wait for them. */
 
-import type { ClusterAddresses } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Fragment } from '../common/nftables/table.ts';

@@ -1,7 +1,7 @@
 /** The backends of a port whose EndpointSlices have weights, as those of UDPRoutes do. Pure. */
 
 import type { EndpointSlice } from '../../../src/resources/generated/kinds.ts';
-import { isWeighted, WEIGHT_ANNOTATION } from '../../cluster/common/load-balancers.ts';
+import { isWeighted, WEIGHT_ANNOTATION } from '../../common/load-balancers.ts';
 import {
   type Backend,
   chooseBackends,

@@ -10,11 +10,11 @@ import { createEventRecorder, type EventRecorder } from '../../../src/client/eve
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
-import { runCommand } from '../../../src/lib/command.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
+import { pointsWithin, readMounts } from '../../../src/lib/linux/mounts.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { pointsWithin, readMounts } from '../../../src/lib/mounts.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import {
   LOCAL_PROVISIONER,

@@ -2,7 +2,7 @@
 
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { json } from 'node:stream/consumers';
-import type { ConsoleSession } from '../../../src/lib/console-session.ts';
+import type { ConsoleSession } from '../../../src/contracts/console-session.ts';
 import type { LoadTarget } from '../http-load.ts';
 
 export type RecordedRequest = {

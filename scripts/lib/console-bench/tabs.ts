@@ -1,7 +1,7 @@
 /** Real consoles in Debian's chromium: their first view, their frames and their requests. */
 
 import { type Browser, chromium, type Page } from 'playwright-core';
-import type { LoginCode } from '../../../src/lib/console-session.ts';
+import type { LoginCode } from '../../../src/contracts/console-session.ts';
 import type { LoadTarget } from '../http-load.ts';
 import { originOf, post, type RecordedRequest } from './replay.ts';
 

@@ -1,7 +1,7 @@
 /** `scripts/bench ingress`: many Ingresses on one node, changes to them, then traffic beside other proxies. */
 
 import { readFile } from 'node:fs/promises';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { startBenchLab } from '../bench-lab.ts';
 import { resident } from '../bench-memory.ts';
 import type { Row } from '../bench-report.ts';

@@ -5,7 +5,7 @@
 
 import { availableParallelism } from 'node:os';
 import { BUFFER_BYTES } from '../../../agents/node/ingress/haproxy/config.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { Rig } from './rig.ts';
 import { BACKEND_PORTS, PATH, REWRITE, type Site } from './sites.ts';
 

@@ -5,7 +5,7 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { ask } from '../../../test/e2e/ingress/clients.ts';
 import { cpuSecondsOf, withPriorityOfNode } from '../bench-hosts.ts';
 import type { Row } from '../bench-report.ts';

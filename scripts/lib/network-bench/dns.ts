@@ -9,7 +9,7 @@ import { RESOLVER_ADDRESSES } from '../../../agents/node/common/resolver-address
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { cpuSecondsOf, startOnHost, withPriorityOfNode } from '../bench-hosts.ts';
 import { type BenchLab, startBenchLab } from '../bench-lab.ts';
 import { resident } from '../bench-memory.ts';

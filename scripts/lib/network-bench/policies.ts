@@ -1,6 +1,6 @@
 /** The time to program 10,000 Services and 1,000 NetworkPolicies over 1,000 pods, and one change of a policy. */
 
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { Row } from '../bench-report.ts';
 import type { NetworkBenchPart } from './part.ts';
 

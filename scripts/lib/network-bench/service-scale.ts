@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { LabCluster } from '../../../src/lab/index.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 import { cpuSecondsOf } from '../bench-hosts.ts';
 import { type BenchLab, startBenchLab } from '../bench-lab.ts';

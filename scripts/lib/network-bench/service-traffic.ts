@@ -4,7 +4,7 @@
  */
 
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import {
   kubeProxyVersion,
   startKubeProxy,

@@ -3,7 +3,7 @@
 import { chmod, lstat, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 
 /** Enough to download a Node runtime over a slow link. */
 const TOOL_DEADLINE_MS = 900_000;

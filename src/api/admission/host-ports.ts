@@ -5,7 +5,7 @@
  * controller reports the refusal of its pods as an Event.
  */
 
-import { whyNoHostPort } from '../../lib/cluster-addresses.ts';
+import { whyNoHostPort } from '../../contracts/cluster-addresses.ts';
 import { invalid } from '../../resources/common/field-errors.ts';
 import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
 import type { ContainerPort, Pod, PodSpec, Service } from '../../resources/generated/kinds.ts';

@@ -1,6 +1,6 @@
 /** Admission plugins for the external addresses of Services. */
 
-import { whyNoServiceAddress, whyNoServicePort } from '../../lib/cluster-addresses.ts';
+import { whyNoServiceAddress, whyNoServicePort } from '../../contracts/cluster-addresses.ts';
 import { invalid } from '../../resources/common/field-errors.ts';
 import type { Service } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';

@@ -4,7 +4,7 @@
  * change of type and deletion follow one rule.
  */
 
-import { blocksToAvoid, whyNoHostPort } from '../../lib/cluster-addresses.ts';
+import { blocksToAvoid, whyNoHostPort } from '../../contracts/cluster-addresses.ts';
 import { canonicalIp, familyOf, parseIp } from '../../lib/ip.ts';
 import { forbidden, invalid } from '../../resources/common/field-errors.ts';
 import {

@@ -3,8 +3,8 @@
  * and port to the older object, which protects against new Services but not against edited ones.
  */
 
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { canonicalIp } from '../../lib/ip.ts';
-import { Slices } from '../../lib/slices.ts';
 import { invalid } from '../../resources/common/field-errors.ts';
 import { hostPortsOf } from '../../resources/core/pod/host-ports.ts';
 import type { Pod, Service } from '../../resources/generated/kinds.ts';
@@ -72,9 +72,9 @@ async function* strangers<T extends KubeObject>(
   plural: string,
   texts: readonly string[],
 ): AsyncIterable<T> {
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   for (const stored of objectsOf(verbs, { group: '', plural })) {
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     const other = texts.some((text) => stored.bytes.includes(text)) && (stored.glance() as T);
     if (other && other.metadata.namespace !== object.metadata.namespace) yield other;
   }

@@ -6,8 +6,8 @@ import type { Readable } from 'node:stream';
 import { abortableWait, withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { inSlices } from '../../lib/slices.ts';
 import type {
   APIServiceCondition,
   APIServiceSpec,
@@ -82,10 +82,10 @@ export class Backend implements RemoteVersion, RemoteOpenApi {
       return new CachedDocument({ clock, logger, read, fetch: () => this.#fetch(path) });
     };
     this.discovery = cached(this.path, async (list) =>
-      inSlices((await import('./resource-list.ts')).readResourceList(list), clock),
+      runYielding((await import('./resource-list.ts')).readResourceList(list), clock),
     );
     this.#v2 = cached('/openapi/v2', async (document) =>
-      inSlices((await import('./openapi-v2.ts')).extractPart(document, this.path), clock),
+      runYielding((await import('./openapi-v2.ts')).extractPart(document, this.path), clock),
     );
     this.#v3 = cached('/openapi/v3', async (index) => hashIn(index, this.path.slice(1)));
   }

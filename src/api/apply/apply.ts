@@ -4,7 +4,7 @@
  * others unless forced.
  */
 
-import type { Steps } from '../../lib/slices.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject } from '../../resources/types.ts';

@@ -3,7 +3,7 @@
  * which they were written.
  */
 
-import type { Steps } from '../../lib/slices.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject, ResourceKind, ServedVersion } from '../../resources/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';

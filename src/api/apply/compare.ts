@@ -3,7 +3,7 @@
  * difference.
  */
 
-import { endsStep, type Steps } from '../../lib/slices.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import { LEAF } from '../../resources/common/merge-types.ts';
 import type { KeyedMerge, MergeType } from '../../resources/schema-types.ts';

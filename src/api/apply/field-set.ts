@@ -8,7 +8,7 @@
  * each such test is a step of its own.
  */
 
-import { endsStep, type Steps } from '../../lib/slices.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 
 export type FieldSet = { readonly [step: string]: FieldSet };
 /** A set under construction. */

@@ -4,8 +4,8 @@
  * the annotation is kept up to date.
  */
 
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { parseJson } from '../../lib/exact-json.ts';
-import type { Steps } from '../../lib/slices.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { decodeObject } from '../objects/body.ts';

@@ -1,6 +1,6 @@
 /** The entries of metadata.managedFields: manager, operation, subresource, version and fields. */
 
-import type { Steps } from '../../lib/slices.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { isRecord } from '../objects/json.ts';

@@ -3,7 +3,7 @@
  * others stay.
  */
 
-import { endsStep, type Steps } from '../../lib/slices.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import { cloneJson, isRecord } from '../objects/json.ts';
 import { setMember } from '../patch/merge-patch.ts';

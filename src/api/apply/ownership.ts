@@ -1,6 +1,6 @@
 /** The fields that a writer of a value owns: all that it contains, by the rules of its type. */
 
-import { endsStep, type Steps } from '../../lib/slices.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { OPEN } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import { asMember, type FieldSet, MEMBER, type MutableFieldSet, NOTHING } from './field-set.ts';

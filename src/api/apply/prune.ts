@@ -1,6 +1,6 @@
 /** Removes fields that their last owner no longer applies. */
 
-import { endsStep, type Steps } from '../../lib/slices.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KeyedMerge, MergeType } from '../../resources/schema-types.ts';
 import { isRecord } from '../objects/json.ts';
 import { type FieldSet, isMember, NOTHING } from './field-set.ts';

@@ -3,7 +3,7 @@
  * and its previous owners lose it.
  */
 
-import type { Steps } from '../../lib/slices.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';

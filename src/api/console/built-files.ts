@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runCommand } from '../../lib/command.ts';
+import { runCommand } from '../../lib/linux/command.ts';
 
 export type BuiltFiles = {
   /** Their paths below /ui/. Nothing else is served, so no request can name another file. */

@@ -4,8 +4,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import type { ConsoleSession } from '../../contracts/console-session.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ConsoleSession } from '../../lib/console-session.ts';
 import { tooManyRequests } from '../http/errors.ts';
 
 /** Enough to compare a fingerprint in the browser's certificate warning. */

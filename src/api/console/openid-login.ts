@@ -3,7 +3,7 @@
  * browser, which then needs no CORS at the provider and connects to nothing but the cluster.
  */
 
-import type { OpenIdStart } from '../../lib/console-session.ts';
+import type { OpenIdStart } from '../../contracts/console-session.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { discoverProvider, fetchFrom, type OpenIdOptions } from '../auth/openid.ts';
 import { tooManyRequests } from '../http/errors.ts';

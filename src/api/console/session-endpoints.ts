@@ -4,7 +4,7 @@
  */
 
 import type { TLSSocket } from 'node:tls';
-import type { ConsoleSession, LoginCode, PortLink } from '../../lib/console-session.ts';
+import type { ConsoleSession, LoginCode, PortLink } from '../../contracts/console-session.ts';
 import { bearerToken } from '../auth/authenticator.ts';
 import { asksToImpersonate } from '../auth/impersonation.ts';
 import { readBody } from '../http/body.ts';

@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { decodeJwt } from 'jose';
-import type { ConsoleSession, PortLink } from '../../lib/console-session.ts';
+import type { ConsoleSession, PortLink } from '../../contracts/console-session.ts';
 import { TOKEN_LENGTH_MAX } from '../auth/authenticator.ts';
 import { badRequest, failure } from '../status.ts';
 import type { UserInfo } from '../types.ts';

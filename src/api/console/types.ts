@@ -1,7 +1,7 @@
 /** What the console's server side is given, and its paths. */
 
+import type { ConsoleServer } from '../../contracts/console-session.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ConsoleServer } from '../../lib/console-session.ts';
 import type { Store } from '../../store/types.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import type { OpenIdOptions } from '../auth/openid.ts';

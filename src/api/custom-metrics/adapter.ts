@@ -1,6 +1,6 @@
 /** Answers requests of both metrics APIs from the pages of the pods in the request's namespace. */
 
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import {
   matchesSelector,
   parseLabelSelector,
@@ -138,10 +138,10 @@ export class PodPagesAdapter {
     isSelected: (pod: Pod) => boolean,
   ): Promise<readonly PodSample[]> {
     const { store, clock } = this.#components;
-    const slices = new Slices(clock);
+    const timeBudget = new TimeBudget(clock);
     const pods: Pod[] = [];
     for (const item of store.view(namespacePrefix('', 'pods', namespace)).values()) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       const pod = item.glance() as Pod;
       if (isSelected(pod) && hasMetricsPage(pod)) pods.push(pod);
       if (pods.length > PODS_MAX) {
@@ -152,7 +152,7 @@ export class PodPagesAdapter {
     }
     const samples: Promise<PodSample>[] = [];
     for (const pod of pods) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       samples.push(this.#sampler.sample(pod, name).then((sample) => ({ ...sample, pod })));
     }
     return Promise.all(samples);

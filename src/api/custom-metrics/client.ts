@@ -1,6 +1,6 @@
 /** The autoscaler's client of both metrics APIs: it asks a registered adapter, or the built-in one. */
 
-import type { CustomMetrics, MetricQuery, MetricValue } from '../../lib/usage.ts';
+import type { CustomMetrics, MetricQuery, MetricValue } from '../../contracts/usage.ts';
 import { milliOf, parseQuantity } from '../../resources/common/quantity.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { BackendAnswer } from '../aggregation/backend.ts';

@@ -3,8 +3,8 @@
 import type { IncomingMessage } from 'node:http';
 import { withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { http } from '../../lib/node-http.ts';
-import { Slices } from '../../lib/slices.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import { connectToPod } from '../proxy/endpoints.ts';
 import type { ProxyTarget } from '../proxy/target.ts';
@@ -45,7 +45,7 @@ export async function scrapePod(
         http.get(options, resolve).on('error', reject);
       });
       if (answer.statusCode !== 200) throw new Error(`${what} returned ${answer.statusCode}`);
-      await readLines(answer.setEncoding('latin1'), read, new Slices(clock));
+      await readLines(answer.setEncoding('latin1'), read, new TimeBudget(clock));
     } finally {
       connection.destroy();
     }
@@ -56,7 +56,7 @@ export async function scrapePod(
 async function readLines(
   page: AsyncIterable<string>,
   read: (line: string) => void,
-  slices: Slices,
+  timeBudget: TimeBudget,
 ): Promise<void> {
   let size = 0;
   let rest = '';
@@ -67,7 +67,7 @@ async function readLines(
     rest = lines.pop() ?? '';
     if (rest.length > LINE_CHARACTERS_MAX) throw new Error('a line is longer than 64 KiB');
     for (const line of lines) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       read(line);
     }
   }

@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
 import { resourcePrefix } from '../../store/keys.ts';
 import type { Key, StoredObject, StoreReader } from '../../store/types.ts';
@@ -68,14 +68,14 @@ export class OutlineReader {
   }
 
   async #read(): Promise<void> {
-    const slices = new Slices(this.#clock);
-    await slices.rest();
+    const timeBudget = new TimeBudget(this.#clock);
+    await timeBudget.yieldNow();
     // Later changes get a round of their own, so that a stream of them cannot hold requests back.
     for (const key of [...this.#unread]) {
       this.#unread.delete(key);
       const item = this.#store.get(key);
       if (item !== undefined) outlineOf(item);
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
     }
     this.#pending = this.#unread.size > 0 ? this.#read() : undefined;
   }

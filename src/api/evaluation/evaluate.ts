@@ -1,8 +1,8 @@
 /** Runs a task on the event loop if it is short, and in the worker thread if not. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { threadCpuMs } from '../../lib/loop-meter.ts';
-import { withinBudget } from '../../lib/work-budget.ts';
+import { threadCpuMs } from '../../lib/event-loop/loop-meter.ts';
+import { withinBudget } from '../../lib/event-loop/work-budget.ts';
 import { isPreinstalling } from '../../resources/apiextensions/preinstalled.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { isBulky } from '../objects/bulk.ts';

@@ -7,8 +7,8 @@
 import { Worker } from 'node:worker_threads';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runYielding, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { stringifyJsonInSteps } from '../../lib/exact-json.ts';
-import { inSlices, type Steps } from '../../lib/slices.ts';
 import type { PermissionQuestion } from '../../resources/cel/library/authorizer.ts';
 import { ApiError, failure } from '../status.ts';
 import type { Task } from './tasks.ts';
@@ -92,7 +92,7 @@ export class EvaluationThread {
     try {
       this.#worker ??= this.#start();
       this.#worker.ref();
-      const text = await inSlices(encodeTask(job.task), systemClock);
+      const text = await runYielding(encodeTask(job.task), systemClock);
       if (this.#running === job) this.#worker.postMessage(text);
     } catch (error) {
       if (this.#running === job) this.#fail(messageOf(error));

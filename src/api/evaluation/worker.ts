@@ -3,9 +3,9 @@
 import { getHeapStatistics } from 'node:v8';
 import { type MessagePort, parentPort, receiveMessageOnPort } from 'node:worker_threads';
 import { messageOf } from '../../lib/errors.ts';
+import { withinBudget } from '../../lib/event-loop/work-budget.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { invariant } from '../../lib/invariant.ts';
-import { withinBudget } from '../../lib/work-budget.ts';
 import type { AskPermission } from '../../resources/cel/library/authorizer.ts';
 import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';

@@ -4,9 +4,9 @@
  */
 
 import { systemClock } from '../../lib/clock.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { parseJsonInSteps } from '../../lib/exact-json.ts';
 import { jsonError } from '../../lib/json-error.ts';
-import { inSlices, Slices } from '../../lib/slices.ts';
 import { jsonType } from '../../resources/common/decode.ts';
 import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
@@ -26,11 +26,11 @@ export async function decodePatch(
   type: PatchType,
   options: PatchOptions,
 ): Promise<unknown> {
-  const slices = new Slices(systemClock);
-  const decoded = await decodeText(bytes.toString('utf8'), type, options, slices);
-  if (slices.isOver) await slices.rest();
+  const timeBudget = new TimeBudget(systemClock);
+  const decoded = await decodeText(bytes.toString('utf8'), type, options, timeBudget);
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const value = checkDecoded(bytes, decoded);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   return value;
 }
 
@@ -38,12 +38,12 @@ async function decodeText(
   text: string,
   type: PatchType,
   options: PatchOptions,
-  slices: Slices,
+  timeBudget: TimeBudget,
 ): Promise<unknown> {
-  if (type === 'apply') return decodeConfiguration(text, options, slices);
+  if (type === 'apply') return decodeConfiguration(text, options, timeBudget);
   let value: unknown;
   try {
-    value = await inSlices(parseJsonInSteps(text), systemClock);
+    value = await runYielding(parseJsonInSteps(text), systemClock);
   } catch {
     const why = jsonError(text);
     throw badRequest(type === 'strategic' ? why : `error decoding patch: ${why}`);
@@ -51,7 +51,7 @@ async function decodeText(
   const { fieldValidation, warnings, duplicates } = options;
   // Upstream does not check the keys of JSON patch operations.
   if (type !== 'json' && fieldValidation !== 'Ignore') {
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     (fieldValidation === 'Strict' ? duplicates : warnings).push(...badFieldsIn(text));
   }
   return value;
@@ -63,10 +63,10 @@ async function decodeText(
 async function decodeConfiguration(
   text: string,
   { fieldValidation, warnings }: PatchOptions,
-  slices: Slices,
+  timeBudget: TimeBudget,
 ): Promise<unknown> {
   const quick = await parsedJson(text);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   if (quick !== undefined && duplicateKeys(text).length === 0) return quick;
   const outcome = await parseYamlAside(text);
   if (outcome.kind === 'failed') {
@@ -87,7 +87,7 @@ async function decodeConfiguration(
 async function parsedJson(text: string): Promise<unknown> {
   if (!/^\s*\{/.test(text)) return undefined;
   try {
-    return await inSlices(parseJsonInSteps(text), systemClock);
+    return await runYielding(parseJsonInSteps(text), systemClock);
   } catch {
     return undefined;
   }

@@ -5,9 +5,9 @@
 
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { parseJsonInSteps } from '../../lib/exact-json.ts';
 import { jsonError } from '../../lib/json-error.ts';
-import { inSlices, Slices } from '../../lib/slices.ts';
 import { jsonType } from '../../resources/common/decode.ts';
 import { NESTING_MAX, requireShallow, wellFormed } from '../objects/json.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
@@ -44,11 +44,11 @@ export async function decodeBody(
   format: Format,
   options: DecodeOptions,
 ): Promise<unknown> {
-  const slices = new Slices(systemClock);
-  const decoded = await decode(bytes, format, options, slices);
-  if (slices.isOver) await slices.rest();
+  const timeBudget = new TimeBudget(systemClock);
+  const decoded = await decode(bytes, format, options, timeBudget);
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const value = checkDecoded(bytes, decoded) ?? {};
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   if (typeof value === 'object' && !Array.isArray(value)) return value;
   const why = `json: cannot unmarshal ${jsonType(value)} into Go value of type ${TYPE_META}`;
   throw withoutType(bytes.toString('utf8'), why, options);
@@ -75,7 +75,7 @@ async function decode(
   bytes: Buffer,
   format: Format,
   options: DecodeOptions,
-  slices: Slices,
+  timeBudget: TimeBudget,
 ): Promise<unknown> {
   if (format === 'protobuf') return decodeBinary(bytes, options);
   const text = bytes.toString('utf8');
@@ -83,13 +83,13 @@ async function decode(
   if (format === 'yaml' && !/^\s*\{/.test(text)) return decodeYaml(text, options);
   let value: unknown;
   try {
-    value = await inSlices(parseJsonInSteps(text), systemClock);
+    value = await runYielding(parseJsonInSteps(text), systemClock);
   } catch {
     if (format === 'yaml') return decodeYaml(text, options);
     throw withoutType(text, jsonError(text), options);
   }
   if (options.fieldValidation === 'Ignore') return value;
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   report(badFieldsIn(text), options);
   return value;
 }

@@ -7,7 +7,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import { systemClock } from '../../lib/clock.ts';
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { compressInto } from './gzip.ts';
 import { JSON_LIST, type Punctuation } from './list-bytes.ts';
@@ -45,9 +45,9 @@ export async function streamList(
   out.write(head);
   let piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
   let end = 0;
-  const slices = new Slices(systemClock);
+  const timeBudget = new TimeBudget(systemClock);
   for (const [index, item] of items.entries()) {
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     if (index > 0) end += punctuation.separator.copy(piece, end);
     const bytes = options.bytesOf(item);
     for (let at = 0; at < bytes.length; ) {
@@ -70,11 +70,11 @@ export async function measureItems(
   items: readonly StoredObject[],
   bytesOf: (item: StoredObject) => Buffer,
 ): Promise<number> {
-  const slices = new Slices(systemClock);
+  const timeBudget = new TimeBudget(systemClock);
   let length = 0;
   for (const item of items) {
     length += bytesOf(item).length;
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
   }
   return length;
 }

@@ -1,6 +1,6 @@
 /** The permissions of one user, asked by resource or by the reference to an object. */
 
-import type { ObjectRef } from '../../lib/insight.ts';
+import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import { type Attributes, type Authorizer, refusal } from '../auth/authorizer.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import type { UserInfo } from '../types.ts';

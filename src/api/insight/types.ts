@@ -1,6 +1,6 @@
 /** The interface between the routes of `why` and /skein/v1, and the node that answers them. */
 
-import type { Explanation, ObjectRef } from '../../lib/insight.ts';
+import type { Explanation, ObjectRef } from '../../contracts/diagnostics.ts';
 import type { Query } from '../http/query.ts';
 
 export type Resource = {

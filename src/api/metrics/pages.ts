@@ -2,9 +2,9 @@
 
 import type { Writable } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { METRICS_TYPE, type Metric, type Reading } from '../../lib/instruments.ts';
 import type { Component, Registry } from '../../lib/metrics.ts';
-import { Slices } from '../../lib/slices.ts';
 import type { APIService } from '../../resources/generated/kinds.ts';
 import { resourcePrefix } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -119,11 +119,11 @@ async function stream(exchange: Exchange, pieces: Iterable<string>, clock: Clock
   const gzip = compressInto(response);
   response.writeHead(200, gzip === undefined ? headers : [...headers, ...GZIP_HEADERS]);
   const out: Writable = gzip ?? response;
-  const slices = new Slices(clock);
+  const timeBudget = new TimeBudget(clock);
   let chunk = '';
   for (const piece of pieces) {
     chunk += piece;
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     signal.throwIfAborted();
     if (chunk.length < CHUNK_CHARACTERS) continue;
     if (!out.write(chunk)) await drained(out, clock, { signal });

@@ -1,8 +1,8 @@
 /** Components and settings of the API server, for verbs and admission. */
 
+import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
+import type { Journal } from '../../contracts/journal.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ClusterAddresses } from '../../lib/cluster-addresses.ts';
-import type { Journal } from '../../lib/journal.ts';
 import type { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';

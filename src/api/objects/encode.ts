@@ -4,8 +4,8 @@
  * be taken for it.
  */
 
+import { atOnce, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { parseJson, stringifyJsonInSteps } from '../../lib/exact-json.ts';
-import { atOnce, type Steps } from '../../lib/slices.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { putVersion, StoredVersion } from '../../store/stored-version.ts';
 import type { Key, Revision, StoredObject } from '../../store/types.ts';

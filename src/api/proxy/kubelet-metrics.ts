@@ -3,7 +3,7 @@
  * Pure.
  */
 
-import type { NodeDetails } from '../../lib/node-details.ts';
+import type { NodeDetails } from '../../contracts/node-details.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
 import { type Family, type Labels, prometheusText } from './prometheus.ts';
 import { claimedVolumes } from './stats-summary.ts';

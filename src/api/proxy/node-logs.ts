@@ -1,8 +1,8 @@
 /** The kubelet's logs/: the node's /var/log, streamed with backpressure. */
 
+import type { LogPart, NodeInside } from '../../contracts/node-details.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { LogPart, NodeInside } from '../../lib/node-details.ts';
 import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { send } from '../http/respond.ts';

@@ -4,12 +4,12 @@
  * Read only.
  */
 
+import type { NodeInside } from '../../contracts/node-details.ts';
+import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { collect, runYielding } from '../../lib/event-loop/time-budget.ts';
 import { METRICS_TYPE } from '../../lib/instruments.ts';
-import type { NodeInside } from '../../lib/node-details.ts';
-import { collect, inSlices } from '../../lib/slices.ts';
-import type { ClusterUsage, NodeUsage } from '../../lib/usage.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
 import type { StoredObject } from '../../store/types.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
@@ -140,7 +140,7 @@ function sourcesOf(
     return (await verbs.list(contextOf(exchange), { kind }, { fieldSelector })).items;
   };
   const parse = <T>(items: readonly StoredObject[]) =>
-    inSlices(collect(items.values().map(({ object }) => object as T)), clock);
+    runYielding(collect(items.values().map(({ object }) => object as T)), clock);
   const onNode = `spec.nodeName=${node}`;
   return {
     node,

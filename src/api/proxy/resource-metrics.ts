@@ -1,6 +1,6 @@
 /** The kubelet's metrics/resource, which metrics-server reads. Pure. */
 
-import type { NodeUsage, PodUsage, Usage } from '../../lib/usage.ts';
+import type { NodeUsage, PodUsage, Usage } from '../../contracts/usage.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import { type Family, type Labels, prometheusText, type Sample } from './prometheus.ts';
 

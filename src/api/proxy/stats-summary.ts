@@ -10,8 +10,8 @@ import type {
   MemoryDetails,
   NodeDetails,
   PodDetails,
-} from '../../lib/node-details.ts';
-import type { NodeUsage, Usage } from '../../lib/usage.ts';
+} from '../../contracts/node-details.ts';
+import type { NodeUsage, Usage } from '../../contracts/usage.ts';
 import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
 
 export type SummarySources = {

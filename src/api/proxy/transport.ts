@@ -5,7 +5,7 @@
 
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { Duplex } from 'node:stream';
-import type { ByteDuplex } from '../../lib/container-streams.ts';
+import type { ByteDuplex } from '../../contracts/container-streams.ts';
 import { unmappedIp } from '../../lib/ip.ts';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';

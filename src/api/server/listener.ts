@@ -10,9 +10,9 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
+import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
-import { setTcpUserTimeout } from '../../lib/tcp-user-timeout.ts';
 import type { RequestHandler } from './handler.ts';
 import { Http2Connections } from './http2.ts';
 

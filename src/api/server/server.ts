@@ -1,11 +1,11 @@
 /** The API server: wires flow control, router and request handler to a listener. */
 
+import type { NodeInside } from '../../contracts/node-details.ts';
+import type { ClusterUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';
-import type { NodeInside } from '../../lib/node-details.ts';
 import { entropyRandom, type Random } from '../../lib/random.ts';
-import type { ClusterUsage } from '../../lib/usage.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
@@ -18,8 +18,8 @@ import { BuiltInMetrics } from '../custom-metrics/built-in.ts';
 import { fixedKinds, KindCatalog, type KindSource } from '../discovery/catalog.ts';
 import { FlowControl } from '../flow-control/flow-control.ts';
 import { WorkEstimator } from '../flow-control/work-estimate.ts';
-import { BodyRoom } from '../http/body-room.ts';
 import type { HealthCheck } from '../http/health.ts';
+import { BodyRoom } from '../http/request-body-budget.ts';
 import type { InsightSource } from '../insight/types.ts';
 import { MetricsPages } from '../metrics/pages.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';

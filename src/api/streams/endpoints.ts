@@ -3,8 +3,8 @@
  */
 
 import { createWebSocketStream } from 'ws';
+import type { ContainerStreams, ExecSession } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ContainerStreams, ExecSession } from '../../lib/container-streams.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';

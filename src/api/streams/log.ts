@@ -4,8 +4,8 @@
  */
 
 import type { WebSocket } from 'ws';
+import type { LogOptions } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { LogOptions } from '../../lib/container-streams.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { drained } from '../http/drain.ts';

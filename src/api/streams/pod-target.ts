@@ -1,6 +1,6 @@
 /** Resolves a stream request to node, pod and container, and runs its admission. */
 
-import type { ContainerStreams, ContainerTarget } from '../../lib/container-streams.ts';
+import type { ContainerStreams, ContainerTarget } from '../../contracts/container-streams.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import { unknownPath } from '../http/errors.ts';

@@ -6,8 +6,8 @@
 
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
+import type { ByteDuplex } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ByteDuplex } from '../../lib/container-streams.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { badRequest } from '../status.ts';
 import { ByteChannel } from './byte-channel.ts';

@@ -3,7 +3,7 @@
  * and at the end a Status.
  */
 
-import type { ExecExit, ExecSession } from '../../lib/container-streams.ts';
+import type { ExecExit, ExecSession } from '../../contracts/container-streams.ts';
 import { messageOf } from '../../lib/errors.ts';
 
 /** The client's side of a session. */

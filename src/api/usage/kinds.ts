@@ -1,6 +1,6 @@
 /** The kinds of metrics.k8s.io, as metrics-server serves them. */
 
-import type { ClusterUsage, NodeUsage, Usage } from '../../lib/usage.ts';
+import type { ClusterUsage, NodeUsage, Usage } from '../../contracts/usage.ts';
 import { customKind } from '../../resources/custom/kind.ts';
 import type { JSONSchemaProps } from '../../resources/generated/kinds.ts';
 import type { Column, KubeObject, ResourceKind } from '../../resources/types.ts';

@@ -3,7 +3,7 @@
  * ownership are in ../apply/.
  */
 
-import { inSlices, Slices } from '../../lib/slices.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { required } from '../../resources/common/field-errors.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { type Application, applyTo, applyToNothing } from '../apply/apply.ts';
@@ -30,9 +30,9 @@ export async function applyObject(
   const { verbs, context, target } = request;
   requireManager(context);
   const name = requiredName(target);
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const configuration = readConfiguration(target, patch.body);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   requireName(name, configuration);
   // The configuration itself is not modified: it may be written to the annotation of client-side
   // apply.
@@ -47,7 +47,7 @@ export async function applyObject(
   };
   const planner = plannerFor(request, (old) => {
     requireSameUid(target, configuration, old);
-    return inSlices(applyTo(old, application), verbs.clock);
+    return runYielding(applyTo(old, application), verbs.clock);
   });
   for (let race = 0; race < RACES_MAX; race++) {
     const changed = await changeOrAbsent(request, planner);
@@ -81,7 +81,7 @@ async function createApplied(
   // The resourceVersion is irrelevant for a missing object.
   delete configuration.metadata.resourceVersion;
   await context.requireCreate?.();
-  const { object, managedFields } = await inSlices(
+  const { object, managedFields } = await runYielding(
     applyToNothing(application),
     request.verbs.clock,
   );

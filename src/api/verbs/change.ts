@@ -5,7 +5,7 @@
  * nothing.
  */
 
-import { inSlices, Slices } from '../../lib/slices.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { Check, Key, Operation, Revision, StoredObject } from '../../store/types.ts';
@@ -58,11 +58,11 @@ export async function changeOrAbsent(
     if (stored === undefined) return 'absent';
     const { kind } = target;
     if (kind.custom !== undefined) await convertAhead(request, [stored]);
-    const slices = new Slices(verbs.clock);
+    const timeBudget = new TimeBudget(verbs.clock);
     let plan: Plan;
     try {
       const present = currentObject(kind, stored);
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       plan = await planner(present, stored);
     } catch (error) {
       // This replica may be behind the state that the client has seen: an error that depends on the
@@ -123,7 +123,7 @@ type Written =
 
 async function write(request: VerbRequest, { key, stored, plan }: Attempt): Promise<Written> {
   const { verbs, context, target } = request;
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const { removes = false, checks = [], operations = [] } = plan;
   const object = await toStoredForm(request, plan.object);
   const old = stored.object as KubeObject;
@@ -131,9 +131,9 @@ async function write(request: VerbRequest, { key, stored, plan }: Attempt): Prom
   if (!removes && operations.length === 0 && sameJson(object, old)) {
     return { kind: 'changed', item: stored, removed: false };
   }
-  if (slices.isOver) await slices.rest();
-  const encoded = await inSlices(encodeInSteps(target.kind, object), verbs.clock);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
+  const encoded = await runYielding(encodeInSteps(target.kind, object), verbs.clock);
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   if (context.dryRun === true) {
     return { kind: 'changed', item: unstored(key, encoded, stored), removed: removes };
   }
@@ -145,7 +145,7 @@ async function write(request: VerbRequest, { key, stored, plan }: Attempt): Prom
   if (result.kind === 'conflict') return { kind: 'lost', found: result.found };
   const put = { key, encoded, revision: result.revision };
   const item = committedVersion(verbs, put, stored.createRevision);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   return { kind: 'changed', item, removed: removes };
 }
 

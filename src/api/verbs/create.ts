@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { inSlices, Slices } from '../../lib/slices.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { Check, Key, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
@@ -43,13 +43,13 @@ type Draft = {
 export async function createObject(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
   const { verbs, context, target } = request;
   const maker = managerOf(context, target, 'Update');
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const written = decodeAsWritten(request, body);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const now = nowIso(verbs.clock);
-  const owned = await inSlices(entriesOfCreator(maker, target, written, now), verbs.clock);
+  const owned = await runYielding(entriesOfCreator(maker, target, written, now), verbs.clock);
   const base = toStorageVersion(target, written);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   return createDecoded(request, base, owned);
 }
 
@@ -131,7 +131,7 @@ async function draftOf(
   onSettled: (() => void)[],
 ): Promise<Draft> {
   const { verbs, context, target } = request;
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   // Allocation and names modify the object; a second attempt must start from the user's input.
   const { kind, prepareNamed } = target.kind;
   const object = kind === 'Service' || prepareNamed !== undefined ? cloneJson(base) : base;
@@ -147,17 +147,17 @@ async function draftOf(
     onSettled,
   };
   await runMutatingPlugins(admission);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   await validateNew(request, object);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   await runValidatingPlugins(admission);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const key = keyFor(target, object.metadata.name);
   const { checks, operations } = admission;
   const stored =
     target.kind.custom === undefined ? object : await toStoredForm(request, { ...object });
-  const encoded = await inSlices(encodeInSteps(target.kind, stored), verbs.clock);
-  if (slices.isOver) await slices.rest();
+  const encoded = await runYielding(encodeInSteps(target.kind, stored), verbs.clock);
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   return { key, encoded, checks, operations };
 }
 

@@ -4,7 +4,7 @@
  * A second delete may shorten the grace period, never lengthen it.
  */
 
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { nextCount } from '../../resources/common/int64.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { Check, Operation, StoredObject } from '../../store/types.ts';
@@ -274,11 +274,11 @@ export async function deleteCollection(
 ): Promise<ListAnswer> {
   checkDeleteOptions(options);
   const listed = await listObjects(request, selection);
-  const slices = new Slices(request.verbs.clock);
+  const timeBudget = new TimeBudget(request.verbs.clock);
   let next = 0;
   const worker = async (): Promise<void> => {
     for (let at = next++; at < listed.items.length; at = next++) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       const item = listed.items[at];
       if (item !== undefined) await deleteOne(request, options, item);
     }

@@ -3,7 +3,7 @@
  * one removes the namespace.
  */
 
-import { inSlices } from '../../lib/slices.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { validateNamespaceFinalizers } from '../../resources/core/namespace.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
@@ -39,7 +39,10 @@ export async function finalizeNamespace(
     object.spec = { ...object.spec, finalizers: [...(wanted.spec?.finalizers ?? [])] };
     if (object.spec.finalizers?.length === 0) delete object.spec.finalizers;
     const manager = managerOf(context, target, 'Update');
-    await inSlices(trackChange(manager, target, { old, object }, nowIso(verbs.clock)), verbs.clock);
+    await runYielding(
+      trackChange(manager, target, { old, object }, nowIso(verbs.clock)),
+      verbs.clock,
+    );
     await refuseChange(request, validateNamespaceFinalizers, { object, old });
     const operation = 'update' as const;
     const admission = {

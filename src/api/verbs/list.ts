@@ -3,7 +3,7 @@
  * once that revision is compacted, the client gets 410 with a token to continue with newer state.
  */
 
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { Key, ListResult, Revision, StoredObject } from '../../store/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { convertAhead } from '../custom/conversion.ts';
@@ -59,11 +59,11 @@ export async function listObjects(request: VerbRequest, options: ListOptions): P
   const prefix = prefixFor(target);
   const limit = limitOf(options);
   const start = await startOf(request, options, prefix);
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const filter: Filter = async (items) => {
     if (selection.all) return items;
     if (selection.afterConversion) await convertAhead(request, items);
-    return wantedOf(selection, items, slices);
+    return wantedOf(selection, items, timeBudget);
   };
   const single = singleObject(request, selection, start);
   if (single !== undefined) return { ...single, items: await filter(single.items) };
@@ -180,12 +180,12 @@ function tokenTooOld(after: string) {
 async function wantedOf(
   selection: Selection,
   items: readonly StoredObject[],
-  slices: Slices,
+  timeBudget: TimeBudget,
 ): Promise<readonly StoredObject[]> {
   const found: StoredObject[] = [];
   for (const item of items) {
     if (selects(selection, item)) found.push(item);
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
   }
   return found;
 }

@@ -3,8 +3,8 @@
  * result; retries after a race.
  */
 
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../lib/invariant.ts';
-import { Slices } from '../../lib/slices.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { withoutEntries } from '../apply/managers.ts';
@@ -34,12 +34,12 @@ export async function patchObject(
   const { kind, served } = target;
   const schema = kind.custom === undefined ? (served ?? kind).schema : undefined;
   const planner = plannerFor(request, async (old) => {
-    const slices = new Slices(verbs.clock);
+    const timeBudget = new TimeBudget(verbs.clock);
     // A result without managedFields keeps the stored ones.
     const copy = servedObject(target, mayUseEntries(patch) ? old : withoutEntries(old));
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     const patched = applyPatch(schema, copy, patch);
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     const object = decodeObject(request, patched, { refuse: invalidPatchResult(patch) });
     requireName(name, object);
     agreeOnNamespace(target, object);

@@ -3,8 +3,8 @@
  * Internally it is autoscaling/v1; older group versions serve it in their own form.
  */
 
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
-import { inSlices } from '../../lib/slices.ts';
 import { type ScaleForm, scaleFormOf, scaleInForm } from '../../resources/apps/scale-forms.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { Scale } from '../../resources/generated/kinds.ts';
@@ -82,7 +82,7 @@ async function applyScale(request: VerbRequest, patch: Configuration): Promise<O
     nowIso: nowIso(verbs.clock),
   };
   const planner = plannerFor(main, async (old) => {
-    const applied = await inSlices(applyTo(old, application), verbs.clock);
+    const applied = await runYielding(applyTo(old, application), verbs.clock);
     const wanted = cloneJson(scaleInForm(scaleOf(declaration, applied.object), formOf(target)));
     const scale = await admitScale(request, { wanted: wanted as Scale, old });
     const replicas = scale.spec?.replicas ?? 0;
@@ -111,7 +111,7 @@ async function change(
     declaration.setReplicas(object, scale.spec?.replicas ?? 0);
     const manager = managerOf(context, { ...main.target, subresource: 'scale' }, 'Update');
     const now = nowIso(verbs.clock);
-    await inSlices(trackChange(manager, main.target, { old, object }, now), verbs.clock);
+    await runYielding(trackChange(manager, main.target, { old, object }, now), verbs.clock);
     return { object, managedFields: entriesIn(object), webhooksCalled: true };
   });
   const { item } = await changeObject(main, planner);

@@ -2,7 +2,7 @@
  * Update of an object or of its status: applies the client's fields, and carries over the server's.
  */
 
-import { inSlices, Slices } from '../../lib/slices.ts';
+import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { statusParts, takeMetadata } from '../../resources/common/declare-kind.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
@@ -46,9 +46,9 @@ import { refuseChange, validateChange, validateStatusChange } from './validate.t
 export async function updateObject(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
   const { verbs, context, target } = request;
   const name = requiredName(target);
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const wanted = decodeObject(request, body);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   requireName(name, wanted);
   agreeOnNamespace(target, wanted);
   // Only updates of the main resource may set managedFields.
@@ -63,7 +63,7 @@ export async function updateObject(request: VerbRequest, body: unknown): Promise
   await context.requireCreate?.();
   const maker = managerOf(context, target, 'Update');
   const owned = entriesOfCreator(maker, target, servedObject(target, wanted), nowIso(verbs.clock));
-  return createDecoded(request, wanted, await inSlices(owned, verbs.clock));
+  return createDecoded(request, wanted, await runYielding(owned, verbs.clock));
 }
 
 /** The response to a change. */
@@ -91,15 +91,15 @@ export function plannerFor(
 ): Planner {
   const { verbs, context, target } = request;
   return async (old, stored) => {
-    const slices = new Slices(verbs.clock);
+    const timeBudget = new TimeBudget(verbs.clock);
     const state = await wanted(old, stored);
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     checkPreconditions(target, state.object, old);
     const now = nowIso(verbs.clock);
     const track = async (object: KubeObject): Promise<void> => {
       if (state.managedFields !== undefined) return setEntries(object, state.managedFields);
       const manager = managerOf(context, target, 'Update');
-      await inSlices(trackChange(manager, target, { old, object }, now), verbs.clock);
+      await runYielding(trackChange(manager, target, { old, object }, now), verbs.clock);
     };
     const { object, webhooksCalled = false } = state;
     const step = { object, old, now, track, webhooksCalled };
@@ -164,10 +164,10 @@ async function planMain(
   carryMetadata(object, old);
   if (kind.hasStatus) carryField(object, old, 'status');
   kind.prepareUpdate?.(object, old, { nowIso: now });
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   // Fields that admission adds have no owner.
   await track(object);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const checks: Check[] = [];
   const operations: Operation[] = [];
   // The write that removes the last finalizer removes the object, and releases its allocations.
@@ -186,9 +186,9 @@ async function planMain(
   } as const;
   await runMutatingPlugins({ ...admission, object: admitted });
   carryGeneration(kind, object, old);
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   await validateChange(request, { object, old });
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   await runValidatingPlugins({ ...admission, object: admitted });
   return { object, checks, operations, removes };
 }

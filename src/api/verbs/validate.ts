@@ -3,7 +3,7 @@
  * versions and fields.
  */
 
-import { Slices } from '../../lib/slices.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { fieldErrorText } from '../../resources/common/field-errors.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
@@ -57,14 +57,14 @@ export async function refuseChange(
   validator: ChangeValidator,
   { object, old }: ObjectChange,
 ): Promise<void> {
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   const errorsOf = (state: KubeObject) =>
     typeof validator === 'string'
       ? findErrors(context.user, target, { validator, object: state, old })
       : collectErrors(() => validator(state, old));
   const errors = await errorsOf(object);
   if (errors.length === 0) return;
-  if (slices.isOver) await slices.rest();
+  if (timeBudget.isSpent) await timeBudget.yieldNow();
   const before = new Set((await errorsOf(old)).map(fieldErrorText));
   refuse(
     target,

@@ -1,7 +1,7 @@
 /** Serves consensus to the thread that uses it; relayed-consensus.ts is the other side. */
 
 import type { LogIndex, NodeId } from '../../../raft/types.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { LevelReport, MemberLevels } from '../level-keeper.ts';
 import type { ConsensusMember, ConsensusStatus } from '../types.ts';
 

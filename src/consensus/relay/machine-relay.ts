@@ -5,9 +5,9 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
-import type { StoredEntries } from '../stored-entries.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { CommittedEntry, LeanData, OnLean, SnapshotSource, StateMachine } from '../types.ts';
+import type { StoredEntries } from '../wal/stored-entries.ts';
 
 /** Recently applied entries kept in memory, for members that lag a little. */
 const RECENT_ENTRIES = 2048;

@@ -2,7 +2,7 @@
 
 import type { LogIndex, Term } from '../../../raft/types.ts';
 import { SkeinError } from '../../lib/errors.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { SnapshotSource, StateMachine } from '../types.ts';
 
 type View = { readonly source: SnapshotSource; readonly chunks: AsyncIterator<Uint8Array> };

@@ -7,7 +7,7 @@ import type { LogIndex, NodeId, Term } from '../../../raft/types.ts';
 import { abortError } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, SkeinError } from '../../lib/errors.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { LevelReport } from '../level-keeper.ts';
 import { diskSilence } from '../read-barrier.ts';
 import type { OldestStored } from '../storage.ts';

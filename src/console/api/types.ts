@@ -2,7 +2,7 @@
 
 import type { ObjectMeta } from '../../resources/generated/kinds.ts';
 
-export type { ObjectRef } from '../../lib/insight.ts';
+export type { ObjectRef } from '../../contracts/diagnostics.ts';
 
 export type Metadata = ObjectMeta;
 

@@ -1,6 +1,6 @@
 /** The first line of a finding: its reason as a badge, and its cause. */
 
-import type { Explanation } from '../../lib/insight.ts';
+import type { Explanation } from '../../contracts/diagnostics.ts';
 import { Badge } from '../ui/badge.tsx';
 
 /** About a line. */

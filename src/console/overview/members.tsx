@@ -1,7 +1,7 @@
 /** The nodes with their part in consensus, and on request why the leader leads. */
 
 import { useState } from 'preact/hooks';
-import type { Explanation, Member } from '../../lib/insight.ts';
+import type { Explanation, Member } from '../../contracts/diagnostics.ts';
 import { useRequest } from '../api/live.ts';
 import { Badge } from '../ui/badge.tsx';
 import { Button } from '../ui/button.tsx';

@@ -1,6 +1,6 @@
 /** The first page: what is wrong now, the nodes, the workloads, and the last hour. */
 
-import type { Overview, WorkloadCount } from '../../lib/insight.ts';
+import type { Overview, WorkloadCount } from '../../contracts/diagnostics.ts';
 import { useJsonStream } from '../api/live.ts';
 import { Badge } from '../ui/badge.tsx';
 import { Page } from '../ui/page.tsx';

@@ -1,7 +1,7 @@
 /** The problems of the overview, the most urgent first. */
 
 import { useState } from 'preact/hooks';
-import type { Problem } from '../../lib/insight.ts';
+import type { Problem } from '../../contracts/diagnostics.ts';
 import { Button } from '../ui/button.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Cause } from './cause.tsx';

@@ -1,7 +1,7 @@
 /** What to do about a cause, with the commands to copy and the patches to apply. */
 
 import { signal } from '@preact/signals';
-import type { ObjectPatch, Remedy } from '../../lib/insight.ts';
+import type { ObjectPatch, Remedy } from '../../contracts/diagnostics.ts';
 import { useCan } from '../api/access.ts';
 import { Button } from '../ui/button.tsx';
 import { Command } from '../ui/command.tsx';

@@ -1,7 +1,7 @@
 /** The journal's last hour, the newest first. */
 
 import { useState } from 'preact/hooks';
-import type { JournalEntry } from '../../lib/insight.ts';
+import type { JournalEntry } from '../../contracts/diagnostics.ts';
 import { Age } from '../ui/age.tsx';
 import { Button } from '../ui/button.tsx';
 import { Icon, type IconName } from '../ui/icon.tsx';

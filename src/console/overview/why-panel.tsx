@@ -1,6 +1,6 @@
 /** The answer of `why` for one object: the cause, the evidence, the remedies. */
 
-import type { Evidence, Explanation, ObjectRef } from '../../lib/insight.ts';
+import type { Evidence, Explanation, ObjectRef } from '../../contracts/diagnostics.ts';
 import { objectPath } from '../api/discovery.ts';
 import { hasCode } from '../api/errors.ts';
 import { useRequest } from '../api/live.ts';

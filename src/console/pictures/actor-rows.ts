@@ -1,6 +1,6 @@
 /** An actor tree as the rows of a table. Pure. */
 
-import type { ActorTree } from '../../lib/pictures.ts';
+import type { ActorTree } from '../../contracts/views.ts';
 
 export type ActorRow = {
   readonly actor: ActorTree;

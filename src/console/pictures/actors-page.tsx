@@ -1,7 +1,7 @@
 /** The actors of one node, as `skein actors` prints them. */
 
 import { useState } from 'preact/hooks';
-import type { ActorTree } from '../../lib/pictures.ts';
+import type { ActorTree } from '../../contracts/views.ts';
 import { useList, useRequest } from '../api/live.ts';
 import { withQuery } from '../api/refs.ts';
 import { server } from '../session/index.ts';

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Metric, UsageHistory } from '../../lib/pictures.ts';
+import type { Metric, UsageHistory } from '../../contracts/views.ts';
 import { formatAmount } from '../ui/amount.ts';
 import { lazy } from '../ui/lazy.tsx';
 import type { PlotProps } from './plot.tsx';

@@ -1,6 +1,6 @@
 /** The map as SVG, for the eye and the pointer. The tables below it say the same. */
 
-import type { Reachability } from '../../lib/pictures.ts';
+import type { Reachability } from '../../contracts/views.ts';
 import { objectHref } from '../ui/location.ts';
 import type { Box, Layout } from './map-layout.ts';
 import { keyOf } from './pod-facts.ts';

@@ -1,7 +1,7 @@
 /** The paths of traffic in one namespace, and the connections that its policies allow. */
 
 import { useMemo } from 'preact/hooks';
-import type { Reachability } from '../../lib/pictures.ts';
+import type { Reachability } from '../../contracts/views.ts';
 import type { Ingress, Pod, Service } from '../../resources/generated/kinds.ts';
 import { kinds } from '../api/discovery.ts';
 import { messageOf } from '../api/errors.ts';

@@ -1,6 +1,6 @@
 /** The map in words: links between objects, and the connections that policies allow. */
 
-import type { Reachability } from '../../lib/pictures.ts';
+import type { Reachability } from '../../contracts/views.ts';
 import { Badge } from '../ui/badge.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import type { Layout } from './map-layout.ts';

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import type { Metric } from '../../lib/pictures.ts';
+import type { Metric } from '../../contracts/views.ts';
 import { formatAmount } from '../ui/amount.ts';
 import { theme } from '../ui/theme.ts';
 

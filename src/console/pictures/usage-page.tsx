@@ -1,6 +1,6 @@
 /** The nodes, and the pods of the chosen namespace, that use the most. */
 
-import type { Metric } from '../../lib/pictures.ts';
+import type { Metric } from '../../contracts/views.ts';
 import { useCan } from '../api/access.ts';
 import { SelectField } from '../ui/fields.tsx';
 import { namespace, useParam } from '../ui/location.ts';

@@ -1,6 +1,6 @@
 /** The usage of one pod or node, for its page. */
 
-import type { Metric, UsageHistory } from '../../lib/pictures.ts';
+import type { Metric, UsageHistory } from '../../contracts/views.ts';
 import type { Node, Pod } from '../../resources/generated/kinds.ts';
 import { useObject } from '../api/live.ts';
 import type { ObjectRef } from '../api/types.ts';

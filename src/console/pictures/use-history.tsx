@@ -1,6 +1,6 @@
 /** Reads /skein/v1/history for the range that the address names. */
 
-import type { UsageHistory } from '../../lib/pictures.ts';
+import type { UsageHistory } from '../../contracts/views.ts';
 import { useRequest } from '../api/live.ts';
 import { withQuery } from '../api/refs.ts';
 import type { Live, Query } from '../api/types.ts';

@@ -1,7 +1,7 @@
 /** Finds another node when the present one is gone. The page itself stays as it is. */
 
 import { signal } from '@preact/signals';
-import type { ConsoleServer } from '../../lib/console-session.ts';
+import type { ConsoleServer } from '../../contracts/console-session.ts';
 import { home, metaContent, server, settings } from './state.ts';
 
 const PROBE_MS = 2500;

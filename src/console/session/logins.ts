@@ -1,6 +1,6 @@
 /** The ways into a session and out of it. Each login rejects with a message for the user. */
 
-import type { ConsoleSession, LoginCode, OpenIdStart } from '../../lib/console-session.ts';
+import type { ConsoleSession, LoginCode, OpenIdStart } from '../../contracts/console-session.ts';
 import { askSessions, base64Url } from './connection.ts';
 import { preloadScriptsSoon } from './failover.ts';
 import {

@@ -1,6 +1,6 @@
 /** Opens a port of a pod or Service in a tab of its own. */
 
-import type { PortLink } from '../../lib/console-session.ts';
+import type { PortLink } from '../../contracts/console-session.ts';
 import { askSessions } from './connection.ts';
 import { server, session } from './state.ts';
 

@@ -1,7 +1,11 @@
 /** The session of this tab, and the node that it talks to. */
 
 import { signal } from '@preact/signals';
-import type { ConsoleServer, ConsoleSession, ConsoleSettings } from '../../lib/console-session.ts';
+import type {
+  ConsoleServer,
+  ConsoleSession,
+  ConsoleSettings,
+} from '../../contracts/console-session.ts';
 
 export type Server = ConsoleServer & { readonly state: 'connected' | 'searching' };
 

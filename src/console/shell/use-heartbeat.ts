@@ -1,7 +1,7 @@
 /** Follows the node's heartbeat: it tells whether there is a quorum, and its absence starts a fail-over. */
 
 import { useEffect } from 'preact/hooks';
-import type { Heartbeat } from '../../lib/insight.ts';
+import type { Heartbeat } from '../../contracts/diagnostics.ts';
 import { useJsonStream } from '../api/live.ts';
 import { findServer } from '../session/index.ts';
 

@@ -1,6 +1,6 @@
 /** Quantities as numbers, and numbers as text for the eye. Pure. */
 
-import type { Metric } from '../../lib/pictures.ts';
+import type { Metric } from '../../contracts/views.ts';
 
 const QUANTITY = /^(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)(?:([KMGTPE])i|([numkMGTPE]))?$/;
 const DECIMAL_PREFIXES = 'num kMGTPE';

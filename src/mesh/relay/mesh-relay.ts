@@ -5,7 +5,7 @@
  */
 
 import { decode, encode } from '../../lib/codec.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import { type Claim, checkClaim, type Refusal } from '../introduction.ts';
 import type { MeshNode } from '../mesh.ts';
 import type { MeshStream, PeerId } from '../types.ts';

@@ -5,8 +5,8 @@
 
 import { decode, encode } from '../../lib/codec.ts';
 import { SkeinError, toOperational } from '../../lib/errors.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
 import type { Refusal } from '../introduction.ts';
 import { MESH_LIMITS } from '../limits.ts';
 import type { JoinableMesh } from '../mesh.ts';

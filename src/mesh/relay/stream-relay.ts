@@ -5,7 +5,7 @@
  */
 
 import { SkeinError, toOperational, toSkeinError } from '../../lib/errors.ts';
-import type { ThreadCalls } from '../../lib/thread-calls.ts';
+import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { MeshStream, PeerId } from '../types.ts';
 
 /** Unread bytes per direction at which the sender waits. */

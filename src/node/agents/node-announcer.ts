@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { API_SERVER, identityOf } from '../../../agents/cluster/common/controller.ts';
-import { untilBalancerNeeded } from '../../../agents/cluster/common/load-balancers.ts';
+import { untilBalancerNeeded } from '../../../agents/common/load-balancers.ts';
 import type { AnnouncerDeps } from '../../../agents/node/announcer/announcer.ts';
 import { Daemon } from '../../../agents/node/common/daemon.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ProxyReport } from '../../../agents/cluster/common/routing/entrances.ts';
-import { untilProxyNeeded } from '../../../agents/cluster/common/routing/needed.ts';
+import type { ProxyReport } from '../../../agents/common/routing/entrances.ts';
+import { untilProxyNeeded } from '../../../agents/common/routing/needed.ts';
 import { Daemon } from '../../../agents/node/common/daemon.ts';
 import type { IngressAgent } from '../../../agents/node/ingress/ingress-agent.ts';
 import { IDLE, writeReport } from '../../../agents/node/ingress/report.ts';

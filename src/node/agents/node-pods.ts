@@ -23,10 +23,10 @@ import { gitVersion } from '../../api/discovery/version.ts';
 import type { TokenIssuer } from '../../api/types.ts';
 import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
+import type { NodeDetails } from '../../contracts/node-details.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { NodeDetails } from '../../lib/node-details.ts';
 import type { Random } from '../../lib/random.ts';
 import { VERSION } from '../../lib/version.ts';
 import type { ClusterKey } from '../../sealing/cluster-key.ts';
@@ -39,7 +39,7 @@ import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 import type { ClusterImages } from './node-images.ts';
-import { LOG_DIRECTORY } from './node-inside.ts';
+import { LOG_DIRECTORY } from './node-internals.ts';
 
 export type NodePodsComponents = {
   readonly client: Client;

@@ -5,7 +5,7 @@
 
 import { chmod, mkdir, readFile } from 'node:fs/promises';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
-import { type FileLock, lockFile, shareLock } from '../../lib/file-lock.ts';
+import { type FileLock, lockFile, shareLock } from '../../lib/linux/file-lock.ts';
 import { writePrivateFile } from '../../lib/private-file.ts';
 import { ClusterKey } from '../../sealing/cluster-key.ts';
 

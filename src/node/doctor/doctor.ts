@@ -15,8 +15,8 @@ import type { NodeConfig } from '../settings/settings.ts';
 import { checkDocker } from './docker-checks.ts';
 import { type Finding, failure, fromMessage, orElse, warning } from './finding.ts';
 import { checkKernel } from './kernel-checks.ts';
-import { checkCgroups, checkDisk, isClockSynchronized, judgeClock } from './machine-checks.ts';
-import { checkFirewall, checkFreePorts, checkNames, judgeRoutes } from './network-checks.ts';
+import { checkCgroups, checkDisk, evaluateClock, isClockSynchronized } from './machine-checks.ts';
+import { checkFirewall, checkFreePorts, checkNames, evaluateRoutes } from './network-checks.ts';
 import { checkPrograms } from './program-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
 
@@ -77,18 +77,18 @@ async function checksFor(
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),
     routes: async () =>
-      judgeRoutes(await readSiteNetworks(), await guardedRanges(ranges, config.cniConfDir)),
+      evaluateRoutes(await readSiteNetworks(), await guardedRanges(ranges, config.cniConfDir)),
     names: () => checkNames(config),
     clock: async () =>
-      judgeClock(isClockSynchronized(), status ? await ask<MemberClock[]>('/clocks') : []),
+      evaluateClock(isClockSynchronized(), status ? await ask<MemberClock[]>('/clocks') : []),
     disk: () => checkDisk(config),
     leftovers: async () =>
       orElse(
         (await findLeftovers(config)).map(({ what, remedy }) => warning(what, remedy)),
         'no files or devices of k3s or Podman are in the way',
       ),
-    node: async () => (status ? judgeNode(status) : checkStoppedNode(config.dataDir)),
-    ...(status && { manifests: async () => judgeManifests(await ask('/manifests')) }),
+    node: async () => (status ? evaluateNode(status) : checkStoppedNode(config.dataDir)),
+    ...(status && { manifests: async () => evaluateManifests(await ask('/manifests')) }),
   };
 }
 
@@ -103,7 +103,7 @@ async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
   }
 }
 
-function judgeNode({ node, health, members }: NodeStatusReport): Finding[] {
+function evaluateNode({ node, health, members }: NodeStatusReport): Finding[] {
   const own = health.flatMap(({ check, ok, detail }) =>
     detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
   );
@@ -120,7 +120,7 @@ function judgeNode({ node, health, members }: NodeStatusReport): Finding[] {
   return orElse([...own, ...others], `${node} is healthy, and all members are Ready`);
 }
 
-function judgeManifests(manifests: readonly ManifestStatus[]): Finding[] {
+function evaluateManifests(manifests: readonly ManifestStatus[]): Finding[] {
   const failed = manifests.filter(({ state }) => state === 'Failed');
   return orElse(
     failed.map(({ file, node, message }) => warning(`${file}: ${message}`, `edit it on ${node}`)),

@@ -6,8 +6,8 @@
 import { release } from 'node:os';
 import { firstComplaint } from '../../../agents/node/common/nftables/rule-health.ts';
 import type { NftTable } from '../../../agents/node/common/nftables/table.ts';
-import { runCommand } from '../../lib/command.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runCommand } from '../../lib/linux/command.ts';
 import { type Finding, failure, orElse, warning } from './finding.ts';
 import type { RuleSample } from './rule-samples.ts';
 

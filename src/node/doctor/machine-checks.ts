@@ -5,7 +5,7 @@ import { open, readFile, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { MemberClock } from '../../control/types.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { koffi } from '../../lib/ffi.ts';
+import { koffi } from '../../lib/linux/ffi.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { type Finding, failure, orElse, warning } from './finding.ts';
 
@@ -53,7 +53,7 @@ export function isClockSynchronized(): boolean {
 }
 
 /** Certificates, tokens and CronJobs depend on the wall clock. */
-export function judgeClock(isSynchronized: boolean, members: readonly MemberClock[]): Finding[] {
+export function evaluateClock(isSynchronized: boolean, members: readonly MemberClock[]): Finding[] {
   const remedy = 'apt-get install systemd-timesyncd && timedatectl set-ntp true';
   const skewed = members.filter(({ aheadMs }) => Math.abs(aheadMs) > SKEW_MS_MAX);
   return orElse(
@@ -78,7 +78,7 @@ export async function checkDisk({ dataDir, diskReserveMib }: NodeConfig): Promis
   const sizes = { freeMib: (bavail * bsize) / MIB, totalMib: (blocks * bsize) / MIB };
   try {
     const syncMs = await measureSync(path);
-    return judgeDisk({ path, ...sizes, isMemory: type === TMPFS_MAGIC, syncMs }, diskReserveMib);
+    return evaluateDisk({ path, ...sizes, isMemory: type === TMPFS_MAGIC, syncMs }, diskReserveMib);
   } catch (error) {
     if (['EACCES', 'ENOTSUP'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     const remedy = 'make it a writable directory with free space, or choose another --data-dir';
@@ -87,7 +87,7 @@ export async function checkDisk({ dataDir, diskReserveMib }: NodeConfig): Promis
 }
 
 /** `reserveMib` is `--disk-reserve-mib`. */
-export function judgeDisk(facts: DiskFacts, reserveMib: number): Finding[] {
+export function evaluateDisk(facts: DiskFacts, reserveMib: number): Finding[] {
   const { path, freeMib, totalMib, isMemory, syncMs } = facts;
   const free = `${path} has ${Math.floor(freeMib)} MiB free`;
   const sync = `a synced write takes ${syncMs.toFixed(1)} ms`;

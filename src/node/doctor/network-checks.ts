@@ -1,6 +1,6 @@
 /** Checks of firewall, ports, routes and names. Each `judge` function is pure. */
 
-import { portKey } from '../../../agents/cluster/common/load-balancers.ts';
+import { portKey } from '../../../agents/common/load-balancers.ts';
 import { listeningPorts } from '../../../agents/node/announcer/host.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import type { NftObject } from '../../../agents/node/common/nftables/port.ts';
@@ -8,7 +8,7 @@ import { DEVICE_PREFIX, readInterfaces, VXLAN_PORT } from '../../../agents/node/
 import { describeOverlaps, type SiteNetwork } from '../../../agents/node/network/site-networks.ts';
 import { endsInReject, forwardAdmission } from '../../../agents/node/proxy/foreign-rules.ts';
 import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
-import type { OwnPort } from '../../lib/cluster-addresses.ts';
+import type { OwnPort } from '../../contracts/cluster-addresses.ts';
 import { readTextFile } from '../../lib/decode-text.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { silentLogger } from '../../lib/logger.ts';
@@ -30,7 +30,7 @@ export async function checkFirewall(
   for (const { table } of (await nftables.list('tables')).nftables) {
     if (table === undefined || String(table['name']).startsWith('skein')) continue;
     const listed = await nftables.list(`table ${table['family']} ${table['name']}`);
-    findings.push(...judgeInput(listed.nftables, ownPorts(config)));
+    findings.push(...evaluateInput(listed.nftables, ownPorts(config)));
   }
   const report = (message: string) => findings.push(fromMessage('warning', message, ''));
   for (const cidr of clusterCidrs) {
@@ -41,7 +41,7 @@ export async function checkFirewall(
 }
 
 /** Warns of an input chain that denies by default, in a table whose rules do not name the ports. */
-function judgeInput(table: readonly NftObject[], ports: readonly OwnPort[]): Finding[] {
+function evaluateInput(table: readonly NftObject[], ports: readonly OwnPort[]): Finding[] {
   const rules = table.map(({ rule }) => JSON.stringify(rule?.['expr'] ?? []));
   const closed = ports.filter(({ protocol, port }) => {
     const match = `"(${protocol.toLowerCase()}|th)","field":"dport"[^a-z]*"right":[^}]*\\b${port}\\b`;
@@ -87,7 +87,10 @@ export async function checkFreePorts(config: NodeConfig): Promise<Finding[]> {
 }
 
 /** Warns of networks of the host that the cluster's ranges would hide. */
-export function judgeRoutes(networks: readonly SiteNetwork[], cidrs: readonly string[]): Finding[] {
+export function evaluateRoutes(
+  networks: readonly SiteNetwork[],
+  cidrs: readonly string[],
+): Finding[] {
   const overlaps = describeOverlaps(networks, cidrs).map((text) =>
     fromMessage('warning', text, ''),
   );

@@ -1,8 +1,8 @@
 /** Checks that the programs are installed, and that HAProxy and Unbound take our configurations. */
 
 import { findProgram } from '../../../agents/node/common/daemon.ts';
-import { runCommand } from '../../lib/command.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runCommand } from '../../lib/linux/command.ts';
 import { missingPrerequisites } from '../machine/prerequisites.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { type Finding, failure, orElse, warning } from './finding.ts';
@@ -44,13 +44,13 @@ export async function checkPrograms(config: NodeConfig): Promise<Finding[]> {
     if (!isVersioned(program)) continue;
     // An Unbound without this flag fails with its usage, which names its version as well.
     const said = await runCommand(path, [BUILDS[program].flag]).catch(messageOf);
-    findings.push(...judgeBuild(program, said));
+    findings.push(...evaluateBuild(program, said));
   }
   return orElse(findings, 'all programs and CNI plugins are installed, in versions that fit');
 }
 
 /** `said` is what the program prints about itself. Pure. */
-export function judgeBuild(program: Versioned, said: string): Finding[] {
+export function evaluateBuild(program: Versioned, said: string): Finding[] {
   const { least, parts } = BUILDS[program];
   const use = OPTIONAL_PROGRAMS[program];
   const remedy = `install the package ${program} of Debian 12 or later, and remove any other ${program} from the PATH`;

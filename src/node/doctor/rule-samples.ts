@@ -24,8 +24,8 @@ import { hostPortFragment } from '../../../agents/node/proxy/host-ports.ts';
 import { baseFragment, nodesFragment, tableOf } from '../../../agents/node/proxy/ruleset.ts';
 import type { ServicePortModel } from '../../../agents/node/proxy/service-model.ts';
 import { serviceFragment } from '../../../agents/node/proxy/service-rules.ts';
+import { atOnce } from '../../lib/event-loop/time-budget.ts';
 import { hostCidr, type IpFamily, nthAddress } from '../../lib/ip.ts';
-import { atOnce } from '../../lib/slices.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type RuleSample = {

@@ -21,7 +21,7 @@ import { admissionOf, followMembers, type MemberList, putMember } from '../membe
 import { REMOVED_METHOD, removedError } from '../members/removal.ts';
 import { currentCidrs, followCidrs } from '../members/second-family.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { ownRecord } from './cluster-place.ts';
+import { ownRecord } from './cluster-bootstrap.ts';
 import { parseMemberList } from './join-grant.ts';
 import type { Supersession } from './superseded.ts';
 import { acceptsSuperseded, supersededError } from './superseded.ts';

@@ -2,7 +2,7 @@
 
 import { open, readdir, realpath, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import type { LogPart } from '../../lib/node-details.ts';
+import type { LogPart } from '../../contracts/node-details.ts';
 
 /** Most bytes per response. */
 const PART_BYTES = 256 * 1024;

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { runCommand } from '../../lib/command.ts';
-import { shareLock } from '../../lib/file-lock.ts';
+import { runCommand } from '../../lib/linux/command.ts';
+import { shareLock } from '../../lib/linux/file-lock.ts';
 
 const UNIT = 'skein.service';
 /** The place for the output of `skein service`; a package's unit is elsewhere. */

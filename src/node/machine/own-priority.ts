@@ -9,8 +9,8 @@
 
 import { access, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PROCESS_NICE, raiseProcessPriority } from '../../lib/linux/thread-priority.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { PROCESS_NICE, raiseProcessPriority } from '../../lib/thread-priority.ts';
 
 /** As a kubelet's: only processes that must never be killed come later. */
 export const OOM_SCORE_ADJUST = -999;

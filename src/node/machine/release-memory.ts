@@ -7,7 +7,7 @@
 import { promisify } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { koffi } from '../../lib/ffi.ts';
+import { koffi } from '../../lib/linux/ffi.ts';
 import type { Logger } from '../../lib/logger.ts';
 
 export type ReleaseComponents = { readonly clock: Clock; readonly log: Logger };

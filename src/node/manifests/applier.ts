@@ -4,8 +4,8 @@ import type { KindCatalog } from '../../api/discovery/catalog.ts';
 import type { ApiVerbs, RequestContext, Target } from '../../api/types.ts';
 import type { Informer } from '../../client/types.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { parseJson } from '../../lib/exact-json.ts';
-import type { Slices } from '../../lib/slices.ts';
 import { adviceForGroup } from '../../resources/foreign/object-settings.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey, parseKey } from '../../store/keys.ts';
@@ -18,7 +18,7 @@ export type ApplierComponents = {
   readonly catalog: KindCatalog;
   readonly store: StoreReader;
   readonly manifests: Informer<Manifest>;
-  readonly slices: Slices;
+  readonly timeBudget: TimeBudget;
   /** Called before an object is first applied. */
   readonly watch: (key: Key) => void;
 };
@@ -75,11 +75,11 @@ export class Applier {
 
   /** Applies the objects that have changed since the last call; one error stops no other object. */
   async apply(signal: AbortSignal): Promise<{ keys: ReadonlySet<Key>; errors: string[] }> {
-    const { slices, catalog } = this.#components;
+    const { timeBudget, catalog } = this.#components;
     const keys = new Set<Key>();
     const errors: string[] = [];
     for (const object of this.#objects) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       await catalog.pending;
       signal.throwIfAborted();
       try {
@@ -101,11 +101,11 @@ export class Applier {
     keys: readonly Key[],
     signal: AbortSignal,
   ): Promise<{ kept: Key[]; errors: string[] }> {
-    const { catalog, manifests, verbs, slices } = this.#components;
+    const { catalog, manifests, verbs, timeBudget } = this.#components;
     const kept: Key[] = [];
     const errors: string[] = [];
     for (const key of keys.toReversed()) {
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       const { annotations, uid = '' } = this.#metadataOf(key) ?? {};
       const target = targetAt(catalog, key);
       if (target === undefined || annotations?.[OWNER] !== this.#name) continue;

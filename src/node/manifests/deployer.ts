@@ -14,9 +14,9 @@ import type { Client, KindMap, KindName, ReconcileResult } from '../../client/ty
 import type { ManifestCopy, ManifestStatus } from '../../control/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import { Slices } from '../../lib/slices.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import { resourcePrefixOf } from '../../store/keys.ts';
 import type { Key, Store, StoreWatch } from '../../store/types.ts';
@@ -87,7 +87,7 @@ export class Deployer {
       client,
       manifests,
       catalog: new KindCatalog(components.kinds),
-      slices: new Slices(clock),
+      timeBudget: new TimeBudget(clock),
       watch: (key) => this.#watchDrift(key),
     };
     this.#reconciler = runReconciler({
@@ -174,11 +174,11 @@ export class Deployer {
   async #load(name: string, { content, checksum }: FolderFile): Promise<Loaded> {
     const known = this.#loaded.get(name);
     if (known?.checksum === checksum) return known;
-    const { slices, clock } = this.#components;
+    const { timeBudget, clock } = this.#components;
     let applier: Loaded['applier'];
     try {
       if (content instanceof Error) throw content;
-      applier = new Applier(this.#components, name, await parseManifest(content, slices));
+      applier = new Applier(this.#components, name, await parseManifest(content, timeBudget));
     } catch (error) {
       if (isTransient(error)) throw error;
       applier = messageOf(error);

@@ -5,7 +5,7 @@ import { isRecord } from '../../api/objects/json.ts';
 import { isTransient } from '../../client/errors.ts';
 import { decodeText, refuseUndecoded } from '../../lib/decode-text.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { Slices } from '../../lib/slices.ts';
+import type { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { splitDocuments } from '../../lib/yaml-documents.ts';
 
 export type ManifestObject = {
@@ -26,7 +26,10 @@ const FIRST = ['Namespace', 'CustomResourceDefinition', 'ServiceAccount'];
  * Returns the objects of YAML documents, JSON and Lists, in the order in which to apply them.
  * Rejects with an Error that names the line, or with ApiError 429 while the parser is busy.
  */
-export async function parseManifest(bytes: Buffer, slices: Slices): Promise<ManifestObject[]> {
+export async function parseManifest(
+  bytes: Buffer,
+  timeBudget: TimeBudget,
+): Promise<ManifestObject[]> {
   const text = decodeText(bytes);
   refuseUndecoded(text);
   // A failed download or a full disk leaves such a file.
@@ -35,7 +38,7 @@ export async function parseManifest(bytes: Buffer, slices: Slices): Promise<Mani
   }
   const objects: ManifestObject[] = [];
   for (const { text: document, line } of splitDocuments(text)) {
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
     try {
       for (const object of await parseDocument(document)) objects.push(object);
     } catch (error) {

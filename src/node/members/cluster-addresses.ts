@@ -7,7 +7,11 @@
 import { isIP } from 'node:net';
 import { WIREGUARD_PORTS } from '../../../agents/node/network/encryption.ts';
 import { VXLAN_PORT } from '../../../agents/node/network/links.ts';
-import type { ClusterAddresses, NodeAddresses, OwnPort } from '../../lib/cluster-addresses.ts';
+import type {
+  ClusterAddresses,
+  NodeAddresses,
+  OwnPort,
+} from '../../contracts/cluster-addresses.ts';
 import { hostCidr } from '../../lib/ip.ts';
 import { BEACON_PORT } from '../../mesh/beacon-socket.ts';
 import type { StoreReader } from '../../store/types.ts';

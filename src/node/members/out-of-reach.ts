@@ -1,10 +1,10 @@
 /** The nodes whose endpoints this node's proxies use only as a last resort. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { lacksPodNetwork } from '../../../agents/cluster/common/host-state.ts';
+import { lacksPodNetwork } from '../../../agents/common/host-state.ts';
 import type { Client } from '../../client/types.ts';
+import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ClusterAddresses } from '../../lib/cluster-addresses.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import type { StoreReader } from '../../store/types.ts';

@@ -4,8 +4,8 @@
  * decision takes the time as an input; followReach connects it to the mesh.
  */
 
+import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import type { ClusterAddresses } from '../../lib/cluster-addresses.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { MemberRecord } from '../disk/data-dir.ts';
 

@@ -6,7 +6,7 @@
 
 import type { Consensus } from '../../consensus/types.ts';
 import { IPV6_LEVEL } from '../../consensus/versions.ts';
-import type { NodeAddresses } from '../../lib/cluster-addresses.ts';
+import type { NodeAddresses } from '../../contracts/cluster-addresses.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { cidrContains, familyOf } from '../../lib/ip.ts';
 import { internalKey } from '../../store/keys.ts';

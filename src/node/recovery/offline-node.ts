@@ -11,12 +11,12 @@ import {
   newestConfState,
   type StorageReport,
 } from '../../consensus/inspect-storage.ts';
-import { readSnapshotFile } from '../../consensus/snapshot-files.ts';
+import { readSnapshotFile } from '../../consensus/snapshot/files.ts';
 import type { StoredState } from '../../consensus/storage.ts';
 import type { CommittedEntry } from '../../consensus/types.ts';
 import { VersionedMachine } from '../../consensus/versioned-machine.ts';
 import { OUR_LEVELS } from '../../consensus/versions.ts';
-import type { LogIdentity } from '../../consensus/wal-segment.ts';
+import type { LogIdentity } from '../../consensus/wal/segment.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { VERSION } from '../../lib/version.ts';
 import { parseIdentity } from '../../mesh/identity.ts';

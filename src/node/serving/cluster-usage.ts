@@ -5,9 +5,9 @@
 
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
+import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
-import type { ClusterUsage, NodeUsage } from '../../lib/usage.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { readMembers } from '../members/members.ts';
 import type { NodeConfig } from '../settings/settings.ts';

@@ -2,7 +2,7 @@
 
 import { ConsoleGate } from '../../api/console/gate.ts';
 import type { ConsoleComponents } from '../../api/console/types.ts';
-import type { ConsoleServer } from '../../lib/console-session.ts';
+import type { ConsoleServer } from '../../contracts/console-session.ts';
 import { joinHostPort } from '../../lib/ip.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { readApiNames } from '../members/api-names.ts';

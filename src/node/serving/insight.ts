@@ -3,14 +3,14 @@
 import type { Insight, InsightSource } from '../../api/insight/types.ts';
 import type { StreamsFor } from '../../api/streams/pod-target.ts';
 import type { Client } from '../../client/types.ts';
+import type { Journal } from '../../contracts/journal.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
+import { recordElections } from '../../diagnostics/journal/elections.ts';
+import { SharedJournal } from '../../diagnostics/journal/shared-journal.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
-import type { Journal } from '../../lib/journal.ts';
 import type { Random } from '../../lib/random.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { recordElections } from '../journal/elections.ts';
-import { SharedJournal } from '../journal/shared-journal.ts';
 import { readMembers } from '../members/members.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import type { NodeConfig } from '../settings/settings.ts';
@@ -62,7 +62,7 @@ export function startInsight(
       readers = { client, streamsFor };
     },
     async load() {
-      const { createInsight } = await import('../overview/node-insight.ts');
+      const { createInsight } = await import('../../diagnostics/overview/node-insight.ts');
       const network = { networkPolicy, ...cidrsOf(core.cluster) };
       insight ??= createInsight({
         ...started(),

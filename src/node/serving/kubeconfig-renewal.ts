@@ -2,8 +2,8 @@
 
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../lib/clock.ts';
-import { runCommand } from '../../lib/command.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runCommand } from '../../lib/linux/command.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
 import { readWrittenContexts } from '../kubeconfig/written-contexts.ts';

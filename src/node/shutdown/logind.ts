@@ -6,10 +6,10 @@ import { dirname } from 'node:path';
 import { sleep } from '../../lib/async.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { runCommand } from '../../lib/command.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runCommand } from '../../lib/linux/command.ts';
+import { type RunningProgram, startProgram } from '../../lib/linux/program.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type RunningProgram, startProgram } from '../../lib/program.ts';
 import type { Random } from '../../lib/random.ts';
 
 export type InhibitorComponents = {

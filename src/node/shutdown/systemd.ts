@@ -1,6 +1,6 @@
 /** What a shutdown needs of the service manager. systemctl reaches it without D-Bus. */
 
-import { runCommand } from '../../lib/command.ts';
+import { runCommand } from '../../lib/linux/command.ts';
 
 const DEADLINE_MS = 10_000;
 

@@ -4,7 +4,7 @@
  * variables.
  */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { fromJson, JsonMap, toJson } from '../cel/json.ts';
 import {
   type AskPermission,

@@ -1,6 +1,6 @@
 /** The type check: resolves names and overloads, and gives each node of a tree its type. */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { overloadsOf, typeCalled } from './library/index.ts';
 import type { Overload } from './library/overload.ts';
 import type { Extension } from './syntax/macros.ts';

@@ -3,7 +3,7 @@
  * low or too high, since it decides which definitions are accepted.
  */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { type Checked, STEPS_PER_NODE } from './checker.ts';
 import { type Operand, UNBOUNDED } from './library/overload.ts';
 import { CREATION_COST } from './meter.ts';

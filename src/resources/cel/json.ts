@@ -1,7 +1,7 @@
 /** JSON as values of CEL, and back. Objects are converted as far as an expression reads them. */
 
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { toBigInt, toInt64 } from '../../lib/exact-json.ts';
-import { spend } from '../../lib/work-budget.ts';
 import { DURATION, TIMESTAMP } from './types.ts';
 import { CelMap, fail, isList, type List, Opaque, spendOn, Uint, type Value } from './values.ts';
 

@@ -3,7 +3,7 @@
  * patterns, durations, timestamps and format strings are valid.
  */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { patternError } from '../patterns/pattern.ts';
 import { type Checked, STEPS_PER_NODE } from './checker.ts';
 import { clauseError, parseFormat } from './library/format.ts';

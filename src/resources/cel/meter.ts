@@ -3,7 +3,7 @@
  * (lib/work-budget.ts) only decides the thread.
  */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { Failure, fail, type Value } from './values.ts';
 
 export type Metered = { readonly cost: number } & (

@@ -3,7 +3,7 @@
  * cost nothing at run time, as upstream.
  */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { patternError } from '../patterns/pattern.ts';
 import { type Checked, STEPS_PER_NODE } from './checker.ts';
 import { typeCalled } from './library/index.ts';

@@ -1,6 +1,6 @@
 /** The entry to CEL: validates a new expression, or compiles a stored one. */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { type Checked, check, type Environment } from './checker.ts';
 import { estimateCost } from './estimate.ts';
 import { literalIssues } from './literals.ts';

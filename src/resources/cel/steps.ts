@@ -1,6 +1,6 @@
 /** The closures that evaluate selections, calls and the operators that may skip an operand. */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import type { ResolvedCall } from './checker.ts';
 import { textOf } from './library/conversions.ts';
 import type { Overload } from './library/overload.ts';

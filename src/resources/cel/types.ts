@@ -1,6 +1,6 @@
 /** The static types of CEL, and the inference of type variables. */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 
 export type Type = {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** The values of CEL at run time, with their equality, order and size. */
 
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { OPTIONAL } from './types.ts';
 
 /** An int is a bigint, a double a number. */

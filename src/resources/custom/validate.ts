@@ -4,8 +4,8 @@
  * again (ratcheting, KEP 4008): a stricter schema must not block other changes to a stored object.
  */
 
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { isJsonNumber, parseJson, toBigInt, withSortedKeys } from '../../lib/exact-json.ts';
-import { spend } from '../../lib/work-budget.ts';
 import { sameJson } from '../common/equality.ts';
 import {
   duplicate,

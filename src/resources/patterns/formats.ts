@@ -5,8 +5,8 @@
  */
 
 import { isIPv4, isIPv6 } from 'node:net';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 import { cidrAddress, parseCidr } from '../../lib/ip.ts';
-import { spend } from '../../lib/work-budget.ts';
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})$/;
 const DATE = /^\d{4}-\d{2}-\d{2}$/;

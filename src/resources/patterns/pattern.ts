@@ -5,7 +5,7 @@
 import { createRequire } from 'node:module';
 import type { RE2JS } from 're2js';
 import { messageOf } from '../../lib/errors.ts';
-import { spend } from '../../lib/work-budget.ts';
+import { spend } from '../../lib/event-loop/work-budget.ts';
 
 export interface Pattern {
   /** True if the text has a match. */

@@ -2,8 +2,8 @@
 
 import t, { type Test } from 'tap';
 import { autoscalerChange, podChange } from '../../../agents/cluster/journal/changes.ts';
-import type { JournalEntry } from '../../../src/lib/insight.ts';
-import { deployment } from '../../node/overview/support.ts';
+import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
+import { deployment } from '../../diagnostics/overview/support.ts';
 import { FakeNodes, node, pod, podAsking, TestCluster } from './support.ts';
 
 const WEB = { namespace: 'default', name: 'web' };

@@ -2,8 +2,8 @@
 
 import t, { type Test } from 'tap';
 import { CLUSTER_FENCE } from '../../../agents/cluster/common/controller.ts';
-import type { Pod } from '../../../agents/cluster/common/kinds.ts';
 import { createControllers } from '../../../agents/cluster/index.ts';
+import type { Pod } from '../../../agents/common/kinds.ts';
 import { createActorSystem } from '../../../src/actors/system.ts';
 import { createLocalClient, type LocalClient } from '../../../src/client/local-client.ts';
 import { systemClock } from '../../../src/lib/clock.ts';

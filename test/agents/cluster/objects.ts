@@ -1,6 +1,6 @@
 /** Objects that the tests of several agents make. */
 
-import type { Deployment, ReplicaSet, Service } from '../../../agents/cluster/common/kinds.ts';
+import type { Deployment, ReplicaSet, Service } from '../../../agents/common/kinds.ts';
 
 export type DeploymentOptions = {
   readonly replicas?: number;

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
-import type { Deployment } from '../../../agents/cluster/common/kinds.ts';
 import { isPodActive } from '../../../agents/cluster/common/pods.ts';
+import type { Deployment } from '../../../agents/common/kinds.ts';
 import { isConflict } from '../../../src/client/errors.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { laggingClient } from './lagging-client.ts';

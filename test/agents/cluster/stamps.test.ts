@@ -2,15 +2,15 @@
 
 import t from 'tap';
 import { propose } from '../../../agents/cluster/autoscaler/measure.ts';
-import type { Deployment, Job, Pod } from '../../../agents/cluster/common/kinds.ts';
 import { msUntilAvailable } from '../../../agents/cluster/common/pods.ts';
-import { sinceMs } from '../../../agents/cluster/common/times.ts';
 import { decideCron } from '../../../agents/cluster/cronjob/decide-cronjob.ts';
 import { decideDaemons } from '../../../agents/cluster/daemonset/decide-daemonset.ts';
 import { msToDeadline } from '../../../agents/cluster/deployment/conditions.ts';
 import { decideBudget } from '../../../agents/cluster/disruption/decide-disruption.ts';
 import { decideJob } from '../../../agents/cluster/job/decide-job.ts';
-import { atOnce } from '../../../src/lib/slices.ts';
+import type { Deployment, Job, Pod } from '../../../agents/common/kinds.ts';
+import { sinceMs } from '../../../agents/common/times.ts';
+import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
 import { deployment } from './objects.ts';
 
 const NOW = Date.parse('2026-01-01T10:00:30Z');

@@ -6,12 +6,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Controller } from '../../../agents/cluster/common/controller.ts';
 import { CLUSTER_FENCE } from '../../../agents/cluster/common/controller.ts';
-import type { Node, Pod } from '../../../agents/cluster/common/kinds.ts';
 import {
   type ControllersOptions,
   createControllers,
   startStandbyCaches,
 } from '../../../agents/cluster/index.ts';
+import type { Node, Pod } from '../../../agents/common/kinds.ts';
 import { createActorSystem } from '../../../src/actors/system.ts';
 import type { ActorRef, ActorSystem } from '../../../src/actors/types.ts';
 import { createPermissions } from '../../../src/api/auth/authorization-modes.ts';
@@ -21,8 +21,8 @@ import { createVerbs } from '../../../src/api/verbs/index.ts';
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { createLocalClient, type LocalClient } from '../../../src/client/local-client.ts';
 import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
+import type { Journal } from '../../../src/contracts/journal.ts';
 import { type Clock, VirtualClock } from '../../../src/lib/clock.ts';
-import type { Journal } from '../../../src/lib/journal.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { memberAuthorizer } from '../../../src/node/members/member-permissions.ts';

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { extractPart } from '../../../src/api/aggregation/openapi-v2.ts';
-import { atOnce } from '../../../src/lib/slices.ts';
+import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
 
 const PREFIX = '/apis/example.com/v1';
 const PATH = `${PREFIX}/things`;

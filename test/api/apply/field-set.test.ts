@@ -10,8 +10,8 @@ import {
   union,
 } from '../../../src/api/apply/field-set.ts';
 import { canonicalStep, pathText } from '../../../src/api/apply/path-element.ts';
+import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
-import { atOnce } from '../../../src/lib/slices.ts';
 
 const ROUNDS = 2_000;
 const STEPS = ['f:a', 'f:b', 'k:{"name":"x"}', 'v:1'];

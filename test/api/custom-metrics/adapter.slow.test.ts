@@ -8,9 +8,9 @@ import { tcpDialer } from '../../../agents/node/pods/common/dialer.ts';
 import { BuiltInMetrics } from '../../../src/api/custom-metrics/built-in.ts';
 import { createMetricsClient } from '../../../src/api/custom-metrics/client.ts';
 import { fixedKinds } from '../../../src/api/discovery/catalog.ts';
+import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
+import type { MetricQuery } from '../../../src/contracts/usage.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
-import type { ContainerStreams } from '../../../src/lib/container-streams.ts';
-import type { MetricQuery } from '../../../src/lib/usage.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { startAggregation } from '../aggregation/fixture.ts';
 

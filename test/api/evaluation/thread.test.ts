@@ -9,7 +9,7 @@ import {
   evaluationThread,
 } from '../../../src/api/evaluation/thread.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
-import { spend, withinBudget } from '../../../src/lib/work-budget.ts';
+import { spend, withinBudget } from '../../../src/lib/event-loop/work-budget.ts';
 import type { AskPermission } from '../../../src/resources/cel/library/authorizer.ts';
 
 const MET = { kind: 'met' };

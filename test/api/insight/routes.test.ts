@@ -5,12 +5,12 @@ import { Readable } from 'node:stream';
 import t from 'tap';
 import type { Insight, InsightHandler } from '../../../src/api/insight/types.ts';
 import { createLocalClient } from '../../../src/client/local-client.ts';
+import type { Overview } from '../../../src/contracts/diagnostics.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
-import type { Overview } from '../../../src/lib/insight.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
-import { FakeMember } from '../../node/overview/support.ts';
+import { FakeMember } from '../../diagnostics/overview/support.ts';
 import { startServer } from '../http/harness.ts';
 
 const RBAC = 'rbac.authorization.k8s.io';

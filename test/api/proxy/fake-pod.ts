@@ -4,7 +4,7 @@ import type { Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { Test } from 'tap';
 import { ByteChannel } from '../../../src/api/streams/byte-channel.ts';
-import type { ByteDuplex, ContainerStreams } from '../../../src/lib/container-streams.ts';
+import type { ByteDuplex, ContainerStreams } from '../../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { fakeContainers } from '../streams/fake-container.ts';
 

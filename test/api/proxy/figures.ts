@@ -1,7 +1,7 @@
 /** A node with one pod, measured: figures that are easy to recognise. */
 
-import type { ContainerDetails, NodeDetails } from '../../../src/lib/node-details.ts';
-import type { NodeUsage } from '../../../src/lib/usage.ts';
+import type { ContainerDetails, NodeDetails } from '../../../src/contracts/node-details.ts';
+import type { NodeUsage } from '../../../src/contracts/usage.ts';
 
 const traffic = (bytes: number) => ({ bytes, packets: 2, errors: 3, dropped: 4 });
 const eth0 = { name: 'eth0', received: traffic(100), sent: traffic(200) };

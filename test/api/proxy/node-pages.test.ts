@@ -1,7 +1,7 @@
 /** The pages of a kubelet, below a node's proxy. */
 
 import t, { type Test } from 'tap';
-import type { NodeInside } from '../../../src/lib/node-details.ts';
+import type { NodeInside } from '../../../src/contracts/node-details.ts';
 import { startServer } from '../http/harness.ts';
 import { detailsOf, USAGE } from './figures.ts';
 

@@ -10,7 +10,7 @@ import type {
   ExecOutput,
   ExecSession,
   LogOptions,
-} from '../../../src/lib/container-streams.ts';
+} from '../../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 
 export type FakeCalls = {

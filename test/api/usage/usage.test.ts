@@ -1,7 +1,7 @@
 /** metrics.k8s.io over fixed measurements, read with stock kubectl. */
 
 import t from 'tap';
-import type { NodeUsage } from '../../../src/lib/usage.ts';
+import type { NodeUsage } from '../../../src/contracts/usage.ts';
 import { startServer } from '../http/harness.ts';
 
 const METRICS = '/apis/metrics.k8s.io/v1beta1';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { ClusterAddresses, OwnPort } from '../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses, OwnPort } from '../../../src/contracts/cluster-addresses.ts';
 import { failing, type Harness, type Loose, pod, service, setUp } from './harness.ts';
 
 const MESH: OwnPort = { protocol: 'TCP', port: 7946, use: 'the mesh', flag: '--mesh-port' };

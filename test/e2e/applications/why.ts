@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Test } from 'tap';
-import type { Explanation } from '../../../src/lib/insight.ts';
+import type { Explanation } from '../../../src/contracts/diagnostics.ts';
 import type { Container, PodSpec } from '../../../src/resources/generated/kinds.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';

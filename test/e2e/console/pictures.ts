@@ -1,7 +1,7 @@
 /** Usage history and actors of real containers, asked at `host`. */
 
 import type { Test } from 'tap';
-import type { ActorTree, Metric, UsageHistory } from '../../../src/lib/pictures.ts';
+import type { ActorTree, Metric, UsageHistory } from '../../../src/contracts/views.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { script, TestPods } from '../support/pods.ts';
 

@@ -5,7 +5,7 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { SKEIN } from '../support/program.ts';
 

@@ -1,7 +1,7 @@
 /** The preinstalled definitions of the Gateway API give way to those that kubectl brings. */
 
 import type { Test } from 'tap';
-import { GATEWAY_KINDS } from '../../../agents/cluster/common/routing/gateway/kinds.ts';
+import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import { foreignDefinition } from '../../agents/cluster/gateway-definitions/install.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';

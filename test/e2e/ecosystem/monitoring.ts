@@ -1,5 +1,5 @@
 /**
- * Debian's Prometheus, set up as docs/monitoring says, watches a Deployment that is scaled up and
+ * Debian's Prometheus, set up as docs/operate/monitoring says, watches a Deployment that is scaled up and
  * down by its pods' own metrics under a default-deny NetworkPolicy.
  */
 
@@ -24,7 +24,7 @@ type Dashboard = {
 /** Returns the values of an instant query. */
 type Prometheus = (query: string) => Promise<number[]>;
 
-const DOCS = new URL('../../../docs/monitoring/', import.meta.url);
+const DOCS = new URL('../../../docs/operate/monitoring/', import.meta.url);
 const namespace = 'shop';
 
 /** Ten requests a second, each of 100 to 300 ms. The queue's length is in a file. */

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import type { Test } from 'tap';
 import { WebSocket } from 'ws';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { ask, connect } from './clients.ts';
 import {

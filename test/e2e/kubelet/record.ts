@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { createPods, logOf, outcomesNow, RECORDED, recordedText } from './pods.ts';
 
 /** Time until every pod has ended, or is in a restart loop. */

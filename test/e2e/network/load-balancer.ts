@@ -2,8 +2,8 @@
 
 import type { V1ServiceSpec } from '@kubernetes/client-node';
 import type { Test } from 'tap';
-import { runCommand } from '../../../src/lib/command.ts';
 import { hostCidr, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { httpGet } from '../support/http.ts';
 import { script, TestPods } from '../support/pods.ts';

@@ -1,7 +1,7 @@
 /** A lock for one run of a test file at a time: a second one would remove the first one's lab. */
 
 import { tmpdir } from 'node:os';
-import { type FileLock, lockFile } from '../../../src/lib/file-lock.ts';
+import { type FileLock, lockFile } from '../../../src/lib/linux/file-lock.ts';
 
 const WAIT_MS = 15 * 60_000;
 const POLL_MS = 500;

@@ -15,7 +15,7 @@ import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import * as lab from '../../../src/lab/index.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { readProcessStat } from '../../../src/lib/process-stat.ts';
+import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
 import { claimLab } from './claim.ts';
 import { endOnSignal } from './interruption.ts';
 import { SKEIN } from './program.ts';

@@ -11,7 +11,7 @@ import { ensureHostLink, removeHostLink } from '../../../src/lab/network.ts';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { waitGone } from '../../../src/lab/processes.ts';
 import type { LabSession } from '../../../src/lab/session.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { waitFor } from './cluster.ts';
 import { type LabOwner, startEmptyLab } from './empty-lab.ts';
 

@@ -2,7 +2,7 @@
 
 import type { V1PodList } from '@kubernetes/client-node';
 import type { Test } from 'tap';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { isReady } from '../../e2e/support/pods.ts';
 import { eventually, type Server } from '../support/server.ts';
 

@@ -14,7 +14,7 @@ import { ensureHostLink, ensureSwitch } from '../../../src/lab/network.ts';
 import { type HostPlan, hostOf, type LabPlan } from '../../../src/lab/plan.ts';
 import { isAlive } from '../../../src/lab/processes.ts';
 import { onLab, openLab } from '../../../src/lab/session.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { waitFor } from '../../e2e/support/cluster.ts';
 import { imageOf } from './images.ts';
 import { commandOf, type Kernel, TAP } from './kernels.ts';

@@ -6,7 +6,7 @@ import { mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { endOf } from '../../../src/lab/launch.ts';
 import { withLock } from '../../../src/lab/state.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 
 export type Recipe = keyof typeof INPUTS;
 

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { HostPlan, LabPlan } from '../../../src/lab/plan.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { imageOf } from './images.ts';
 
 /** `debian` is linux-image-amd64 in qemu. */

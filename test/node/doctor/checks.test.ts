@@ -1,9 +1,13 @@
 /** Findings of `skein doctor` that a lab host cannot provoke. */
 
 import t from 'tap';
-import { checkCgroups, judgeClock, judgeDisk } from '../../../src/node/doctor/machine-checks.ts';
-import { checkNames, judgeRoutes } from '../../../src/node/doctor/network-checks.ts';
-import { judgeBuild } from '../../../src/node/doctor/program-checks.ts';
+import {
+  checkCgroups,
+  evaluateClock,
+  evaluateDisk,
+} from '../../../src/node/doctor/machine-checks.ts';
+import { checkNames, evaluateRoutes } from '../../../src/node/doctor/network-checks.ts';
+import { evaluateBuild } from '../../../src/node/doctor/program-checks.ts';
 
 t.test('doctor: a missing cgroup controller is an error', async (t) => {
   const base = t.testdir({ 'cgroup.controllers': 'cpuset cpu io pids\n' });
@@ -19,19 +23,19 @@ t.test('doctor: full, slow and volatile disks', async (t) => {
     [{ isMemory: true }, 'warning', 'reboot'],
     [{ syncMs: 40 }, 'warning', '40.0 ms'],
   ] as const) {
-    t.match(judgeDisk({ ...good, ...facts }, 128), [{ level, detail }]);
+    t.match(evaluateDisk({ ...good, ...facts }, 128), [{ level, detail }]);
   }
 });
 
 t.test('doctor: clocks, routes and names', async (t) => {
-  t.match(judgeClock(true, [{ node: 'b', aheadMs: 300 }]), [{ level: 'ok' }]);
-  t.match(judgeClock(false, [{ node: 'b', aheadMs: -90_000 }]), [
+  t.match(evaluateClock(true, [{ node: 'b', aheadMs: 300 }]), [{ level: 'ok' }]);
+  t.match(evaluateClock(false, [{ node: 'b', aheadMs: -90_000 }]), [
     { detail: 'no time service' },
     { detail: 'b is 90 s behind' },
   ]);
   const vpn = [{ cidr: '10.0.0.0/8', kind: 'route' }] as const;
-  t.match(judgeRoutes(vpn, ['198.18.0.0/16']), [{ level: 'ok' }]);
-  t.match(judgeRoutes(vpn, ['10.244.0.0/16']), [{ level: 'warning', remedy: '--cluster-cidr' }]);
+  t.match(evaluateRoutes(vpn, ['198.18.0.0/16']), [{ level: 'ok' }]);
+  t.match(evaluateRoutes(vpn, ['10.244.0.0/16']), [{ level: 'warning', remedy: '--cluster-cidr' }]);
   const resolvConf = `${t.testdir({ conf: '# nameserver ::1' })}/conf`;
   t.match(await checkNames({ nodeName: 'debian', advertiseAddress: ['127.0.0.1'], resolvConf }), [
     { remedy: '--node-name' },
@@ -42,12 +46,12 @@ t.test('doctor: clocks, routes and names', async (t) => {
 
 t.test('doctor: versions and builds of HAProxy and Unbound', async (t) => {
   const haproxy = (version: string, features = '+LUA -QUIC +OPENSSL +THREAD') =>
-    judgeBuild(
+    evaluateBuild(
       'haproxy',
       `HAProxy version ${version} 2024/01/02\nFeature list : ${features} +TPROXY\n`,
     );
   const unbound = (version: string, modules = 'respip iterator') =>
-    judgeBuild('unbound', `Version ${version}\n\nLinked modules: dns64 ${modules}\n`);
+    evaluateBuild('unbound', `Version ${version}\n\nLinked modules: dns64 ${modules}\n`);
   for (const fits of [
     haproxy('2.6.12-1+deb12u4'),
     haproxy('3.0.11'),
@@ -62,7 +66,7 @@ t.test('doctor: versions and builds of HAProxy and Unbound', async (t) => {
     [haproxy('3.0.1', '-LUA +OPENSSL +THREAD'), 'built without Lua, which breaks Ingresses'],
     [unbound('1.9.4'), "unbound 1.9.4 is too old for the cluster's DNS: 1.13 or later"],
     [unbound('1.17.1', 'iterator'), 'built without respip'],
-    [judgeBuild('haproxy', 'libssl.so.3: cannot open'), 'does not tell its version: libssl'],
+    [evaluateBuild('haproxy', 'libssl.so.3: cannot open'), 'does not tell its version: libssl'],
   ] as const) {
     t.match(findings, [{ level: 'warning', detail }]);
   }

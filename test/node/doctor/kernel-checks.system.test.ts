@@ -4,7 +4,7 @@ import { glob, readFile } from 'node:fs/promises';
 import t from 'tap';
 import { tableId } from '../../../agents/node/common/nftables/table.ts';
 import { describeRefusals } from '../../../agents/node/common/rules-condition.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type Attempt, checkKernel } from '../../../src/node/doctor/kernel-checks.ts';
 import { ruleSamples, type SampleOptions } from '../../../src/node/doctor/rule-samples.ts';
 import { resolveConfig } from '../../../src/node/settings/config.ts';

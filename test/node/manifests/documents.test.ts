@@ -2,14 +2,14 @@
 
 import t from 'tap';
 import { systemClock } from '../../../src/lib/clock.ts';
-import { Slices } from '../../../src/lib/slices.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { parseManifest } from '../../../src/node/manifests/documents.ts';
 import { manifestName } from '../../../src/node/manifests/record.ts';
 
 const yaml = (name: string, kind = 'ConfigMap') =>
   `apiVersion: v1\nkind: ${kind}\nmetadata: {name: ${name}}\n`;
 const namesIn = async (text: string | Buffer) =>
-  (await parseManifest(Buffer.from(text), new Slices(systemClock))).map(({ name }) => name);
+  (await parseManifest(Buffer.from(text), new TimeBudget(systemClock))).map(({ name }) => name);
 
 t.test(
   'manifest files: the forms that editors and tools write have the same objects',

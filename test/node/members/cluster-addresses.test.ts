@@ -1,5 +1,5 @@
 import t from 'tap';
-import { whyNoHostPort, whyNoServicePort } from '../../../src/lib/cluster-addresses.ts';
+import { whyNoHostPort, whyNoServicePort } from '../../../src/contracts/cluster-addresses.ts';
 import { clusterAddressesOf } from '../../../src/node/members/cluster-addresses.ts';
 import { putMember } from '../../../src/node/members/members.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
 import { createLocalClient } from '../../../src/client/local-client.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { addFamily } from '../../../src/node/members/second-family.ts';

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import type { SecretsStatus } from '../../../src/control/types.ts';
-import { runCommand } from '../../../src/lib/command.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
 import { type ClusterFile, dataPaths } from '../../../src/node/disk/data-dir.ts';
 import { ClusterKey } from '../../../src/sealing/cluster-key.ts';
 import { startDockerd, until, WITHOUT_DAEMONS } from '../../support/dockerd.ts';

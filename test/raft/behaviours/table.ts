@@ -43,7 +43,7 @@ const progress = 'raft/progress.test.ts';
 const snapshots = 'raft/snapshots.test.ts';
 const members = 'raft/membership.test.ts';
 const reads = 'raft/reads-and-transfer.test.ts';
-const wal = 'consensus/write-ahead-log.test.ts';
+const wal = 'consensus/wal/write-ahead-log.test.ts';
 const voters = 'consensus/membership.test.ts';
 
 const noPromise = core(
@@ -451,12 +451,12 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         wal,
         'wal: a torn group loses its tail only, wherever its pages were lost',
-        driver('wal-segment.ts', 'found.batchStart > end', 'found.batchStart > 0'),
+        driver('wal/segment.ts', 'found.batchStart > end', 'found.batchStart > 0'),
       ),
       guard(
         wal,
         'wal: a flipped bit in the middle is refused with the place and a remedy',
-        driver('wal-segment.ts', 'if (survivor !== undefined) {', 'if (survivor === -1) {'),
+        driver('wal/segment.ts', 'if (survivor !== undefined) {', 'if (survivor === -1) {'),
       ),
     ],
   },
@@ -544,9 +544,9 @@ export const behaviours: readonly Behaviour[] = [
         core('replication.ts', '  if (!progress.recentlyActive) return false;\n'),
       ),
       guard(
-        'consensus/snapshotter.test.ts',
+        'consensus/snapshot/snapshotter.test.ts',
         'snapshotter: while one is being sent, the log behind it stays as long as that takes',
-        driver('snapshotter.ts', 'this.#components.retain() + 1', 'keepFrom'),
+        driver('snapshot/snapshotter.ts', 'this.#components.retain() + 1', 'keepFrom'),
       ),
     ],
   },

@@ -1,7 +1,7 @@
 /** Expressions that are cheap by their cost but long in time or large in memory. */
 
 import t from 'tap';
-import { withinBudget } from '../../../src/lib/work-budget.ts';
+import { withinBudget } from '../../../src/lib/event-loop/work-budget.ts';
 import { compileValidations } from '../../../src/resources/admissionregistration/policy-evaluation.ts';
 import { fromJson, JsonMap } from '../../../src/resources/cel/json.ts';
 import { analyze, compile } from '../../../src/resources/cel/program.ts';

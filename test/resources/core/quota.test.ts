@@ -1,5 +1,5 @@
 import t from 'tap';
-import { atOnce } from '../../../src/lib/slices.ts';
+import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
 import { writeAmounts } from '../../../src/resources/common/amounts.ts';
 import { chargeQuota, countQuota } from '../../../src/resources/core/quota/charge.ts';
 import { usageOf } from '../../../src/resources/core/quota/usage.ts';

@@ -11,7 +11,7 @@ const read = (name: string, text: string) => readAnnotations({ [ANNOTATION_PREFI
 
 t.test("ingress annotations: the users' page lists exactly those of the table", async (t) => {
   const page = await readFile(
-    new URL('../../../docs/networking/ingress.md', import.meta.url),
+    new URL('../../../docs/guides/networking/ingress.md', import.meta.url),
     'utf8',
   );
   const section = page.split(/^## /m).find((text) => text.startsWith('Annotations\n')) ?? '';

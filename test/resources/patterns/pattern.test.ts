@@ -1,7 +1,7 @@
 /** Patterns in Go's syntax: what they match, and which are none. The refusals are those of Kubernetes' own API server. */
 
 import t from 'tap';
-import { withinBudget } from '../../../src/lib/work-budget.ts';
+import { withinBudget } from '../../../src/lib/event-loop/work-budget.ts';
 import { patternError, patternOf } from '../../../src/resources/patterns/pattern.ts';
 
 const SUBDOMAIN = '^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$';

@@ -1,6 +1,6 @@
 /** Laws that are checked at every committed write, and whenever a container starts. */
 
-import type { Node, Pod, ReplicaSet } from '../../../agents/cluster/common/kinds.ts';
+import type { Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
 import type { NodeId } from '../../../raft/types.ts';
 import type { Transaction } from '../../../src/store/types.ts';
 import type { AppliedStep } from '../checkers/applied.ts';

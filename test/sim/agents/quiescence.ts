@@ -1,6 +1,6 @@
 /** Conditions on the cluster after the end of all faults. */
 
-import type { Pod } from '../../../agents/cluster/common/kinds.ts';
+import type { Pod } from '../../../agents/common/kinds.ts';
 import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { firstTwice } from './laws.ts';
 import type { Machine } from './machine.ts';
@@ -115,8 +115,9 @@ function amissWithEndpoints({ view }: Settled): string | undefined {
     const serving = slices.flatMap(({ endpoints }) =>
       (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false),
     );
-    const inSlices = listed(serving.flatMap(({ addresses }) => addresses));
-    if (inSlices !== wanted) return `slices of ${name} have ${inSlices}, its pods are ${wanted}`;
+    const runYielding = listed(serving.flatMap(({ addresses }) => addresses));
+    if (runYielding !== wanted)
+      return `slices of ${name} have ${runYielding}, its pods are ${wanted}`;
     const endpoints = view.list('endpoints').find((one) => one.metadata.name === name);
     const inEndpoints = listed(
       (endpoints?.subsets ?? []).flatMap(({ addresses }) => (addresses ?? []).map(({ ip }) => ip)),

@@ -1,6 +1,6 @@
 /** The cluster's objects according to the committed history. */
 
-import type { Pod, ReplicaSet, StatefulSet } from '../../../agents/cluster/common/kinds.ts';
+import type { Pod, ReplicaSet, StatefulSet } from '../../../agents/common/kinds.ts';
 import type {
   Deployment,
   EndpointSlice,

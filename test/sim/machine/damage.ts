@@ -4,8 +4,8 @@
  * corruption cannot be distinguished from an interrupted write by any log.
  */
 
-import { segmentNumber } from '../../../src/consensus/segment-file.ts';
-import { SEGMENT_HEADER_BYTES } from '../../../src/consensus/wal-format.ts';
+import { SEGMENT_HEADER_BYTES } from '../../../src/consensus/wal/format.ts';
+import { segmentNumber } from '../../../src/consensus/wal/segment-file.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { recordsIn } from '../../support/log-records.ts';
 import type { Files, Inode } from './files.ts';

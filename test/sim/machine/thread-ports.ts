@@ -5,8 +5,8 @@
  */
 
 import type { Clock } from '../../../src/lib/clock.ts';
+import type { ThreadPort } from '../../../src/lib/event-loop/thread-port.ts';
 import type { Random } from '../../../src/lib/random.ts';
-import type { ThreadPort } from '../../../src/lib/thread-port.ts';
 import type { Product } from '../world/product.ts';
 import { exponential } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';

@@ -14,7 +14,7 @@ import type * as machineRelay from '../../../src/consensus/relay/machine-relay.t
 import type * as relayedConsensus from '../../../src/consensus/relay/relayed-consensus.ts';
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
-import type * as threadCalls from '../../../src/lib/thread-calls.ts';
+import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
 import type * as secrets from '../../../src/node/secrets/secrets-at-rest.ts';
 import type * as clusterKey from '../../../src/sealing/cluster-key.ts';
 import type * as replicatedStore from '../../../src/store/replicated-store.ts';
@@ -55,7 +55,7 @@ const SOURCES = ['raft/', 'src/', 'agents/', 'test/agents/node/'].map(
   (folder) => `${ROOT}${folder}`,
 );
 /** Configures koffi, which a thread can do only before it loads its first library. */
-const SHARED = `${ROOT}src/lib/ffi.ts`;
+const SHARED = `${ROOT}src/lib/linux/ffi.ts`;
 const DOORS = [
   'raft/raw-node.ts',
   'src/consensus/consensus.ts',
@@ -64,7 +64,7 @@ const DOORS = [
   'src/consensus/relay/machine-relay.ts',
   'src/consensus/relay/relayed-consensus.ts',
   'src/lib/codec.ts',
-  'src/lib/thread-calls.ts',
+  'src/lib/event-loop/thread-calls.ts',
   'src/lib/errors.ts',
   'src/node/secrets/secrets-at-rest.ts',
   'src/sealing/cluster-key.ts',
@@ -79,7 +79,7 @@ const SHIMS: readonly {
 }[] = [
   { of: 'node:fs/promises', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
   { of: 'node:fs/promises', under: 'src/lib/private-file.ts', by: '../machine/fs-shim.ts' },
-  { of: 'node:fs/promises', under: 'src/lib/process-stat.ts', by: '../machine/fs-shim.ts' },
+  { of: 'node:fs/promises', under: 'src/lib/linux/process-stat.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/sealing/', by: '../machine/crypto-shim.ts' },
   { of: 'node:crypto', under: 'src/api/', by: '../agents/shims/crypto.ts' },

@@ -4,7 +4,7 @@
  */
 
 import type { Client } from '@connectrpc/connect';
-import { isoSeconds } from '../../../agents/cluster/common/times.ts';
+import { isoSeconds } from '../../../agents/common/times.ts';
 import {
   type Controller,
   VolumeCapability_AccessMode_Mode as MODE,

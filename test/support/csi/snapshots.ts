@@ -1,7 +1,7 @@
 /** Stand-ins for snapshot-controller and external-snapshotter, for dynamic snapshots with the policy Delete. */
 
 import type { Client } from '@connectrpc/connect';
-import { isoSeconds } from '../../../agents/cluster/common/times.ts';
+import { isoSeconds } from '../../../agents/common/times.ts';
 import type { Controller } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
 import type {
   PersistentVolume,

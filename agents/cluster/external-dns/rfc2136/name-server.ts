@@ -5,7 +5,7 @@ import { Socket } from 'node:net';
 import { withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
-import { Slices } from '../../../../src/lib/slices.ts';
+import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import { decodeResponse, encodeRequest, type Request, type Response } from './message.ts';
 import { sized, TsigExchange, type TsigKey } from './tsig.ts';
 import { Zone } from './zone.ts';
@@ -82,7 +82,7 @@ export class NameServer {
     const exchange = async (signal: AbortSignal): Promise<Response> => {
       const id = randomInt(0x10000);
       const tsig = new TsigExchange(this.#settings.key, encodeRequest(id, request), clock.nowMs());
-      const slices = new Slices(clock);
+      const timeBudget = new TimeBudget(clock);
       for await (const bytes of this.#messages(tsig.request, signal)) {
         const response = decodeResponse(bytes);
         if (response.id !== id) throw new RangeError('it answers another request');
@@ -91,7 +91,7 @@ export class NameServer {
           if (tsig.isVerified) return response;
           throw new RangeError('its last message is not signed');
         }
-        if (slices.isOver) await slices.rest();
+        if (timeBudget.isSpent) await timeBudget.yieldNow();
       }
       throw new Error('it closed the connection');
     };

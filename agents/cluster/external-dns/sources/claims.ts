@@ -2,15 +2,15 @@
 
 import { isIP } from 'node:net';
 import type { KindName } from '../../../../src/client/types.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { canonicalIp } from '../../../../src/lib/ip.ts';
-import type { Steps } from '../../../../src/lib/slices.ts';
 import type { Ingress, Service } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { readConsent } from '../../common/routing/gateway/grants.ts';
-import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
-import { Ledger } from '../../common/routing/ownership/ledger.ts';
-import { holdsFact, hostName } from '../../common/routing/ownership/names.ts';
-import type { RoutingView } from '../../common/routing/translation.ts';
+import { readConsent } from '../../../common/routing/gateway/grants.ts';
+import { GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
+import { Ledger } from '../../../common/routing/ownership/ledger.ts';
+import { holdsFact, hostName } from '../../../common/routing/ownership/names.ts';
+import type { RoutingView } from '../../../common/routing/translation.ts';
 import type { RecordType } from '../registry.ts';
 import { isDomainName, isHostname, isWithin, normalName } from '../rfc2136/names.ts';
 import {

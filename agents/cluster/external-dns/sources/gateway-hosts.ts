@@ -1,7 +1,7 @@
 /** The hostnames of Gateways and of the routes that they have accepted, whatever their class. */
 
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
 import { listOf } from './annotations.ts';
 import { type Host, hostnameSources, type Report, type SourceView } from './source.ts';
 

@@ -6,8 +6,8 @@ import type { Client, InformerEvent, KindName, ObjectKey } from '../../../../src
 import type { EndpointSlice, Node, Service } from '../../../../src/resources/generated/kinds.ts';
 import { SHARE_ANNOTATION } from '../../../../src/resources/networking/share-with.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../common/load-balancers.ts';
-import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../../common/load-balancers.ts';
+import { GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
 import { ANNOTATION_TEXTS, listOf } from './annotations.ts';
 import { SOURCES } from './claims.ts';
 import type { SourceView } from './source.ts';

@@ -1,6 +1,6 @@
 /** GatewayClass, Gateway and ListenerSet. */
 
-import { GATEWAY_GROUP } from '../../common/routing/gateway/kinds.ts';
+import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import {
   about,
   checked,

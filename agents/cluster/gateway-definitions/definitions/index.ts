@@ -7,7 +7,7 @@ import type {
   CustomResourceDefinition,
   CustomResourceDefinitionVersion,
 } from '../../../../src/resources/generated/kinds.ts';
-import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
 import { Gateway, GatewayClass, ListenerSet } from './gateways.ts';
 import { BackendTLSPolicy, ReferenceGrant } from './policies.ts';
 import { GRPCRoute, HTTPRoute, TCPRoute, TLSRoute, UDPRoute } from './routes.ts';

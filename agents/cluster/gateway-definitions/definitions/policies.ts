@@ -1,6 +1,6 @@
 /** ReferenceGrant and BackendTLSPolicy. */
 
-import { GATEWAY_GROUP } from '../../common/routing/gateway/kinds.ts';
+import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import {
   about,
   checked,

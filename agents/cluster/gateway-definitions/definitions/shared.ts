@@ -1,7 +1,7 @@
 /** The names, references and statuses that several kinds of the Gateway API have. */
 
 import type { CustomResourceColumnDefinition } from '../../../../src/resources/generated/kinds.ts';
-import { GATEWAY_GROUP } from '../../common/routing/gateway/kinds.ts';
+import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import {
   about,
   checked,

@@ -4,8 +4,8 @@ import { isTransient } from '../../../../src/client/errors.ts';
 import { keyOf } from '../../../../src/client/keys.ts';
 import type { InformerEvent } from '../../../../src/client/types.ts';
 import { sleep } from '../../../../src/lib/async.ts';
+import { runYielding } from '../../../../src/lib/event-loop/time-budget.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
-import { inSlices } from '../../../../src/lib/slices.ts';
 import {
   CLAIM_FINALIZER,
   claimNamesOf,
@@ -72,7 +72,7 @@ export class ClaimBinder {
     for (const kind of ['ResourceClaim', 'ResourceSlice', 'DeviceClass'] as const) {
       await client.informer(kind).whenIndexed(signal);
     }
-    return inSlices(planDevices(pod, nodes, this.#view()), clock);
+    return runYielding(planDevices(pod, nodes, this.#view()), clock);
   }
 
   /** Assumes the plan at once, and resolves when each claim is allocated and reserved for the pod. */

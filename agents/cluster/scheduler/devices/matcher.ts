@@ -1,6 +1,6 @@
 /** Evaluates the CEL selectors for one scheduling attempt, and limits the work of that attempt. */
 
-import { withinBudget } from '../../../../src/lib/work-budget.ts';
+import { withinBudget } from '../../../../src/lib/event-loop/work-budget.ts';
 import { compileDeviceSelector } from '../../../../src/resources/cel/device-selector.ts';
 import type { DeviceSelector } from '../../../../src/resources/generated/kinds.ts';
 import type { PoolDevice } from './pools.ts';

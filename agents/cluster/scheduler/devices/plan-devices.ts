@@ -16,8 +16,8 @@ import type {
   Pod,
   ResourceClaim,
 } from '../../../../src/resources/generated/kinds.ts';
-import { matchesNodeSelector } from '../../common/node-selectors.ts';
-import { isControlledBy } from '../../common/owners.ts';
+import { matchesNodeSelector } from '../../../common/node-selectors.ts';
+import { isControlledBy } from '../../../common/owners.ts';
 import { Matcher } from './matcher.ts';
 import { devicesOf, type SliceView } from './pools.ts';
 import { type Choice, type Demand, searchDevices } from './search.ts';

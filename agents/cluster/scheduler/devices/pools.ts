@@ -7,8 +7,8 @@ import type {
   ResourceSlice,
   ResourceSliceSpec,
 } from '../../../../src/resources/generated/kinds.ts';
-import { matchesNodeSelector } from '../../common/node-selectors.ts';
-import { byName } from '../../common/owners.ts';
+import { matchesNodeSelector } from '../../../common/node-selectors.ts';
+import { byName } from '../../../common/owners.ts';
 
 export interface SliceView {
   /** The slices with this `spec.nodeName`; with '', those that have none. */

@@ -3,8 +3,8 @@
  * host ports.
  */
 
-import { admitsNode } from '../../common/node-selectors.ts';
-import { firstUntolerated, TAINT_UNSCHEDULABLE, tolerates } from '../../common/taints.ts';
+import { admitsNode } from '../../../common/node-selectors.ts';
+import { firstUntolerated, TAINT_UNSCHEDULABLE, tolerates } from '../../../common/taints.ts';
 import {
   type ClusterEvent,
   type FilterPlugin,

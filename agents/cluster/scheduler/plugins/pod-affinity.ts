@@ -5,7 +5,7 @@
  */
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
-import type { Pod, PodAffinityTerm } from '../../common/kinds.ts';
+import type { Pod, PodAffinityTerm } from '../../../common/kinds.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {

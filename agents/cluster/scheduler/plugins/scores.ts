@@ -3,11 +3,11 @@
  * normalized otherwise.
  */
 
-import type { Pod } from '../../common/kinds.ts';
-import { matchesNodeSelectorTerm } from '../../common/node-selectors.ts';
-import { controllerOf } from '../../common/owners.ts';
+import type { Pod } from '../../../common/kinds.ts';
+import { matchesNodeSelectorTerm } from '../../../common/node-selectors.ts';
+import { controllerOf } from '../../../common/owners.ts';
+import { tolerates } from '../../../common/taints.ts';
 import { matchesLabels } from '../../common/selector-index.ts';
-import { tolerates } from '../../common/taints.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ClusterView, ScorePlugin } from '../plugin.ts';
 import type { PlacedInfo, PodInfo } from '../requests.ts';

@@ -5,9 +5,9 @@
  */
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
-import type { Pod, TopologySpreadConstraint } from '../../common/kinds.ts';
-import { admitsNode } from '../../common/node-selectors.ts';
-import { firstUntolerated } from '../../common/taints.ts';
+import type { Pod, TopologySpreadConstraint } from '../../../common/kinds.ts';
+import { admitsNode } from '../../../common/node-selectors.ts';
+import { firstUntolerated } from '../../../common/taints.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {

@@ -6,14 +6,14 @@
 
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
-import { koffi } from '../../../../src/lib/ffi.ts';
+import { runYielding } from '../../../../src/lib/event-loop/time-budget.ts';
+import { koffi } from '../../../../src/lib/linux/ffi.ts';
 import {
   NETLINK_NETFILTER,
   type NetlinkMessage,
   NetlinkSocket,
   readAttributes,
-} from '../../../../src/lib/netlink.ts';
-import { inSlices } from '../../../../src/lib/slices.ts';
+} from '../../../../src/lib/linux/netlink.ts';
 import type { Nftables, NftObject } from './port.ts';
 
 const LIBRARY = 'libnftables.so.1';
@@ -99,7 +99,7 @@ function bindLibrary(): Nftables {
     },
     list: async (what) => {
       const listed = await enqueue(`list ${what}`, NFT_CTX_OUTPUT_JSON);
-      return { nftables: await inSlices(parseListing(listed), systemClock) };
+      return { nftables: await runYielding(parseListing(listed), systemClock) };
     },
     generation: rulesetGeneration(),
   };

@@ -5,8 +5,8 @@
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { runYielding } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import { inSlices } from '../../../../src/lib/slices.ts';
 import { observeTable, tableDifference } from './observed.ts';
 import type { Nftables, NftListing } from './port.ts';
 import type { RuleHealth } from './rule-health.ts';
@@ -74,10 +74,10 @@ export class TableSyncer {
    */
   async apply(changes: FragmentChanges): Promise<boolean> {
     const { log, clock, ruleHealth } = this.#deps;
-    const transaction = await inSlices(this.#ruleset.change(changes), clock);
+    const transaction = await runYielding(this.#ruleset.change(changes), clock);
     try {
       if (!this.#inPlace) await this.#rebuild();
-      else await this.#run(await inSlices(renderTransaction(this.#table, transaction), clock));
+      else await this.#run(await runYielding(renderTransaction(this.#table, transaction), clock));
       this.#inPlace = true;
       ruleHealth?.settled(this.#table);
     } catch (error) {
@@ -96,9 +96,9 @@ export class TableSyncer {
     if (foreign !== undefined && foreign === this.#verifiedAt) return;
     if (clock.monotonicMs() < this.#nextListingMs && (await this.#hasChains())) return;
     const listing = await nftables.list(`table ${this.#id}`).catch(() => ({ nftables: [] }));
-    const found = await inSlices(observeTable(listing), clock);
-    const { added: wanted } = await inSlices(this.#ruleset.rebuild(), clock);
-    const difference = await inSlices(tableDifference(wanted, found), clock);
+    const found = await runYielding(observeTable(listing), clock);
+    const { added: wanted } = await runYielding(this.#ruleset.rebuild(), clock);
+    const difference = await runYielding(tableDifference(wanted, found), clock);
     this.#verifiedAt = foreign;
     const { size } = found.elements;
     const restMs = size > LARGE_TABLE_ELEMENTS ? size * REST_MS_PER_ELEMENT : 0;
@@ -133,8 +133,8 @@ export class TableSyncer {
   /** Replaces the whole table in one transaction. Established connections live on in conntrack. */
   async #rebuild(): Promise<void> {
     const { log, clock } = this.#deps;
-    const transaction = await inSlices(this.#ruleset.rebuild(), clock);
-    const content = await inSlices(renderTransaction(this.#table, transaction), clock);
+    const transaction = await runYielding(this.#ruleset.rebuild(), clock);
+    const content = await runYielding(renderTransaction(this.#table, transaction), clock);
     this.#verifiedAt = await this.#foreignTransactions();
     await this.#run(`${deleteTableScript(this.#table)}\nadd table ${this.#id}\n${content}`);
     const { chains, elements } = transaction.added;

@@ -5,7 +5,7 @@
 
 import { closeSync, constants, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { koffi } from '../../../../src/lib/ffi.ts';
+import { koffi } from '../../../../src/lib/linux/ffi.ts';
 import type { DaemonCommand } from '../../common/daemon.ts';
 
 /** The size at which the file replaces its predecessor, `<file>.1`. */

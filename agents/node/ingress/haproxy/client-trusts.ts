@@ -4,7 +4,7 @@
  * whatever the server name was and however long ago the handshake.
  */
 
-import type { ClientTrust, ServerName } from '../../../cluster/common/routing/model.ts';
+import type { ClientTrust, ServerName } from '../../../common/routing/model.ts';
 import type { Listener } from '../proxy-state.ts';
 import { authoritiesFileOf, crtListOf, digest, REVOCATIONS } from './names.ts';
 

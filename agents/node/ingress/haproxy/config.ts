@@ -1,7 +1,7 @@
 /** The text of haproxy.cfg: numbers, addresses, digests and fixed words. */
 
 import { availableParallelism } from 'node:os';
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { ProxyState } from '../proxy-state.ts';
 import { rulesConfig } from '../rules/index.ts';
 import { NO_SESSION_CACHE, verifyingSocketsOf } from './client-trusts.ts';

@@ -1,7 +1,7 @@
 /** Decides which certificate answers which server name, in the form of HAProxy's crt-lists. */
 
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
-import type { Certificate, ServerName } from '../../../cluster/common/routing/model.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import type { Certificate, ServerName } from '../../../common/routing/model.ts';
 import { CERTIFICATES, crtListOf, digest, joinLines } from './names.ts';
 
 export type CrtListOptions = {

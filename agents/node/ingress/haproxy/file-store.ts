@@ -5,7 +5,7 @@
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import {
   AUTHORITIES,
   CERTIFICATES,

@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { runYielding, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import { inSlices, type Steps } from '../../../../src/lib/slices.ts';
 import type { Daemon } from '../../common/daemon.ts';
 import type { IngressProxy, ProxyState, SyncResult } from '../proxy-state.ts';
 import { readScripts } from '../rules/index.ts';
@@ -227,6 +227,6 @@ export class Haproxy implements IngressProxy {
   }
 
   #run<T>(steps: Steps<T>): Promise<T> {
-    return inSlices(steps, this.#components.clock);
+    return runYielding(steps, this.#components.clock);
   }
 }

@@ -4,13 +4,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Steps } from '../../../../src/lib/slices.ts';
-import type {
-  Backend,
-  HostPattern,
-  Rule,
-  ServerName,
-} from '../../../cluster/common/routing/model.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import type { Backend, HostPattern, Rule, ServerName } from '../../../common/routing/model.ts';
 import type { Listener } from '../proxy-state.ts';
 import { digest, hex } from './names.ts';
 import type { SlotPool } from './slots.ts';

@@ -2,8 +2,8 @@
 
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { type Daemon, findProgram } from '../../common/daemon.ts';
 import { widenPipe, withAccessLog } from './access-log.ts';
 import { ADMIN_SOCKET, CONFIG_FILE, MASTER_SOCKET } from './names.ts';

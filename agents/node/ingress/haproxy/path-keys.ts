@@ -3,8 +3,8 @@
  * HAProxy looks up in a tree. A request is the hexadecimal path followed by `$`.
  */
 
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
-import type { PathMatch, Rule } from '../../../cluster/common/routing/model.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import type { PathMatch, Rule } from '../../../common/routing/model.ts';
 import { hex } from './names.ts';
 
 /** Requests with a longer path get 414, as from nginx. */

@@ -2,9 +2,9 @@
 
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { joinHostPort } from '../../../../src/lib/ip.ts';
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
-import type { Backend, Certificate } from '../../../cluster/common/routing/model.ts';
+import type { Backend, Certificate } from '../../../common/routing/model.ts';
 import type { Endpoint, Listener, ProxyState, SyncResult } from '../proxy-state.ts';
 import { passwordSection } from '../rules/index.ts';
 import { trustFiles, verifyingSocketsOf } from './client-trusts.ts';

@@ -1,7 +1,7 @@
 /** Finds the ports and certificates over which HAProxy would refuse a whole configuration. */
 
 import { createServer } from 'node:net';
-import type { Certificate, Filter, Target } from '../../../cluster/common/routing/model.ts';
+import type { Certificate, Filter, Target } from '../../../common/routing/model.ts';
 import type { Listener, ProxyState, SyncResult } from '../proxy-state.ts';
 import { addToCrtList, dropCertificate, loadPem, PAYLOAD_BYTES_MAX } from './commands.ts';
 import { CERTIFICATES, type Files, TRIAL_LIST } from './names.ts';

@@ -4,14 +4,14 @@
  * replaces the start of the path, a timeout and a body limit. In any doubt the script decides.
  */
 
-import type { Steps } from '../../../../src/lib/slices.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type {
   Backend,
   PathChange,
   PathMatch,
   Rule,
   Template,
-} from '../../../cluster/common/routing/model.ts';
+} from '../../../common/routing/model.ts';
 import { base64, hex, ROUTES_MAP } from './names.ts';
 import { formsOf, type PathForm } from './path-forms.ts';
 

@@ -4,7 +4,7 @@
  * reach another tenant by it, however long it takes.
  */
 
-import { type Backend, RETRY_STATUSES } from '../../../cluster/common/routing/model.ts';
+import { type Backend, RETRY_STATUSES } from '../../../common/routing/model.ts';
 import { authoritiesFileOf, clientCertificateFileOf, digest } from './names.ts';
 
 type Mode = 'http' | 'tcp';

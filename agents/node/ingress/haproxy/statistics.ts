@@ -1,7 +1,7 @@
 /** HAProxy's statistics: as metrics for Prometheus, and to find the servers that have drained. */
 
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { headerText, labelPair, type Metric, sampleText } from '../../../../src/lib/instruments.ts';
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
 import type { Slot } from './slots.ts';
 
 /** Asks for the rows of frontends and backends, and for those of servers. */

@@ -3,8 +3,8 @@
  * rules files are named by their content, so one entry switches a host between complete states.
  */
 
-import type { Steps } from '../../../../src/lib/slices.ts';
-import type { Backend, Rule, Target } from '../../../cluster/common/routing/model.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import type { Backend, Rule, Target } from '../../../common/routing/model.ts';
 import { rulesEncoder } from '../rules/index.ts';
 import { base64, digest } from './names.ts';
 import { candidatesByKey, withNormalPath } from './path-keys.ts';

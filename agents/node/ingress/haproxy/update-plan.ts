@@ -3,7 +3,7 @@
  * anything refers to it, and removed after nothing does.
  */
 
-import { endsStep, type Steps } from '../../../../src/lib/slices.ts';
+import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import {
   addServer,
   addToCrtList,

@@ -2,9 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { parseSpan } from '../../../../src/lib/address-span.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { ADDRESS_BITS } from '../../../../src/lib/ip.ts';
-import type { Steps } from '../../../../src/lib/slices.ts';
 import type {
   Action,
   Backend,
@@ -13,7 +13,7 @@ import type {
   PathMatch,
   Rule,
   Target,
-} from '../../../cluster/common/routing/model.ts';
+} from '../../../common/routing/model.ts';
 import { compileRegex } from './compile-regex.ts';
 import { passwordOf } from './passwords.ts';
 import { type Data, Serialized, serialize } from './serialize.ts';

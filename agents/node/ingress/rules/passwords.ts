@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Filter, Rule } from '../../../cluster/common/routing/model.ts';
+import type { Filter, Rule } from '../../../common/routing/model.ts';
 
 /** `costMs` estimates the CPU time of one check. */
 export type Password = { readonly costMs: number } & (

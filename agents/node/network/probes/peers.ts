@@ -2,8 +2,8 @@
 
 import { cidrAddress, type IpFamily } from '../../../../src/lib/ip.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
-import { isNodeReady, lacksPodNetwork } from '../../../cluster/common/host-state.ts';
-import { byName } from '../../../cluster/common/owners.ts';
+import { isNodeReady, lacksPodNetwork } from '../../../common/host-state.ts';
+import { byName } from '../../../common/owners.ts';
 import { nodeNetwork } from '../plan.ts';
 
 /** One end of a tunnel. */

@@ -5,7 +5,7 @@ import { abortableWait, sleep } from '../../../../src/lib/async.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { IpFamily } from '../../../../src/lib/ip.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
-import { NETWORK_UNAVAILABLE } from '../../../cluster/common/host-state.ts';
+import { NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
 import { type ConditionWriter, writeCondition } from '../../common/node-condition.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';

@@ -90,7 +90,7 @@ export class Verdicts {
         if (kind !== 'silent' && !pairs.some((one) => one.peer === peer))
           this.#broken.delete(peer.name);
       }
-      this.#judgePairs(pairs);
+      this.#evaluatePairs(pairs);
     } else if (!failures.every(hasWrongAddress)) {
       const found = isolation(self, failures, this.#settings);
       // The first wording stays: the suggested address may differ from peer to peer.
@@ -98,11 +98,11 @@ export class Verdicts {
       this.#suspicion = isConfirmed ? previous : found;
       if (isConfirmed) this.#verdict = previous;
     } else if (failures.length > 0) {
-      this.#judgePairs(failures);
+      this.#evaluatePairs(failures);
     }
   }
 
-  #judgePairs(failures: readonly Failure[]): void {
+  #evaluatePairs(failures: readonly Failure[]): void {
     for (const { peer } of failures) {
       this.#broken.set(peer.name, { peer, rounds: (this.#broken.get(peer.name)?.rounds ?? 0) + 1 });
     }

@@ -5,8 +5,8 @@
 
 import { sleep } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { Daemon, findProgram } from '../../common/daemon.ts';
 import { deviceLines, hostLinks, type Interface, readInterfaces, routeLine } from '../links.ts';
 import type { RoutePlan } from '../plan.ts';

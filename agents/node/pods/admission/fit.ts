@@ -10,8 +10,8 @@ import {
   hostPortsOf,
   portsClash,
 } from '../../../../src/resources/core/pod/host-ports.ts';
-import { admitsNode } from '../../../cluster/common/node-selectors.ts';
-import { firstUntolerated } from '../../../cluster/common/taints.ts';
+import { admitsNode } from '../../../common/node-selectors.ts';
+import { firstUntolerated } from '../../../common/taints.ts';
 import { isStatic } from '../common/static-pods.ts';
 import type { Node, Pod } from '../kinds.ts';
 import type { ResizePending } from '../state/pod.ts';

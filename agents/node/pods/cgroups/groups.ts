@@ -1,8 +1,8 @@
 /** Creates, updates and removes the cgroups of one node's pods. */
 
-import { runCommand } from '../../../../src/lib/command.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
 import { type QosClass, qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type { Pod } from '../kinds.ts';

@@ -3,7 +3,7 @@
  * directly would be lost at the next daemon-reload.
  */
 
-import { runCommand } from '../../../../src/lib/command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { CPU_PERIOD_US } from '../common/resources.ts';
 import { weightOf } from './files.ts';
 import type { GroupLimits } from './limits.ts';

@@ -1,10 +1,10 @@
 /** TCP connections from the node to its pods. */
 
 import { connect, type Socket } from 'node:net';
-import type { ByteDuplex } from '../../../../src/lib/container-streams.ts';
+import type { ByteDuplex } from '../../../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { joinHostPort } from '../../../../src/lib/ip.ts';
-import { tcpSocketIn } from '../../../../src/lib/network-namespace.ts';
+import { tcpSocketIn } from '../../../../src/lib/linux/network-namespace.ts';
 import type { Dialer } from '../ports.ts';
 
 /** Dials from the node's network namespace or from a pod's. */

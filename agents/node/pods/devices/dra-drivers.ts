@@ -6,7 +6,7 @@ import { sleep } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import { deleteIfPresent } from '../../../cluster/common/writes.ts';
+import { deleteIfPresent } from '../../../common/writes.ts';
 import { DRAPlugin } from '../plugins/generated/dra.generated.ts';
 import { DRAPlugin as BetaPlugin } from '../plugins/generated/dra-v1beta1.generated.ts';
 import { dialGrpc, grpcMessageOf } from '../plugins/grpc.ts';

@@ -3,7 +3,7 @@
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { claimNameOf, isReservedForPod } from '../../../../src/resources/common/device-claims.ts';
 import type { PodResourceClaim } from '../../../../src/resources/generated/kinds.ts';
-import { isControlledBy } from '../../../cluster/common/owners.ts';
+import { isControlledBy } from '../../../common/owners.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { type AnyContainer, uidOf } from '../common/pod-spec.ts';
 import type { Pod } from '../kinds.ts';

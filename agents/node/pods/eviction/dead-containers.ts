@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
-import { Slices } from '../../../../src/lib/slices.ts';
 import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { groupByUid, nodeFilter, ownedBy } from '../common/labels.ts';
@@ -73,11 +73,11 @@ export async function removeDeadContainers(
     runtime.list(nodeFilter(nodeName), inner),
   );
   const dead: string[] = [];
-  const slices = new Slices(clock);
+  const timeBudget = new TimeBudget(clock);
   for (const [uid, containers] of groupByUid(found)) {
     const pod = podOf(uid);
     if (pod) dead.push(...deadContainers(containers, pod, endedByMs));
-    if (slices.isOver) await slices.rest();
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
   }
   for (const id of dead) {
     try {

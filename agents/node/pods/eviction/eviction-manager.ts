@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ActorRef, Behaviour } from '../../../../src/actors/types.ts';
-import type { NodeDetails } from '../../../../src/lib/node-details.ts';
+import type { NodeDetails } from '../../../../src/contracts/node-details.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { nodeSubject } from '../common/events.ts';

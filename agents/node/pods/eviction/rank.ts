@@ -1,6 +1,6 @@
 /** Ranks pods for eviction, in the kubelet's order. Pure. */
 
-import type { FilesDetails, NodeDetails } from '../../../../src/lib/node-details.ts';
+import type { FilesDetails, NodeDetails } from '../../../../src/contracts/node-details.ts';
 import { addAmounts, podAmounts, readAmounts } from '../../../../src/resources/common/amounts.ts';
 import { unitsOf } from '../../../../src/resources/common/quantity.ts';
 import { isStatic } from '../common/static-pods.ts';

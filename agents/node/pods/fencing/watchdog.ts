@@ -16,7 +16,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { runCommand } from '../../../../src/lib/command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { LEAVE_CGROUP_SCRIPT } from '../../common/daemon.ts';
 import { groupPath, podGroup, rootGroup } from '../cgroups/tree.ts';
 

@@ -1,6 +1,6 @@
 /** Serves the content of this node's images to others, as blobs. */
 
-import type { BlobRequest, BlobSource, OpenBlob } from '../../../../src/lib/blobs.ts';
+import type { BlobRequest, BlobSource, OpenBlob } from '../../../../src/contracts/blobs.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { unpackArchive } from './archive.ts';
 import type { BlobStore } from './blob-store.ts';

@@ -16,9 +16,9 @@ import {
   symlink,
 } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { LABEL } from '../common/labels.ts';
 import type { ContainerRuntime, ImageInfo } from '../ports.ts';
 import type { ImageStore } from './store.ts';

@@ -3,8 +3,8 @@
  * ServiceAccount), then in the node's credential helpers and `config.json`.
  */
 
-import { runCommand } from '../../../../src/lib/command.ts';
 import { decodeBase64Text, readTextFile } from '../../../../src/lib/decode-text.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../kinds.ts';

@@ -3,8 +3,8 @@
  * runtime. Also answers the peers' queries.
  */
 
+import type { BlobSource } from '../../../../src/contracts/blobs.ts';
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
-import type { BlobSource } from '../../../../src/lib/blobs.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';

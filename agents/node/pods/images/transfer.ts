@@ -4,9 +4,9 @@
  * interrupted one resumes from any node.
  */
 
+import type { BlobSource } from '../../../../src/contracts/blobs.ts';
 import { sleep } from '../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../src/lib/backoff.ts';
-import type { BlobSource } from '../../../../src/lib/blobs.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';

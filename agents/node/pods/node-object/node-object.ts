@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
-import { isoSeconds } from '../../../cluster/common/times.ts';
+import { isoSeconds } from '../../../common/times.ts';
 import type { DeviceCounts } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
 import type { Node, NodeCondition, NodeStatus } from '../kinds.ts';

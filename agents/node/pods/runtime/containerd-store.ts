@@ -7,8 +7,8 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type Docker from 'dockerode';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { layersOf } from '../images/archive.ts';
 
 /** The fields of GET /info that Skein uses. */

@@ -3,14 +3,14 @@
 import { readFile } from 'node:fs/promises';
 import type { Duplex, Writable } from 'node:stream';
 import type Docker from 'dockerode';
-import { sleep } from '../../../../src/lib/async.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
 import type {
   ExecExit,
   ExecOptions,
   ExecOutput,
   ExecSession,
-} from '../../../../src/lib/container-streams.ts';
+} from '../../../../src/contracts/container-streams.ts';
+import { sleep } from '../../../../src/lib/async.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { ExecResult } from '../ports.ts';
 import { DETACH_KEYS, openTerminalInput, type ShimProcess } from './terminal-input.ts';

@@ -2,14 +2,14 @@
 
 import { inspect } from 'node:util';
 import type Docker from 'dockerode';
-import { abortError, sleep } from '../../../../src/lib/async.ts';
-import { backoffMs } from '../../../../src/lib/backoff.ts';
-import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import type {
   ExecOptions,
   ExecSession,
   LogOptions,
-} from '../../../../src/lib/container-streams.ts';
+} from '../../../../src/contracts/container-streams.ts';
+import { abortError, sleep } from '../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../src/lib/backoff.ts';
+import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import { dockerAt } from '../../../../src/lib/docker-client.ts';
 import { http } from '../../../../src/lib/node-http.ts';
 import { entropyRandom, type Random } from '../../../../src/lib/random.ts';

@@ -6,7 +6,7 @@
 import { watch } from 'node:fs';
 import { dirname } from 'node:path';
 import type Docker from 'dockerode';
-import type { LogOptions } from '../../../../src/lib/container-streams.ts';
+import type { LogOptions } from '../../../../src/contracts/container-streams.ts';
 import { EntryText } from './log-entries.ts';
 import {
   closeLogFiles,

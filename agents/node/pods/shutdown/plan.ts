@@ -1,8 +1,8 @@
 /** Plans the stop of a node's pods: their order, their time, and which of them end. Pure. */
 
-import { isNodeReady } from '../../../cluster/common/host-state.ts';
-import type { Node } from '../../../cluster/common/kinds.ts';
-import { controllerOf } from '../../../cluster/common/owners.ts';
+import { isNodeReady } from '../../../common/host-state.ts';
+import type { Node } from '../../../common/kinds.ts';
+import { controllerOf } from '../../../common/owners.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
 import { SYSTEM_CRITICAL_PRIORITY } from '../eviction/rank.ts';

@@ -6,7 +6,7 @@
 import type { FSWatcher } from 'node:fs';
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { isoSeconds } from '../../../cluster/common/times.ts';
+import { isoSeconds } from '../../../common/times.ts';
 import type { EventRecorder } from '../common/events.ts';
 import { nameKey } from '../common/static-pods.ts';
 import type { Pod } from '../kinds.ts';

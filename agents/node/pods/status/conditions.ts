@@ -1,6 +1,6 @@
 /** The pod conditions that the kubelet owns, with upstream's reasons and messages. Pure. */
 
-import { isoSeconds } from '../../../cluster/common/times.ts';
+import { isoSeconds } from '../../../common/times.ts';
 import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import { resizingContainers } from '../containers/resize.ts';
 import type { PodCondition } from '../kinds.ts';

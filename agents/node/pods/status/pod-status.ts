@@ -1,7 +1,7 @@
 /** Computes the PodStatus from the record: the kubelet's generateAPIPodStatus. Pure. */
 
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
-import { isoSeconds } from '../../../cluster/common/times.ts';
+import { isoSeconds } from '../../../common/times.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
 import { isReady } from '../containers/container-state.ts';

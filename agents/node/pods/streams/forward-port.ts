@@ -3,7 +3,7 @@
  * debuggers and databases listen. The API's proxy dials the pod IP, like any other client.
  */
 
-import type { ByteDuplex, PortTarget } from '../../../../src/lib/container-streams.ts';
+import type { ByteDuplex, PortTarget } from '../../../../src/contracts/container-streams.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { ContainerRuntime, Dialer } from '../ports.ts';
 import type { PodDescription } from '../state/protocol.ts';

@@ -1,7 +1,10 @@
 /** Logs, exec, attach and port-forward for containers of this node. */
 
 import type { AskResult } from '../../../../src/actors/types.ts';
-import type { ContainerStreams, ContainerTarget } from '../../../../src/lib/container-streams.ts';
+import type {
+  ContainerStreams,
+  ContainerTarget,
+} from '../../../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../kinds.ts';
 import type { ContainerRuntime, Dialer } from '../ports.ts';

@@ -1,6 +1,10 @@
 /** Locates and parses a cgroup's statistics, v1 and v2. Pure. */
 
-import type { CpuDetails, IoDetails, MemoryDetails } from '../../../../src/lib/node-details.ts';
+import type {
+  CpuDetails,
+  IoDetails,
+  MemoryDetails,
+} from '../../../../src/contracts/node-details.ts';
 import { cgroupPaths, ROOT, TICK_NANOSECONDS } from './parse.ts';
 
 export type GroupFiles = {

@@ -1,7 +1,7 @@
 /** Collects the CPU and memory usage of this node's containers on demand. */
 
+import type { NodeUsage, PodUsage, Usage } from '../../../../src/contracts/usage.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import type { NodeUsage, PodUsage, Usage } from '../../../../src/lib/usage.ts';
 import { nodeFilter, ownedBy } from '../common/labels.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 import { kernelText } from './machine.ts';

@@ -6,15 +6,15 @@
 import { readdir, stat, statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import type { Clock } from '../../../../src/lib/clock.ts';
-import { upperDirOfRoot } from '../../../../src/lib/mounts.ts';
 import type {
   ContainerDetails,
   DiskDetails,
   FilesDetails,
   NodeDetails,
   PodDetails,
-} from '../../../../src/lib/node-details.ts';
+} from '../../../../src/contracts/node-details.ts';
+import type { Clock } from '../../../../src/lib/clock.ts';
+import { upperDirOfRoot } from '../../../../src/lib/linux/mounts.ts';
 import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
 import type { ContainerInspection, ContainerRuntime } from '../ports.ts';
 import { type GroupFiles, groupFiles, readGroup, readIoByDevice } from './cgroup.ts';

@@ -3,9 +3,9 @@
  * directories at once. The longer it takes, the less often it runs.
  */
 
+import type { FilesDetails } from '../../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
-import type { FilesDetails } from '../../../../src/lib/node-details.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 
 /** Counts below each directory: allocated bytes and files. A directory that is not there is left out. */
 export type CountFiles = (

@@ -1,7 +1,11 @@
 /** Reads kernel files, and parses the machine's memory, process and network statistics. */
 
 import { readFileSync, readlinkSync } from 'node:fs';
-import type { InterfaceDetails, NodeDetails, Traffic } from '../../../../src/lib/node-details.ts';
+import type {
+  InterfaceDetails,
+  NodeDetails,
+  Traffic,
+} from '../../../../src/contracts/node-details.ts';
 import { fieldsOf } from './cgroup.ts';
 import { TICK_NANOSECONDS } from './parse.ts';
 

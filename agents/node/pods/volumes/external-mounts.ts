@@ -5,7 +5,7 @@
 
 import { readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Mount } from '../../../../src/lib/mounts.ts';
+import type { Mount } from '../../../../src/lib/linux/mounts.ts';
 
 /** Virtual file systems, which never hang. */
 const KERNEL =

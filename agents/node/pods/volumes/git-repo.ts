@@ -7,8 +7,8 @@
 import { access, chmod, chown, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import type { Volume } from '../kinds.ts';
 import { setVolumeOwnership } from './ownership.ts';
 

@@ -3,9 +3,9 @@
 import { access, readdir, rmdir, unlink } from 'node:fs/promises';
 import { release } from 'node:os';
 import { join } from 'node:path';
-import { runCommand } from '../../../../src/lib/command.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
-import { pointsWithin, readMounts } from '../../../../src/lib/mounts.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
 
 export type NfsShare = {
   readonly server: string;

@@ -2,7 +2,7 @@
 
 import { realpath } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
-import { pointsWithin, readMounts } from '../../../../src/lib/mounts.ts';
+import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
 import { expand } from '../common/downward-api.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { Pod, VolumeMount } from '../kinds.ts';

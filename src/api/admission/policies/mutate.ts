@@ -5,7 +5,7 @@
  */
 
 import { messageOf } from '../../../lib/errors.ts';
-import { atOnce, Slices } from '../../../lib/slices.ts';
+import { atOnce, TimeBudget } from '../../../lib/event-loop/time-budget.ts';
 import { mergeTypeOf } from '../../../resources/common/merge-types.ts';
 import type {
   MutatingAdmissionPolicy,
@@ -57,11 +57,11 @@ async function applyBindings(
 ): Promise<void> {
   const passes =
     request.reinvocation === true ? [request] : [request, { ...request, reinvocation: true }];
-  const slices = new Slices(request.verbs.clock);
+  const timeBudget = new TimeBudget(request.verbs.clock);
   for (const pass of passes) {
     for (const binding of bindings) {
       await applyBinding(pass, subject, binding);
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
     }
   }
 }
@@ -102,7 +102,7 @@ async function applyMutations(
   const policy = bound.policy.object as MutatingAdmissionPolicy;
   const conditions = { compiler: 'conditions', source: policy.spec.matchConditions ?? [] } as const;
   const mutations = { compiler: 'mutation', source: policy } as const;
-  const slices = new Slices(verbs.clock);
+  const timeBudget = new TimeBudget(verbs.clock);
   for (const params of bound.parameters) {
     const verdict = await bound
       .facts(params)
@@ -116,7 +116,7 @@ async function applyMutations(
         .facts(params)
         .then((facts) => evaluateExpressions(context.user, mutations, { ...facts, mutation }))
         .catch(asFailed);
-      if (slices.isOver) await slices.rest();
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
       if (outcome.kind === 'failed') return outcome.why;
       try {
         const make = patchType === 'JSONPatch' ? patchValue : mergeValue;

@@ -1,6 +1,6 @@
 /** Patches and server-side apply in two steps: a review by dry run, then the writes. */
 
-import type { ObjectPatch } from '../../../lib/insight.ts';
+import type { ObjectPatch } from '../../../contracts/diagnostics.ts';
 import { kindOf, objectPath } from '../../api/discovery.ts';
 import { ApiError, hasCode, messageOf } from '../../api/errors.ts';
 import type { KubeObject, ObjectRef } from '../../api/types.ts';

@@ -2,7 +2,7 @@
 
 import '../objects.css';
 import { useEffect, useState } from 'preact/hooks';
-import type { ObjectPatch } from '../../../lib/insight.ts';
+import type { ObjectPatch } from '../../../contracts/diagnostics.ts';
 import { messageOf } from '../../api/errors.ts';
 import { toast } from '../../ui/toast.tsx';
 import { type Reviewed, reviewChange } from './changes.ts';

@@ -3,7 +3,7 @@
  * service account: `authorizer.group('apps').resource('deployments').check('delete').allowed()`.
  */
 import { messageOf } from '../../../lib/errors.ts';
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../../common/names-validation.ts';
 import { namedType } from '../types.ts';
 import { fail, Opaque, type Value } from '../values.ts';

@@ -1,7 +1,7 @@
 /** Conversions between the scalar types, and values as Go prints them. */
 
 import { isUtf8 } from 'node:buffer';
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import {
   CelMap,
   checkedInt,

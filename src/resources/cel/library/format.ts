@@ -1,6 +1,6 @@
 /** `'%s'.format([...])`, in the version of the strings library that Kubernetes has. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { allocate } from '../meter.ts';
 import { DURATION, TIMESTAMP } from '../types.ts';
 import {

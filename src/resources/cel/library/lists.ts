@@ -1,6 +1,6 @@
 /** Functions of lists, of lists as sets, and of optional values. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { TIMESTAMP } from '../types.ts';
 import {
   CelMap,

@@ -1,6 +1,6 @@
 /** The declaration of a function: its signature, its implementation and its cost in one place. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import type { Extension } from '../syntax/macros.ts';
 import { DYN, parseTypes, type Type } from '../types.ts';
 import { attempt, Failure, isList, typeNameOf, type Value } from '../values.ts';

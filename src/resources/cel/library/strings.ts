@@ -1,6 +1,6 @@
 /** Functions of strings and regular expressions. Indexes count code points. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { type Pattern, patternOf } from '../../patterns/pattern.ts';
 import { allocate } from '../meter.ts';
 import { fail, type List, SURROGATE, sizeOf } from '../values.ts';

@@ -1,6 +1,6 @@
 /** Timestamps and durations, in nanoseconds. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { hasFormat } from '../../patterns/formats.ts';
 import { DURATION, TIMESTAMP } from '../types.ts';
 import { checkedInt, fail, fitsInt, NO_OVERLOAD, Opaque } from '../values.ts';

@@ -1,6 +1,6 @@
 /** The usage of a ResourceQuota: admission of one write against it, and its full recomputation. */
 
-import type { Steps } from '../../../lib/slices.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import {
   type Amounts,
   addAmounts,

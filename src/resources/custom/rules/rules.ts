@@ -4,7 +4,7 @@
  * the definition is written (rule-errors.ts).
  */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { JsonMap } from '../../cel/json.ts';
 import { COST_EXCEEDED, TOTAL_COST_MAX, TOTAL_EXCEEDED } from '../../cel/meter.ts';
 import { compile, type Program, usableMessage } from '../../cel/program.ts';

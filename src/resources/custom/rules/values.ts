@@ -1,6 +1,6 @@
 /** The values of a custom resource as CEL sees them: converted by their schema, when read. */
 
-import { spend } from '../../../lib/work-budget.ts';
+import { spend } from '../../../lib/event-loop/work-budget.ts';
 import {
   fromJson,
   JsonMap,

@@ -6,12 +6,8 @@ import {
   NO_HISTORY,
 } from '../../../../agents/cluster/autoscaler/behavior.ts';
 import { type PodFigures, propose } from '../../../../agents/cluster/autoscaler/measure.ts';
-import type {
-  HorizontalPodAutoscaler,
-  MetricSpec,
-  Pod,
-} from '../../../../agents/cluster/common/kinds.ts';
-import type { CustomMetrics, NodeUsage } from '../../../../src/lib/usage.ts';
+import type { HorizontalPodAutoscaler, MetricSpec, Pod } from '../../../../agents/common/kinds.ts';
+import type { CustomMetrics, NodeUsage } from '../../../../src/contracts/usage.ts';
 import { deployment } from '../objects.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 

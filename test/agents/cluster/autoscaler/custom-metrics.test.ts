@@ -2,7 +2,7 @@ import t from 'tap';
 import { NO_HISTORY } from '../../../../agents/cluster/autoscaler/behavior.ts';
 import { proposeCustom } from '../../../../agents/cluster/autoscaler/custom-metrics.ts';
 import { decideSize } from '../../../../agents/cluster/autoscaler/decide-autoscaler.ts';
-import type { MetricSpec, Pod } from '../../../../agents/cluster/common/kinds.ts';
+import type { MetricSpec, Pod } from '../../../../agents/common/kinds.ts';
 
 const metric = { name: 'load' };
 const EACH = { type: 'AverageValue', averageValue: '10' };

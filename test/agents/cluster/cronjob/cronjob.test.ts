@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { CronJob, Job } from '../../../../agents/cluster/common/kinds.ts';
 import { decideCron } from '../../../../agents/cluster/cronjob/decide-cronjob.ts';
+import type { CronJob, Job } from '../../../../agents/common/kinds.ts';
 import { TestCluster } from '../support.ts';
 
 const at = (time: string) => Date.parse(`2026-01-01T${time}Z`);

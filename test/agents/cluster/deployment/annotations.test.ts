@@ -1,11 +1,11 @@
 /** How revisions are counted. */
 
 import t from 'tap';
-import type { ReplicaSet } from '../../../../agents/cluster/common/kinds.ts';
 import {
   currentAnnotations,
   nextRevision,
 } from '../../../../agents/cluster/deployment/metadata.ts';
+import type { ReplicaSet } from '../../../../agents/common/kinds.ts';
 import { deployment } from '../objects.ts';
 
 const REVISION = 'deployment.kubernetes.io/revision';

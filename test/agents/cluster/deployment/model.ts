@@ -3,11 +3,11 @@
  * obeys ReplicaSet semantics and nothing else, so that what `decideRollout` promises can be checked against it.
  */
 
-import type { Deployment, ReplicaSet } from '../../../../agents/cluster/common/kinds.ts';
 import {
   decideRollout,
   type RolloutDecision,
 } from '../../../../agents/cluster/deployment/decide-deployment.ts';
+import type { Deployment, ReplicaSet } from '../../../../agents/common/kinds.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 
 type ModelPod = { ready: boolean };

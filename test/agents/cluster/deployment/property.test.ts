@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Deployment } from '../../../../agents/cluster/common/kinds.ts';
 import { limitsOf, wantedReplicas } from '../../../../agents/cluster/deployment/sizes.ts';
+import type { Deployment } from '../../../../agents/common/kinds.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
 import { RolloutModel } from './model.ts';
 

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import type { Deployment, ReplicaSet } from '../../../../agents/cluster/common/kinds.ts';
+import type { Deployment, ReplicaSet } from '../../../../agents/common/kinds.ts';
 import { isConflict } from '../../../../src/client/errors.ts';
 import { deployment } from '../objects.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { PodDisruptionBudget } from '../../../../agents/cluster/common/kinds.ts';
 import { decideBudget } from '../../../../agents/cluster/disruption/decide-disruption.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import type { PodDisruptionBudget } from '../../../../agents/common/kinds.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { replicaSet } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 

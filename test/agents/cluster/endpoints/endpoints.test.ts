@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import type { EndpointSlice, Pod, Service } from '../../../../agents/cluster/common/kinds.ts';
 import { decideSlices } from '../../../../agents/cluster/endpoint-slices/decide-endpoint-slices.ts';
 import { decideEndpoints } from '../../../../agents/cluster/endpoints/decide-endpoints.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import type { EndpointSlice, Pod, Service } from '../../../../agents/common/kinds.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { deployment, service } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Endpoint, Node, Service } from '../../../../agents/cluster/common/kinds.ts';
 import { addHints } from '../../../../agents/cluster/endpoint-slices/hints.ts';
+import type { Endpoint, Node, Service } from '../../../../agents/common/kinds.ts';
 import { service } from '../objects.ts';
 import { pod, TestCluster } from '../support.ts';
 

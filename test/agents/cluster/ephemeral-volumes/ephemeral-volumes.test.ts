@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { Pod } from '../../../../agents/cluster/common/kinds.ts';
+import type { Pod } from '../../../../agents/common/kinds.ts';
 import { claim } from '../persistent-volumes/objects.ts';
 import { pod, TestCluster } from '../support.ts';
 

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import t from 'tap';
-import type { Event } from '../../../../agents/cluster/common/kinds.ts';
 import {
   type BookEntry,
   EventBook,
   lastOccurrenceMs,
 } from '../../../../agents/cluster/event-ttl/event-book.ts';
+import type { Event } from '../../../../agents/common/kinds.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { TestCluster } from '../support.ts';
 

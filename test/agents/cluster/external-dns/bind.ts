@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { waitUntil } from '../../../../src/lab/wait.ts';
-import { tcpSocketIn } from '../../../../src/lib/network-namespace.ts';
+import { tcpSocketIn } from '../../../../src/lib/linux/network-namespace.ts';
 import { TestNamespaces } from '../../../support/netns.ts';
 import { KEY_SECRET } from './objects.ts';
 

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { collectClaims } from '../../../../agents/cluster/external-dns/sources/claims.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { EndpointSlice } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { node } from '../support.ts';

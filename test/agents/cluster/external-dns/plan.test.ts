@@ -10,7 +10,7 @@ import {
 import { txtData, txtText } from '../../../../agents/cluster/external-dns/rfc2136/message.ts';
 import { Zone } from '../../../../agents/cluster/external-dns/rfc2136/zone.ts';
 import { collectClaims, SOURCES } from '../../../../agents/cluster/external-dns/sources/claims.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Ingress } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { ingress, ownerText } from './objects.ts';

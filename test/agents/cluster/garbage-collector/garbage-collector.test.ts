@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import type { ConfigMap } from '../../../../agents/cluster/common/kinds.ts';
+import type { ConfigMap } from '../../../../agents/common/kinds.ts';
 import type { ClientDeleteOptions } from '../../../../src/client/types.ts';
 import { countingClient } from '../counting-client.ts';
 import { deployment } from '../objects.ts';

@@ -1,16 +1,16 @@
 import t, { type Test } from 'tap';
-import {
-  CLASS_NAME,
-  GATEWAY_CONTROLLER,
-  PROXY_ANNOTATION,
-} from '../../../../agents/cluster/common/routing/entrances.ts';
-import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
 import { definitionOf } from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import {
   createGatewayDefinitionsController,
   type GatewayDefinitionsOptions,
   REVISION,
 } from '../../../../agents/cluster/gateway-definitions/gateway-definitions-controller.ts';
+import {
+  CLASS_NAME,
+  GATEWAY_CONTROLLER,
+  PROXY_ANNOTATION,
+} from '../../../../agents/common/routing/entrances.ts';
+import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';

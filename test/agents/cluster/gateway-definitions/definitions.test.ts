@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import t from 'tap';
-import { GATEWAY_GROUP } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
 import {
   definitionOf,
   type GatewayKind,
 } from '../../../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { REVISION } from '../../../../agents/cluster/gateway-definitions/gateway-definitions-controller.ts';
+import { GATEWAY_GROUP } from '../../../../agents/common/routing/gateway/kinds.ts';
 import { startServer } from '../../../api/http/harness.ts';
 import { ALL_GATEWAY_KINDS } from './install.ts';
 

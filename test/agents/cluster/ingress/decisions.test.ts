@@ -1,12 +1,12 @@
 /** The pure parts of the ingress controller. */
 
 import t from 'tap';
-import { PROXY_ANNOTATION } from '../../../../agents/cluster/common/routing/entrances.ts';
-import type { Target } from '../../../../agents/cluster/common/routing/model.ts';
 import { allocatePorts } from '../../../../agents/cluster/ingress/allocate-ports.ts';
 import { proxyNodeOf } from '../../../../agents/cluster/ingress/proxies.ts';
 import { withTransitionTimes } from '../../../../agents/cluster/ingress/transition-times.ts';
 import { weighEndpoints } from '../../../../agents/cluster/ingress/udp-endpoints.ts';
+import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
+import type { Target } from '../../../../agents/common/routing/model.ts';
 import type { EndpointSlice } from '../../../../src/resources/generated/kinds.ts';
 
 const tcp = (entrance: string, port: number) => ({ entrance, port, protocol: 'TCP' }) as const;

@@ -1,12 +1,9 @@
 /** The ingress controller with Gateways that have entrances of their own. */
 
 import t, { type Test } from 'tap';
-import { WEIGHT_ANNOTATION } from '../../../../agents/cluster/common/load-balancers.ts';
-import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
-import {
-  PORTS_RECORD,
-  proxyPortOf,
-} from '../../../../agents/cluster/common/routing/proxy-ports.ts';
+import { WEIGHT_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
+import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
+import { PORTS_RECORD, proxyPortOf } from '../../../../agents/common/routing/proxy-ports.ts';
 import { keyOf } from '../../../../src/client/keys.ts';
 import { installGatewayDefinitions } from '../gateway-definitions/install.ts';
 import { SHARED, startWorld, TUNNELS } from './world.ts';

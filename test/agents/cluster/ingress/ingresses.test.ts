@@ -1,7 +1,7 @@
 /** The ingress controller with Ingresses: class, shared entrance, statuses and events. */
 
 import t from 'tap';
-import { SKEIN_DOWN_MESSAGE } from '../../../../agents/cluster/common/host-state.ts';
+import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
 import { DEFAULT_CLASS_ANNOTATION } from '../../../../src/resources/networking/ingress-class.ts';
 import { ingress, SHARED, startWorld, TUNNELS } from './world.ts';
 

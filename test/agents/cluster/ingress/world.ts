@@ -1,9 +1,9 @@
 /** The ingress controller against the API in memory, with two nodes whose proxies the test plays. */
 
 import type { Test } from 'tap';
-import { slicesOf } from '../../../../agents/cluster/common/load-balancers.ts';
-import { PROXY_ANNOTATION } from '../../../../agents/cluster/common/routing/entrances.ts';
 import { createIngressController } from '../../../../agents/cluster/ingress/ingress-controller.ts';
+import { slicesOf } from '../../../../agents/common/load-balancers.ts';
+import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import type { Job, Pod } from '../../../../agents/cluster/common/kinds.ts';
+import type { Job, Pod } from '../../../../agents/common/kinds.ts';
 import { laggingClient } from '../lagging-client.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 

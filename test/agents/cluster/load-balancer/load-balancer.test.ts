@@ -1,10 +1,10 @@
 import t from 'tap';
-import { POOL_KIND } from '../../../../agents/cluster/common/address-pools.ts';
-import { SKEIN_DOWN_MESSAGE } from '../../../../agents/cluster/common/host-state.ts';
-import { INDEPENDENT_PORTS_ANNOTATION } from '../../../../agents/cluster/common/load-balancers.ts';
 import { claimsOf } from '../../../../agents/cluster/load-balancer/assignment.ts';
 import { decideAssignment } from '../../../../agents/cluster/load-balancer/decide-load-balancer.ts';
 import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
+import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
+import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
+import { INDEPENDENT_PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { deviceFor } from '../../../../agents/node/announcer/plan.ts';
 import { until } from '../../../support/until.ts';
 import { node, pod } from '../support.ts';

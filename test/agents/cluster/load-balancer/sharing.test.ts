@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
-import { portKey } from '../../../../agents/cluster/common/load-balancers.ts';
 import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
+import { portKey } from '../../../../agents/common/load-balancers.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { A, B, key, start } from './two-nodes.ts';
 

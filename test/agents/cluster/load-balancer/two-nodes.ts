@@ -5,7 +5,7 @@ import {
   balancerCondition,
   ingressIps,
   portKey,
-} from '../../../../agents/cluster/common/load-balancers.ts';
+} from '../../../../agents/common/load-balancers.ts';
 import { runAnnouncer } from '../../../../agents/node/announcer/announcer.ts';
 import type { Announcement } from '../../../../agents/node/announcer/plan.ts';
 import { parseKey } from '../../../../src/client/keys.ts';

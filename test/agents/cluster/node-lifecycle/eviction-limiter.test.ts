@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { Node } from '../../../../agents/cluster/common/kinds.ts';
-import { TAINT_NOT_READY } from '../../../../agents/cluster/common/taints.ts';
 import { EvictionLimiter } from '../../../../agents/cluster/node-lifecycle/eviction-limiter.ts';
+import type { Node } from '../../../../agents/common/kinds.ts';
+import { TAINT_NOT_READY } from '../../../../agents/common/taints.ts';
 
 /** `size` nodes `<name>0`, `<name>1` and so on, of which the first `notReady` are not ready. */
 function zone(name: string, notReady: number, size: number, labels = {}): Node[] {

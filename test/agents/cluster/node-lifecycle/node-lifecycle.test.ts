@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
-import { isHostUp } from '../../../../agents/cluster/common/host-state.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import type { NodeHeartbeat } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
+import { isHostUp } from '../../../../agents/common/host-state.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { Timer } from '../../../../src/lib/clock.ts';
 import {

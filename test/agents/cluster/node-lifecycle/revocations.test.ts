@@ -1,10 +1,7 @@
 import t from 'tap';
-import type { Node, Pod } from '../../../../agents/cluster/common/kinds.ts';
-import {
-  TAINT_OUT_OF_SERVICE,
-  TAINT_UNREACHABLE,
-} from '../../../../agents/cluster/common/taints.ts';
 import { Revocations } from '../../../../agents/cluster/node-lifecycle/revocations.ts';
+import type { Node, Pod } from '../../../../agents/common/kinds.ts';
+import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../../../agents/common/taints.ts';
 import {
   type FencingLease,
   LEASE_ANNOTATION,

@@ -1,15 +1,15 @@
 import t from 'tap';
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  StorageClass,
-} from '../../../../agents/cluster/common/kinds.ts';
 import { provisionerOf } from '../../../../agents/cluster/common/provisioners.ts';
 import {
   type ClaimView,
   decideClaim,
 } from '../../../../agents/cluster/persistent-volumes/claims.ts';
 import { decideVolume } from '../../../../agents/cluster/persistent-volumes/volumes.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+} from '../../../../agents/common/kinds.ts';
 import {
   affinityTo,
   BOUND_BY_CONTROLLER,

@@ -4,7 +4,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../../../../agents/cluster/common/kinds.ts';
+} from '../../../../agents/common/kinds.ts';
 import {
   BIND_COMPLETED,
   LOCAL_PROVISIONER,

@@ -1,11 +1,8 @@
 import { access, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-} from '../../../../agents/cluster/common/kinds.ts';
-import { reserveVolume } from '../../../../agents/cluster/common/writes.ts';
 import type { ControllersOptions } from '../../../../agents/cluster/index.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../../agents/common/kinds.ts';
+import { reserveVolume } from '../../../../agents/common/writes.ts';
 import { isConflict } from '../../../../src/client/errors.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
 import { TestCluster } from '../support.ts';

@@ -1,8 +1,8 @@
 /** Scheduler, binder and nodes together: pods run where their volumes are. */
 
 import t, { type Test } from 'tap';
-import type { StatefulSet } from '../../../../agents/cluster/common/kinds.ts';
 import { podCondition } from '../../../../agents/cluster/common/pods.ts';
+import type { StatefulSet } from '../../../../agents/common/kinds.ts';
 import { affinityTo, nodeOfLocalVolume } from '../../../../src/resources/core/volumes/storage.ts';
 import { pod, TestCluster } from '../support.ts';
 import { startLocalNodes, WHILE_DELETING_MS } from './local-nodes.ts';

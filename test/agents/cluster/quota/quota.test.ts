@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import type { ResourceQuota } from '../../../../agents/cluster/common/kinds.ts';
+import type { ResourceQuota } from '../../../../agents/common/kinds.ts';
 import { replicaSet, service } from '../objects.ts';
 import { pod, TestCluster } from '../support.ts';
 

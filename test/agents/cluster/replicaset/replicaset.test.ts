@@ -1,9 +1,9 @@
 import t, { type Test } from 'tap';
-import type { Pod } from '../../../../agents/cluster/common/kinds.ts';
 import { slowStartBatches } from '../../../../agents/cluster/common/pod-keeper.ts';
 import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
 import { rankForDeletion } from '../../../../agents/cluster/replicaset/decide-replicaset.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import type { Pod } from '../../../../agents/common/kinds.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { replicaSet } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 

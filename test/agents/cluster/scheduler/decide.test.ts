@@ -1,10 +1,10 @@
 import t from 'tap';
-import type { Node, Pod, Service } from '../../../../agents/cluster/common/kinds.ts';
 import { decide } from '../../../../agents/cluster/scheduler/decide-placement.ts';
 import type { ClusterView } from '../../../../agents/cluster/scheduler/plugin.ts';
 import { decidePreemption } from '../../../../agents/cluster/scheduler/preemption.ts';
 import { placedInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
 import { Snapshot } from '../../../../agents/cluster/scheduler/snapshot.ts';
+import type { Node, Pod, Service } from '../../../../agents/common/kinds.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { node, pod, podAsking } from '../support.ts';
 import { storageOf } from './storage-view.ts';

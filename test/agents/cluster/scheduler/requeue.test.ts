@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { Node, Pod } from '../../../../agents/cluster/common/kinds.ts';
 import type { ClusterEvent } from '../../../../agents/cluster/scheduler/plugin.ts';
 import { helpedBy } from '../../../../agents/cluster/scheduler/plugins/filters.ts';
 import { podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
+import type { Node, Pod } from '../../../../agents/common/kinds.ts';
 
 const SPECS: Readonly<Record<string, Partial<Pod['spec']>>> = {
   plain: {},

@@ -1,11 +1,11 @@
 /** Storage as scheduling decisions see it, made of plain objects. */
 
+import type { StorageView } from '../../../../agents/cluster/scheduler/storage.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../../../../agents/cluster/common/kinds.ts';
-import type { StorageView } from '../../../../agents/cluster/scheduler/storage.ts';
+} from '../../../../agents/common/kinds.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
 
 export type Storage = {

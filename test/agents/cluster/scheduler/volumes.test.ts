@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { Pod, Taint } from '../../../../agents/cluster/common/kinds.ts';
 import { addVolumeIndexes } from '../../../../agents/cluster/common/volume-index.ts';
 import { decide } from '../../../../agents/cluster/scheduler/decide-placement.ts';
 import { decidePreemption } from '../../../../agents/cluster/scheduler/preemption.ts';
@@ -7,6 +6,7 @@ import { placedInfo, podInfo } from '../../../../agents/cluster/scheduler/reques
 import { Snapshot } from '../../../../agents/cluster/scheduler/snapshot.ts';
 import { claimsFor, planVolumes } from '../../../../agents/cluster/scheduler/storage.ts';
 import { VolumeBinder } from '../../../../agents/cluster/scheduler/volume-binder.ts';
+import type { Pod, Taint } from '../../../../agents/common/kinds.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { affinityTo } from '../../../../src/resources/core/volumes/storage.ts';
 import { claim, storageClass, volume } from '../persistent-volumes/objects.ts';

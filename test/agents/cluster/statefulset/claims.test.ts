@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import type { StatefulSet } from '../../../../agents/cluster/common/kinds.ts';
+import type { StatefulSet } from '../../../../agents/common/kinds.ts';
 import { pod, TestCluster } from '../support.ts';
 
 type Policy = NonNullable<StatefulSet['spec']['persistentVolumeClaimRetentionPolicy']>;

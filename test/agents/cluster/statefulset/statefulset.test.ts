@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
-import type { Pod, StatefulSet } from '../../../../agents/cluster/common/kinds.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import type { Pod, StatefulSet } from '../../../../agents/common/kinds.ts';
 import { deployment } from '../objects.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 

@@ -9,7 +9,7 @@ import { VirtualRouters } from '../../../../agents/node/announcer/virtual-router
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
 const [host = '', runDirectory, ...nodeAddresses] = process.argv.slice(2);

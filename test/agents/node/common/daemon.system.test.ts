@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import t from 'tap';
 import { Daemon, findProgram, stopDaemons } from '../../../../agents/node/common/daemon.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 
 const root = mkdtempSync(`${tmpdir()}/skein-daemons-`);
 t.teardown(() => stopDaemons(root));

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { ClusterRecords } from '../../../../agents/node/dns/cluster-records.ts';
 import { RecordFiles } from '../../../../agents/node/dns/record-files.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { service, slice } from './objects.ts';

@@ -3,7 +3,7 @@ import { RecordFiles } from '../../../../agents/node/dns/record-files.ts';
 import { podRecords, serviceRecords } from '../../../../agents/node/dns/records.ts';
 import { planUpdate } from '../../../../agents/node/dns/update-plan.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
-import { inSlices } from '../../../../src/lib/slices.ts';
+import { runYielding } from '../../../../src/lib/event-loop/time-budget.ts';
 import { externalName, service, slice } from './objects.ts';
 
 const DOMAIN = 'cluster.local';
@@ -11,14 +11,14 @@ const DOMAIN = 'cluster.local';
 t.test('dns records: a record stays until its last owner has ended', async (t) => {
   const files = new RecordFiles(DOMAIN);
   const setPod = async (name: string, phase: string) => {
-    const before = await inSlices(files.render(), systemClock);
+    const before = await runYielding(files.render(), systemClock);
     const status = { phase, podIPs: [{ ip: '10.0.0.1' }] };
     files.set(
       name,
       podRecords({ metadata: { name, namespace: 'n' }, spec: { containers: [] }, status }, DOMAIN),
     );
-    const after = await inSlices(files.render(), systemClock);
-    return (await inSlices(planUpdate(before, after), systemClock)).steps;
+    const after = await runYielding(files.render(), systemClock);
+    return (await runYielding(planUpdate(before, after), systemClock)).steps;
   };
   const name = '10-0-0-1.n.pod.cluster.local.';
   t.strictSame(await setPod('a', 'Running'), [
@@ -80,7 +80,7 @@ t.test('dns records: a name with many records is bounded, and costly to remove',
   t.equal(records.length, 1001, '1,000 of each family');
   const files = new RecordFiles(DOMAIN);
   files.set('h', records);
-  const before = await inSlices(files.render(), systemClock);
-  const { garbageBytes } = await inSlices(planUpdate(before, new Map()), systemClock);
+  const before = await runYielding(files.render(), systemClock);
+  const { garbageBytes } = await runYielding(planUpdate(before, new Map()), systemClock);
   t.ok(garbageBytes > 12_000_000);
 });

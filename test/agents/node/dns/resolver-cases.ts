@@ -11,7 +11,7 @@ import { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { RESOLVER_ADDRESSES } from '../../../../agents/node/common/resolver-address.ts';
 import { queryDns } from '../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
-import { runCommand } from '../../../../src/lib/command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { dnsService } from '../../../../src/resources/core/dns-service.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { externalName, SUFFIX, service, slice } from './objects.ts';

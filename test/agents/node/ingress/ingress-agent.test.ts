@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import { SKEIN_DOWN_MESSAGE } from '../../../../agents/cluster/common/host-state.ts';
-import type { ProxyReport } from '../../../../agents/cluster/common/routing/entrances.ts';
-import { untilProxyNeeded } from '../../../../agents/cluster/common/routing/needed.ts';
-import { PORTS_RECORD } from '../../../../agents/cluster/common/routing/proxy-ports.ts';
+import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
+import type { ProxyReport } from '../../../../agents/common/routing/entrances.ts';
+import { untilProxyNeeded } from '../../../../agents/common/routing/needed.ts';
+import { PORTS_RECORD } from '../../../../agents/common/routing/proxy-ports.ts';
 import { IngressAgent } from '../../../../agents/node/ingress/ingress-agent.ts';
 import type { NameAnswer } from '../../../../agents/node/ingress/name-cache.ts';
 import type {

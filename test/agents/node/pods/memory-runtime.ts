@@ -17,13 +17,13 @@ import type {
   RuntimeContainerState,
   RuntimeInfo,
 } from '../../../../agents/node/pods/ports.ts';
-import { abortError } from '../../../../src/lib/async.ts';
-import type { Clock } from '../../../../src/lib/clock.ts';
 import type {
   ExecOptions,
   ExecSession,
   LogOptions,
-} from '../../../../src/lib/container-streams.ts';
+} from '../../../../src/contracts/container-streams.ts';
+import { abortError } from '../../../../src/lib/async.ts';
+import type { Clock } from '../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { MemoryProcess } from './memory-program.ts';
 import { MemorySession } from './memory-session.ts';

@@ -1,7 +1,11 @@
 /** An exec in the in-memory runtime: `cat` echoes stdin, other commands run as a MemoryProcess. */
 
+import type {
+  ExecExit,
+  ExecOutput,
+  ExecSession,
+} from '../../../../src/contracts/container-streams.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import type { ExecExit, ExecOutput, ExecSession } from '../../../../src/lib/container-streams.ts';
 import { MemoryProcess, statementsOf } from './memory-program.ts';
 
 const COMMAND_NOT_FOUND = 127;

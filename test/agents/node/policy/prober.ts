@@ -4,8 +4,8 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { createServer, isIP, isIPv6, type Socket } from 'node:net';
-import { koffi } from '../../../../src/lib/ffi.ts';
-import { tcpSocketIn } from '../../../../src/lib/network-namespace.ts';
+import { koffi } from '../../../../src/lib/linux/ffi.ts';
+import { tcpSocketIn } from '../../../../src/lib/linux/network-namespace.ts';
 import type { TestNamespaces } from '../../../support/netns.ts';
 
 export type Attempt = {

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { deletionOf, readUdpFlow } from '../../../../agents/node/proxy/conntrack.ts';
-import { attribute, readAttributes, readMessages } from '../../../../src/lib/netlink.ts';
+import { attribute, readAttributes, readMessages } from '../../../../src/lib/linux/netlink.ts';
 
 const port = (type: number, number: number) =>
   attribute(type, Buffer.of(number >> 8, number & 255));

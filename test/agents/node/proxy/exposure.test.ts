@@ -9,7 +9,7 @@ import {
 } from '../../../../agents/node/proxy/exposure.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/host-ports.ts';
 import type { ServicePortModel } from '../../../../agents/node/proxy/service-model.ts';
-import type { ClusterAddresses } from '../../../../src/lib/cluster-addresses.ts';
+import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
 import { portModel } from './fragments.ts';
 
 const MESH = { protocol: 'TCP', port: 7946, use: 'the mesh' } as const;

@@ -5,7 +5,7 @@ import type { Fragment } from '../../../../agents/node/common/nftables/table.ts'
 import { Ruleset } from '../../../../agents/node/common/nftables/transaction.ts';
 import { tableOf } from '../../../../agents/node/proxy/ruleset.ts';
 import type { ServicePortModel } from '../../../../agents/node/proxy/service-model.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 
 export const ONE = { ip: '10.244.1.2', port: 8080, mayBeLocal: true };
 export const TWO = { ip: '10.244.2.2', port: 8080, mayBeLocal: false };

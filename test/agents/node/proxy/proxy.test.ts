@@ -3,12 +3,12 @@ import { observeTable } from '../../../../agents/node/common/nftables/observed.t
 import type { NftListing } from '../../../../agents/node/common/nftables/port.ts';
 import type { Conntrack, Flow, FlowEnd } from '../../../../agents/node/proxy/ports.ts';
 import { createProxy, type ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
+import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';
-import type { ClusterAddresses } from '../../../../src/lib/cluster-addresses.ts';
 import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
 import type {
   EndpointSlice,
   Node,

@@ -3,7 +3,7 @@ import { hostPortFragment } from '../../../../agents/node/proxy/host-ports.ts';
 import { baseFragment, nodesFragment } from '../../../../agents/node/proxy/ruleset.ts';
 import type { ServicePortModel } from '../../../../agents/node/proxy/service-model.ts';
 import { serviceFragment } from '../../../../agents/node/proxy/service-rules.ts';
-import { atOnce } from '../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { ONE, portModel, scriptOf, TWO } from './fragments.ts';
 
 const fragmentOf = (more: Partial<ServicePortModel> = {}) =>

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { WEIGHT_ANNOTATION } from '../../../../agents/cluster/common/load-balancers.ts';
+import { WEIGHT_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { modelService, whyTooLarge } from '../../../../agents/node/proxy/service-model.ts';
 import type { EndpointSlice, Service } from '../../../../src/resources/generated/kinds.ts';
 import { portModel } from './fragments.ts';

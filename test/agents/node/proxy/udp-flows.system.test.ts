@@ -4,7 +4,7 @@
  */
 
 import t, { type Test } from 'tap';
-import { WEIGHT_ANNOTATION } from '../../../../agents/cluster/common/load-balancers.ts';
+import { WEIGHT_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { HOSTS, type HostName, type TwoHosts } from '../../../support/two-hosts.ts';
 import { cluster, service, slice } from './cluster-of-hosts.ts';
 

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1PodList } from '@kubernetes/client-node';
 import type { Test } from 'tap';
-import { GATEWAY_KINDS } from '../../../../agents/cluster/common/routing/gateway/kinds.ts';
+import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
 import { sideBySide } from '../../conformance/cases.ts';
 import { type TestCluster, waitFor } from '../../support/cluster.ts';
 import { ask } from '../clients.ts';

@@ -7,9 +7,9 @@ import { EventEmitter, once } from 'node:events';
 import { ApiError } from '../../../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../../../src/client/reconciler.ts';
 import type { InformerEvent, ReconcileResult } from '../../../../../src/client/types.ts';
+import type { PersistentVolumeDetails } from '../../../../../src/contracts/node-details.ts';
 import { hasCode } from '../../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
-import type { PersistentVolumeDetails } from '../../../../../src/lib/node-details.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import { sameJson } from '../../../../../src/resources/common/equality.ts';
 import {

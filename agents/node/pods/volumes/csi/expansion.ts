@@ -6,7 +6,7 @@ import {
   quantityOf,
   unitsOf,
 } from '../../../../../src/resources/common/quantity.ts';
-import { isoSeconds } from '../../../../cluster/common/times.ts';
+import { isoSeconds } from '../../../../common/times.ts';
 import { type EventText, podSubject } from '../../common/events.ts';
 import type { PersistentVolumeClaim } from '../../kinds.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';

@@ -3,9 +3,9 @@
 import type { Dirent } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { runCommand } from '../../../../../src/lib/command.ts';
 import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
-import { readMounts } from '../../../../../src/lib/mounts.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { readMounts } from '../../../../../src/lib/linux/mounts.ts';
 import { PLUGIN_DIRECTORIES } from '../../plugins/plugin-watcher.ts';
 import { namesIn, removeMountPoints, systemMounter } from '../mounter.ts';
 import { Records } from './records.ts';

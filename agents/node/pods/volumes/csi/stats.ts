@@ -2,7 +2,7 @@
 
 import { type Reconciler, runReconciler } from '../../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../../src/client/types.ts';
-import type { PersistentVolumeDetails } from '../../../../../src/lib/node-details.ts';
+import type { PersistentVolumeDetails } from '../../../../../src/contracts/node-details.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import { type VolumeUsage, VolumeUsage_Unit } from '../../plugins/generated/csi.generated.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';

@@ -13,8 +13,8 @@ import {
 } from '../../../../../agents/node/proxy/ruleset.ts';
 import { serviceFragment } from '../../../../../agents/node/proxy/service-rules.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { atOnce } from '../../../../../src/lib/slices.ts';
 import { portModel } from '../../proxy/fragments.ts';
 
 const REFUSED = { code: 'network-failed', message: /refused/ };

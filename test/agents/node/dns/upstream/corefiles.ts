@@ -11,7 +11,7 @@ export type Scenario = {
   /** Skein's answers where they differ and `warning` says so. */
   readonly warned?: Answers;
   readonly warning?: RegExp;
-  /** Skein's answers where only their form differs, as docs/networking/dns.md says. */
+  /** Skein's answers where only their form differs, as docs/guides/networking/dns.md says. */
   readonly known?: Answers;
 };
 

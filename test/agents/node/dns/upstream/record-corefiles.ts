@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { queryDns } from '../../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { summary } from './cases.ts';
 import { COREFILE_RECORDING, COREFILES, corefileOf, startServers } from './corefiles.ts';
 

@@ -8,7 +8,7 @@ import { writeFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { queryDns } from '../../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { OBJECTS, QUESTIONS, RECORDING, summary } from './cases.ts';
 
 const [program = 'coredns', kubeconfig = ''] = process.argv.slice(2);

@@ -18,7 +18,7 @@ import {
   service,
   tlsSecret,
   translate,
-} from '../../../cluster/common/routing/ingress/world.ts';
+} from '../../../common/routing/ingress/world.ts';
 import { AUTHORITY, createProxy, keyPairFor, listen, startEcho } from './harness.ts';
 import { LOOPBACK, stateOf } from './models.ts';
 

@@ -8,7 +8,7 @@ import type {
   PathMatch,
   Rule,
   ServerName,
-} from '../../../../../agents/cluster/common/routing/model.ts';
+} from '../../../../../agents/common/routing/model.ts';
 import { PAYLOAD_BYTES_MAX } from '../../../../../agents/node/ingress/haproxy/commands.ts';
 import { crtListFiles } from '../../../../../agents/node/ingress/haproxy/crt-lists.ts';
 import { Grace } from '../../../../../agents/node/ingress/haproxy/grace.ts';
@@ -33,7 +33,7 @@ import {
 import { hostTable, streamTable } from '../../../../../agents/node/ingress/haproxy/tables.ts';
 import { planUpdate } from '../../../../../agents/node/ingress/haproxy/update-plan.ts';
 import type { ProxyState } from '../../../../../agents/node/ingress/proxy-state.ts';
-import { atOnce } from '../../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
 import { measureTurns } from '../../../../support/longest-turn.ts';
 import { hostTo, httpAt, ruleTo, stateOf, targetAt, tcpAt, tlsAt } from './models.ts';
 

@@ -10,7 +10,7 @@ import type { Haproxy } from '../../../../../agents/node/ingress/haproxy/haproxy
 import { lookUp, ownAddresses } from '../../../../../agents/node/ingress/host-network.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { ask } from '../../../../e2e/ingress/clients.ts';
 import { TestCluster } from '../../../cluster/support.ts';
 import { createProxy, echoAs } from './harness.ts';

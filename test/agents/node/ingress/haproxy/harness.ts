@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { Test } from 'tap';
-import type { Certificate } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Certificate } from '../../../../../agents/common/routing/model.ts';
 import { Daemon } from '../../../../../agents/node/common/daemon.ts';
 import { Haproxy } from '../../../../../agents/node/ingress/haproxy/haproxy.ts';
 import { createAuthority, issueServing, type KeyPair } from '../../../../../src/api/auth/pki.ts';

@@ -7,7 +7,7 @@ import type {
   ServerName,
   Target,
   VirtualHost,
-} from '../../../../../agents/cluster/common/routing/model.ts';
+} from '../../../../../agents/common/routing/model.ts';
 import type { Listener, ProxyState } from '../../../../../agents/node/ingress/proxy-state.ts';
 
 export const LOOPBACK = '127.0.0.1';

@@ -12,7 +12,7 @@ import type {
   PathMatch,
   Rule,
   VirtualHost,
-} from '../../../../../agents/cluster/common/routing/model.ts';
+} from '../../../../../agents/common/routing/model.ts';
 import { RULES } from '../../../../../agents/node/ingress/haproxy/names.ts';
 import { ask, type Call } from '../../../../e2e/ingress/clients.ts';
 import { createProxy, enterNamespaces, listen, startEcho } from './harness.ts';

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { Agent } from 'node:http';
 import type { Test } from 'tap';
-import type { Filter } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Filter } from '../../../../../agents/common/routing/model.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { echoOf, type Fixture } from './fixture.ts';
 

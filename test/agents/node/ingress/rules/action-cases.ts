@@ -1,7 +1,7 @@
 /** Targets, redirects, answers, affinity and timeouts. */
 
 import type { Test } from 'tap';
-import type { Action, Filter } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Action, Filter } from '../../../../../agents/common/routing/model.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { CLIENT_PORT, echoOf, type Fixture, forward } from './fixture.ts';
 

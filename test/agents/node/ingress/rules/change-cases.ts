@@ -1,7 +1,7 @@
 /** The filters that change requests and responses. */
 
 import type { Test } from 'tap';
-import type { Filter, Rule } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Filter, Rule } from '../../../../../agents/common/routing/model.ts';
 import { type Answer, echoOf, type Fixture, forward } from './fixture.ts';
 
 const CHANGES = {

@@ -12,7 +12,7 @@ import type {
   Filter,
   Rule,
   VirtualHost,
-} from '../../../../../agents/cluster/common/routing/model.ts';
+} from '../../../../../agents/common/routing/model.ts';
 import type { Endpoint, IngressProxy } from '../../../../../agents/node/ingress/proxy-state.ts';
 import { listen, type TestProxy } from '../haproxy/harness.ts';
 

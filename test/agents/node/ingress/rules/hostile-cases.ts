@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import type { Test } from 'tap';
-import type { Backend, Filter, Rule } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Backend, Filter, Rule } from '../../../../../agents/common/routing/model.ts';
 import { type Fixture, forward } from './fixture.ts';
 
 const PIECES = [

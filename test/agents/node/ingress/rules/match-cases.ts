@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import type { Test } from 'tap';
-import type { Condition, Rule } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Condition, Rule } from '../../../../../agents/common/routing/model.ts';
 import type { Fixture, Site } from './fixture.ts';
 
 const exact = (value: string) => ({ type: 'exact', value }) as const;

@@ -1,15 +1,15 @@
 import { readdir } from 'node:fs/promises';
 import fc from 'fast-check';
 import t from 'tap';
-import type { Rule } from '../../../../../agents/cluster/common/routing/model.ts';
-import { whyNoRegex } from '../../../../../agents/cluster/common/routing/references.ts';
+import type { Rule } from '../../../../../agents/common/routing/model.ts';
+import { whyNoRegex } from '../../../../../agents/common/routing/references.ts';
 import {
   passwordSection,
   readScripts,
   rulesEncoder,
 } from '../../../../../agents/node/ingress/rules/index.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
-import { atOnce } from '../../../../../src/lib/slices.ts';
+import { atOnce } from '../../../../../src/lib/event-loop/time-budget.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 
 const FOLDER = new URL('../../../../../agents/node/ingress/rules/', import.meta.url).pathname;
 

@@ -3,7 +3,7 @@
 import { posix } from 'node:path';
 import fc from 'fast-check';
 import type { Test } from 'tap';
-import type { Filter, Rule } from '../../../../../agents/cluster/common/routing/model.ts';
+import type { Filter, Rule } from '../../../../../agents/common/routing/model.ts';
 import { echoOf, type Fixture, forward, type Service, type Site } from './fixture.ts';
 
 const NOBODY: Filter = { type: 'sources', allow: ['192.0.2.0/24'], deny: [] };

@@ -9,7 +9,7 @@ import {
   secret,
   service,
   translate,
-} from '../../../cluster/common/routing/ingress/world.ts';
+} from '../../../common/routing/ingress/world.ts';
 import { createProxy, enterNamespaces } from '../haproxy/harness.ts';
 import { LOOPBACK, stateOf } from '../haproxy/models.ts';
 import { CASES, CONFIG_MAPS, PASSWORD_FILE, RECORDING, shapesOf } from './cases.ts';

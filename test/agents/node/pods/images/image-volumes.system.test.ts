@@ -11,8 +11,8 @@ import { createDockerImages } from '../../../../../agents/node/pods/runtime/dock
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
-import { removeTree } from '../../../../../src/lib/remove-tree.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { type DaemonName, startDockerd, until } from '../../../../support/dockerd.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
 import { execIn, shell } from '../support/streams.ts';

@@ -7,7 +7,7 @@ import { ImageCollector } from '../../../../../agents/node/pods/images/collector
 import type { Offer } from '../../../../../agents/node/pods/images/peer-images.ts';
 import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
 import { removeImage } from '../../../../../agents/node/pods/images/removal.ts';
-import type { BlobRequest, BlobSource } from '../../../../../src/lib/blobs.ts';
+import type { BlobRequest, BlobSource } from '../../../../../src/contracts/blobs.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';

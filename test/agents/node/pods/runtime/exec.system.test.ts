@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DETACH_KEYS } from '../../../../../agents/node/pods/runtime/terminal-input.ts';
-import type { ExecSession } from '../../../../../src/lib/container-streams.ts';
+import type { ExecSession } from '../../../../../src/contracts/container-streams.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 
 t.setTimeout(180_000);

@@ -5,7 +5,7 @@ import t from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
 import { execIn } from '../support/streams.ts';

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { tcpDialer } from '../../../../../agents/node/pods/common/dialer.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
 import { forwardPort } from '../../../../../agents/node/pods/streams/forward-port.ts';
-import type { PortTarget } from '../../../../../src/lib/container-streams.ts';
+import type { PortTarget } from '../../../../../src/contracts/container-streams.ts';
 import { TestNamespaces } from '../../../../support/netns.ts';
 
 const POD_IP = '10.79.0.2';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import type { Test } from 'tap';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 
 /** Mounts it at `point` until the test ends; blocked calls then fail. */
 export async function mountSilent(t: Test, point: string, source: string): Promise<void> {

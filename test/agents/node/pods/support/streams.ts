@@ -1,6 +1,6 @@
 /** Logs and commands of a test node's pods, gathered into texts. */
 
-import type { LogOptions } from '../../../../../src/lib/container-streams.ts';
+import type { LogOptions } from '../../../../../src/contracts/container-streams.ts';
 import type { TestNode } from './cluster.ts';
 
 /** A container that runs a script. */

@@ -12,7 +12,7 @@ import {
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { withDeadline } from '../../../../../src/lib/async.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { mountSilent } from '../support/silent-mount.ts';
 import { directory, signal } from '../support/volumes.ts';
 

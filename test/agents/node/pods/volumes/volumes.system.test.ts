@@ -10,7 +10,7 @@ import { UserFiles } from '../../../../../agents/node/pods/volumes/file-work.ts'
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { SubPaths } from '../../../../../agents/node/pods/volumes/sub-paths.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';

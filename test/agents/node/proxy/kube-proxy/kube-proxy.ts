@@ -1,8 +1,8 @@
 /** The real kube-proxy, in nftables mode, on the rig's node. */
 
 import { waitUntil } from '../../../../../src/lab/wait.ts';
-import { runCommand } from '../../../../../src/lib/command.ts';
 import { messageOf } from '../../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { NODE, type Objects, RANGES } from './objects.ts';
 import type { ProxyRig } from './rig.ts';
 

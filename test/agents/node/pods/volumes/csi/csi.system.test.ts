@@ -8,8 +8,8 @@ import {
 import { UserFiles } from '../../../../../../agents/node/pods/volumes/file-work.ts';
 import { abortableWait } from '../../../../../../src/lib/async.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import { unmountBelow } from '../../../../../../src/lib/linux/remove-tree.ts';
 import { silentLogger } from '../../../../../../src/lib/logger.ts';
-import { unmountBelow } from '../../../../../../src/lib/remove-tree.ts';
 import { RACK } from '../../../../../support/csi/driver.ts';
 import { NODE } from '../../support/cluster.ts';
 import { isGone, remove } from '../../support/world.ts';

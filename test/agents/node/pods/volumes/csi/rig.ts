@@ -7,8 +7,8 @@ import type { Pod } from '../../../../../../agents/node/pods/kinds.ts';
 import { Node } from '../../../../../../agents/node/pods/plugins/generated/csi.generated.ts';
 import { type GrpcServer, serveGrpc } from '../../../../../../agents/node/pods/plugins/grpc.ts';
 import { type Clock, systemClock } from '../../../../../../src/lib/clock.ts';
-import { pointsWithin, readMounts } from '../../../../../../src/lib/mounts.ts';
-import { removeTree } from '../../../../../../src/lib/remove-tree.ts';
+import { pointsWithin, readMounts } from '../../../../../../src/lib/linux/mounts.ts';
+import { removeTree } from '../../../../../../src/lib/linux/remove-tree.ts';
 import type {
   CSIDriver,
   CSIPersistentVolumeSource,

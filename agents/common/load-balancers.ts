@@ -1,0 +1,127 @@
+/**
+ * The contract between the load balancer controller and the announcers: a condition on Services
+ * and an annotation on Nodes.
+ */
+
+import { keyOf } from '../../src/client/keys.ts';
+import type { Client } from '../../src/client/types.ts';
+import type { IpFamily } from '../../src/lib/ip.ts';
+import type { EndpointSlice, Node, Service } from '../../src/resources/generated/kinds.ts';
+
+/** By `portKey`: true if no program of the host uses the port; absent if it was not checked yet. */
+export type FreePorts = Readonly<Record<string, boolean>>;
+
+/** The condition of Services that the built-in load balancer manages. */
+export const BALANCER_CONDITION = 'skein.io/LoadBalancer';
+/** A Node's `FreePorts`, as JSON. Nodes without it take no part in load balancing. */
+export const PORTS_ANNOTATION = 'skein.io/load-balancer-ports';
+/** On a Service with node addresses: `true` grants the free ports of a node although others are not. */
+export const INDEPENDENT_PORTS_ANNOTATION = 'skein.io/load-balancer-independent-ports';
+/**
+ * On an EndpointSlice: the weight of each endpoint. Such endpoints get traffic from every node,
+ * whatever the traffic policy. A slice without endpoints has the weight once, and drops that share.
+ */
+export const WEIGHT_ANNOTATION = 'skein.io/endpoint-weight';
+/** The prefilter of informers for Services that are, or were, of type LoadBalancer. */
+export const BALANCER_TEXTS = ['LoadBalancer', BALANCER_CONDITION];
+
+const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers';
+const MANAGED = 'load-balancer-managed';
+const SLICES = 'load-balancer-service';
+
+/** `TCP/80`. */
+export function portKey(port: { protocol?: string | undefined; port: number }): string {
+  return `${port.protocol ?? 'TCP'}/${port.port}`;
+}
+
+/** The addresses in a Service's status; an empty text for an entry with only a hostname. */
+export function ingressIps({ status }: Service): string[] {
+  return (status?.loadBalancer?.ingress ?? []).map(({ ip = '' }) => ip);
+}
+
+/** The Service's condition of type BALANCER_CONDITION. */
+export function balancerCondition({ status }: Service) {
+  return status?.conditions?.find(({ type }) => type === BALANCER_CONDITION);
+}
+
+/**
+ * The first sentence of the condition's message. It records which addresses this controller wrote:
+ * others keep unknown conditions when they replace the addresses, and users may clear managedFields.
+ */
+export function describeAddresses(ips: readonly string[]): string {
+  return `Assigned [${ips.join(', ')}].`;
+}
+
+/** True for a LoadBalancer Service without a class, unless another controller gave it addresses. */
+export function isManaged(service: Service): boolean {
+  const { type, loadBalancerClass } = service.spec;
+  if (type !== 'LoadBalancer' || loadBalancerClass !== undefined) return false;
+  const ips = ingressIps(service);
+  const message = balancerCondition(service)?.message ?? '';
+  return ips.length === 0 || message.startsWith(describeAddresses(ips));
+}
+
+/** The addresses that a Service has from pools, alone or shared. */
+export function poolAddressesOf(service: Service): readonly string[] {
+  const reason = balancerCondition(service)?.reason;
+  const isFromPool = reason === 'PoolAddresses' || reason === 'SharedAddresses';
+  return isFromPool && isManaged(service) ? ingressIps(service) : [];
+}
+
+/** True if the node has upstream's label that keeps it out of load balancers. */
+export function isExcluded({ metadata }: Node): boolean {
+  return (metadata.labels?.[EXCLUDE_LABEL] ?? 'false') !== 'false';
+}
+
+/** True for a slice with WEIGHT_ANNOTATION. */
+export const isWeighted = ({ metadata }: EndpointSlice): boolean =>
+  metadata.annotations?.[WEIGHT_ANNOTATION] !== undefined;
+
+/** The nodes with an endpoint of this family that is ready, or terminating and still serving. */
+export function nodesWithEndpoints(
+  slices: readonly EndpointSlice[],
+  family: IpFamily,
+): ReadonlySet<string | undefined> {
+  const serving = slices
+    .filter((slice) => !isWeighted(slice))
+    .flatMap(({ addressType, endpoints }) => (addressType === family ? (endpoints ?? []) : []))
+    .filter(({ conditions }) => (conditions?.ready ?? true) || conditions?.serving);
+  return new Set(serving.map(({ nodeName }) => nodeName));
+}
+
+/** The key of the slice's Service, if it has one. */
+export function serviceKeysOf({ metadata }: EndpointSlice): string[] {
+  const name = metadata.labels?.['kubernetes.io/service-name'];
+  return name === undefined ? [] : [`${metadata.namespace}/${name}`];
+}
+
+const managedValues = (service: Service): string[] => (isManaged(service) ? [MANAGED] : []);
+
+/** Registers the indexes of `managedServices` and `slicesOf`. */
+export function addBalancerIndexes(client: Client): void {
+  client.informer('Service').addIndex(MANAGED, managedValues, BALANCER_TEXTS);
+  client.informer('EndpointSlice').addIndex(SLICES, serviceKeysOf);
+}
+
+/** The Services for which `isManaged` holds. */
+export function managedServices(client: Client): readonly Service[] {
+  return client.informer('Service').byIndex(MANAGED, MANAGED);
+}
+
+/** The EndpointSlices of a Service. */
+export function slicesOf(client: Client, service: Service): readonly EndpointSlice[] {
+  return client.informer('EndpointSlice').byIndex(SLICES, keyOf(service));
+}
+
+/** Resolves once a Service needs the load balancer, or the signal fires. Its code loads only then. */
+export async function untilBalancerNeeded(client: Client, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return;
+  const { promise, resolve } = Promise.withResolvers<unknown>();
+  const unsubscribe = client.informer('Service').subscribe(({ object }) => {
+    if (isManaged(object) || balancerCondition(object) !== undefined) resolve(undefined);
+  }, BALANCER_TEXTS);
+  signal.addEventListener('abort', resolve);
+  await promise;
+  signal.removeEventListener('abort', resolve);
+  unsubscribe();
+}

@@ -1,0 +1,207 @@
+/** Gives each listener a port of an entrance, and decides between listeners that want the same. */
+
+import { createHash } from 'node:crypto';
+import { formatKey } from '../../../../src/client/keys.ts';
+import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
+import { labelValueProblems } from '../../../../src/resources/common/names-validation.ts';
+import type { KubeObject } from '../../../../src/resources/types.ts';
+import {
+  ADDRESSES_ANNOTATION,
+  type AddressPool,
+  POOL_ANNOTATION,
+  POOL_KIND,
+} from '../../address-pools.ts';
+import { SHARED_ENTRANCE } from '../entrances.ts';
+import type { HostPattern, Socket } from '../model.ts';
+import type { Entrance } from '../translation.ts';
+import { Problem } from './conditions.ts';
+import { type Gateway, isSharing, type Parent, parentsOf, wantedAddresses } from './gateways.ts';
+import { GATEWAY_GROUP } from './kinds.ts';
+import { type Listener, MODES } from './listeners.ts';
+import type { Objects } from './objects.ts';
+import {
+  INGRESS_PORTS,
+  listenerConflict,
+  POOL_REMEDY,
+  recordPorts,
+  refuseBeyondQuota,
+  refuseRecordedPorts,
+  takenAtSharedPort,
+} from './shared-ports.ts';
+import { refuseForeignListeners } from './uses.ts';
+
+/** A port of an entrance, with the listeners that hold it. */
+export type Port = {
+  readonly entrance: Entrance;
+  readonly port: number;
+  readonly protocol: Socket['protocol'];
+  /** True if Ingresses may use it too. */
+  readonly hasIngresses: boolean;
+  readonly listeners: Map<HostPattern, Listener>;
+  readonly gateways: Map<Listener, KubeObject>;
+};
+
+type Site = {
+  readonly ports: Map<string, Port>;
+  readonly entrance: Entrance;
+  readonly gateway: KubeObject;
+  /** The Gateway's ports so far. */
+  readonly used: Set<Port>;
+};
+
+/** With its ListenerSets: the proxies' ports are few, and all Gateways draw on them. */
+const PORTS_PER_GATEWAY_MAX = 64;
+
+/** Sets the `entrance` of each Gateway that is not refused. */
+export function chooseEntrances({ view }: Objects, gateways: readonly Gateway[]): void {
+  const pools = [...view.list(POOL_KIND)] as readonly AddressPool[];
+  for (const gateway of gateways.filter(({ refused }) => !refused))
+    gateway.entrance = hasOwnAddress(gateway, pools) ? ownEntrance(gateway) : SHARED_ENTRANCE;
+}
+
+/** Sets `refused` of listeners that lose: to another namespace, to a quota, or to an older Gateway. */
+export function* placeListeners(objects: Objects, gateways: readonly Gateway[]): Steps<Port[]> {
+  const sharing = gateways.filter(isSharing);
+  yield* refuseForeignListeners(objects.owners, sharing);
+  yield* refuseRecordedPorts(objects, sharing);
+  yield* refuseBeyondQuota(objects, sharing);
+  const ports = new Map<string, Port>();
+  for (const gateway of gateways) {
+    const { entrance } = gateway;
+    if (entrance === undefined) continue;
+    const site = { ports, entrance, gateway: gateway.object, used: new Set<Port>() };
+    for (const parent of parentsOf(gateway)) {
+      refuseIndistinct(contendersOf(parent, site));
+      for (const listener of parent.listeners)
+        listener.refused ??= whyTaken(listener, site) ?? place(listener, site);
+      yield;
+    }
+    const { labels, annotations } = gateway.spec.infrastructure ?? {};
+    if (isSharing(gateway) && Object.keys({ ...labels, ...annotations }).length > 0) {
+      const message = `spec.infrastructure has no effect: the Gateway shares the Service ${formatKey(entrance)}. ${POOL_REMEDY}`;
+      objects.warn(gateway.object, new Problem('SharedService', message));
+    }
+  }
+  recordPorts(objects, sharing);
+  return [...ports.values()].filter(({ entrance }) => !isForeign(objects, entrance));
+}
+
+/** True if a Service has the name of a Gateway's entrance, and is not the Gateway's. */
+export function isForeign({ view }: Objects, { namespace, name, owner }: Entrance): boolean {
+  const service = owner && view.get('Service', { namespace, name });
+  if (service === undefined) return false;
+  return !service.metadata.ownerReferences?.some(({ uid }) => uid === owner?.metadata.uid);
+}
+
+function hasOwnAddress({ object, spec }: Gateway, pools: readonly AddressPool[]): boolean {
+  const annotations = spec.infrastructure?.annotations ?? {};
+  if (spec.addresses?.length || annotations[POOL_ANNOTATION] || annotations[ADDRESSES_ANNOTATION])
+    return true;
+  const { namespace = '' } = object.metadata;
+  return pools.some(
+    (pool) =>
+      pool.spec?.autoAssign !== false && (pool.spec?.namespaces?.includes(namespace) ?? true),
+  );
+}
+
+function ownEntrance(gateway: Gateway): Entrance {
+  const { object: owner, spec } = gateway;
+  const { namespace = '', name: gatewayName } = owner.metadata;
+  // A Gateway's name may be longer than a Service's, hold dots and begin with a digit.
+  const digest = createHash('sha256').update(gatewayName).digest('hex').slice(0, 10);
+  const name = `gateway-${gatewayName.replaceAll('.', '-').slice(0, 44)}-${digest}`;
+  const label = labelValueProblems(gatewayName).length === 0 ? gatewayName : name;
+  const addresses = wantedAddresses(gateway).join(',');
+  return {
+    namespace,
+    name,
+    owner,
+    labels: { ...spec.infrastructure?.labels, [`${GATEWAY_GROUP}/gateway-name`]: label },
+    annotations: {
+      ...spec.infrastructure?.annotations,
+      ...(addresses !== '' && { [ADDRESSES_ANNOTATION]: addresses }),
+    },
+  };
+}
+
+/**
+ * The listeners that can be in conflict with each other. All of a Gateway's can. Its ListenerSets
+ * rank below what is placed already, and a listener that loses to that takes no sibling with it.
+ */
+function contendersOf({ kind, listeners }: Parent, site: Site): readonly Listener[] {
+  return kind === 'Gateway' ? listeners : listeners.filter((one) => !whyTaken(one, site));
+}
+
+/** Among the listeners of one object none is older, so a conflict has no winner. */
+function refuseIndistinct(listeners: readonly Listener[]): void {
+  const readable = listeners.flatMap((listener) =>
+    listener.mode ? [{ listener, protocol: MODES[listener.mode].socket }] : [],
+  );
+  for (const { listener, protocol } of readable) {
+    for (const other of readable) {
+      const { name, port, pattern } = other.listener;
+      if (other.listener === listener || port !== listener.port) continue;
+      if ((protocol === 'UDP') !== (other.protocol === 'UDP')) continue;
+      if (protocol !== other.protocol || pattern === listener.pattern)
+        listener.refused ??= listenerConflict(
+          `Listener ${name}`,
+          port,
+          protocol === other.protocol,
+        );
+    }
+  }
+}
+
+/** Why Ingresses or older listeners leave no room for this one. */
+function whyTaken(listener: Listener, site: Site): Problem | undefined {
+  const { mode, port, pattern } = listener;
+  if (mode === undefined) return undefined;
+  const protocol = MODES[mode].socket;
+  const { held } = portFor(port, protocol, site);
+  if (held.hasIngresses && held.protocol !== protocol) {
+    const message = `Port ${port} of the nodes is shared with Ingresses, and takes only ${held.protocol === 'TLS' ? 'HTTPS and TLS' : held.protocol}. ${POOL_REMEDY}`;
+    return new Problem('PortUnavailable', message);
+  }
+  if (held.protocol === protocol && !held.listeners.has(pattern)) return undefined;
+  const isSameProtocol = held.protocol === protocol;
+  return site.entrance === SHARED_ENTRANCE
+    ? takenAtSharedPort(port, isSameProtocol)
+    : listenerConflict('An older listener', port, isSameProtocol);
+}
+
+/** The entrance's port as it is held, or as it would be by a first listener of this protocol. */
+function portFor(
+  port: number,
+  protocol: Socket['protocol'],
+  { ports, entrance }: Site,
+): { readonly key: string; readonly held: Port } {
+  const isShared = entrance === SHARED_ENTRANCE;
+  const reserved = isShared && protocol !== 'UDP' ? INGRESS_PORTS.get(port) : undefined;
+  const key = `${formatKey(entrance)} ${port} ${protocol === 'UDP' ? 'UDP' : 'TCP'}`;
+  const held: Port = ports.get(key) ?? {
+    entrance,
+    port,
+    protocol: reserved ?? protocol,
+    hasIngresses: reserved !== undefined,
+    listeners: new Map(),
+    gateways: new Map(),
+  };
+  return { key, held };
+}
+
+/** Gives its port to a listener that is in no conflict. */
+function place(listener: Listener, site: Site): Problem | undefined {
+  const { mode, port, pattern } = listener;
+  if (mode === undefined) return undefined;
+  const { ports, used } = site;
+  const { key, held } = portFor(port, MODES[mode].socket, site);
+  if (!used.has(held) && used.size >= PORTS_PER_GATEWAY_MAX) {
+    const message = `A Gateway has at most ${PORTS_PER_GATEWAY_MAX} ports. Use one that it has.`;
+    return new Problem('PortUnavailable', message);
+  }
+  ports.set(key, held);
+  used.add(held);
+  held.listeners.set(pattern, listener);
+  held.gateways.set(listener, site.gateway);
+  return undefined;
+}

@@ -1,0 +1,92 @@
+/** The path matches of Ingress rules and their order, as ingress-nginx has them. */
+
+import type { HTTPIngressPath } from '../../../../src/resources/generated/kinds.ts';
+import type { PathMatch } from '../model.ts';
+import { whyNoRegex } from '../references.ts';
+import type { ServedIngress } from './served-ingress.ts';
+
+export type PlainMatch = Exclude<PathMatch, { type: 'regex' }>;
+
+export const EVERY_PATH: PlainMatch = { type: 'prefix', value: '/' };
+/** ACME servers ask below this path, by plain HTTP (RFC 8555, 8.3). */
+export const CHALLENGES = '/.well-known/acme-challenge';
+/** Leaves room for quoting and anchoring within the length of a regular expression. */
+export const PATH_CHARACTERS_MAX = 500;
+
+const SOLVER_SERVICE = 'cm-acme-http-solver-';
+const SPECIAL = /[\\.+*?()|[\]{}^$]/;
+const SPECIALS = new RegExp(SPECIAL, 'g');
+const VERDICTS_MAX = 10_000;
+
+/** Compiling a regular expression takes up to a millisecond. */
+const verdicts = new Map<string, string | undefined>();
+
+/** The match of a path on a host without regular expressions. */
+export function plainMatchOf(
+  { path, pathType }: HTTPIngressPath,
+  owner: ServedIngress,
+): PlainMatch {
+  const value = path || '/';
+  if (pathType === 'Exact') return { type: 'exact', value };
+  if (pathType !== 'Prefix' && value !== '/' && !owner.rewritesPrefix)
+    return { type: 'begins', value };
+  return { type: 'prefix', value: value.replace(/(?<=.)\/$/, '') };
+}
+
+/** True if this path turns all paths of its host into regular expressions. */
+export function asksForRegex(path: string, { settings, rewritesPrefix }: ServedIngress): boolean {
+  const target = rewritesPrefix ? undefined : settings['rewrite-target'];
+  const isRewritten = target !== undefined && !(target.length === 1 && target[0] === path);
+  return isRewritten || settings['use-regex'] === true;
+}
+
+/** Matches from the start and in any case. A path that is no valid expression stands for itself. */
+export function regexMatchOf(path: string): PathMatch {
+  if (path === '/') return EVERY_PATH;
+  return {
+    type: 'regex',
+    value: anchored(whyNoPathRegex(path) ? path.replace(SPECIALS, '\\$&') : path),
+  };
+}
+
+/** Why the path is no regular expression; undefined if it is one. */
+export function whyNoPathRegex(path: string): string | undefined {
+  return SPECIAL.test(path) ? whyNoPattern(anchored(path)) : undefined;
+}
+
+/** `whyNoRegex`, with a memory. */
+export function whyNoPattern(pattern: string): string | undefined {
+  if (!verdicts.has(pattern)) {
+    if (verdicts.size >= VERDICTS_MAX) verdicts.clear();
+    verdicts.set(pattern, whyNoRegex(pattern));
+  }
+  return verdicts.get(pattern);
+}
+
+/** The text before the first special character of an expression. */
+export function literalStartOf(path: string): string {
+  return path.split(SPECIAL, 1)[0] ?? '/';
+}
+
+/** Exact paths first, then the longest; of equally long ones, the match by segments. */
+export function mostSpecificFirst(a: PlainMatch, b: PlainMatch): number {
+  const by = (type: PlainMatch['type']) => Number(b.type === type) - Number(a.type === type);
+  return by('exact') || b.value.length - a.value.length || by('prefix');
+}
+
+/** True if a request for `path` matches. */
+export function matchesPath({ type, value }: PlainMatch, path: string): boolean {
+  if (type === 'exact' || path === value) return path === value;
+  return path.startsWith(type === 'begins' || value === '/' ? value : `${value}/`);
+}
+
+/** True for the path that cert-manager adds for one HTTP-01 challenge, which leads to its solver. */
+export function isSolverPath({ path = '', backend }: HTTPIngressPath): boolean {
+  if (!path.startsWith(`${CHALLENGES}/`) || !backend.service?.name.startsWith(SOLVER_SERVICE))
+    return false;
+  return /^[\w-]{1,256}$/.test(path.slice(CHALLENGES.length + 1));
+}
+
+function anchored(path: string): string {
+  return `(?i)^${path}`;
+}

@@ -1,0 +1,66 @@
+/** Tells when a cluster begins to use Ingresses or Gateways. Their code is loaded only then. */
+
+import type { Client, InformerEvent, KindName } from '../../../src/client/types.ts';
+import type { KubeObject } from '../../../src/resources/types.ts';
+import { GATEWAY_CONTROLLER, PROXY_ANNOTATION, SHARED_ENTRANCE } from './entrances.ts';
+import { type ClassState, isPendingClass, isPreinstalledClass } from './gateway/class-state.ts';
+import { GATEWAY_KINDS } from './gateway/kinds.ts';
+
+type Trigger = {
+  readonly kind: KindName;
+  readonly prefilter?: readonly string[];
+  readonly holds: (event: InformerEvent<KubeObject>) => boolean;
+};
+
+const ROUTING: readonly Trigger[] = [
+  { kind: 'Ingress', holds: () => true },
+  { kind: GATEWAY_KINDS.Gateway, holds: () => true },
+  {
+    kind: 'Service',
+    prefilter: [SHARED_ENTRANCE.name],
+    holds: ({ key }) => key.namespace === SHARED_ENTRANCE.namespace,
+  },
+];
+
+const PENDING_CLASS: Trigger = {
+  kind: GATEWAY_KINDS.GatewayClass,
+  prefilter: [GATEWAY_CONTROLLER],
+  holds: ({ object }) =>
+    isPendingClass(object as ClassState) && !isPreinstalledClass(object as ClassState),
+};
+
+/** Resolves once there may be something to serve, or the signal fires. */
+export const untilProxyNeeded = (client: Client, signal: AbortSignal): Promise<void> =>
+  untilAny(client, ROUTING, signal);
+
+/** Likewise, and also for a GatewayClass that waits for its status. */
+export const untilRoutingNeeded = (client: Client, signal: AbortSignal): Promise<void> =>
+  untilAny(client, [...ROUTING, PENDING_CLASS], signal);
+
+/**
+ * Resolves once a node runs without `--ingress off`, or the signal fires. Controllers wait for it,
+ * so that the flag's effect does not depend on which node leads.
+ */
+export function untilIngressEnabled(client: Client, signal: AbortSignal): Promise<void> {
+  const holds: Trigger['holds'] = ({ object }) =>
+    object.metadata.annotations?.[PROXY_ANNOTATION] !== undefined;
+  return untilAny(client, [{ kind: 'Node', holds }], signal);
+}
+
+async function untilAny(
+  client: Client,
+  triggers: readonly Trigger[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (signal.aborted) return;
+  const { promise, resolve } = Promise.withResolvers<unknown>();
+  const ends = triggers.map(({ kind, prefilter, holds }) =>
+    client.informer(kind).subscribe((event) => {
+      if (event.type !== 'deleted' && holds(event as InformerEvent<KubeObject>)) resolve(undefined);
+    }, prefilter),
+  );
+  signal.addEventListener('abort', resolve);
+  await promise;
+  signal.removeEventListener('abort', resolve);
+  for (const end of ends) end();
+}

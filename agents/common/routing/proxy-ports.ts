@@ -1,0 +1,27 @@
+/**
+ * The record of the ports on which proxies listen. Entrances show the same numbers as `targetPort`s,
+ * but a tenant can edit those, and would get the traffic of another entrance.
+ */
+
+import type { ConfigMap } from '../../../src/resources/generated/kinds.ts';
+import { PROXY_PORTS } from './entrances.ts';
+import type { Socket } from './model.ts';
+
+/** The ConfigMap that maps each `recordKeyOf` to a port of PROXY_PORTS. */
+export const PORTS_RECORD = { namespace: 'kube-system', name: 'skein-ingress-ports' } as const;
+
+type EntrancePort = Pick<Socket, 'entrance' | 'port'>;
+
+/** `<namespace>.<name>.<port>`; unambiguous, since neither name has a dot. */
+export const recordKeyOf = ({ entrance, port }: EntrancePort): string =>
+  `${entrance.replace('/', '.')}.${port}`;
+
+/** The port on which proxies listen for a TCP socket; undefined until the record has it. */
+export function proxyPortOf(
+  record: Pick<ConfigMap, 'data'> | undefined,
+  socket: EntrancePort,
+): number | undefined {
+  const port = Number(record?.data?.[recordKeyOf(socket)]);
+  const isInRange = port >= PROXY_PORTS.first && port <= PROXY_PORTS.last;
+  return isInRange && Number.isInteger(port) ? port : undefined;
+}

@@ -1,0 +1,25 @@
+/** One translation of all Ingresses and objects of the Gateway API. Pure. */
+
+import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { readConsent } from './gateway/grants.ts';
+import { readGatewayApi } from './gateway/translate-gateways.ts';
+import { readIngresses } from './ingress/translate-ingresses.ts';
+import { mergeTranslations } from './merge.ts';
+import { Ledger, type NextLedger } from './ownership/ledger.ts';
+import { Owners } from './ownership/owners.ts';
+import type { RoutingView, Translation } from './translation.ts';
+
+export type WholeTranslation = Translation & { readonly ledger: NextLedger };
+
+/** The result depends on the objects alone, not on the order in which the view lists them. */
+export function* translateAll(view: RoutingView): Steps<WholeTranslation> {
+  const { consent, warnings: ofGrants } = yield* readConsent(view);
+  const owners = new Owners(consent, yield* Ledger.read(view));
+  const gateways = yield* readGatewayApi(view, owners);
+  const ingresses = yield* readIngresses(view, owners);
+  yield* owners.settle([...gateways.uses, ...ingresses.uses]);
+  const sides = [yield* gateways.translate(), yield* ingresses.translate()] as const;
+  const merged = yield* mergeTranslations(...sides, owners);
+  const warnings = [...ofGrants, ...owners.warnings.list, ...merged.warnings];
+  return { ...merged, warnings, ledger: owners.ledger.next };
+}

@@ -1,0 +1,61 @@
+/** Timestamps of API objects: formatting, and parsing that tolerates a clock that was wrong. */
+
+import { isClockSet } from '../../src/lib/unset-clock.ts';
+import type { KubeObject } from '../../src/resources/types.ts';
+
+/** Clocks of nodes differ by less than this. */
+const CLOCK_SKEW_MS_MAX = 60_000;
+/** Most future timestamps that are remembered; the oldest are dropped. */
+const NOTICED_MAX = 10_000;
+
+const noticed = new Map<string, number>();
+
+/** RFC 3339 with seconds, of wall time in milliseconds since the epoch. */
+export function isoSeconds(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
+}
+
+/**
+ * Parses a timestamp of `object` to milliseconds since the epoch; NaN if it is invalid. One in the
+ * future counts as the moment at which it was first seen: otherwise a timeout would wait until the
+ * present has caught up with a clock that was ahead.
+ */
+export function sinceMs(
+  object: Pick<KubeObject, 'metadata'>,
+  stamp: string | null | undefined,
+  nowMs: number,
+): number {
+  return pastMs(object, Date.parse(stamp ?? ''), nowMs);
+}
+
+/** The same for a time that is a number already. */
+export function pastMs(object: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
+  return ms > nowMs + CLOCK_SKEW_MS_MAX ? noticedMs(object, ms, nowMs) : ms;
+}
+
+/**
+ * As `sinceMs`, for the start of a deadline at whose end something fails. A stamp of a clock that
+ * was not set also counts as first seen: setting the clock must not use up the time.
+ */
+export function deadlineStartMs(
+  object: Pick<KubeObject, 'metadata'>,
+  stamp: string | null | undefined,
+  nowMs: number,
+): number {
+  const ms = Date.parse(stamp ?? '');
+  const wasUnset = !Number.isNaN(ms) && !isClockSet(ms) && isClockSet(nowMs);
+  return wasUnset ? noticedMs(object, ms, nowMs) : pastMs(object, ms, nowMs);
+}
+
+function noticedMs({ metadata }: Pick<KubeObject, 'metadata'>, ms: number, nowMs: number): number {
+  const key = `${metadata.uid} ${ms}`;
+  const known = noticed.get(key);
+  // The clock may have been set once more.
+  if (known !== undefined && known <= nowMs && isClockSet(known) === isClockSet(nowMs))
+    return known;
+  noticed.delete(key);
+  const [oldest] = noticed.keys();
+  if (oldest !== undefined && noticed.size >= NOTICED_MAX) noticed.delete(oldest);
+  noticed.set(key, nowMs);
+  return nowMs;
+}

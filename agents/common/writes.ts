@@ -1,0 +1,71 @@
+/**
+ * Idempotent writes for level-triggered controllers: an unchanged status is not written, and a
+ * delete tolerates a missing object.
+ */
+
+import { isNotFound } from '../../src/client/errors.ts';
+import type { Client, ClientDeleteOptions, KindName } from '../../src/client/types.ts';
+import { withSortedKeys } from '../../src/lib/exact-json.ts';
+import { sameJson } from '../../src/resources/common/equality.ts';
+import { BOUND_BY_CONTROLLER } from '../../src/resources/core/volumes/storage.ts';
+import type { KubeObject } from '../../src/resources/types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from './kinds.ts';
+import { isReservedFor } from './volume-matching.ts';
+
+/** True when two plain values are equal, whatever the order of their keys; absent, undefined and null are alike. */
+export function sameStatus(a: unknown, b: unknown): boolean {
+  return sameJson(a, b);
+}
+
+/** JSON with sorted keys: equal values have equal texts. */
+export function canonicalJson(value: unknown): string {
+  return JSON.stringify(value, withSortedKeys);
+}
+
+/**
+ * Deletes exactly the given object (its uid is a precondition). Returns false if it was missing; a
+ * successor with the same name is left alone and reported as a conflict.
+ */
+export async function deleteIfPresent<K extends KindName>(
+  client: Client,
+  kind: K,
+  object: Pick<KubeObject, 'metadata'>,
+  options: ClientDeleteOptions = {},
+): Promise<boolean> {
+  const { namespace, name, uid } = object.metadata;
+  const key = namespace === undefined ? { name } : { namespace, name };
+  const preconditions = { ...(uid === undefined ? {} : { uid }), ...options.preconditions };
+  try {
+    await client.delete(kind, key, { ...options, preconditions });
+    return true;
+  } catch (error) {
+    if (isNotFound(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Reserves a volume for a claim: the first write of the binder, and of the scheduler when it
+ * chooses a volume for a claim that waited for its first consumer. Sets the volume's claimRef,
+ * including the uid. Rejects with a conflict if the volume has changed in the meantime: another
+ * claim may have taken it.
+ */
+export async function reserveVolume(
+  client: Client,
+  claim: PersistentVolumeClaim,
+  volume: PersistentVolume,
+): Promise<PersistentVolume> {
+  const { namespace, name, uid, resourceVersion } = claim.metadata;
+  const { claimRef } = volume.spec;
+  if (claimRef !== undefined && claimRef.uid === uid) return volume;
+  const chosen = isReservedFor(volume, claim)
+    ? {}
+    : { annotations: { [BOUND_BY_CONTROLLER]: 'yes' } };
+  const reference = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name, uid };
+  const body = {
+    metadata: { resourceVersion: volume.metadata.resourceVersion, ...chosen },
+    spec: { claimRef: { ...reference, resourceVersion } },
+  };
+  const key = { name: volume.metadata.name };
+  return await client.patch('PersistentVolume', key, { type: 'merge', body });
+}

@@ -1,0 +1,131 @@
+/**
+ * One open segment of the write-ahead log: a preallocated file of zeros, so that a write changes no
+ * metadata.
+ */
+
+import { type FileHandle, open, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { sleep } from '../../lib/async.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { syncDirectory } from '../../lib/private-file.ts';
+import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from './format.ts';
+
+/** Zeros written at a time while a spare segment is prepared, between pauses. */
+const ZEROS = Buffer.alloc(128 * 1024);
+const PIECE_PAUSE_MS = 4;
+const SEGMENT_NAME = /^(\d{12})\.wal$/;
+
+/** File name of a prepared segment that has no number yet. */
+export const SPARE_NAME = 'spare.tmp';
+
+/** `000000000007.wal`. */
+export function segmentName(segment: number): string {
+  return `${String(segment).padStart(12, '0')}.wal`;
+}
+
+/** Returns the number in a segment's file name, or undefined for other files. */
+export function segmentNumber(name: string): number | undefined {
+  const match = SEGMENT_NAME.exec(name);
+  return match === null ? undefined : Number(match[1]);
+}
+
+/** A segment open for appending. Positions are byte offsets in the file. */
+export class SegmentFile {
+  readonly header: SegmentHeader;
+  readonly #handle: FileHandle;
+  /** Offset of the next record. */
+  position: number;
+  /** Smallest index of any entry in it, live or not; undefined while there is none. */
+  firstIndex: number | undefined;
+  /** Largest index of any entry in it, live or not. */
+  lastIndex = 0;
+
+  private constructor(handle: FileHandle, header: SegmentHeader, position: number) {
+    this.#handle = handle;
+    this.header = header;
+    this.position = position;
+  }
+
+  /**
+   * Prepares a zeroed file under the spare name. Written and synced in small pieces with pauses
+   * between, because the log's own syncs queue behind them at the disk; without pauses once `hurry`
+   * fires.
+   */
+  static async prepare(
+    directory: string,
+    bytes: number,
+    { clock, hurry }: { readonly clock: Clock; readonly hurry: AbortSignal },
+  ): Promise<FileHandle> {
+    const handle = await open(join(directory, SPARE_NAME), 'w+', 0o600);
+    for (let done = 0; done < bytes; done += ZEROS.length) {
+      await writeZeros(handle, done, Math.min(ZEROS.length, bytes - done));
+      await handle.datasync();
+      if (!hurry.aborted) await sleep(PIECE_PAUSE_MS, clock, hurry).catch(() => {});
+    }
+    await handle.sync();
+    return handle;
+  }
+
+  /** Writes the header of a prepared file, syncs it, and renames the file to its segment name. */
+  static async activate(
+    directory: string,
+    prepared: FileHandle,
+    header: SegmentHeader,
+  ): Promise<SegmentFile> {
+    await prepared.write(encodeSegmentHeader(header), 0, SEGMENT_HEADER_BYTES, 0);
+    await prepared.datasync();
+    const path = join(directory, segmentName(header.segment));
+    await rename(join(directory, SPARE_NAME), path);
+    await syncDirectory(directory);
+    return new SegmentFile(prepared, header, SEGMENT_HEADER_BYTES);
+  }
+
+  /**
+   * Continues an existing segment at `position`. With `torn` everything after it is zeroed first:
+   * otherwise it could be read as records once new ones precede it.
+   */
+  static async resume(options: {
+    readonly path: string;
+    readonly header: SegmentHeader;
+    readonly position: number;
+    readonly size: number;
+    readonly torn: boolean;
+    readonly firstIndex: number | undefined;
+    readonly lastIndex: number;
+  }): Promise<SegmentFile> {
+    const { path, header, position, size, torn } = options;
+    const handle = await open(path, 'r+');
+    if (torn) await writeZeros(handle, position, size - position);
+    // 1. A process is killed before its sync; 2. the next one reads its writes from the page cache,
+    //    and acknowledges them; 3. the power fails. So sync everything that was read before
+    //    acknowledging it.
+    await handle.sync();
+    const segment = new SegmentFile(handle, header, position);
+    segment.firstIndex = options.firstIndex;
+    segment.lastIndex = options.lastIndex;
+    return segment;
+  }
+
+  /** Appends bytes and syncs them. */
+  async write(bytes: Buffer): Promise<void> {
+    for (let done = 0; done < bytes.length; ) {
+      const at = this.position + done;
+      const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, at);
+      done += bytesWritten;
+    }
+    await this.#handle.datasync();
+    this.position += bytes.length;
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+}
+
+async function writeZeros(handle: FileHandle, from: number, length: number): Promise<void> {
+  for (let done = 0; done < length; ) {
+    const size = Math.min(ZEROS.length, length - done);
+    const { bytesWritten } = await handle.write(ZEROS, 0, size, from + done);
+    done += bytesWritten;
+  }
+}

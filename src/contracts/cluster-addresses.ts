@@ -1,0 +1,135 @@
+/**
+ * Addresses and ports reserved for the cluster itself: the nodes' listeners, and the ranges of pods
+ * and Services. No Service, hostPort or load balancer may use them: one on a node's mesh port would
+ * cut that node off. Pure; the API validates with it, and the nodes' nftables rules skip stored
+ * objects that violate it.
+ */
+
+import { isIP } from 'node:net';
+import {
+  cidrContains,
+  cidrsOverlap,
+  formatRange,
+  hostCidr,
+  type IpRange,
+  parseIp,
+  parseRange,
+  unmappedIp,
+} from '../lib/ip.ts';
+
+export type OwnPort = {
+  readonly protocol: 'TCP' | 'UDP';
+  readonly port: number;
+  /** The listener: `the mesh between nodes`. */
+  readonly use: string;
+  /** The flag that changes the port, if there is one: `--mesh-port`. */
+  readonly flag?: string;
+};
+
+/** The ports on which one node listens, and the addresses at which others reach it. */
+export type NodeAddresses = {
+  readonly name: string;
+  /** Of either family, in canonical form. */
+  readonly addresses: readonly string[];
+  readonly ports: readonly OwnPort[];
+};
+
+export type ClusterAddresses = {
+  readonly nodes: readonly NodeAddresses[];
+  /** Ranges that the cluster allocates, each with its use: `10.244.0.0/16`, `pods`. */
+  readonly ranges: readonly { readonly cidr: string; readonly of: string }[];
+  /** Networks and machines of the site in those ranges, as far as this node knows. Default none. */
+  readonly site?: readonly string[];
+};
+
+/** A port as in an object's spec; protocol TCP by default. */
+type PortOf = { readonly protocol?: string | undefined; readonly port: number };
+
+/** Ranges with a special meaning: loopback, link-local, multicast and the like. */
+const SPECIAL: readonly (readonly [cidr: string, what: string])[] = [
+  ['0.0.0.0/8', 'is unspecified'],
+  ['127.0.0.0/8', 'is a loopback address: every machine has it for itself'],
+  ['169.254.0.0/16', 'is a link-local address'],
+  ['224.0.0.0/4', 'is a multicast address'],
+  ['255.255.255.255/32', 'is the broadcast address'],
+  ['::/128', 'is unspecified'],
+  ['::1/128', 'is a loopback address: every machine has it for itself'],
+  ['fe80::/10', 'is a link-local address'],
+  ['ff00::/8', 'is a multicast address'],
+];
+
+/** Machines of one link mostly have addresses this close to each other. */
+const NEIGHBOURHOOD_BITS = { IPv4: 24, IPv6: 120 } as const;
+
+/** The site's networks and the nodes' addresses that overlap `range`, as CIDR blocks. */
+export function siteWithin({ nodes, site = [] }: ClusterAddresses, range: string): string[] {
+  const all = [...site, ...nodes.flatMap(({ addresses }) => addresses.map(hostCidr))];
+  return [...new Set(all)].filter((cidr) => cidrsOverlap(cidr, range));
+}
+
+/**
+ * The parts of `range` that are allocated last, since machines of the site have or may have these
+ * addresses. Of a network that covers the whole range, only the surroundings of known machines count.
+ */
+export function blocksToAvoid(cluster: ClusterAddresses, range: string): IpRange[] {
+  const bits = parseRange(range)?.bits ?? 0;
+  const blocks = siteWithin(cluster, range).flatMap((cidr) => parseRange(cidr) ?? []);
+  const surroundings = blocks.flatMap((block) => {
+    const around = formatRange({ ...block, bits: NEIGHBOURHOOD_BITS[block.family] });
+    return block.size === 1n ? (parseRange(around) ?? []) : [];
+  });
+  return [...blocks, ...surroundings].filter((block) => block.bits > bits);
+}
+
+/** Returns why no pod may use this hostPort, and the remedy; undefined if it is free. */
+export function whyNoHostPort({ nodes }: ClusterAddresses, asked: PortOf): string | undefined {
+  const own = nodes.flatMap(({ ports }) => ports).find((port) => isSamePort(port, asked));
+  if (own === undefined) return undefined;
+  const move = own.flag === undefined ? '' : `, or give the nodes another one for it (${own.flag})`;
+  return `${own.protocol} port ${own.port} of the nodes is taken by ${own.use}; choose another port${move}`;
+}
+
+/**
+ * Returns why no Service may use this address, on any port; undefined if it may, or if the text is
+ * no IP address. Other ports of a node's address are free to use.
+ */
+export function whyNoServiceAddress(
+  { nodes, ranges }: ClusterAddresses,
+  address: string,
+): string | undefined {
+  if (isIP(address) === 0) return undefined;
+  const canonical = unmappedIp(address);
+  const special = SPECIAL.find(([cidr]) => cidrContains(cidr, canonical));
+  if (special !== undefined) {
+    return `${special[1]}; choose an address that leads to the nodes and is nobody else's`;
+  }
+  const range = ranges.find(({ cidr }) => cidrContains(cidr, canonical));
+  if (range === undefined) return undefined;
+  // The site's network may lie in a range: its nodes still serve load balancers. Not so at the
+  // first address, where port 443 would displace the Service `kubernetes`.
+  const isNode = nodes.some(({ addresses }) => addresses.includes(canonical));
+  if (isNode && parseIp(canonical) !== (parseRange(range.cidr)?.first ?? 0n) + 1n) return undefined;
+  return `belongs to the cluster's ${range.of} (${range.cidr}); choose an address outside of it`;
+}
+
+/**
+ * Returns why no Service may use this port of an address that is otherwise free; undefined if it
+ * may.
+ */
+export function whyNoServicePort(
+  { nodes }: ClusterAddresses,
+  address: string,
+  asked: PortOf,
+): string | undefined {
+  const canonical = unmappedIp(address);
+  for (const { name, addresses, ports } of nodes) {
+    if (!addresses.includes(canonical)) continue;
+    const own = ports.find((port) => isSamePort(port, asked));
+    if (own === undefined) continue;
+    return `is node ${name}, where ${own.protocol} port ${own.port} is taken by ${own.use}; choose another port or address`;
+  }
+  return undefined;
+}
+
+const isSamePort = (own: OwnPort, { protocol = 'TCP', port }: PortOf): boolean =>
+  own.port === port && own.protocol === protocol;

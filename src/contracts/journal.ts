@@ -1,0 +1,20 @@
+/** The journal of decisions, as the scheduler, controllers and `skein why` use it. */
+
+import type { JournalEntry } from './diagnostics.ts';
+
+export type JournalFilter = {
+  readonly topic?: JournalEntry['topic'];
+  /** Matches the subject's kind, namespace and name. */
+  readonly subject?: Omit<JournalEntry['subject'], 'apiVersion' | 'uid'>;
+};
+
+/** A bounded ring of which every node has a copy, so that it outlives the leader. */
+export interface Journal {
+  /** Never throws, never waits. Long texts are cut. */
+  record(entry: Omit<JournalEntry, 'id' | 'time'>): void;
+  /** This node's copy, the newest first. */
+  read(filter: JournalFilter): readonly JournalEntry[];
+}
+
+/** Lines of `details` beyond these are dropped. */
+export const DETAILS_MAX = 12;

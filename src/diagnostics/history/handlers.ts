@@ -1,0 +1,109 @@
+/** The handlers of /skein/v1/history, /actors and /reachability. */
+
+import type { Query } from '../../api/http/query.ts';
+import type { InsightHandler } from '../../api/insight/types.ts';
+import { badRequest, failure } from '../../api/status.ts';
+import type { Client } from '../../client/types.ts';
+import type { UsageHistory } from '../../contracts/views.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { Members } from './ask-members.ts';
+import { type HistoryQuestion, heaviest } from './node-history.ts';
+import { NODE_METRICS, POD_METRICS, RANGES } from './track.ts';
+
+export type HandlerComponents = {
+  readonly members: Members;
+  /** A function, because the API that owns the client is made with these handlers. */
+  readonly client: () => Client;
+  readonly clock: Clock;
+  /** False if this node leaves policies to a CNI plugin. */
+  readonly networkPolicy: boolean;
+};
+
+type Request = Parameters<InsightHandler>[0];
+
+export function pictureHandlers(components: HandlerComponents): Record<string, InsightHandler> {
+  return {
+    history: (request) => answerHistory(components, request),
+    actors: async ({ query, access }) => {
+      const name = required(query, 'node');
+      // The tree names every pod of the node, as the kubelet's /pods does.
+      access.require('get', { group: '', resource: 'nodes', subresource: 'proxy', name });
+      return components.members.actors(name);
+    },
+    reachability: async ({ query, access, signal }) => {
+      const namespace = required(query, 'namespace');
+      const { answerReachability } = await import('./reachability.ts');
+      const { client, clock, networkPolicy } = components;
+      const context = { client: client(), clock, networkPolicy, access, signal };
+      return answerReachability(context, namespace);
+    },
+  };
+}
+
+async function answerHistory(
+  { members, client, clock }: HandlerComponents,
+  { query, access }: Request,
+): Promise<UsageHistory> {
+  const question = questionOf(query);
+  const { kind, namespace, name, range } = question;
+  const resource = kind === 'Node' ? 'nodes' : 'pods';
+  access.require(name === '' ? 'list' : 'get', { group: '', resource, namespace, name });
+  const warnings: string[] = [];
+  const askAll = () => {
+    const mayName = access.may('list', { group: '', resource: 'nodes' });
+    const warn = (error: unknown) => {
+      warnings.push(mayName ? messageOf(error) : 'a node does not answer');
+      return [];
+    };
+    return Promise.all(members.names().map((node) => members.history(node, question).catch(warn)));
+  };
+  const answers =
+    name === ''
+      ? (await askAll()).flat()
+      : await members.history(kind === 'Node' ? name : await nodeOf(client(), question), question);
+  const { stepMs } = RANGES[range];
+  return {
+    endMs: Math.floor(clock.nowMs() / stepMs) * stepMs,
+    stepMs,
+    series: heaviest(answers).map(({ subject, values }) => ({ subject, values })),
+    warnings: [...new Set(warnings)].sort(),
+  };
+}
+
+async function nodeOf(client: Client, { namespace, name }: HistoryQuestion): Promise<string> {
+  const pods = client.informer('Pod');
+  await pods.whenIndexed();
+  const pod = pods.get({ namespace, name });
+  if (pod?.spec.nodeName) return pod.spec.nodeName;
+  const problem = pod === undefined ? 'does not exist' : 'is not on a node yet';
+  throw failure(404, 'NotFound', `pod ${namespace}/${name} ${problem}`);
+}
+
+function questionOf(query: Query): HistoryQuestion {
+  const kind = oneOf(query, 'kind', ['Node', 'Pod']);
+  const name = query.text('name') ?? '';
+  const namespace = () => (name ? required(query, 'namespace') : (query.text('namespace') ?? ''));
+  return {
+    kind,
+    name,
+    // With a namespace, a RoleBinding there would grant access to nodes.
+    namespace: kind === 'Node' ? '' : namespace(),
+    top: oneOf(query, 'top', kind === 'Node' ? NODE_METRICS : POD_METRICS),
+    range: oneOf(query, 'range', ['1h', '6h']),
+  };
+}
+
+/** The first choice is the default. */
+function oneOf<const T extends string>(query: Query, name: string, choices: readonly T[]): T {
+  const value = query.text(name) ?? choices[0];
+  const chosen = choices.find((choice) => choice === value);
+  if (chosen !== undefined) return chosen;
+  throw badRequest(`${name}: expected one of ${choices.join(', ')}, got "${value}"`);
+}
+
+function required(query: Query, name: string): string {
+  const value = query.text(name);
+  if (value === undefined) throw badRequest(`the parameter "${name}" is required`);
+  return value;
+}

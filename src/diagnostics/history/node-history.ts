@@ -1,0 +1,89 @@
+/** The tracks of one node and its pods, and the selection of some of them. Pure. */
+
+import type { ObjectRef } from '../../contracts/diagnostics.ts';
+import type { HistoryRange, Metric, UsageSeries } from '../../contracts/views.ts';
+import { NODE_METRICS, POD_METRICS, type Reading, Track } from './track.ts';
+
+export type PodReading = {
+  readonly uid: string;
+  readonly namespace: string;
+  readonly name: string;
+  /** Empty if nothing of the pod runs. */
+  readonly reading: Reading;
+};
+
+/** Sent between nodes. */
+export type HistoryQuestion = {
+  readonly kind: 'Node' | 'Pod';
+  /** Empty for all. */
+  readonly namespace: string;
+  /** Empty for the largest consumers of `top`. */
+  readonly name: string;
+  readonly top: Metric;
+  readonly range: HistoryRange;
+};
+
+export type WeighedSeries = UsageSeries & { readonly weight: number };
+
+type Entry = { readonly subject: ObjectRef; readonly track: Track };
+
+/** Series in one answer: a plot with more lines cannot be read. */
+const SERIES_MAX = 6;
+/** Pods that have ended but still exist, such as those of Jobs. */
+const ENDED_PODS_MAX = 20;
+
+export class NodeHistory {
+  readonly #node: Entry;
+  /** By uid; the pod that ran last comes last. */
+  readonly #pods = new Map<string, Entry>();
+
+  constructor(name: string) {
+    const subject = { apiVersion: 'v1', kind: 'Node', name };
+    this.#node = { subject, track: new Track(NODE_METRICS) };
+  }
+
+  recordNode(atMs: number, reading: Reading): void {
+    this.#node.track.record(atMs, reading);
+  }
+
+  /** Takes all pods of the node: the history of any other is dropped. */
+  recordPods(atMs: number, pods: readonly PodReading[]): void {
+    const running = pods.filter(({ reading }) => reading.size > 0);
+    for (const { uid, namespace, name, reading } of running) {
+      const entry = this.#pods.get(uid) ?? {
+        subject: { apiVersion: 'v1', kind: 'Pod', namespace, name },
+        track: new Track(POD_METRICS),
+      };
+      entry.track.record(atMs, reading);
+      this.#pods.delete(uid);
+      this.#pods.set(uid, entry);
+    }
+    const existing = new Set(pods.map(({ uid }) => uid));
+    for (const uid of this.#pods.keys()) if (!existing.has(uid)) this.#pods.delete(uid);
+    for (const uid of this.#pods.keys()) {
+      if (this.#pods.size > running.length + ENDED_PODS_MAX) this.#pods.delete(uid);
+    }
+  }
+
+  answer(nowMs: number, { kind, namespace, name, top, range }: HistoryQuestion): WeighedSeries[] {
+    const matching = (kind === 'Node' ? [this.#node] : [...this.#pods.values()]).filter(
+      ({ subject }) =>
+        (namespace === '' || subject.namespace === namespace) &&
+        (name === '' || subject.name === name),
+    );
+    // A pod's predecessor of the same name may not be removed yet.
+    const weighed = (name === '' ? matching : matching.slice(-1)).map((entry) => ({
+      ...entry,
+      weight: entry.track.weigh(nowMs, range, top),
+    }));
+    return heaviest(weighed).map(({ track, ...rest }) => ({
+      ...rest,
+      values: track.read(nowMs, range),
+    }));
+  }
+}
+
+/** The items that one answer has room for, heaviest first. */
+export function heaviest<T extends { readonly weight: number }>(items: readonly T[]): T[] {
+  return items.toSorted((a, b) => b.weight - a.weight).slice(0, SERIES_MAX);
+}

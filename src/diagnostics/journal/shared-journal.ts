@@ -1,0 +1,157 @@
+/** The journal of a node, which it shares with the others over the mesh. */
+
+import type { JournalEntry } from '../../contracts/diagnostics.ts';
+import { DETAILS_MAX, type Journal, type JournalFilter } from '../../contracts/journal.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import type { Random } from '../../lib/random.ts';
+import type { Mesh, PeerEvent, PeerId } from '../../mesh/types.ts';
+import { ENTRIES_MAX, JournalRing, TOPICS, type Topic } from './ring.ts';
+
+type Components = {
+  readonly mesh: Pick<Mesh, 'serve' | 'request' | 'peers' | 'onPeer'>;
+  readonly clock: Clock;
+  readonly random: Random;
+};
+
+const APPEND_METHOD = 'journal.append';
+const FETCH_METHOD = 'journal.fetch';
+const BATCH_MS = 200;
+const DEADLINE_MS = 2000;
+/** A link fails some time before that is noticed, and the members' clocks differ. */
+const OVERLAP_MS = 60_000;
+/** With DETAILS_MAX, these let a whole topic fit into one frame of the mesh. */
+const TEXT_CHARS_MAX = 400;
+const DETAIL_CHARS_MAX = 160;
+
+/** Sends its own entries to all peers, and fetches what it missed from a peer that connects. */
+export class SharedJournal implements Journal {
+  readonly #components: Components;
+  readonly #ring = new JournalRing();
+  readonly #unsent = new Map<Topic, JournalEntry[]>();
+  readonly #lostAtMs = new Map<PeerId, number>();
+  /** Peers that wait for their turn in `#catchUp`. */
+  readonly #toAsk = new Set<PeerId>();
+  readonly #stopped = new AbortController();
+  readonly #forgetPeers: () => void;
+  readonly #idPrefix: string;
+  readonly #startedMs: number;
+  #count = 0;
+  #timer: Timer | undefined;
+  #isCatchingUp = false;
+  /** True once a peer has sent entries from before this node's start. */
+  #hasPast = false;
+
+  constructor(components: Components) {
+    const { mesh, clock, random } = components;
+    this.#components = components;
+    this.#startedMs = clock.nowMs();
+    this.#idPrefix = Math.floor(random.float() * 2 ** 48).toString(36);
+    mesh.serve(APPEND_METHOD, async (entries) => void this.#accept(entries));
+    mesh.serve(FETCH_METHOD, async (body) => {
+      const { topic, since } = body as { topic: Topic; since: string };
+      return this.#ring.since(topic, since);
+    });
+    this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
+    for (const peer of this.#connected()) this.#onPeer({ kind: 'connected', peer });
+  }
+
+  record({ topic, subject, text, details = [] }: Omit<JournalEntry, 'id' | 'time'>): void {
+    const { clock } = this.#components;
+    const lines = details.slice(0, DETAILS_MAX).map((line) => cut(line, DETAIL_CHARS_MAX));
+    const entry: JournalEntry = {
+      id: `${this.#idPrefix}-${++this.#count}`,
+      time: new Date(clock.nowMs()).toISOString(),
+      ...{ topic, subject, text: cut(text, TEXT_CHARS_MAX) },
+      ...(lines.length === 0 ? {} : { details: lines }),
+    };
+    this.#ring.add(entry);
+    const unsent = this.#unsent.get(topic) ?? [];
+    this.#unsent.set(topic, unsent);
+    if (unsent.push(entry) > ENTRIES_MAX[topic]) unsent.shift();
+    this.#timer ??= clock.after(BATCH_MS, () => this.#send());
+  }
+
+  read(filter: JournalFilter): readonly JournalEntry[] {
+    return this.#ring.read(filter);
+  }
+
+  /** Sends the last batch, without waiting for it. */
+  stop(): void {
+    this.#timer?.cancel();
+    this.#send();
+    this.#forgetPeers();
+    this.#stopped.abort();
+  }
+
+  #connected(): PeerId[] {
+    return this.#components.mesh.peers().flatMap(({ peer, connected }) => (connected ? peer : []));
+  }
+
+  #send(): void {
+    const { mesh } = this.#components;
+    this.#timer = undefined;
+    for (const peer of this.#connected()) {
+      for (const entries of this.#unsent.values()) {
+        // A peer without a journal refuses; one that lost its link fetches the entries later.
+        mesh.request(peer, APPEND_METHOD, entries, { deadlineMs: DEADLINE_MS }).catch(() => {});
+      }
+    }
+    this.#unsent.clear();
+  }
+
+  #accept(body: unknown): readonly JournalEntry[] {
+    const entries = Array.isArray(body) ? body.filter(isEntry) : [];
+    for (const entry of entries) this.#ring.add(entry);
+    return entries;
+  }
+
+  #onPeer({ kind, peer }: PeerEvent): void {
+    if (kind === 'connected') {
+      this.#toAsk.add(peer);
+      if (!this.#isCatchingUp) void this.#catchUp();
+    } else if (!this.#lostAtMs.has(peer)) {
+      this.#lostAtMs.set(peer, this.#components.clock.nowMs());
+    }
+  }
+
+  /** One peer at a time: only the first has to send everything. */
+  async #catchUp(): Promise<void> {
+    this.#isCatchingUp = true;
+    for (const peer of this.#toAsk) {
+      this.#toAsk.delete(peer);
+      // A peer that has no journal, or has not started it yet, has nothing to give.
+      await this.#fetch(peer).catch(() => {});
+    }
+    this.#isCatchingUp = false;
+  }
+
+  async #fetch(peer: PeerId): Promise<void> {
+    const missedFromMs = this.#lostAtMs.get(peer) ?? this.#startedMs;
+    const since = this.#hasPast ? new Date(missedFromMs - OVERLAP_MS).toISOString() : '';
+    const options = { deadlineMs: DEADLINE_MS, signal: this.#stopped.signal };
+    let hasPast = false;
+    for (const topic of TOPICS) {
+      const body = await this.#components.mesh.request(
+        peer,
+        FETCH_METHOD,
+        { topic, since },
+        options,
+      );
+      const [oldest] = this.#accept(body);
+      hasPast ||= oldest !== undefined && Date.parse(oldest.time) < this.#startedMs;
+    }
+    this.#hasPast ||= hasPast;
+    this.#lostAtMs.delete(peer);
+  }
+}
+
+function isEntry(value: Partial<JournalEntry> | null): value is JournalEntry {
+  return [value?.id, value?.time, value?.text, value?.subject?.name].every(
+    (field) => typeof field === 'string',
+  );
+}
+
+function cut(text: string, charsMax: number): string {
+  const line = text.slice(0, charsMax).replace(/\p{Cc}+/gu, ' ');
+  return text.length > charsMax ? `${line.slice(0, -1)}…` : line;
+}

@@ -1,0 +1,114 @@
+/** Puts one user's overview together. Pure. */
+
+import type { ReadAccess } from '../../api/insight/types.ts';
+import type {
+  Explanation,
+  JournalEntry,
+  Member,
+  Overview,
+  Problem,
+} from '../../contracts/diagnostics.ts';
+import type { NodeStatusReport } from '../../control/types.ts';
+import { kubectl } from '../why/common/commands.ts';
+import { refTo } from '../why/common/refs.ts';
+import { lostVoter } from './last-known.ts';
+import type { Survey } from './surveys.ts';
+
+/** The cluster as the answering node sees it, whoever asks. */
+export type ClusterState = {
+  readonly status: Pick<NodeStatusReport, 'node' | 'leader' | 'term' | 'quorum' | 'health'>;
+  readonly members: readonly Member[];
+  readonly leadership: Explanation;
+  /** The newest first. */
+  readonly timeline: readonly JournalEntry[];
+};
+
+const TIMELINE_MAX = 100;
+/** The first is a problem in words of its own; the second may never have an effect. */
+const UNLISTED_CHECKS: ReadonlySet<string> = new Set(['quorum', 'priority']);
+
+const nodeRef = (name: string) => refTo('Node', undefined, name);
+
+/** Leaves out every node, problem and entry whose object `access` may not get. */
+export function composeOverview(state: ClusterState, survey: Survey, access: ReadAccess): Overview {
+  const { node, quorum, leader, term } = state.status;
+  const members = state.members.filter((member) => access.mayRead(nodeRef(member.node)));
+  const problems = orderProblems(
+    [
+      ...leadershipProblems(state, access),
+      ...lostVoters(node, members, survey),
+      ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
+    ],
+    survey.problems,
+  );
+  const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
+  return {
+    ...{ node, quorum, term, members, workloads: survey.workloads, problems },
+    ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
+    problemCount: problems.length - survey.problems.length + survey.problemCount,
+    timeline: timeline.take(TIMELINE_MAX).toArray(),
+  };
+}
+
+/** Failures of nodes come before those of workloads, which they often cause. */
+function orderProblems(own: readonly Problem[], found: readonly Problem[]): Problem[] {
+  const rank = ({ subject, severity }: Problem) =>
+    severity === 'warning' ? 2 : subject.kind === 'Node' ? 0 : 1;
+  const bySeverity = (problem: Problem) => (problem.severity === 'critical' ? 0 : 1);
+  const urgent = own.filter(({ severity }) => severity !== 'warning');
+  const minor = own.filter(({ severity }) => severity === 'warning');
+  return [...urgent, ...found, ...minor].sort(
+    (a, b) => rank(a) - rank(b) || bySeverity(a) - bySeverity(b),
+  );
+}
+
+function leadershipProblems({ status, leadership }: ClusterState, access: ReadAccess): Problem[] {
+  const { evidence: _evidence, ...verdict } = leadership;
+  const problem = { ...verdict, affected: [], affectedCount: 0 };
+  // The words of the verdict name nodes.
+  const maySeeNodes = access.mayRead(nodeRef(''));
+  if (status.quorum) return verdict.severity !== 'ok' && maySeeNodes ? [problem] : [];
+  if (maySeeNodes) return [{ ...problem, severity: 'critical' }];
+  return [
+    {
+      ...problem,
+      subject: nodeRef(status.node),
+      severity: 'critical',
+      cause: 'There is no leader: writes are refused, running workloads go on',
+      remedies: [{ text: 'If this lasts, tell an administrator of the cluster' }],
+    },
+  ];
+}
+
+function lostVoters(self: string, members: readonly Member[], survey: Survey): Problem[] {
+  const isReported = (node: string) =>
+    survey.problems.some(
+      ({ subject, severity }) =>
+        subject.kind === 'Node' && subject.name === node && severity !== 'warning',
+    );
+  return members
+    .filter(({ node, role, connected }) => role === 'voter' && !connected && !isReported(node))
+    .map(({ node }) => ({
+      subject: nodeRef(node),
+      ...lostVoter(self, node),
+      affected: [],
+      affectedCount: 0,
+    }));
+}
+
+function failedChecks({ node, health }: ClusterState['status']): Problem[] {
+  return health
+    .filter(({ check, detail }) => detail !== undefined && !UNLISTED_CHECKS.has(check))
+    .map(({ check, ok, detail }) => ({
+      subject: nodeRef(node),
+      severity: ok ? 'warning' : 'error',
+      reason: ok ? 'HealthWarning' : 'HealthCheckFailed',
+      cause: `The check "${check}" of node ${node} ${ok ? 'warns' : 'fails'}: ${detail}`,
+      remedies: [
+        { text: `Examine the machine, on ${node}`, command: 'skein doctor' },
+        { text: 'Read its conditions and events', command: kubectl('describe', nodeRef(node)) },
+      ],
+      affected: [],
+      affectedCount: 0,
+    }));
+}

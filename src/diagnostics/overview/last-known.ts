@@ -1,0 +1,27 @@
+/** Qualifies an explanation by what the answering node knows better than its replica. Pure. */
+
+import type { Explanation } from '../../contracts/diagnostics.ts';
+import type { NodeStatusReport } from '../../control/types.ts';
+
+type Status = Pick<NodeStatusReport, 'node' | 'quorum' | 'members'>;
+
+/** A Node's status tells of a loss only after some seconds, and never without a quorum. */
+export function lostVoter(self: string, node: string): Omit<Explanation, 'subject' | 'evidence'> {
+  return {
+    severity: 'error',
+    reason: 'VoterUnreachable',
+    cause: `The voter ${node} cannot be reached from ${self}`,
+    remedies: [{ text: `Check on ${node} that Skein runs`, command: 'skein status' }],
+  };
+}
+
+/** A voter out of reach is not ready, and without a quorum every answer may be out of date. */
+export function qualify(explanation: Explanation, { node, quorum, members }: Status): Explanation {
+  const { subject, severity, cause } = explanation;
+  const member = members.find((one) => subject.kind === 'Node' && one.node === subject.name);
+  const isReported = severity === 'error' || severity === 'critical';
+  if (member?.role === 'voter' && !member.connected && !isReported)
+    return { ...explanation, ...lostVoter(node, member.node) };
+  if (quorum) return explanation;
+  return { ...explanation, cause: `${cause} (as last known: node ${node} has no quorum)` };
+}

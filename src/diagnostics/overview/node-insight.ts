@@ -1,0 +1,89 @@
+/** A node's answers to `why` and the overview, for the API and the control socket alike. */
+
+import type { Insight, ReadAccess } from '../../api/insight/types.ts';
+import type { StreamsFor } from '../../api/streams/pod-target.ts';
+import type { Client } from '../../client/types.ts';
+import type { Journal } from '../../contracts/journal.ts';
+import type { NodeStatusReport } from '../../control/types.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { runYielding, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { newestFirst, TOPICS } from '../journal/ring.ts';
+import type { EndedRun, WhyContext } from '../why/common/explainer.ts';
+import { refOf } from '../why/common/refs.ts';
+import { type ConnectionSettings, explainConnection } from '../why/connection.ts';
+import { explain, prepareIndexes } from '../why/explain.ts';
+import { resolveRef } from '../why/kind-names.ts';
+import { LastOutputs } from '../why/last-outputs.ts';
+import { explainLeader } from '../why/leader.ts';
+import { findProblems } from '../why/problems.ts';
+import type { ClusterState } from './compose.ts';
+import { OverviewFeed } from './feed.ts';
+import { qualify } from './last-known.ts';
+import { describeMembers, type MemberSources } from './members.ts';
+import { type Survey, Surveys } from './surveys.ts';
+import { countWorkloads } from './workloads.ts';
+
+export type InsightComponents = MemberSources & {
+  readonly client: Client;
+  readonly network: ConnectionSettings;
+  readonly streamsFor: StreamsFor;
+  readonly store: { revision(): number };
+  readonly journal: Pick<Journal, 'read'>;
+  readonly clock: Clock;
+  readonly status: () => NodeStatusReport;
+};
+
+const PROBLEMS_MAX = 100;
+const TIMELINE_MS = 3_600_000;
+
+/** Creates the answers; nothing runs until one is asked for. */
+export function createInsight(components: InsightComponents): Insight {
+  const { client, store, journal, clock } = components;
+  const outputs = new LastOutputs(components);
+  const leadership = (status: NodeStatusReport) =>
+    explainLeader({ journal, status, nowMs: clock.nowMs() });
+
+  async function ask<T>(access: ReadAccess, question: (context: WhyContext) => Steps<T>) {
+    await prepareIndexes(client);
+    return outputs.around((read) => {
+      const outputOf = (run: EndedRun) =>
+        access.mayReadLog(refOf(run.pod)) ? read(run) : undefined;
+      const { mayRead } = access;
+      return runYielding(
+        question({ client, journal, mayRead, outputOf, nowMs: clock.nowMs() }),
+        clock,
+      );
+    });
+  }
+
+  async function survey(access: ReadAccess): Promise<Survey> {
+    const problems = await ask(access, findProblems);
+    const workloads = await runYielding(countWorkloads(client, access), clock);
+    return { workloads, problems: problems.slice(0, PROBLEMS_MAX), problemCount: problems.length };
+  }
+
+  async function observe(): Promise<ClusterState> {
+    const status = components.status();
+    const since = new Date(clock.nowMs() - TIMELINE_MS).toISOString();
+    const timeline = TOPICS.filter((topic) => topic !== 'scheduling')
+      .flatMap((topic) => journal.read({ topic }).filter(({ time }) => time >= since))
+      .sort(newestFirst);
+    const members = await describeMembers(components, status);
+    return { status, timeline, members, leadership: leadership(status) };
+  }
+
+  const surveys = new Surveys({ clock, revision: () => store.revision(), survey });
+  const feed = new OverviewFeed({ clock, surveys, observe });
+  return {
+    async explain(object, access) {
+      const explanation = await ask(access, (context) => explain(object, context));
+      return explanation && qualify(explanation, components.status());
+    },
+    resolve: (question) => resolveRef(client, question),
+    explainConnection: (question, { mayList }) =>
+      explainConnection({ ...components.network, client, clock, mayList }, question),
+    status: components.status,
+    explainLeader: async () => leadership(components.status()),
+    overviews: (access, signal) => feed.lines(access, signal),
+  };
+}

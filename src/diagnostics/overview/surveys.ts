@@ -1,0 +1,111 @@
+/** Paces and shares the part of the overview that reads every object. */
+
+import type { ReadAccess } from '../../api/insight/types.ts';
+import type { Problem, WorkloadCount } from '../../contracts/diagnostics.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
+import { findShared, RecordedAccess } from './recorded-access.ts';
+
+export type Survey = {
+  readonly workloads: readonly WorkloadCount[];
+  readonly problems: readonly Problem[];
+  readonly problemCount: number;
+};
+
+type Components = {
+  readonly clock: Clock;
+  /** Changes with every write to the store. */
+  readonly revision: () => number;
+  readonly survey: (access: ReadAccess) => Promise<Survey>;
+};
+
+type Known = {
+  readonly asked: RecordedAccess;
+  readonly survey: Survey;
+  readonly revision: number;
+  readonly begunMs: number;
+  /** The least age at which it is repeated. */
+  readonly pauseMs: number;
+  isUsed: boolean;
+  next?: Promise<Survey>;
+};
+
+/** A little less than the feed's period, so that each of its ticks finds a cheap survey due. */
+const PAUSE_MIN_MS = 800;
+const PAUSE_MAX_MS = 60_000;
+/** All surveys together take a thirtieth of the time, as far as PAUSE_MAX_MS allows. */
+const PAUSE_PER_COST = 30;
+/** Problems also arise by the passing of time: a deadline, a certificate's end. */
+const UNCHANGED_MS = 10_000;
+const SWEEP_MS = 10_000;
+
+/** The latest survey for each set of permissions in use. They are computed one at a time. */
+export class Surveys {
+  readonly #components: Components;
+  readonly #known = new Set<Known>();
+  #queue: Promise<unknown> = Promise.resolve();
+  #sweep: Timer | undefined;
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  /** The last survey that `access` may have, and the next one if that is due. One of them is set. */
+  async get(
+    access: ReadAccess,
+    signal: AbortSignal,
+  ): Promise<{ readonly last?: Survey; readonly next?: Promise<Survey> }> {
+    const known = await this.#find(access);
+    if (known === undefined) {
+      const first = async () => {
+        signal.throwIfAborted();
+        return (await this.#find(access))?.survey ?? this.#compute(access);
+      };
+      return { next: this.#enqueue(first) };
+    }
+    known.isUsed = true;
+    if (!this.#isDue(known)) return { last: known.survey };
+    known.next ??= this.#enqueue(() => this.#compute(access, known));
+    // It runs with another user's access, and may ask questions on which the two differ.
+    const next = known.next.then(async () => (await this.#find(access))?.survey ?? known.survey);
+    return { last: known.survey, next };
+  }
+
+  #find(access: ReadAccess): Promise<Known | undefined> {
+    return runYielding(findShared(this.#known, access), this.#components.clock);
+  }
+
+  #isDue({ begunMs, pauseMs, revision }: Known): boolean {
+    const ageMs = this.#components.clock.monotonicMs() - begunMs;
+    return ageMs >= pauseMs && (ageMs >= UNCHANGED_MS || revision !== this.#components.revision());
+  }
+
+  #enqueue(work: () => Promise<Survey>): Promise<Survey> {
+    const done = this.#queue.then(work);
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+
+  async #compute(access: ReadAccess, replaced?: Known): Promise<Survey> {
+    const { clock } = this.#components;
+    const asked = new RecordedAccess(access);
+    const [begunMs, revision] = [clock.monotonicMs(), this.#components.revision()];
+    const survey = await this.#components.survey(asked).finally(() => {
+      if (replaced !== undefined) this.#known.delete(replaced);
+    });
+    const fairMs = (clock.monotonicMs() - begunMs) * PAUSE_PER_COST * (this.#known.size + 1);
+    const pauseMs = Math.min(Math.max(fairMs, PAUSE_MIN_MS), PAUSE_MAX_MS);
+    this.#known.add({ asked, survey, revision, begunMs, pauseMs, isUsed: true });
+    this.#sweep ??= clock.after(SWEEP_MS, () => this.#forgetUnused());
+    return survey;
+  }
+
+  #forgetUnused(): void {
+    for (const known of this.#known) {
+      if (!known.isUsed) this.#known.delete(known);
+      known.isUsed = false;
+    }
+    const again = () => this.#forgetUnused();
+    this.#sweep = this.#known.size > 0 ? this.#components.clock.after(SWEEP_MS, again) : undefined;
+  }
+}

@@ -1,0 +1,82 @@
+/** Explains the servers that extend the API: aggregated APIs and admission webhooks. */
+
+import type { KindMap } from '../../../client/types.ts';
+import { kubectl } from '../common/commands.ts';
+import {
+  conditionEvidence,
+  diagnose,
+  type Finding,
+  fine,
+  isNew,
+  reasonOf,
+} from '../common/diagnosis.ts';
+import type { Explainer } from '../common/explainer.ts';
+import { refOf, titleOf } from '../common/refs.ts';
+import { evaluateBackend } from '../network/backend.ts';
+
+type Webhooks = KindMap['ValidatingWebhookConfiguration' | 'MutatingWebhookConfiguration'];
+
+const HTTPS = 443;
+
+export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
+  mayHaveProblem: ({ status }) => (status?.conditions ?? []).some((one) => one.status === 'False'),
+  *explain(api, world) {
+    const available = api.status?.conditions?.find(({ type }) => type === 'Available');
+    if (available?.status !== 'False')
+      return diagnose(api, fine('Available', `${titleOf(api)} reports no failure`));
+    const effect = `${titleOf(api)} is unavailable`;
+    const { namespace = '', name, port = HTTPS } = api.spec?.service ?? {};
+    const backend = name
+      ? yield* evaluateBackend({ namespace, name, port }, effect, world)
+      : undefined;
+    const finding = (backend?.severity === 'ok' ? undefined : backend) ?? {
+      severity: isNew(world, api) ? 'ok' : 'error',
+      reason: reasonOf(available),
+      cause: `${effect}: ${available.message}`,
+    };
+    const removal = {
+      text: 'If its server was uninstalled, delete it: it fails discovery and the deletion of namespaces',
+      command: kubectl('delete', refOf(api)),
+    };
+    const evidence = [conditionEvidence(available), ...(finding.evidence ?? [])];
+    return diagnose(api, {
+      ...finding,
+      evidence,
+      remedies: [...(finding.remedies ?? []), removal],
+    });
+  },
+};
+
+export const webhookExplainer: Explainer<Webhooks> = {
+  mayHaveProblem: () => true,
+  *explain(configuration, world) {
+    const isIgnored = ({ failurePolicy }: { failurePolicy?: string | undefined }) =>
+      failurePolicy === 'Ignore';
+    const webhooks = [...(configuration.webhooks ?? [])];
+    let starting: Finding | undefined;
+    for (const webhook of webhooks.sort((a, b) => Number(isIgnored(a)) - Number(isIgnored(b)))) {
+      const { service } = webhook.clientConfig;
+      if (!service) continue;
+      const outcome = isIgnored(webhook) ? 'is skipped' : 'refuses every request that it matches';
+      const effect = `Webhook ${webhook.name} ${outcome}`;
+      const finding = yield* evaluateBackend(
+        { ...service, port: service.port ?? HTTPS },
+        effect,
+        world,
+      );
+      if (finding?.severity === 'ok') starting ??= finding;
+      if (!finding || finding.severity === 'ok') continue;
+      const removal = {
+        text: 'If its server was uninstalled, delete the configuration; its checks end with it',
+        command: kubectl('delete', refOf(configuration)),
+      };
+      return diagnose(configuration, {
+        ...finding,
+        severity: isIgnored(webhook) ? 'warning' : 'critical',
+        remedies: [...(finding.remedies ?? []), removal],
+      });
+    }
+    const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
+    return diagnose(configuration, starting ?? fine('NoProblemFound', cause));
+  },
+};

@@ -1,0 +1,168 @@
+/** Explains why a node is not ready, or takes no new pods. */
+
+import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
+import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
+import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
+import type { Node } from '../../../resources/generated/kinds.ts';
+import { kubectl, shell } from '../common/commands.ts';
+import {
+  type Condition,
+  conditionEvidence,
+  diagnose,
+  type Finding,
+  fine,
+  isNew,
+} from '../common/diagnosis.ts';
+import type { Explainer, World } from '../common/explainer.ts';
+import { warningsOf } from '../common/lookups.ts';
+import { refOf } from '../common/refs.ts';
+
+const HISTORY_MAX = 3;
+
+/** By the condition's type, the worst first. */
+const PRESSURES = {
+  DiskPressure: {
+    state: 'has a full disk, so it evicts pods and takes no new ones',
+    advice: 'free space or enlarge the disk',
+    command: 'df -h /var/lib/containerd /var/lib/skein',
+  },
+  MemoryPressure: {
+    state: 'is low on memory, so it evicts pods',
+    advice: 'find the largest processes; give such pods memory limits, or add memory',
+    command: 'ps -eo rss,pid,comm --sort=-rss',
+  },
+  PIDPressure: {
+    state: 'is running out of process IDs, so it evicts pods',
+    advice: 'find the process with the most threads',
+    command: 'ps -eo nlwp,pid,comm --sort=-nlwp',
+  },
+} as const;
+
+export const nodeExplainer: Explainer<Node> = {
+  mayHaveProblem: (node, world) => judge(node, world).severity !== 'ok',
+  *explain(node, world) {
+    yield;
+    const history = world.journal.read({ topic: 'node', subject: refOf(node) });
+    const notable = (node.status?.conditions ?? []).filter(
+      (one) => one.type === 'Ready' || one.status === 'True' || one === networkFaultOf(node),
+    );
+    const evidence = [
+      ...notable.map(conditionEvidence),
+      ...(node.spec?.taints ?? []).map(({ key, effect }) => ({ text: `taint ${key}:${effect}` })),
+      ...history.slice(0, HISTORY_MAX).map(({ text, time }) => ({ text, time })),
+      ...warningsOf(world, node),
+    ];
+    return diagnose(node, { ...judge(node, world), evidence });
+  },
+};
+
+/** True if the node's pods and those of other nodes do not reach each other, by its own fault. */
+export function lacksPodNetwork(node: Node | undefined): boolean {
+  return networkFaultOf(node)?.status === 'True';
+}
+
+function judge(node: Node, world: World): Finding {
+  const { name } = node.metadata;
+  const conditions = node.status?.conditions ?? [];
+  const ready = conditions.find(({ type }) => type === 'Ready');
+  if (!ready && isNew(world, node)) return fine('Joining', `Node ${name} is joining the cluster`);
+  if (ready?.status === 'False') return notReady(name, ready);
+  if (ready?.status !== 'True') return isHostUp(node) ? processDown(name) : hostDown(node);
+  const network = networkFaultOf(node);
+  if (network?.status === 'True') return networkFails(name, network);
+  for (const [reason, { state, advice, command }] of Object.entries(PRESSURES)) {
+    if (!conditions.some(({ type, status }) => type === reason && status === 'True')) continue;
+    const remedies = [{ text: `On ${name}, ${advice}`, command }];
+    return { severity: 'error', reason, cause: `Node ${name} ${state}`, remedies };
+  }
+  const refused = refusedRulesOf(node);
+  if (refused) return rulesRefused(name, refused);
+  if (network) return networkFails(name, network);
+  if (!node.spec?.unschedulable) return fine('Ready', `Node ${name} is ready and takes pods`);
+  return {
+    severity: 'warning',
+    reason: 'Cordoned',
+    cause: `Node ${name} is cordoned, so it takes no new pods`,
+    remedies: [
+      { text: 'When its maintenance is over', command: shell('kubectl', 'uncordon', name) },
+    ],
+  };
+}
+
+/** A node reports itself as not ready for its container runtime, and while its machine shuts down. */
+function notReady(name: string, { message, reason }: Condition): Finding {
+  if (message === NODE_SHUTTING_DOWN) {
+    const cause = `Node ${name} is shutting down, and stops its pods`;
+    const remedies = [{ text: 'Start the machine again; it rejoins by itself' }];
+    return { severity: 'error', reason: 'ShuttingDown', cause, remedies };
+  }
+  return {
+    severity: 'critical',
+    reason: 'RuntimeDown',
+    cause: `Node ${name} cannot run containers: ${message ?? reason}`,
+    remedies: [
+      {
+        text: `On ${name}, look at the container runtime`,
+        command: 'systemctl status containerd docker',
+      },
+      { text: `On ${name}, check what else it needs`, command: 'skein doctor' },
+    ],
+  };
+}
+
+/** The probes of the pod network write `cause; remedy`. A CNI plugin writes what it likes. */
+function networkFails(name: string, { status, message, reason }: Condition): Finding {
+  const [why, remedy] = (message || reason || 'no reason is given').split('; ');
+  const state = status === 'True' ? 'has no pod network' : 'does not reach the pods of all nodes';
+  return {
+    severity: status === 'True' ? 'error' : 'warning',
+    reason: 'NetworkUnavailable',
+    cause: `Node ${name} ${state}: ${why}`,
+    remedies: [
+      ...(remedy ? [{ text: remedy.charAt(0).toUpperCase() + remedy.slice(1) }] : []),
+      { text: `On ${name}, check its network`, command: 'skein doctor' },
+    ],
+  };
+}
+
+function rulesRefused(name: string, { reason = '', message = '' }: Condition): Finding {
+  return {
+    severity: 'error',
+    reason,
+    cause: `The kernel of node ${name} refuses nftables rules: ${message.split('; ')[0]}`,
+    remedies: [{ text: `On ${name}, find the missing kernel module`, command: 'skein doctor' }],
+  };
+}
+
+function processDown(name: string): Finding {
+  return {
+    severity: 'error',
+    reason: 'ProcessDown',
+    cause: `The Skein process on node ${name} is down; its host answers, so its pods still serve`,
+    remedies: [
+      { text: `On ${name}, read why it stopped`, command: 'journalctl -u skein -n 50' },
+      { text: `On ${name}, start it`, command: 'systemctl restart skein' },
+    ],
+  };
+}
+
+function hostDown(node: Node): Finding {
+  const { name } = node.metadata;
+  return {
+    severity: 'critical',
+    reason: 'HostDown',
+    cause: `Node ${name} is down or cut off: it sends no heartbeat, and its host does not answer`,
+    remedies: [
+      { text: 'Start the machine or repair its network; it rejoins by itself' },
+      {
+        text: 'Only if the machine is surely off, release its StatefulSet pods and volumes',
+        command: kubectl(
+          'taint',
+          refOf(node),
+          'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute',
+        ),
+      },
+    ],
+  };
+}

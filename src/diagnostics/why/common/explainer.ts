@@ -1,0 +1,46 @@
+/** The shape of the functions that explain one kind. */
+
+import type { Client } from '../../../client/types.ts';
+import type { Explanation, ObjectRef } from '../../../contracts/diagnostics.ts';
+import type { Journal } from '../../../contracts/journal.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+
+/** A run of a container that has ended. */
+export type EndedRun = {
+  readonly pod: Pod;
+  readonly container: string;
+  readonly containerId: string;
+  /** It is in `lastState`, not in `state`. */
+  readonly isPrevious: boolean;
+};
+
+/** The local replica and journal. Explainers never wait for another node. */
+export type World = {
+  readonly client: Pick<Client, 'informer' | 'definitionOutlines'>;
+  readonly journal: Pick<Journal, 'read'>;
+  readonly nowMs: number;
+  /** False if the user may not get the object, whose content must then stay out of the answer. */
+  mayRead(object: ObjectRef): boolean;
+  /** The last lines of a run; undefined if they are not at hand, or the user may not read logs. */
+  outputOf(run: EndedRun): string | undefined;
+  /** Explains another object, such as a pod of a Deployment. Undefined if it is missing or hidden. */
+  explain(object: ObjectRef): Steps<Diagnosis | undefined>;
+};
+
+/** A World as callers provide it. */
+export type WhyContext = Omit<World, 'explain'>;
+
+export type Diagnosis = Explanation & {
+  /** The object to mend, if that is not the subject. The overview groups problems by it. */
+  readonly culprit?: ObjectRef;
+};
+
+export type Explainer<T extends KubeObject> = {
+  /** The objects that the overview tests, if an index can narrow them down. Default: all. */
+  candidates?(world: World): readonly T[];
+  /** A cheap test by which the overview skips healthy objects; it may err towards true. */
+  mayHaveProblem(object: T, world: World): boolean;
+  explain(object: T, world: World): Steps<Diagnosis>;
+};

@@ -1,0 +1,76 @@
+/** Follows a reference to a Service, as Ingresses, routes, webhooks and APIServices make it. */
+
+import { isManaged } from '../../../../agents/cluster/common/endpoint-pods.ts';
+import type { ObjectKey } from '../../../client/types.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { didYouMean } from '../../../lib/near-miss.ts';
+import { kubectl, shell } from '../common/commands.ts';
+import { causedBy, diagnose, type Finding } from '../common/diagnosis.ts';
+import type { World } from '../common/explainer.ts';
+import { lookUp, mayReadAll, readableNames } from '../common/lookups.ts';
+import { listOf, refOf, titleOf } from '../common/refs.ts';
+import { evaluateEndpoints } from './endpoints.ts';
+
+export type Backend = {
+  readonly namespace: string;
+  readonly name: string;
+  /** A number, or the name of a port of the Service. */
+  readonly port: number | string | undefined;
+};
+
+/** Reasons of a Service that has no problem, and yet no endpoint. */
+const NOT_YET = ['PodsStarting', 'NoPods', 'SelectorMatchesNothing', 'NoEndpoints'];
+
+/**
+ * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods start.
+ * Undefined if nothing is known to be wrong.
+ */
+export function* evaluateBackend(
+  backend: Backend,
+  effect: string,
+  world: World,
+): Steps<Finding | undefined> {
+  const { namespace, name, port } = backend;
+  const service = lookUp(world, 'Service', backend);
+  if (service === 'hidden') return undefined;
+  if (service === 'missing') {
+    const names = yield* readableNames(world, 'Service', namespace);
+    const command = shell('kubectl', '-n', namespace, 'get', 'services');
+    return {
+      severity: 'error',
+      reason: 'ServiceNotFound',
+      cause: `${effect}: Service ${namespace}/${name} does not exist${didYouMean(name, names)}`,
+      remedies: [{ text: 'Create the Service, or name one that exists', command }],
+    };
+  }
+  const { ports = [], type } = service.spec;
+  const hasPort = ports.some((one) => one.port === port || one.name === port);
+  if (port !== undefined && !hasPort && type !== 'ExternalName') {
+    const known = ports.map((one) => (one.name ? `${one.port} (${one.name})` : `${one.port}`));
+    return {
+      severity: 'error',
+      reason: 'ServicePortNotFound',
+      cause: `${effect}: ${titleOf(service)} has no port ${port}, only ${listOf(known) || 'none'}`,
+      remedies: [
+        {
+          text: 'Name a port of the Service, or add this one to it',
+          command: kubectl('edit', refOf(service)),
+        },
+      ],
+    };
+  }
+  const finding = yield* evaluateEndpoints(service, world);
+  // A Service may rest, but not while something sends requests to it.
+  if (finding.reason === 'ScaledToZero')
+    return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
+  const isSound = finding.severity === 'ok' && !NOT_YET.includes(finding.reason);
+  return isSound ? undefined : causedBy(diagnose(service, finding), effect);
+}
+
+/** True if the user may not read enough for `evaluateBackend` to tell whether something answers. */
+export function isBackendHidden(key: ObjectKey, world: World): boolean {
+  const service = lookUp(world, 'Service', key);
+  if (typeof service === 'string') return service === 'hidden';
+  if (service.spec.type === 'ExternalName') return false;
+  return !mayReadAll(world, isManaged(service) ? 'Pod' : 'EndpointSlice', key.namespace);
+}

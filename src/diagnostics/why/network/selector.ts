@@ -1,0 +1,94 @@
+/** Explains a Service whose selector matches no pod: a workload without pods, or a typo. */
+
+import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { nearMiss } from '../../../lib/near-miss.ts';
+import type { Pod, Service } from '../../../resources/generated/kinds.ts';
+import { kubectl, shell } from '../common/commands.ts';
+import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import type { World } from '../common/explainer.ts';
+import { readable } from '../common/lookups.ts';
+import { refOf, titleOf } from '../common/refs.ts';
+
+type Label = readonly [key: string, value: string];
+/** A pod, and those of its labels that the selector probably means. */
+type Meant = { readonly pod: Pod; readonly labels: readonly Label[]; readonly score: number };
+
+/** Longer selectors are not searched for typos. */
+const SELECTOR_LABELS_MAX = 16;
+/** A label that every pod of a release shares says little; one that differs by a typo says most. */
+const SCORE = { equal: 1, typo: 2 };
+
+/** The finding of a Service that selects no running pod. */
+export function* evaluateSelector(service: Service, world: World): Steps<Finding> {
+  const { namespace = '' } = service.metadata;
+  const selector = Object.entries(service.spec.selector ?? {});
+  for (const kind of ['Deployment', 'StatefulSet', 'DaemonSet'] as const) {
+    const workload = (yield* readable(world, kind, namespace)).find(({ spec }) =>
+      selector.every(([key, value]) => spec.template.metadata?.labels?.[key] === value),
+    );
+    const root = workload && (yield* world.explain(refOf(workload)));
+    if (!workload || !root) continue;
+    const effect = `${titleOf(service)} has no pod`;
+    if ('replicas' in workload.spec && workload.spec.replicas === 0) {
+      const command = kubectl('scale', root.subject, '--replicas=1');
+      const cause = `${effect}: ${titleOf(workload)} is scaled to zero`;
+      return { ...fine('ScaledToZero', cause), remedies: [{ text: 'Start a pod', command }] };
+    }
+    return root.severity === 'ok'
+      ? fine('NoPods', `${effect}: ${root.cause}`)
+      : causedBy(root, effect);
+  }
+  const cause = `The selector ${format(selector)} of ${titleOf(service)} matches no pod`;
+  const meant = yield* findMeant(selector, yield* readable(world, 'Pod', namespace));
+  const reason = 'SelectorMatchesNothing';
+  if (!meant) {
+    const command = shell('kubectl', '-n', namespace, 'get', 'pods', '--show-labels');
+    const remedies = [
+      { text: 'Start its pods in this namespace, or correct the selector', command },
+    ];
+    return { severity: isNew(world, service) ? 'ok' : 'warning', reason, cause, remedies };
+  }
+  const { pod, labels, score } = meant;
+  const all = format(Object.entries(pod.metadata.labels ?? {}));
+  return {
+    // Without a typo the selector may be right, as that of a database's replicas while it has none.
+    severity: score > selector.length ? 'error' : 'warning',
+    reason,
+    cause: `${cause}; pod ${pod.metadata.name} has ${format(labels)}`,
+    evidence: [{ text: `${titleOf(pod)} has the labels ${all}`, object: refOf(pod) }],
+    remedies: [
+      {
+        text: 'If that pod is meant',
+        command: kubectl('set selector', refOf(service), format(labels)),
+      },
+    ],
+  };
+}
+
+/** The pod that comes closest, among those that miss at most one label by more than a typo. */
+function* findMeant(selector: readonly Label[], pods: readonly Pod[]): Steps<Meant | undefined> {
+  if (selector.length > SELECTOR_LABELS_MAX) return undefined;
+  let best: Meant | undefined;
+  for (const pod of pods.filter(isPodActive)) {
+    const own = pod.metadata.labels ?? {};
+    const labels: Label[] = [];
+    let score = 0;
+    for (const [key, value] of selector) {
+      const ownKey = Object.hasOwn(own, key) ? key : nearMiss(key, Object.keys(own));
+      const ownValue = ownKey === undefined ? undefined : own[ownKey];
+      if (ownKey === undefined || ownValue === undefined) continue;
+      if (ownValue !== value && !nearMiss(value, [ownValue])) continue;
+      labels.push([ownKey, ownValue]);
+      score += ownKey === key && ownValue === value ? SCORE.equal : SCORE.typo;
+    }
+    if (labels.length >= selector.length - 1 && score > (best?.score ?? 0))
+      best = { pod, labels, score };
+    yield;
+  }
+  return best;
+}
+
+function format(labels: readonly Label[]): string {
+  return labels.map(([key, value]) => `${key}=${value}`).join(',');
+}

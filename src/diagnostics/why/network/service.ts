@@ -1,0 +1,87 @@
+/** Explains why nothing answers behind a Service: its address, its endpoints, its traffic policy. */
+
+import { isManaged } from '../../../../agents/cluster/common/endpoint-pods.ts';
+import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { balancerCondition, ingressIps } from '../../../../agents/common/load-balancers.ts';
+import { keyOf } from '../../../client/keys.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { Service } from '../../../resources/generated/kinds.ts';
+import { kubectl, patching } from '../common/commands.ts';
+import { conditionEvidence, diagnose, type Finding, isNew } from '../common/diagnosis.ts';
+import type { Explainer, World } from '../common/explainer.ts';
+import { readable, warningsOf } from '../common/lookups.ts';
+import { listOf, refOf, titleOf } from '../common/refs.ts';
+import { groupPods } from '../common/selected-pods.ts';
+import { evaluateEndpoints, selectionOf } from './endpoints.ts';
+
+export const serviceExplainer: Explainer<Service> = {
+  mayHaveProblem: ({ spec }) => spec.type !== 'ExternalName',
+  *explain(service, world) {
+    const endpoints = yield* evaluateEndpoints(service, world);
+    const address = evaluateAddress(service, world);
+    // With externalTrafficPolicy Local an address waits for endpoints, not the other way round.
+    const isEffect = address?.reason === 'LoadBalancerPending' && endpoints.severity !== 'ok';
+    const local = endpoints.reason === 'Serving' ? yield* evaluateLocal(service, world) : undefined;
+    const finding = (isEffect ? undefined : address) ?? local ?? endpoints;
+    const evidence = [...(finding.evidence ?? []), ...warningsOf(world, service)];
+    return diagnose(service, { ...finding, evidence });
+  },
+};
+
+function evaluateAddress(service: Service, world: World): Finding | undefined {
+  const { type, loadBalancerClass } = service.spec;
+  if (type !== 'LoadBalancer' || ingressIps(service).length > 0) return undefined;
+  const condition = balancerCondition(service);
+  const effect = `${titleOf(service)} gets no external address`;
+  const pending = {
+    severity: 'error',
+    evidence: condition ? [conditionEvidence(condition)] : [],
+  } as const;
+  const edit = kubectl('edit', refOf(service));
+  const cause = `${effect}: ${condition?.message}`;
+  if (condition?.reason === 'PortConflict') {
+    const remedies = [
+      {
+        text: 'Choose another port, or give the Service its own address from an AddressPool',
+        command: edit,
+      },
+    ];
+    return { ...pending, reason: 'PortTaken', cause, remedies };
+  }
+  if (condition?.reason === 'AllocationFailed') {
+    const remedies = [{ text: 'Look at the pools', command: 'kubectl get addresspools -o yaml' }];
+    return { ...pending, reason: 'NoPoolAddress', cause, remedies };
+  }
+  if (isNew(world, service)) return undefined;
+  const absent = loadBalancerClass
+    ? `no controller serves its loadBalancerClass ${loadBalancerClass}`
+    : 'no load balancer has answered';
+  return {
+    ...pending,
+    reason: 'LoadBalancerPending',
+    cause: condition ? cause : `${effect}: ${absent}`,
+    remedies: [
+      {
+        text: 'The built-in load balancer serves Services without a class, on nodes without --load-balancer=off',
+      },
+    ],
+  };
+}
+
+function* evaluateLocal(service: Service, world: World): Steps<Finding | undefined> {
+  if (service.spec.internalTrafficPolicy !== 'Local' || !isManaged(service)) return undefined;
+  const tests = { all: () => true, ready: isPodReady };
+  const { all, ready } = yield* groupPods(world, selectionOf(service), tests);
+  // A node whose pod is starting will be served; tainted nodes are left out on purpose.
+  const unserved = (yield* readable(world, 'Node'))
+    .filter(({ metadata, spec }) => !all.nodes.has(metadata.name) && !spec?.taints?.length)
+    .map(keyOf);
+  if (unserved.length === 0 || ready.count === 0) return undefined;
+  const change = patching(refOf(service), { spec: { internalTrafficPolicy: 'Cluster' } });
+  return {
+    severity: 'warning',
+    reason: 'NoLocalEndpoint',
+    cause: `${titleOf(service)} does not answer clients on node ${listOf(unserved)}: its internalTrafficPolicy is Local, and it has no pod there`,
+    remedies: [{ text: 'Run a pod on every node, or let traffic cross nodes', ...change }],
+  };
+}

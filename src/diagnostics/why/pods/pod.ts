@@ -1,0 +1,130 @@
+/** Explains a pod: the first stage of its life that fails, or else why it is on its node. */
+
+import { isPodFinished, isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { controllerOf } from '../../../../agents/common/owners.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
+import { lacksPodNetwork } from '../cluster/node.ts';
+import { causedBy, diagnose, type Finding, msSince } from '../common/diagnosis.ts';
+import type { Explainer, World } from '../common/explainer.ts';
+import { warningsOf } from '../common/lookups.ts';
+import { refTo } from '../common/refs.ts';
+import { explainEnd, explainTermination } from './ending.ts';
+import { explainExit, hasRestartedLately } from './exits.ts';
+import { explainPlacement } from './placement.ts';
+import { containerCases, type PodCase, podCase } from './pod-case.ts';
+import { explainReadiness } from './readiness.ts';
+import { changeSpec } from './remedies.ts';
+import { explainSetUp, explainStarting, explainWaiting } from './start.ts';
+import { findTypo, type Resource } from './units.ts';
+import { explainUnscheduled } from './unscheduled.ts';
+
+/** A pod that was evicted or rejected, and has been replaced, is listed for this long. */
+const REPLACED_SHOWN_MS = 3_600_000;
+
+/** By the reason of a failure, the resource whose wrong unit would cause it. */
+const CAUSED_BY_UNIT: Readonly<Record<string, Resource>> = {
+  InsufficientResources: 'cpu',
+  RejectedByNode: 'cpu',
+  Starting: 'memory',
+  SlowStart: 'memory',
+  SandboxFailed: 'memory',
+  CreateContainerError: 'memory',
+  ContainerCannotRun: 'memory',
+  OOMKilled: 'memory',
+  Evicted: 'ephemeral-storage',
+};
+
+export const podExplainer: Explainer<Pod> = {
+  mayHaveProblem(pod, world) {
+    if (!isPodFinished(pod)) return isPodTroubled(pod, world);
+    if (pod.status?.phase === 'Succeeded') return false;
+    if (!controllerOf(pod)) return true;
+    // A Job reports the failures of its containers itself.
+    const times = pod.status?.conditions?.map((one) => one.lastTransitionTime ?? '') ?? [];
+    return !!pod.status?.reason && msSince(world, times.sort().at(-1)) < REPLACED_SHOWN_MS;
+  },
+  *explain(pod, world) {
+    const of = podCase(pod, world);
+    const found = yield* findCause(of);
+    const finding = (yield* explainTypo(of, found)) ?? found;
+    if (finding.severity === 'ok') return diagnose(pod, finding);
+    const evidence = [...(finding.evidence ?? []), ...warningsOf(world, pod)];
+    return diagnose(pod, { culprit: of.source, ...finding, evidence });
+  },
+};
+
+/** True for a pod that is not ready, or has a container that was restarted lately. */
+export function isPodTroubled(pod: Pod, world: World): boolean {
+  const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
+  const statuses = [...initContainerStatuses, ...containerStatuses];
+  return !isPodReady(pod) || statuses.some((status) => hasRestartedLately(status, world));
+}
+
+function* findCause(of: PodCase): Steps<Finding> {
+  const { pod } = of;
+  if (isPodFinished(pod)) return explainEnd(of);
+  const isLeaving = pod.metadata.deletionTimestamp !== undefined;
+  if (!pod.spec.nodeName && !isLeaving) return yield* explainUnscheduled(of);
+  // The status of a pod on a failed node is out of date.
+  const ofNode = isLeaving || !isPodReady(pod) ? yield* explainNode(of) : undefined;
+  if (isLeaving) return explainTermination(of, ofNode);
+  if (ofNode) return ofNode;
+  const ofSetUp = yield* explainSetUp(of);
+  if (ofSetUp) return ofSetUp;
+  const findings: Finding[] = [];
+  for (const container of containerCases(of)) {
+    const finding = (yield* explainWaiting(container)) ?? explainExit(container);
+    if (finding?.severity === 'error') return finding;
+    if (finding) findings.push(finding);
+    yield;
+  }
+  const found = explainReadiness(of) ?? (yield* explainNetwork(of)) ?? findings[0];
+  return found ?? (isPodReady(pod) ? explainPlacement(of) : explainStarting(of));
+}
+
+/** The finding of a pod whose failure is the effect of an amount with a wrong unit. */
+function* explainTypo(of: PodCase, effect: Finding): Steps<Finding | undefined> {
+  const resource = CAUSED_BY_UNIT[effect.reason];
+  const typo = resource && (yield* findTypo(of.pod.spec, resource, of.world));
+  if (!typo) return undefined;
+  return {
+    severity: 'error',
+    reason: 'WrongUnit',
+    cause: `${of.title} cannot run: ${typo.text}`,
+    evidence: effect.evidence ?? [],
+    remedies: [changeSpec(of, typo.advice, typo.patch)],
+  };
+}
+
+/** The finding of a pod that other nodes cannot reach. */
+function* explainNetwork({ world, pod, title }: PodCase): Steps<Finding | undefined> {
+  const { nodeName: name = '', hostNetwork } = pod.spec;
+  if (hostNetwork || !lacksPodNetwork(world.client.informer('Node').get({ name })))
+    return undefined;
+  const root = yield* world.explain(refTo('Node', undefined, name));
+  return root && causedBy(root, `${title} is cut off from the pods of other nodes`);
+}
+
+/** The finding of a pod whose node is gone or not ready. */
+function* explainNode(of: PodCase): Steps<Finding | undefined> {
+  const { world, pod, title } = of;
+  const { nodeName: name } = pod.spec;
+  if (!name) return undefined;
+  const ref = refTo('Node', undefined, name);
+  const node = world.client.informer('Node').get({ name });
+  if (node?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True')) {
+    return undefined;
+  }
+  const root = yield* world.explain(ref);
+  if (root && root.severity !== 'ok') return causedBy(root, `${title} is on a failed node`);
+  if (!node && world.mayRead(ref)) {
+    const cause = `${title} is bound to node ${name}, which does not exist`;
+    const remedies = [{ text: 'Correct or remove spec.nodeName', command: 'kubectl get nodes' }];
+    return { severity: 'error', reason: 'NodeNotFound', cause, remedies };
+  }
+  // The pod's own Event tells as much to a user who may not get nodes.
+  if (!root && !of.events.some(({ reason }) => reason === 'NodeNotReady')) return undefined;
+  const cause = `${title} is on node ${name}, which is not ready`;
+  return { severity: 'error', reason: 'NodeNotReady', cause, culprit: ref };
+}

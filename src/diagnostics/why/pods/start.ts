@@ -1,0 +1,136 @@
+/** Explains a pod that has a node, and containers that have not started. */
+
+import { podCondition } from '../../../../agents/cluster/common/pods.ts';
+import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { kubectl } from '../common/commands.ts';
+import { type Finding, fine, msSince } from '../common/diagnosis.ts';
+import { eventEvidence } from '../common/lookups.ts';
+import { refOf, refTo } from '../common/refs.ts';
+import { explainEnvironment, explainVolumeSource } from './config.ts';
+import { explainImage } from './images.ts';
+import { placementOf } from './placement.ts';
+import {
+  type ContainerCase,
+  containerCases,
+  excerpt,
+  lastEvent,
+  type PodCase,
+} from './pod-case.ts';
+import { changeContainer, editCommand, readLogs } from './remedies.ts';
+import { explainClaimFailure } from './unscheduled.ts';
+
+/** A start that takes longer is reported, even without a failure. */
+const START_PATIENCE_MS = 600_000;
+/** Attaching a volume and setting up the network may fail for a moment while a node starts. */
+const RETRY_PATIENCE_MS = 15_000;
+/** The conventional user `nonroot`. */
+const NON_ROOT_UID = 65_532;
+const EVENTS_SHOWN_MAX = 3;
+
+/** The finding of a pod whose volumes or sandbox fail. Only Events tell of these. */
+export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
+  const { world, pod, title } = of;
+  if (podCondition(pod, 'PodReadyToStartContainers')?.status !== 'False') return undefined;
+  const mounts = of.events.filter(
+    ({ reason }) => reason === 'FailedMount' || reason === 'FailedAttachVolume',
+  );
+  const root =
+    (yield* explainVolumeSource(of, mounts.map(({ message }) => message).join('\n'))) ??
+    (yield* explainClaimFailure(of));
+  if (root) return root;
+  const sandbox = lastEvent(of, 'FailedCreatePodSandBox');
+  const message = (sandbox ?? mounts[0])?.message;
+  if (message === undefined) return undefined;
+  const severity = msSince(world, pod.status?.startTime) < RETRY_PATIENCE_MS ? 'ok' : 'error';
+  const node = pod.spec.nodeName ?? '';
+  if (sandbox) {
+    const why = excerpt(message.replace('Failed to create pod sandbox: ', ''));
+    const command = kubectl('describe', refTo('Node', undefined, node));
+    const cause = `${title} cannot start: node ${node} cannot create its sandbox: ${why}`;
+    return {
+      severity,
+      reason: 'SandboxFailed',
+      cause,
+      remedies: [{ text: 'Look at the node', command }],
+    };
+  }
+  const [, volume, why] = /for volume "(.*?)" : (.*)/s.exec(message) ?? [];
+  const cause = `${title} cannot start: ${volume ? `volume ${volume}` : 'a volume'} cannot be mounted on node ${node}: ${excerpt(why ?? message)}`;
+  const text = message.includes('hostPath type check')
+    ? `Create the path on node ${node}, or correct the volume`
+    : 'Correct the volume, or repair its storage';
+  return {
+    severity,
+    reason: 'MountFailed',
+    cause,
+    remedies: [{ text, command: editCommand(of.source) }],
+  };
+}
+
+/** The finding of a container that its node cannot create. */
+export function* explainWaiting(of: ContainerCase): Steps<Finding | undefined> {
+  const { waiting } = of.status.state ?? {};
+  if (!waiting) return undefined;
+  const { reason, message = '' } = waiting;
+  // During the next attempt only the Event tells of the last one.
+  const complaints = of.events.filter((one) => one.reason === 'Failed').map((one) => one.message);
+  const found =
+    explainImage(of) ?? (yield* explainEnvironment(of, [message, ...complaints].join('\n')));
+  if (found) return found;
+  if (reason !== 'CreateContainerConfigError' && reason !== 'CreateContainerError')
+    return undefined;
+  if (!message.includes('runAsNonRoot') && !message.includes('non-root policy')) {
+    const cause = `${of.title} cannot start: ${of.noun} cannot be created: ${excerpt(message)}`;
+    const remedies = [{ text: 'Correct the container', command: editCommand(of.source) }];
+    return { severity: 'error', reason, cause, remedies };
+  }
+  const [, user] = /non-numeric user \((.*?)\)/.exec(message) ?? [];
+  const fault = user ? `its image names the user ${user} without a number` : 'would run as root';
+  const securityContext = { runAsUser: NON_ROOT_UID };
+  return {
+    severity: 'error',
+    reason: 'RunsAsRoot',
+    cause: `${of.title} cannot start: ${of.noun} has runAsNonRoot, but ${fault}`,
+    remedies: [
+      changeContainer(of, 'Run it as another user, one that the image allows', { securityContext }),
+    ],
+  };
+}
+
+/** The finding of a pod that is not ready, although nothing has failed. */
+export function explainStarting(of: PodCase): Finding {
+  const { world, pod, title } = of;
+  const pending = containerCases(of).find(
+    ({ status }) => !status.ready && !status.state?.terminated,
+  );
+  const done = containerCases(of).find(
+    ({ list, status }) => list === 'containers' && status.state?.terminated,
+  );
+  if (done && !pending)
+    return fine('Finishing', `${title} is not ready, because ${done.noun} has completed`);
+  const since = podCondition(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp;
+  const isLate = msSince(world, since) >= START_PATIENCE_MS;
+  const isRunning = pending?.status.state?.running !== undefined;
+  const logs = pending && isRunning ? [readLogs(pending)] : [];
+  const describe = { text: 'Follow its Events', command: kubectl('describe', refOf(pod)) };
+  const placement = placementOf(of);
+  return {
+    severity: isLate ? 'warning' : 'ok',
+    reason: isLate ? 'SlowStart' : 'Starting',
+    cause: `${title} ${isLate ? 'is slow to start' : 'is starting'} on node ${pod.spec.nodeName}: ${stageOf(pending)}`,
+    evidence: [...of.events.slice(0, EVENTS_SHOWN_MAX).map(eventEvidence), ...placement.evidence],
+    remedies: isLate ? [...logs, describe] : [],
+  };
+}
+
+function stageOf(pending: ContainerCase | undefined): string {
+  if (!pending) return 'the node has not reported it as ready';
+  const { noun, spec, status, list } = pending;
+  if (!status.state?.running) {
+    const isPulling = lastEvent(pending, 'Pulling') && !lastEvent(pending, 'Pulled');
+    return isPulling ? `image ${spec.image} is being pulled` : `${noun} is being created`;
+  }
+  if (list === 'initContainers' && spec.restartPolicy !== 'Always')
+    return `${noun} has not finished`;
+  return `${noun} has not passed its ${status.started ? 'readiness' : 'startup'} probe`;
+}

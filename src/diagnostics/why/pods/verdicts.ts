@@ -1,0 +1,78 @@
+/** Runs the scheduler's own filters for a pod, on the snapshot that every member maintains. */
+
+import { addVolumeIndexes } from '../../../../agents/cluster/common/volume-index.ts';
+import type { NodeInfo } from '../../../../agents/cluster/scheduler/node-info.ts';
+import type { ClusterView } from '../../../../agents/cluster/scheduler/plugin.ts';
+import { FILTERS } from '../../../../agents/cluster/scheduler/plugins/filters.ts';
+import { ReadySnapshot } from '../../../../agents/cluster/scheduler/ready-snapshot.ts';
+import type { PodInfo } from '../../../../agents/cluster/scheduler/requests.ts';
+import type { StorageView } from '../../../../agents/cluster/scheduler/storage.ts';
+import {
+  addStorageIndexes,
+  storageView,
+} from '../../../../agents/cluster/scheduler/volume-binder.ts';
+import { controllerOf } from '../../../../agents/common/owners.ts';
+import { TAINT_UNSCHEDULABLE } from '../../../../agents/common/taints.ts';
+import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { World } from '../common/explainer.ts';
+
+export type Refusal = { readonly filter: string; readonly reason: string };
+
+/** All that keeps a pod from a node; the scheduler itself stops at the first refusal. */
+export type Verdict = { readonly node: NodeInfo; readonly refusals: readonly Refusal[] };
+
+/** Filters by which a pod says where it belongs. The obstacle on those nodes is the root cause. */
+const INTENT = new Set(['NodeAffinity', 'VolumeBinding']);
+const INTENT_WEIGHT = 100;
+
+/** Replicas get the same verdicts, which one question therefore computes once. */
+const shared = new WeakMap<World, Map<string, readonly Verdict[]>>();
+
+/** The verdict of each node, the one that is closest to fitting first. */
+export function* evaluateNodes(info: PodInfo, world: World): Steps<readonly Verdict[]> {
+  const owner = controllerOf(info.pod);
+  const isReplica = /^(Replica|Job)/.test(owner?.kind ?? '') && info.claims.length === 0;
+  const key = isReplica && owner ? owner.uid : info.uid;
+  const known = shared.get(world) ?? new Map<string, readonly Verdict[]>();
+  shared.set(world, known);
+  const verdicts = known.get(key) ?? (yield* runFilters(info, world));
+  // Only the last result is kept: replicas are neighbours, and a result has an entry for each node.
+  known.clear();
+  known.set(key, verdicts);
+  return verdicts;
+}
+
+/** The replica's claims, volumes and classes, as the scheduler reads them. */
+export function storageOf({ client }: World): StorageView {
+  addVolumeIndexes(client);
+  addStorageIndexes(client);
+  return storageView(client);
+}
+
+function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
+  const { client } = world;
+  const nodes = [...ReadySnapshot.of(client).snapshot.nodesFor(info)];
+  const cluster: ClusterView = {
+    nodeCount: nodes.length,
+    nodes: () => nodes,
+    services: (namespace) => client.informer('Service').list(namespace),
+    namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
+    storage: storageOf(world),
+  };
+  const verdicts = nodes.map((node) => ({ node, refusals: [] as Refusal[], distance: 0 }));
+  for (const { name: filter, begin } of FILTERS) {
+    const judge = begin(info, cluster);
+    yield;
+    if (!judge) continue;
+    for (const verdict of verdicts) {
+      for (const { reason } of judge(verdict.node)) {
+        // A cordon is both a field and a taint.
+        if (reason.includes(TAINT_UNSCHEDULABLE) && verdict.node.node.spec.unschedulable) continue;
+        verdict.refusals[INTENT.has(filter) ? 'unshift' : 'push']({ filter, reason });
+        verdict.distance += INTENT.has(filter) ? INTENT_WEIGHT : 1;
+      }
+      if (endsStep()) yield;
+    }
+  }
+  return verdicts.sort((a, b) => a.distance - b.distance);
+}

@@ -1,0 +1,84 @@
+/** Finds all that is wrong now, one problem for each root cause. */
+
+import type { KindName } from '../../client/types.ts';
+import type { ObjectRef, Problem, Severity } from '../../contracts/diagnostics.ts';
+import type { Steps } from '../../lib/event-loop/time-budget.ts';
+import type { KubeObject } from '../../resources/types.ts';
+import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
+import { identityOf, refOf } from './common/refs.ts';
+import { createWorld } from './explain.ts';
+import { EXPLAINERS } from './explainers.ts';
+import { genericExplainer } from './generic.ts';
+
+type Group = {
+  readonly culprit: ObjectRef;
+  /** The diagnosis that words the problem: the culprit's own, or else the first. */
+  lead: Diagnosis;
+  severity: Severity;
+  readonly affected: ObjectRef[];
+  affectedCount: number;
+};
+
+/** Objects named by one problem. */
+const AFFECTED_MAX = 10;
+const URGENCY: readonly Severity[] = ['critical', 'error', 'warning', 'ok'];
+
+/**
+ * The problems of the objects that the user may get: the most severe first, and among equals in the
+ * order of `EXPLAINERS`. A cause is as severe as its worst effect.
+ */
+export function* findProblems(context: WhyContext): Steps<Problem[]> {
+  const world = createWorld(context);
+  const definitions = world.client.definitionOutlines().keys();
+  const kinds = new Set([...EXPLAINERS.keys(), ...definitions.map(({ name }) => name)]);
+  const groups = new Map<string, Group>();
+  for (const kind of kinds) {
+    for (const subject of yield* findSuspects(kind, world)) {
+      const diagnosis = yield* world.explain(subject);
+      if (diagnosis && diagnosis.severity !== 'ok') addToGroup(groups, diagnosis, world);
+      yield;
+    }
+  }
+  return [...groups.values()]
+    .sort((a, b) => URGENCY.indexOf(a.severity) - URGENCY.indexOf(b.severity))
+    .map(({ culprit: subject, lead: { reason, cause, remedies }, ...group }) => {
+      return { subject, reason, cause, remedies, ...group };
+    });
+}
+
+function* findSuspects(kind: string, world: World): Steps<ObjectRef[]> {
+  const isUndefined = kind.includes('.') && !world.client.definitionOutlines().get({ name: kind });
+  if (isUndefined) return [];
+  const explainer = EXPLAINERS.get(kind) ?? genericExplainer;
+  const suspects: ObjectRef[] = [];
+  for (const object of explainer.candidates?.(world) ?? objectsOf(kind, world)) {
+    const isDeleted = object.metadata.deletionTimestamp !== undefined;
+    if (isDeleted || explainer.mayHaveProblem(object, world)) suspects.push(refOf(object));
+    yield;
+  }
+  return suspects;
+}
+
+/** Parses each object when its turn comes. */
+function objectsOf(kind: string, { client }: World): Iterable<KubeObject> {
+  return client.informer(kind as KindName).scan() as Iterable<KubeObject>;
+}
+
+function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: World): void {
+  const { subject, severity, reason, culprit: blamed = subject } = diagnosis;
+  const identity = identityOf(blamed);
+  // A failing node is one problem, however its pods describe it.
+  const key = blamed.kind === 'Node' ? identity : `${identity} ${reason}`;
+  const culprit = world.mayRead(blamed) ? blamed : subject;
+  const group = groups.get(key) ?? {
+    culprit,
+    lead: diagnosis,
+    severity,
+    affected: [],
+    affectedCount: 0,
+  };
+  groups.set(key, group);
+  if (URGENCY.indexOf(severity) < URGENCY.indexOf(group.severity)) group.severity = severity;
+  if (identityOf(subject) === identity) group.lead = diagnosis;
+  else if (++group.affectedCount <= AFFECTED_MAX) group.affected.push(subject);
+}

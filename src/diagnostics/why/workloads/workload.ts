@@ -1,0 +1,145 @@
+/** The part of an explanation that all workloads share: their pods cannot be created, or fail. */
+
+import { addOwnerIndex, ownedBy } from '../../../../agents/cluster/common/owner-index.ts';
+import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
+import { collect, endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
+import type { KindMap, Pod, PodSpec } from '../../../resources/generated/kinds.ts';
+import type { KubeObject } from '../../../resources/types.ts';
+import {
+  type Condition,
+  causedBy,
+  conditionEvidence,
+  diagnose,
+  type Finding,
+  fine,
+} from '../common/diagnosis.ts';
+import type { Diagnosis, World } from '../common/explainer.ts';
+import { eventsOf } from '../common/lookups.ts';
+import { countOf, refOf, titleOf } from '../common/refs.ts';
+import { isPodTroubled } from '../pods/pod.ts';
+import { sourceOf } from '../pods/pod-case.ts';
+import { explainRefusal } from './creation.ts';
+
+export type Conditioned = KubeObject & {
+  readonly status?: { readonly conditions?: readonly Condition[] | undefined } | undefined;
+};
+
+export type Workload = {
+  readonly object: Conditioned;
+  readonly spec: PodSpec | undefined;
+  readonly pods: readonly Pod[];
+  readonly wanted: number;
+  readonly ready: number;
+};
+
+/** Pods that are explained to find the commonest cause. */
+const PODS_EXAMINED_MAX = 30;
+const ROLLOUTS_SHOWN_MAX = 3;
+
+/** The objects of a kind that `owner` controls, whether or not the user may get them. */
+export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job' | 'ControllerRevision'>(
+  world: World,
+  kind: K,
+  owner: KubeObject,
+): Steps<KindMap[K][]> {
+  const informer = world.client.informer(kind);
+  addOwnerIndex(informer);
+  return collect(ownedBy(informer, owner));
+}
+
+/** The condition of that type, if it has that status. */
+export function conditionOf(
+  { status }: Conditioned,
+  type: string,
+  value = 'True',
+): Condition | undefined {
+  return status?.conditions?.find((one) => one.type === type && one.status === value);
+}
+
+/** The diagnosis of a workload, with its conditions and its last roll-outs as further evidence. */
+export function diagnoseWorkload(object: Conditioned, finding: Finding, world: World): Diagnosis {
+  const rollouts = world.journal.read({ topic: 'rollout', subject: refOf(object) });
+  const evidence = [
+    ...(finding.evidence ?? []),
+    ...(object.status?.conditions ?? []).map(conditionEvidence),
+    ...rollouts.slice(0, ROLLOUTS_SHOWN_MAX).map(({ text, time }) => ({ text, time })),
+  ];
+  return diagnose(object, { culprit: sourceOf(object, world), ...finding, evidence });
+}
+
+/** Undefined if all pods exist that can, and none has a problem. */
+export function* explainPods(workload: Workload, world: World): Steps<Finding | undefined> {
+  const { object, pods, wanted, ready } = workload;
+  const refusal = yield* explainCreation(workload, world);
+  if (refusal) return refusal;
+  const troubled: Pod[] = [];
+  // A pod that cannot end keeps its successor from being created, in all kinds but ReplicaSets.
+  const isWaiting = pods.filter(isPodActive).length < wanted;
+  for (const pod of pods) {
+    const isInTheWay = isWaiting && pod.metadata.deletionTimestamp !== undefined;
+    if (isInTheWay || (isPodActive(pod) && isPodTroubled(pod, world))) troubled.push(pod);
+    if (endsStep()) yield;
+  }
+  return yield* commonestCause(
+    troubled,
+    `${titleOf(object)} has ${ready} of ${countOf(wanted, 'pod')} ready`,
+    world,
+  );
+}
+
+/** The problem that most of the pods have, errors before warnings. */
+export function* commonestCause(
+  pods: readonly Pod[],
+  effect: string,
+  world: World,
+): Steps<Finding | undefined> {
+  const found: Diagnosis[] = [];
+  for (const pod of pods.slice(0, PODS_EXAMINED_MAX)) {
+    const diagnosis = yield* world.explain(refOf(pod));
+    if (diagnosis && diagnosis.severity !== 'ok') found.push(diagnosis);
+  }
+  const isMild = (group: readonly Diagnosis[]) => Number(group[0]?.severity === 'warning');
+  const groups = [...Map.groupBy(found, ({ reason }) => reason).values()].sort(
+    (a, b) => isMild(a) - isMild(b) || b.length - a.length,
+  );
+  const root = groups[0]?.[0];
+  if (!root) return undefined;
+  const counts = groups.flatMap(([first, ...rest]) =>
+    first
+      ? {
+          text: `${first.reason}: ${countOf(rest.length + 1, 'pod')}, such as ${first.subject.name}`,
+          object: first.subject,
+        }
+      : [],
+  );
+  return { ...causedBy(root, effect), evidence: [...counts, ...root.evidence] };
+}
+
+/** The finding of a workload without a known problem. */
+export function progressOf({ object, wanted, ready }: Workload): Finding {
+  const title = titleOf(object);
+  if (wanted === 0) return fine('ScaledToZero', `${title} is scaled to 0 replicas`);
+  const cause = `${title} has ${ready} of ${countOf(wanted, 'pod')} ready`;
+  if (ready >= wanted) return fine('Ready', cause);
+  return fine('Progressing', `${cause}, and no failure is known of the others`);
+}
+
+function* explainCreation(
+  { object, spec, pods, wanted }: Workload,
+  world: World,
+): Steps<Finding | undefined> {
+  const missing = wanted - pods.filter(isPodActive).length;
+  const failure = conditionOf(object, 'ReplicaFailure');
+  // Other kinds than ReplicaSets and Deployments have no such condition.
+  const hasCondition = /^(Replica|Deployment)/.test(object.kind ?? '');
+  const last =
+    hasCondition || missing <= 0
+      ? undefined
+      : eventsOf(world, object).find(({ reason }) =>
+          /^(Failed|Successful)Create$/.test(reason ?? ''),
+        );
+  const { reason, message } = failure ?? last ?? {};
+  if (reason !== 'FailedCreate' || message === undefined) return undefined;
+  const refused = { workload: refOf(object), source: sourceOf(object, world), spec, missing };
+  return yield* explainRefusal(message, refused, world);
+}

@@ -1,0 +1,222 @@
+/**
+ * Starts other programs without stalling the event loop. Node forks, which copies the page tables
+ * of the whole process first: a node of 160 MiB stalled for tens of milliseconds at every plugin,
+ * mount and `ip` command, a larger one for longer. posix_spawn(3) shares this process's memory with
+ * the child until it runs its own program; it is called through koffi.
+ */
+
+import { Socket } from 'node:net';
+import { constants } from 'node:os';
+import type { Readable, Writable } from 'node:stream';
+import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
+import { SkeinError } from '../errors.ts';
+import { koffi } from './ffi.ts';
+
+export type ProgramOptions = {
+  /** Default: this process's environment. */
+  readonly env?: NodeJS.ProcessEnv;
+  /**
+   * Start a new process group, so that child processes can be killed with the program. Default
+   * false.
+   */
+  readonly ownGroup?: boolean;
+  /** It leaves its output to nobody, so that its end is that of its output, however long that takes: nothing looks after it meanwhile. Default false. */
+  readonly endsWithOutput?: boolean;
+};
+
+export type ProgramEnd = { readonly code: number } | { readonly signal: string };
+
+export type RunningProgram = {
+  readonly pid: number;
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  readonly stderr: Readable;
+  /**
+   * Resolves when the program has exited. Its output may still arrive, or be held open by child
+   * processes.
+   */
+  readonly ended: Promise<ProgramEnd>;
+  /**
+   * Sends SIGKILL, to the whole group if the program leads one. Does nothing after the program has
+   * exited, as its pid may be reused; that of a group is kept as long as a member is left.
+   */
+  kill(): void;
+};
+
+type Call = (...args: readonly unknown[]) => number;
+type Calls = Readonly<Record<keyof typeof SIGNATURES, Call>>;
+
+const SIGNATURES = {
+  pipe2: 'int pipe2(_Out_ int *ends, int flags)',
+  close: 'int close(int fd)',
+  waitpid: 'int waitpid(int pid, _Out_ int *status, int options)',
+  spawnp:
+    'int posix_spawnp(_Out_ int *pid, const char *file, void *actions, void *attributes, const char **args, const char **env)',
+  actionsInit: 'int posix_spawn_file_actions_init(void *actions)',
+  actionsDup2: 'int posix_spawn_file_actions_adddup2(void *actions, int fd, int newfd)',
+  actionsDestroy: 'int posix_spawn_file_actions_destroy(void *actions)',
+  attributesInit: 'int posix_spawnattr_init(void *attributes)',
+  setFlags: 'int posix_spawnattr_setflags(void *attributes, short flags)',
+  setDefaults: 'int posix_spawnattr_setsigdefault(void *attributes, const void *signals)',
+  setMask: 'int posix_spawnattr_setsigmask(void *attributes, const void *signals)',
+} as const;
+
+/** Larger than the C library's structures on any architecture. */
+const STRUCT_BYTES = 1024;
+const SIGNAL_SET_BYTES = 128;
+const CLOSE_ON_EXEC = 0o2000000;
+const FLAG = { ownGroup: 0x02, signalDefaults: 0x04, signalMask: 0x08 };
+/** Node ignores SIGPIPE, and a new program inherits ignored signals. */
+const SIGPIPE = 13;
+const NO_HANG = 1;
+/** Interval of the checks for the program's exit after its output has closed. */
+const LOOK_MS = { first: 1, most: 50 };
+/**
+ * Interval of those checks while the output is open: child processes may keep it open after the
+ * program's exit.
+ */
+const BUSY_LOOK_MS = 100;
+
+const SIGNALS = new Map(Object.entries(constants.signals).map(([name, number]) => [number, name]));
+
+let calls: Calls | undefined;
+
+/**
+ * Starts `file`, looked up in PATH. Throws command-failed if there is no such program, or it is not
+ * executable.
+ */
+export function startProgram(
+  file: string,
+  args: readonly string[],
+  { env = process.env, ownGroup = false, endsWithOutput = false }: ProgramOptions = {},
+): RunningProgram {
+  const libc = callsOf();
+  const [stdin, stdout, stderr] = [pipe(libc), pipe(libc), pipe(libc)];
+  // The child's ends of the pipes: reading for its input, writing for its output.
+  const theirs = [stdin.read, stdout.write, stderr.write];
+  const ours = [stdin.write, stdout.read, stderr.read];
+  const [actions, attributes] = [Buffer.alloc(STRUCT_BYTES), Buffer.alloc(STRUCT_BYTES)];
+  libc.actionsInit(actions);
+  theirs.forEach((fd, position) => {
+    libc.actionsDup2(actions, fd, position);
+  });
+  libc.attributesInit(attributes);
+  libc.setFlags(attributes, FLAG.signalDefaults | FLAG.signalMask | (ownGroup ? FLAG.ownGroup : 0));
+  libc.setDefaults(attributes, signalSet(SIGPIPE));
+  libc.setMask(attributes, signalSet());
+  const pid = [0];
+  const failure = libc.spawnp(
+    pid,
+    file,
+    actions,
+    attributes,
+    [file, ...args, null],
+    [
+      ...Object.entries(env).flatMap(([key, value]) =>
+        value === undefined ? [] : `${key}=${value}`,
+      ),
+      null,
+    ],
+  );
+  libc.actionsDestroy(actions);
+  for (const fd of theirs) libc.close(fd);
+  if (failure !== 0) {
+    for (const fd of ours) libc.close(fd);
+    const why = `${getSystemErrorName(-failure)}, ${getSystemErrorMessage(-failure)}`;
+    throw new SkeinError('command-failed', `${file} cannot be run: ${why}`);
+  }
+  const [input = -1, output = -1, errors = -1] = ours;
+  return running(
+    libc,
+    { pid: pid[0] ?? 0, ownGroup, endsWithOutput },
+    {
+      stdin: new Socket({ fd: input, readable: false, writable: true }),
+      stdout: new Socket({ fd: output, readable: true, writable: false }),
+      stderr: new Socket({ fd: errors, readable: true, writable: false }),
+    },
+  );
+}
+
+function running(
+  libc: Calls,
+  {
+    pid,
+    ownGroup,
+    endsWithOutput,
+  }: { readonly pid: number } & Required<Omit<ProgramOptions, 'env'>>,
+  streams: Pick<RunningProgram, 'stdin' | 'stdout' | 'stderr'>,
+): RunningProgram {
+  let isOver = false;
+  const ended = new Promise<ProgramEnd>((resolve) => {
+    let open = 2;
+    let waitMs = BUSY_LOOK_MS;
+    let timer: NodeJS.Timeout | undefined;
+    const look = () => {
+      const status = [0];
+      // Only this code waits for the child, so its pid is not reused before.
+      if (libc.waitpid(pid, status, NO_HANG) !== 0) {
+        isOver = true;
+        streams.stdin.destroy();
+        resolve(endOf(status[0] ?? 0));
+        return;
+      }
+      timer = setTimeout(look, waitMs);
+      if (open === 0) waitMs = Math.min(LOOK_MS.most, waitMs * 2);
+    };
+    const closed = () => {
+      open--;
+      if (open > 0) return;
+      clearTimeout(timer);
+      waitMs = LOOK_MS.first;
+      look();
+    };
+    streams.stdout.once('close', closed);
+    streams.stderr.once('close', closed);
+    if (!endsWithOutput) timer = setTimeout(look, waitMs);
+  });
+  const kill = (): void => {
+    if (isOver && !ownGroup) return;
+    try {
+      process.kill(ownGroup ? -pid : pid, 'SIGKILL');
+    } catch {
+      // The process group is empty.
+    }
+  };
+  return { pid, ...streams, ended, kill };
+}
+
+/** Decodes the status of wait(2): the exit code in the second byte, or the signal in the first. */
+function endOf(status: number): ProgramEnd {
+  const signal = status & 0x7f;
+  return signal === 0
+    ? { code: (status >> 8) & 0xff }
+    : { signal: SIGNALS.get(signal) ?? String(signal) };
+}
+
+function pipe(libc: Calls): { readonly read: number; readonly write: number } {
+  const ends = [0, 0];
+  if (libc.pipe2(ends, CLOSE_ON_EXEC) !== 0) {
+    throw new SkeinError('command-failed', 'no pipe can be made: too many files are open');
+  }
+  return { read: ends[0] ?? -1, write: ends[1] ?? -1 };
+}
+
+function signalSet(...signals: readonly number[]): Buffer {
+  const set = Buffer.alloc(SIGNAL_SET_BYTES);
+  for (const signal of signals) {
+    const at = (signal - 1) >> 3;
+    set[at] = (set[at] ?? 0) | (1 << ((signal - 1) & 7));
+  }
+  return set;
+}
+
+function callsOf(): Calls {
+  if (calls !== undefined) return calls;
+  const library = koffi.load('libc.so.6');
+  const loaded = Object.entries(SIGNATURES).map(([name, signature]) => [
+    name,
+    library.func(signature) as unknown as Call,
+  ]);
+  calls = Object.fromEntries(loaded) as Calls;
+  return calls;
+}

@@ -1,0 +1,85 @@
+/**
+ * Serves the data of a kubelet's endpoints beyond CPU and memory usage: every node answers for
+ * itself, over the mesh.
+ */
+
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
+import type { LogPart, NodeDetails, NodeInside } from '../../contracts/node-details.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import type { Registry } from '../../lib/metrics.ts';
+import type { Random } from '../../lib/random.ts';
+import type { ClusterCore } from '../cluster-core.ts';
+import type { DataPaths } from '../disk/data-dir.ts';
+import { readHostLog } from '../machine/host-logs.ts';
+import { memberOfNode } from '../members/members.ts';
+import { kubeletConfiguration } from '../settings/kubelet-configuration.ts';
+import type { NodeConfig } from '../settings/settings.ts';
+
+export type NodeInsideComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
+  readonly details: () => Promise<NodeDetails>;
+  readonly metrics: Registry;
+};
+
+export type NodeDetailsComponents = {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly paths: Pick<DataPaths, 'pods' | 'volumes'>;
+};
+
+/** The machine's log directory. */
+export const LOG_DIRECTORY = '/var/log';
+
+const DETAILS = 'node.details';
+const METRICS = 'node.metrics';
+const PROBES = 'node.probes';
+const CONFIGURATION = 'node.configuration';
+const LOG = 'node.log';
+const ASK_DEADLINE_MS = 8_000;
+
+type LogQuestion = { readonly path: string; readonly offset: number };
+
+/** Returns a function that measures this node; calls within a few seconds share a result. */
+export function nodeDetails(
+  { clock, random, paths }: NodeDetailsComponents,
+  { nodeName, dockerSocket }: Pick<NodeConfig, 'nodeName' | 'dockerSocket'>,
+): () => Promise<NodeDetails> {
+  const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
+  const options = { nodeName, root: paths.pods, volumesRoot: paths.volumes };
+  const collector = new DetailsCollector({ runtime, clock }, options);
+  return () => collector.details();
+}
+
+/** Starts serving other nodes, and returns the client for their data. */
+export function serveNodeInside(
+  { mesh, store, details, metrics }: NodeInsideComponents,
+  config: NodeConfig,
+): NodeInside {
+  const answers: Readonly<Record<string, (question: unknown) => Promise<unknown>>> = {
+    [DETAILS]: details,
+    [METRICS]: async () => [...(await metrics.page('kubelet'))].join(''),
+    [PROBES]: async () => [...(await metrics.page('probes'))].join(''),
+    [CONFIGURATION]: async () => kubeletConfiguration(config),
+    [LOG]: (question) => {
+      const { path, offset } = question as LogQuestion;
+      return readHostLog(LOG_DIRECTORY, String(path), Number(offset));
+    },
+  };
+  for (const [method, answer] of Object.entries(answers)) mesh.serve(method, answer);
+  const ask = async (node: string, method: string, question: object): Promise<unknown> => {
+    const peer = memberOfNode(store, node)?.peer;
+    if (peer === undefined) {
+      throw new SkeinError('peer-unreachable', `no member of the cluster is called ${node}`);
+    }
+    if (peer === mesh.self) return answers[method]?.(question);
+    return mesh.request(peer, method, question, { deadlineMs: ASK_DEADLINE_MS });
+  };
+  return {
+    details: async (node) => (await ask(node, DETAILS, {})) as NodeDetails,
+    metrics: async (node, page) =>
+      (await ask(node, page === 'probes' ? PROBES : METRICS, {})) as string,
+    configuration: async (node) => (await ask(node, CONFIGURATION, {})) as object,
+    log: async (node, path, offset) => (await ask(node, LOG, { path, offset })) as LogPart,
+  };
+}

@@ -1,0 +1,70 @@
+/** A node's real answers, on a replica of the test and with a consensus that the test dictates. */
+
+import type { Insight } from '../../../src/api/insight/types.ts';
+import type { Client } from '../../../src/client/types.ts';
+import type { ConsensusStatus } from '../../../src/consensus/types.ts';
+import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
+import type { NodeStatusReport } from '../../../src/control/types.ts';
+import { SharedJournal } from '../../../src/diagnostics/journal/shared-journal.ts';
+import { createInsight } from '../../../src/diagnostics/overview/node-insight.ts';
+import { type Clock, systemClock } from '../../../src/lib/clock.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import type { Deployment } from '../../../src/resources/generated/kinds.ts';
+import { MemoryNetwork } from '../../support/memory-mesh.ts';
+
+const VOTERS = ['a', 'b', 'c'];
+
+/** The node a of three voters; b leads, and c lags by 7 entries. */
+export class FakeMember {
+  readonly journal: SharedJournal;
+  lost: readonly string[] = [];
+  health: NodeStatusReport['health'] = [];
+  streams: ContainerStreams | undefined;
+  readonly #network = new MemoryNetwork();
+  readonly #mesh = this.#network.start('a');
+  readonly #clock: Clock;
+
+  constructor(clock: Clock = systemClock) {
+    this.#clock = clock;
+    this.journal = new SharedJournal({ mesh: this.#mesh, clock, random: seededRandom(1) });
+    this.#network.start('b').serve('consensus.status', async () => ({
+      commit: 100,
+      progress: VOTERS.map((node) => ({ node, match: node === 'c' ? 93 : 100 })),
+    }));
+  }
+
+  insight(client: Client, store: { revision(): number }): Insight {
+    const consensus = { status: () => ({ commit: 0, progress: [] }) as unknown as ConsensusStatus };
+    return createInsight({
+      ...{ client, store, consensus, mesh: this.#mesh, journal: this.journal, clock: this.#clock },
+      network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
+      streamsFor: () => this.streams,
+      status: () => this.#status(),
+    });
+  }
+
+  #status(): NodeStatusReport {
+    const quorum = this.lost.length < 2;
+    const members = VOTERS.map((node) => ({
+      ...{ node, peer: node, role: 'voter', ready: 'True', version: '0.3.0', addresses: [] },
+      connected: !this.lost.includes(node),
+    }));
+    const leader = quorum ? { node: 'b', peer: 'b' } : undefined;
+    const { health } = this;
+    return { node: 'a', peer: 'a', term: 4, quorum, leader, members, health, store: {} } as never;
+  }
+}
+
+/** A Deployment of two pods. */
+export function deployment(name: string, image: string, nodeSelector = {}): Deployment {
+  const labels = { app: name };
+  const spec = { nodeSelector, containers: [{ name: 'main', image }] };
+  return {
+    metadata: { name, namespace: 'default' },
+    spec: {
+      replicas: 2,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec },
+    },
+  };
+}

@@ -1,0 +1,23 @@
+import t from 'tap';
+import { parseProcessStat } from '../../../src/lib/linux/process-stat.ts';
+
+const textOf = ({ name = 'node', state = 'S', threads = 1 }) =>
+  `123 (${name}) ${state} 1 120 110 0 -1 4194304 90 0 0 0 7 3 0 0 20 0 ${threads} 0 98765 5726208 230\n`;
+const RUNNING = { pid: 123, group: 120, startTime: '98765' };
+
+t.test('process stat: the fields are found behind a program name of any kind', async (t) => {
+  for (const name of ['node', 'a) Z (c', ') 1 2', '']) {
+    t.strictSame(parseProcessStat(textOf({ name })), RUNNING, name);
+  }
+});
+
+t.test('process stat: a zombie has ended when no other thread is left', async (t) => {
+  t.strictSame(parseProcessStat(textOf({ state: 'Z', threads: 2 })), RUNNING);
+  t.equal(parseProcessStat(textOf({ state: 'Z' })), undefined);
+  t.equal(parseProcessStat(textOf({ state: 'X', threads: 0 })), undefined);
+});
+
+t.test('process stat: an incomplete text is no process', async (t) => {
+  t.equal(parseProcessStat(''), undefined);
+  t.equal(parseProcessStat(textOf({}).slice(0, 40)), undefined);
+});
