@@ -7,31 +7,31 @@
 import { readFile } from 'node:fs/promises';
 import { loadavg } from 'node:os';
 import { messageOf } from '../src/lib/errors.ts';
-import { benchApi } from './lib/bench-api.ts';
-import { measureConsensus } from './lib/bench-consensus.ts';
-import { consensusSection } from './lib/bench-consensus-table.ts';
-import { benchFairness } from './lib/bench-fairness.ts';
-import { describeCores } from './lib/bench-hardware.ts';
-import { findKubePrograms } from './lib/bench-kube-apiserver.ts';
-import { compareWithKubernetes } from './lib/bench-kubernetes.ts';
-import { kubernetesSection } from './lib/bench-kubernetes-table.ts';
-import { startBenchLab } from './lib/bench-lab.ts';
-import { stallRow } from './lib/bench-limits.ts';
-import { benchMemory } from './lib/bench-memory.ts';
-import { benchPods } from './lib/bench-pods.ts';
-import { benchPressure } from './lib/bench-pressure.ts';
-import { benchReaders } from './lib/bench-readers.ts';
-import { cellsOf, type Row, saveSection, tableOf } from './lib/bench-report.ts';
-import { measureStalls, pastLimit, stallsSection } from './lib/bench-stalls.ts';
-import { benchWatches } from './lib/bench-watches.ts';
-import { benchFailover, FAILOVER_PARTS } from './lib/failover-bench/index.ts';
-import { benchIngress } from './lib/ingress-bench/index.ts';
-import { NETWORK_PARTS } from './lib/network-bench/index.ts';
+import { benchFairness } from './benchmarks/api/fairness.ts';
+import { benchMemory } from './benchmarks/api/memory.ts';
+import { benchReaders } from './benchmarks/api/readers.ts';
+import { measureStalls, pastLimit, stallsSection } from './benchmarks/api/stalls.ts';
+import { benchApi } from './benchmarks/api/throughput.ts';
+import { benchWatches } from './benchmarks/api/watches.ts';
+import { describeCores } from './benchmarks/common/hardware.ts';
+import { startBenchLab } from './benchmarks/common/lab.ts';
+import { stallRow } from './benchmarks/common/limits.ts';
+import { cellsOf, type Row, saveSection, tableOf } from './benchmarks/common/report.ts';
+import { measureConsensus } from './benchmarks/consensus/compare.ts';
+import { consensusSection } from './benchmarks/consensus/table.ts';
+import { benchFailover, FAILOVER_PARTS } from './benchmarks/failover/index.ts';
+import { benchIngress } from './benchmarks/ingress/index.ts';
+import { compareWithKubernetes } from './benchmarks/kubernetes/compare.ts';
+import { findKubePrograms } from './benchmarks/kubernetes/kube-apiserver.ts';
+import { kubernetesSection } from './benchmarks/kubernetes/table.ts';
+import { NETWORK_PARTS } from './benchmarks/network/index.ts';
 import {
   type NetworkBenchPart,
   PEER_PROGRAMS,
   type PeerProgram,
-} from './lib/network-bench/part.ts';
+} from './benchmarks/network/part.ts';
+import { benchPressure } from './benchmarks/node/pressure.ts';
+import { benchPods } from './benchmarks/pods/startup.ts';
 
 const HELP = `scripts/bench [--save] [--quick] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
   all parts without a name; exits with 1 if a figure misses its limit
@@ -94,7 +94,7 @@ const wants = (part: string) => parts.length === 0 || parts.includes(part);
 if (wants('api')) await benchProduct();
 if (wants('pods')) await benchNode();
 if (wants('start')) {
-  const { benchStart } = await import('./lib/bench-start.ts');
+  const { benchStart } = await import('./benchmarks/node/start.ts');
   await benchAlone('Start', () => benchStart(quick));
 }
 if (wants('failover')) await benchFaults();
@@ -106,7 +106,7 @@ if (wants('consensus')) {
 }
 
 if (wants('console')) {
-  const { benchConsole } = await import('./lib/console-bench/index.ts');
+  const { benchConsole } = await import('./benchmarks/console/index.ts');
   await onLab('benchui', 1, async (lab) => publish('Console', await benchConsole(lab, quick)));
 }
 if (wants('memory')) await benchMany();

@@ -4,7 +4,7 @@
  */
 
 import t from 'tap';
-import { runSoak } from '../../scripts/lib/soak.ts';
+import { runSoak } from '../../scripts/benchmarks/soak/soak.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { claimLab } from './support/claim.ts';
 import { endOnSignal } from './support/interruption.ts';

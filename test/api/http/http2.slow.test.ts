@@ -12,7 +12,7 @@ import {
   openingFrames,
   PREFACE,
   requestHead,
-} from '../../../scripts/lib/bench-wire.ts';
+} from '../../../scripts/benchmarks/common/wire.ts';
 import { issueServing } from '../../../src/api/auth/pki.ts';
 import { Http2Connections } from '../../../src/api/server/http2.ts';
 import { seededRandom } from '../../../src/lib/random.ts';

@@ -1,0 +1,110 @@
+/**
+ * Hosts for a measurement: network namespaces on a lab's bridge and a directory each, all on the disk that holds labs. No
+ * Docker, no Skein node: what runs there is the measurement's own.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { mkdir, open, readFile } from 'node:fs/promises';
+import { labDown } from '../../../src/lab/index.ts';
+import { ensureHostLink, ensureSwitch } from '../../../src/lab/network.ts';
+import type { HostPlan } from '../../../src/lab/plan.ts';
+import { createState, planOf } from '../../../src/lab/state.ts';
+import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
+
+const CLOCK_TICKS_PER_SECOND = 100;
+
+/** A program on a host. Its standard streams go to a log file; `pid` is the machine's. */
+export type Running = {
+  readonly pid: number;
+  readonly ended: Promise<void>;
+  kill(): Promise<void>;
+};
+
+export type BenchHosts = {
+  readonly hosts: readonly HostPlan[];
+  start(
+    host: HostPlan,
+    name: string,
+    command: readonly string[],
+    env?: NodeJS.ProcessEnv,
+  ): Promise<Running>;
+  /** Ends what was started and leaves nothing behind. */
+  end(): Promise<void>;
+};
+
+/** Makes `count` hosts under the lab name `name`; remains of an earlier run go first. */
+export async function startBenchHosts(name: string, count: number): Promise<BenchHosts> {
+  const quiet = () => {};
+  await labDown(name, quiet);
+  const plan = planOf(name, await createState(name, { nodes: count, flags: [] }));
+  await ensureSwitch(plan);
+  for (const host of plan.hosts) {
+    await ensureHostLink(plan, host);
+    await mkdir(host.dir, { recursive: true, mode: 0o700 });
+  }
+  const running = new Set<Running>();
+  return {
+    hosts: plan.hosts,
+    async start(host, program, command, env = {}) {
+      const started = await startOnHost(host, program, command, env);
+      running.add(started);
+      void started.ended.then(() => running.delete(started));
+      return started;
+    },
+    async end() {
+      await Promise.all([...running].map((one) => one.kill()));
+      await labDown(name, quiet);
+    },
+  };
+}
+
+/** Starts a program in a host's network. Its output goes to `<program>.log` in the host's directory. */
+export async function startOnHost(
+  host: HostPlan,
+  program: string,
+  command: readonly string[],
+  env: NodeJS.ProcessEnv = {},
+): Promise<Running> {
+  const log = await open(`${host.dir}/${program}.log`, 'a', 0o600);
+  // Executes the program in its own place, so that the process's id is the program's.
+  const child = spawn('ip', ['netns', 'exec', host.netns, ...command], {
+    stdio: ['ignore', log.fd, log.fd],
+    env: { ...process.env, ...env },
+  });
+  await log.close();
+  return runningOf(child, `${program} on ${host.name}`);
+}
+
+/** `command` with the priority that a node takes for itself, in a session of its own: the kernel may weigh sessions against each other. */
+export function withPriorityOfNode(command: readonly string[]): string[] {
+  const script = `echo ${PROCESS_NICE} 2>/dev/null >/proc/self/autogroup; exec nice -n ${PROCESS_NICE} "$@"`;
+  return ['setsid', 'sh', '-c', script, 'sh', ...command];
+}
+
+/** Seconds that processes have computed so far, as the kernel counts them: in hundredths. */
+export async function cpuSecondsOf(pids: readonly number[]): Promise<number> {
+  let ticks = 0;
+  for (const pid of pids) {
+    const text = await readFile(`/proc/${pid}/stat`, 'utf8');
+    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+    ticks += Number(fields[11]) + Number(fields[12]);
+  }
+  return ticks / CLOCK_TICKS_PER_SECOND;
+}
+
+function runningOf(child: ChildProcess, what: string): Running {
+  const { pid } = child;
+  if (pid === undefined) throw new Error(`${what} did not start`);
+  const ended = new Promise<void>((resolve) => {
+    child.once('exit', () => resolve());
+    child.once('error', () => resolve());
+  });
+  return {
+    pid,
+    ended,
+    async kill() {
+      child.kill('SIGKILL');
+      await ended;
+    },
+  };
+}

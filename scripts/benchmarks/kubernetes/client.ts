@@ -1,0 +1,53 @@
+/**
+ * The client of compare.ts, as a process of its own: it runs in the network of the host whose loopback the servers listen on, and what it
+ * computes is not counted as theirs. Its own code is compiled before anything is measured.
+ */
+
+import { startBareServer } from '../api/bare-server.ts';
+import { REQUESTS, WAYS, type Way } from '../api/throughput.ts';
+import { type LoadResult, type LoadTarget, runLoad } from '../common/http-load.ts';
+
+export type Job = {
+  readonly target: LoadTarget;
+  readonly way: Way;
+  readonly verb: Verb | 'ready';
+  /** The ConfigMaps are `<name>-0`, `<name>-1`, ... */
+  readonly name: string;
+  readonly count: number;
+};
+
+export type Verb = 'create' | 'get' | 'update' | 'patch';
+
+/** The order of an object's life. */
+export const VERBS: readonly Verb[] = ['create', 'get', 'update', 'patch'];
+
+/** Sent once without a result, when it is ready for jobs; then one for each job. */
+export type Reply = { readonly result?: LoadResult; readonly error?: string };
+
+const WARM_UP_REQUESTS = 3000;
+
+async function run({ target, way, verb, name, count }: Job): Promise<LoadResult> {
+  const result = await runLoad(target, { ...way, count }, (index) =>
+    verb === 'ready' ? { method: 'GET', path: '/readyz' } : REQUESTS[verb](`${name}-${index}`),
+  );
+  if (Object.keys(result.refused).length === 0) return result;
+  throw new Error(`${verb}: refused ${JSON.stringify(result.refused)}`);
+}
+
+async function serve(send: (reply: Reply) => void): Promise<void> {
+  const { target, end } = await startBareServer();
+  for (const verb of VERBS) {
+    for (const way of WAYS) await run({ target, way, verb, name: 'warm', count: WARM_UP_REQUESTS });
+  }
+  await end();
+  process.on('message', (job: Job) => {
+    run(job).then(
+      (result) => send({ result }),
+      (error: unknown) => send({ error: String(error) }),
+    );
+  });
+  process.once('disconnect', () => process.exit());
+  send({});
+}
+
+if (process.send !== undefined) await serve((reply) => process.send?.(reply));

@@ -1,0 +1,137 @@
+/**
+ * A kube-apiserver with an etcd of its own, as the peer of a Skein node: on the loopback of a lab's host, with its data on the same disk, and with the
+ * same claim to the processor.
+ */
+
+import { createPublicKey } from 'node:crypto';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
+import type { HostPlan } from '../../../src/lab/plan.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import { runCommand } from '../../../src/lib/linux/command.ts';
+import { etcdVersion, findEtcd } from '../common/etcd.ts';
+import { type Running, startOnHost, withPriorityOfNode } from '../common/hosts.ts';
+import type { LoadTarget } from '../common/http-load.ts';
+
+export type KubePrograms = {
+  readonly apiServer: string;
+  readonly etcd: string;
+  /** `kube-apiserver v1.34.3, etcd 3.4.23`. */
+  readonly versions: string;
+};
+
+export type KubeApiServer = {
+  readonly target: LoadTarget;
+  /** Of kube-apiserver and etcd. */
+  readonly pids: readonly number[];
+  /** Rejects when one of them ends by itself, with the end of its log. */
+  readonly failed: Promise<never>;
+  end(): Promise<void>;
+};
+
+const HOST = '127.0.0.1';
+const API_PORT = 16_443;
+const ETCD = { client: `http://${HOST}:12379`, peer: `http://${HOST}:12380` };
+const RELEASE = /Kubernetes (v1\.34\.\S+)/;
+
+/**
+ * The programs at these paths. Default: `kube-apiserver` of the search path, and etcd as common/etcd.ts finds it. Throws, saying
+ * what is missing and where it can be had.
+ */
+export async function findKubePrograms(
+  apiServer = 'kube-apiserver',
+  etcd?: string,
+): Promise<KubePrograms> {
+  const remedy =
+    'name one with --kube-apiserver=PATH or KUBE_APISERVER (conda-forge has it in the package kubernetes-server)';
+  const text = await runCommand(apiServer, ['--version']).catch((error: unknown) => {
+    throw new Error(`there is no kube-apiserver: ${messageOf(error)}; ${remedy}`);
+  });
+  const version = RELEASE.exec(text)?.[1];
+  if (version === undefined) {
+    throw new Error(`${apiServer} is ${text.trim()}, and 1.34 is wanted; ${remedy}`);
+  }
+  const store = etcd ?? (await findEtcd());
+  const storeVersion = await etcdVersion(store).catch((error: unknown) => {
+    throw new Error(`there is no etcd: ${messageOf(error)}; name one with --etcd=PATH or ETCD`);
+  });
+  return { apiServer, etcd: store, versions: `kube-apiserver ${version}, etcd ${storeVersion}` };
+}
+
+/** Starts both with an empty store; does not wait until they answer. */
+export async function startKubeApiServer(
+  host: HostPlan,
+  { apiServer, etcd }: KubePrograms,
+): Promise<KubeApiServer> {
+  const directory = `${host.dir}/kubernetes`;
+  await rm(directory, { recursive: true, force: true });
+  await mkdir(directory, { mode: 0o700 });
+  const authority = await createAuthority();
+  const addresses = [HOST];
+  const serving = await issueServing(authority, { nodeName: 'kubernetes', addresses });
+  const client = await issueClient(authority, { name: 'admin', groups: ['system:masters'] });
+  const fileOf = async (name: string, text: string): Promise<string> => {
+    await writeFile(`${directory}/${name}`, text, { mode: 0o600 });
+    return `${directory}/${name}`;
+  };
+  const key = await fileOf('serving.key', serving.keyPem);
+  // Of this file kube-apiserver takes no private key in PKCS #8.
+  const publicKey = createPublicKey(serving.keyPem).export({ type: 'spki', format: 'pem' });
+  const issuer = await fileOf('issuer.pub', String(publicKey));
+  const ca = await fileOf('ca.crt', authority.certificatePem);
+  const certificate = await fileOf('serving.crt', serving.certificatePem);
+  const failed = Promise.withResolvers<never>();
+  failed.promise.catch(() => {});
+  let ending = false;
+  const start = async (program: string, command: readonly string[]): Promise<Running> => {
+    const one = await startOnHost(host, program, withPriorityOfNode(command));
+    void one.ended.then(async () => {
+      if (ending) return;
+      const log = await readFile(`${host.dir}/${program}.log`, 'utf8');
+      failed.reject(new Error(`${program} ended:\n${log.trim().split('\n').slice(-5).join('\n')}`));
+    });
+    return one;
+  };
+  const running: Running[] = [
+    await start('etcd', [
+      etcd,
+      `--data-dir=${directory}/etcd`,
+      `--listen-client-urls=${ETCD.client}`,
+      `--advertise-client-urls=${ETCD.client}`,
+      `--listen-peer-urls=${ETCD.peer}`,
+      `--initial-advertise-peer-urls=${ETCD.peer}`,
+      `--initial-cluster=default=${ETCD.peer}`,
+    ]),
+    await start('kube-apiserver', [
+      apiServer,
+      `--etcd-servers=${ETCD.client}`,
+      `--bind-address=${HOST}`,
+      `--advertise-address=${host.address}`,
+      `--secure-port=${API_PORT}`,
+      `--client-ca-file=${ca}`,
+      `--tls-cert-file=${certificate}`,
+      `--tls-private-key-file=${key}`,
+      `--service-account-issuer=https://${HOST}:${API_PORT}`,
+      `--service-account-key-file=${issuer}`,
+      `--service-account-signing-key-file=${key}`,
+      '--service-cluster-ip-range=10.97.0.0/16',
+      '--authorization-mode=Node,RBAC',
+    ]),
+  ];
+  return {
+    target: {
+      host: HOST,
+      port: API_PORT,
+      ca: authority.certificatePem,
+      cert: client.certificatePem,
+      key: client.keyPem,
+    },
+    pids: running.map(({ pid }) => pid),
+    failed: failed.promise,
+    async end() {
+      ending = true;
+      await Promise.all(running.map((one) => one.kill()));
+      await rm(directory, { recursive: true, force: true });
+    },
+  };
+}

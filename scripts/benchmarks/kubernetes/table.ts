@@ -1,0 +1,59 @@
+/** The figures of compare.ts as text: medians, each as a multiple of kube-apiserver's. Pure. */
+
+import { tableOf } from '../common/report.ts';
+import { VERBS } from './client.ts';
+import type { Product, Turn } from './compare.ts';
+
+/** Requests per second as a multiple of kube-apiserver's that are to be reached. */
+const GOALS = { first: 2, warm: 4 };
+
+/** The section of docs/reference/benchmarks.md. `versions` names the programs, `cores` the hardware. */
+export function kubernetesSection(turns: readonly Turn[], versions: string, cores: string): string {
+  return [
+    `One node beside ${versions}, on one host: its loopback, its disk and its processors, ${cores}, which they share with the
+client. The same client sends the same requests to each in turns, 16 under way, by HTTPS with a client certificate; medians. "First" are the first thousand requests after a
+start, a quarter of each verb, begun some seconds after the server says that it is ready. "ms" is the processor time of all of the product's processes for a request: the steadier measure where others use the machine as well. Command: \`scripts/bench kubernetes\`.`,
+    tableOf(
+      ['what', 'kube-apiserver', 'Skein', 'rate', 'goal', 'processor time'],
+      [true, false].flatMap((first) => rowsOf(turns.filter((turn) => turn.first === first))),
+    ),
+  ].join('\n\n');
+}
+
+function rowsOf(turns: readonly Turn[]): string[][] {
+  const ways = [...new Set(turns.map(({ way }) => way))];
+  return VERBS.flatMap((verb) =>
+    ways.flatMap((way) => {
+      const asked = turns.filter((turn) => turn.verb === verb && turn.way === way);
+      if (asked.length === 0) return [];
+      const of = (product: Product) => {
+        const own = asked.filter((turn) => turn.product === product);
+        return {
+          perSecond: medianOf(own.map(({ perSecond }) => perSecond)),
+          p99Ms: medianOf(own.map(({ p99Ms }) => p99Ms)),
+          cpuMs: medianOf(own.map(({ cpuMs }) => cpuMs)),
+        };
+      };
+      const [theirs, ours] = [of('kube-apiserver'), of('Skein')];
+      const text = ({ perSecond, p99Ms, cpuMs }: typeof ours) =>
+        `${perSecond.toFixed(0)}/s (p99 ${p99Ms.toFixed(1)} ms; ${cpuMs.toFixed(2)} ms)`;
+      const [when, goal] = asked[0]?.first ? ['first', GOALS.first] : ['warm', GOALS.warm];
+      return [
+        [
+          `${verb}, ${when}, ${way}`,
+          text(theirs),
+          text(ours),
+          times(ours.perSecond / theirs.perSecond),
+          times(goal),
+          times(ours.cpuMs / theirs.cpuMs),
+        ],
+      ];
+    }),
+  );
+}
+
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((one, other) => one - other)[values.length >> 1] ?? Number.NaN;
+}
+
+const times = (ratio: number): string => `${ratio.toFixed(2)} x`;

@@ -1,0 +1,292 @@
+/**
+ * How soon pods run on one host whose images are there: a single one, in phases; 30 and 100 replicas beside the same work done
+ * with Docker and the CNI plugins alone in the same run; how soon a hundred are gone; and what a full node costs at rest.
+ */
+
+import type { ChildProcess } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { LabCluster } from '../../../src/lab/cluster.ts';
+import type { BenchLab } from '../common/lab.ts';
+import { isReady, PodWatch } from '../common/pod-watch.ts';
+import type { Row } from '../common/report.ts';
+
+const HOST = 'node1';
+const NAMESPACE = '/api/v1/namespaces/default';
+const PODS = `${NAMESPACE}/pods`;
+const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
+const RAW = new URL('./raw-containers.ts', import.meta.url).pathname;
+const DEADLINE_MS = 300_000;
+/** As many as a node takes. */
+const FULL = 110;
+const IDLE_MS = 30_000;
+const SETTLE_MS = 5_000;
+const SCRAPE_MS = 10_000;
+/** The kernel counts processor time in hundredths of a second. */
+const TICKS_PER_SECOND = 100;
+/** How many pods' containers Docker alone starts at once: what is faster the first time counts, and is kept. */
+const RAW_ABREAST: readonly number[] = [8, 100];
+
+const SPEC = {
+  // With none the API forgets pods before their containers have ended.
+  terminationGracePeriodSeconds: 30,
+  containers: [
+    {
+      name: 'main',
+      image: 'busybox:latest',
+      imagePullPolicy: 'IfNotPresent',
+      command: ['sh', '-c', 'trap "exit 0" TERM; sleep 100000 & wait'],
+    },
+  ],
+};
+
+export type PodBenchOptions = {
+  /** Single pods, one after another. Default 50. */
+  readonly singles?: number;
+  /** Replicas of each roll-out. Default 30 and 100. */
+  readonly replicas?: readonly number[];
+  /** Pods that do nothing, for the cost of a node at rest; 0: not measured. Default 110. */
+  readonly idle?: number;
+};
+
+/** All lines about pods. */
+export async function benchPods(lab: BenchLab, options: PodBenchOptions = {}): Promise<Row[]> {
+  const { singles = 50, replicas = [30, 100], idle = FULL } = options;
+  const client = await ApiClient.fromKubeconfig(lab.kubeconfig);
+  const stop = new AbortController();
+  const cluster = await LabCluster.open(lab.name);
+  const watch = new PodWatch(client, HOST, PODS);
+  void watch.follow(stop.signal).catch(() => {});
+  const bench = new PodBench(client, cluster, watch);
+  try {
+    const rows = [...(await bench.singles(singles))];
+    for (const count of replicas) rows.push(...(await bench.replicas(count)));
+    if (idle > 0) rows.push(...(await bench.idle(idle, await lab.skeinPid(HOST))));
+    return rows;
+  } finally {
+    stop.abort();
+    client.close();
+  }
+}
+
+/** Moments of one pod, wall time in milliseconds; in their order. */
+const PHASES = ['asked', 'scheduled', 'made', 'sandbox', 'network', 'container', 'ready'] as const;
+type Phase = (typeof PHASES)[number];
+type Moments = Partial<Record<Phase, number>>;
+
+const PHASE_TEXT: Readonly<Record<Exclude<Phase, 'asked'>, string>> = {
+  scheduled: 'placed',
+  made: 'volumes, sandbox made',
+  sandbox: 'sandbox runs',
+  network: 'network, container made',
+  container: 'container runs',
+  ready: 'Ready is seen',
+};
+
+class PodBench {
+  readonly #client: ApiClient;
+  readonly #lab: LabCluster;
+  readonly #watch: PodWatch;
+  #rawAbreast = RAW_ABREAST;
+
+  constructor(client: ApiClient, lab: LabCluster, watch: PodWatch) {
+    this.#client = client;
+    this.#lab = lab;
+    this.#watch = watch;
+  }
+
+  async singles(count: number): Promise<readonly Row[]> {
+    const command = ['docker', 'events', '--filter', 'type=container', '--format', '{{json .}}'];
+    const events = new ContainerMoments(await this.#lab.spawnOnHost(HOST, command));
+    const all: Moments[] = [];
+    // The first ones warm up what is compiled and cached at first use.
+    for (let index = -5; index < count; index++) {
+      const name = `single-${index + 5}`;
+      const seen = await this.#single(name);
+      if (index >= 0) all.push({ ...seen, ...events.of(name) });
+    }
+    events.end();
+    const total = all.map(({ asked = 0, ready = 0 }) => ready - asked);
+    const parts = PHASES.slice(1).map((phase, at) => {
+      const before = PHASES[at] ?? 'asked';
+      const took = all.map((one) => (one[phase] ?? 0) - (one[before] ?? 0));
+      return `${PHASE_TEXT[phase as Exclude<Phase, 'asked'>]} ${percentile(took, 0.5)}`;
+    });
+    return [
+      {
+        what: `a pod, API call to Ready, image present, ${count} one after another`,
+        measured: `p50 ${percentile(total, 0.5)} ms, p99 ${percentile(total, 0.99)} ms`,
+        goal: 'p50 700 ms',
+      },
+      { what: 'its phases, median ms each', measured: parts.join(', '), goal: 'none' },
+    ];
+  }
+
+  async replicas(count: number): Promise<readonly Row[]> {
+    const raw = await this.#raw(count);
+    const ours = await this.#deploy(count);
+    const gone = await this.#undeploy();
+    return [
+      {
+        what: `Deployment of ${count} replicas, API call to all Ready, one host`,
+        measured: `${ours.toFixed(1)} s, ${(ours / raw).toFixed(2)} times raw Docker`,
+        goal: `1.2 times raw Docker (sandbox, network and container each: ${raw.toFixed(1)} s)`,
+      },
+      {
+        what: `its deletion, until nothing of ${count} pods is left`,
+        measured: `${gone.toFixed(1)} s`,
+        goal: 'none',
+      },
+    ];
+  }
+
+  /** Seconds that Docker and the CNI plugins alone need for as many pods. */
+  async #raw(count: number): Promise<number> {
+    const tries: { readonly abreast: number; readonly seconds: number }[] = [];
+    for (const abreast of this.#rawAbreast) {
+      const command = [process.execPath, RAW, String(count), String(abreast)];
+      const { code, stdout, stderr } = await this.#lab.tryOnHost(HOST, command, DEADLINE_MS);
+      if (code !== 0) throw new Error(`containers without Skein: ${stderr}`);
+      tries.push({ abreast, seconds: Number(stdout) });
+    }
+    tries.sort((one, other) => one.seconds - other.seconds);
+    const [best] = tries;
+    if (best === undefined) throw new Error('nothing was tried');
+    this.#rawAbreast = [best.abreast];
+    return best.seconds;
+  }
+
+  async idle(count: number, pid: number): Promise<readonly Row[]> {
+    await this.#deploy(count);
+    await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+    const idle = await busyPercent(pid);
+    const asking = setInterval(() => {
+      for (const page of ['stats/summary', 'metrics/cadvisor']) {
+        const path = `/api/v1/nodes/${HOST}/proxy/${page}`;
+        void this.#client.call(HOST, path).catch(() => {});
+      }
+    }, SCRAPE_MS);
+    const asked = await busyPercent(pid).finally(() => clearInterval(asking));
+    await this.#undeploy();
+    return [
+      {
+        what: `the whole Skein process with ${count} idle pods`,
+        measured: `${idle.toFixed(1)} % of a core`,
+        goal: '5 % of a core',
+      },
+      {
+        what: `reading its stats/summary and metrics/cadvisor every ${SCRAPE_MS / 1000} s`,
+        measured: `${(asked - idle).toFixed(1)} % of a core more`,
+        goal: '1 % of a core for 50 pods',
+      },
+    ];
+  }
+
+  async #single(name: string): Promise<Moments> {
+    const body = { metadata: { name }, spec: SPEC };
+    const asked = Date.now();
+    await this.#client.json(HOST, PODS, { method: 'POST', body });
+    await this.#watch.until(name, (pod) => pod?.spec?.nodeName !== undefined, DEADLINE_MS);
+    const scheduled = Date.now();
+    if (!(await this.#watch.until(name, isReady, DEADLINE_MS))) {
+      throw new Error(`pod ${name} did not become Ready`);
+    }
+    const ready = Date.now();
+    await this.#client.json(HOST, `${PODS}/${name}`, { method: 'DELETE' });
+    await this.#watch.until(name, (pod) => pod === undefined, DEADLINE_MS);
+    return { asked, scheduled, ready };
+  }
+
+  /** Seconds until all replicas are Ready. */
+  async #deploy(replicas: number): Promise<number> {
+    const labels = { app: 'bench' };
+    const template = { metadata: { labels }, spec: SPEC };
+    const spec = { replicas, selector: { matchLabels: labels }, template };
+    const body = { metadata: { name: 'bench' }, spec };
+    const started = performance.now();
+    await this.#client.json(HOST, DEPLOYMENTS, { method: 'POST', body });
+    const all = await this.#watch.untilAll(
+      (pods) => pods.filter(isReady).length === replicas,
+      DEADLINE_MS,
+    );
+    if (!all) throw new Error(`${replicas} replicas did not become Ready`);
+    return (performance.now() - started) / 1000;
+  }
+
+  /** Seconds until every pod is gone. */
+  async #undeploy(): Promise<number> {
+    const started = performance.now();
+    const path = `${DEPLOYMENTS}/bench?propagationPolicy=Background`;
+    await this.#client.json(HOST, path, { method: 'DELETE' });
+    const gone = await this.#watch.untilAll((pods) => pods.length === 0, DEADLINE_MS);
+    if (!gone) throw new Error('pods outlive their deployment');
+    while ((await this.#lab.onHost(HOST, ['docker', 'ps', '-aq'])) !== '') {
+      // Nothing of them is left on the host either.
+    }
+    return (performance.now() - started) / 1000;
+  }
+}
+
+type DockerEvent = {
+  readonly Action: string;
+  readonly timeNano: number;
+  readonly Actor: { readonly Attributes: Readonly<Record<string, string>> };
+};
+
+/** When Docker made and started the containers of each pod. */
+class ContainerMoments {
+  readonly #process: ChildProcess;
+  readonly #byPod = new Map<string, Moments>();
+
+  constructor(process: ChildProcess) {
+    this.#process = process;
+    let rest = '';
+    process.stdout?.on('data', (chunk: Buffer) => {
+      const lines = (rest + chunk.toString('utf8')).split('\n');
+      rest = lines.pop() ?? '';
+      for (const line of lines) this.#take(JSON.parse(line) as DockerEvent);
+    });
+  }
+
+  of(pod: string): Moments {
+    return this.#byPod.get(pod) ?? {};
+  }
+
+  end(): void {
+    this.#process.kill();
+  }
+
+  #take({ Action, timeNano, Actor }: DockerEvent): void {
+    const { name = '' } = Actor.Attributes;
+    const pod = /single-\d+/.exec(name)?.[0];
+    if (pod === undefined) return;
+    const main = name.includes('main');
+    const phases = main ? (['network', 'container'] as const) : (['made', 'sandbox'] as const);
+    const phase = { create: phases[0], start: phases[1] }[Action];
+    if (phase === undefined) return;
+    this.#byPod.set(pod, { ...this.#byPod.get(pod), [phase]: timeNano / 1e6 });
+  }
+}
+
+/** Milliseconds without a fraction. */
+function percentile(values: readonly number[], share: number): string {
+  const sorted = [...values].sort((one, other) => one - other);
+  return (sorted[Math.floor((sorted.length - 1) * share)] ?? 0).toFixed(0);
+}
+
+/** The CPU usage of an idle process, as a share of a core. */
+async function busyPercent(pid: number): Promise<number> {
+  const before = await processorSeconds(pid);
+  await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
+  return (((await processorSeconds(pid)) - before) * 100_000) / IDLE_MS;
+}
+
+/** Processor time of a process, its threads included, since its start. */
+async function processorSeconds(pid: number): Promise<number> {
+  const text = await readFile(`/proc/${pid}/stat`, 'utf8');
+  const [user, system] = text
+    .slice(text.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 13);
+  return (Number(user) + Number(system)) / TICKS_PER_SECOND;
+}
