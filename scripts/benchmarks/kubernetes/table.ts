@@ -4,8 +4,8 @@ import { tableOf } from '../common/report.ts';
 import { VERBS } from './client.ts';
 import type { Product, Turn } from './compare.ts';
 
-/** Requests per second as a multiple of kube-apiserver's that are to be reached. */
-const GOALS = { first: 2, warm: 4 };
+/** Requests per second that a warm node is to reach, as a multiple of kube-apiserver's. */
+const WARM_GOAL = 4;
 
 /** The section of docs/reference/benchmarks.md. `versions` names the programs, `cores` the hardware. */
 export function kubernetesSection(turns: readonly Turn[], versions: string, cores: string): string {
@@ -37,14 +37,14 @@ function rowsOf(turns: readonly Turn[]): string[][] {
       const [theirs, ours] = [of('kube-apiserver'), of('Skein')];
       const text = ({ perSecond, p99Ms, cpuMs }: typeof ours) =>
         `${perSecond.toFixed(0)}/s (p99 ${p99Ms.toFixed(1)} ms; ${cpuMs.toFixed(2)} ms)`;
-      const [when, goal] = asked[0]?.first ? ['first', GOALS.first] : ['warm', GOALS.warm];
+      const [when, goal] = asked[0]?.first ? ['first', 'none'] : ['warm', times(WARM_GOAL)];
       return [
         [
           `${verb}, ${when}, ${way}`,
           text(theirs),
           text(ours),
           times(ours.perSecond / theirs.perSecond),
-          times(goal),
+          goal,
           times(ours.cpuMs / theirs.cpuMs),
         ],
       ];
