@@ -3,6 +3,7 @@
  */
 
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
+import { createNodeAgents } from '../../agents/node/index.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
 import { createActorSystem } from '../actors/system.ts';
 import { serveControl } from '../control/server.ts';
@@ -22,7 +23,7 @@ import { startClusterImages } from './agents/node-images.ts';
 import { startNodeIngress } from './agents/node-ingress.ts';
 import { nodeDetails, serveNodeInside } from './agents/node-internals.ts';
 import { createNodeNetwork } from './agents/node-network.ts';
-import { startNodePods, startNodeVolumes, withVolumeUsage } from './agents/node-pods.ts';
+import { startNodePods, withVolumeUsage } from './agents/node-pods.ts';
 import type { ClusterCore } from './cluster-core.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
@@ -119,7 +120,11 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const ingress = startNodeIngress({ ...shared, client, store, cluster, mesh, stops }, config);
   health.watchAgent('ingress', ingress);
   await begin('pods');
-  startNodeVolumes({ actors, clock, random, log, paths, client }, config);
+  const agentDeps = { actors, client, clock, random, log, nodeName: config.nodeName };
+  for (const agent of createNodeAgents(agentDeps, { volumesDir: paths.volumes })) {
+    stops.add(agent.name, () => agent.stop());
+    await agent.start();
+  }
   const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);
   const podsAgent = await startNodePods(
     {

@@ -7,13 +7,9 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import { LOCAL_AVAILABILITY } from '../../../src/resources/apiregistration/api-service.ts';
 import type { APIService } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import { sameStatus } from '../../common/writes.ts';
-import {
-  API_SERVER,
-  type ControllerContext,
-  type ControllerDeps,
-  controller,
-} from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type Availability, decideConditions, serviceProblem } from './decide-api-services.ts';
 
 type Context = ControllerContext & { readonly aggregator: Aggregator };

@@ -9,14 +9,10 @@ import { withDeadline } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
+import { identityOf } from '../../common/identity.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
-import {
-  type ControllerContext,
-  type ControllerDeps,
-  controller,
-  identityOf,
-} from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { journalSubject } from '../common/journal.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { type History, NO_HISTORY } from './behavior.ts';

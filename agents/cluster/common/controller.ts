@@ -12,6 +12,7 @@ import type { Journal } from '../../../src/contracts/journal.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import { identityOf } from '../../common/identity.ts';
 
 /** Dependencies of every controller. */
 export type ControllerDeps = {
@@ -61,12 +62,6 @@ type Ended = { readonly kind: 'ended' };
  * The fence of controllers: only the newest term may write. It is claimed before a scope opens.
  */
 export const CLUSTER_FENCE = 'cluster-agents';
-
-/** The user that a client impersonates. */
-type Identity = { readonly user: string; readonly groups: readonly string[] };
-
-/** Creates the objects that every cluster has, including the roles of all other identities. */
-export const API_SERVER = 'system:apiserver';
 
 /** Declares a controller that receives no messages; it runs `run` in each term of leadership. */
 export function controller(
@@ -130,26 +125,5 @@ function rethrowUnlessEnded(signal: AbortSignal): (error: unknown) => undefined 
   return (error) => {
     if (!signal.aborted) throw error;
     return undefined;
-  };
-}
-
-/**
- * Identities of the controllers: each acts as the upstream controller with the same task, and has
- * its roles. Tasks of upstream's API server itself run as `system:apiserver`. The identity of an
- * account: a user (`system:kube-scheduler`), or a service account of kube-system
- * (`job-controller`).
- */
-export function identityOf(account: string): Identity {
-  if (account === API_SERVER) {
-    return { user: account, groups: ['system:masters', 'system:authenticated'] };
-  }
-  if (account.startsWith('system:')) return { user: account, groups: ['system:authenticated'] };
-  return {
-    user: `system:serviceaccount:kube-system:${account}`,
-    groups: [
-      'system:serviceaccounts',
-      'system:serviceaccounts:kube-system',
-      'system:authenticated',
-    ],
   };
 }

@@ -12,16 +12,12 @@ import { collect } from '../../../src/lib/event-loop/time-budget.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { customKindOf, metadataInformer } from '../common/cluster-kinds.ts';
-import {
-  API_SERVER,
-  type ControllerContext,
-  type ControllerDeps,
-  controller,
-} from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 
 type Definition = KindMap['CustomResourceDefinition'];
 

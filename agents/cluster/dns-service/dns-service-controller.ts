@@ -5,12 +5,8 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { formatIp, parseRange } from '../../../src/lib/ip.ts';
 import { DNS_SERVICE, dnsService } from '../../../src/resources/core/dns-service.ts';
-import {
-  API_SERVER,
-  type Controller,
-  type ControllerDeps,
-  controller,
-} from '../common/controller.ts';
+import { API_SERVER } from '../../common/identity.ts';
+import { type Controller, type ControllerDeps, controller } from '../common/controller.ts';
 
 export type DnsServiceOptions = { readonly serviceCidrs: readonly string[] };
 

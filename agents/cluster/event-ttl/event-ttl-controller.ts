@@ -7,14 +7,10 @@ import { isConflict } from '../../../src/client/errors.ts';
 import type { InformerEvent } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import type { Event } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
-import {
-  API_SERVER,
-  type ControllerContext,
-  type ControllerDeps,
-  controller,
-} from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type BookEntry, EventBook, lastOccurrenceMs } from './event-book.ts';
 
 export type EventTtlOptions = {

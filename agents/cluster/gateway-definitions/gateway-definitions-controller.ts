@@ -6,6 +6,7 @@ import type { Client, InformerEvent, KindMap, KindName } from '../../../src/clie
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../src/resources/generated/kinds.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/entrances.ts';
 import {
   type ClassState,
@@ -15,12 +16,7 @@ import {
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
 import { untilIngressEnabled } from '../../common/routing/needed.ts';
 import { isoSeconds } from '../../common/times.ts';
-import {
-  API_SERVER,
-  type ControllerContext,
-  type ControllerDeps,
-  controller,
-} from '../common/controller.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { GatewayKind } from './definitions/index.ts';
 
 export type GatewayDefinitionsOptions = {

@@ -5,7 +5,8 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap } from '../../../src/client/types.ts';
 import type { ServiceCIDR } from '../../../src/resources/generated/kinds.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
-import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
+import { API_SERVER } from '../../common/identity.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { apiServices, priorityClasses, serviceCidr, storageClasses } from './objects.ts';
 
 export type InitialObjectsOptions = {

@@ -5,8 +5,9 @@ import type { Client, InformerEvent, KindMap, KindName } from '../../../src/clie
 import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
 import type { Journal } from '../../../src/contracts/journal.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import { controllerOf } from '../../common/owners.ts';
-import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { journalSubject } from '../common/journal.ts';
 import { REVISION_HISTORY } from '../common/revisions.ts';
 import {

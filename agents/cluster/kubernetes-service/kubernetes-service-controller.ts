@@ -9,9 +9,10 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { lacksPodNetwork } from '../../common/host-state.ts';
+import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
-import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
   apiAddresses,
   kubernetesEndpoints,

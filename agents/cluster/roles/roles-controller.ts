@@ -8,7 +8,8 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap, ReconcileResult } from '../../../src/client/types.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
-import { API_SERVER, type ControllerDeps, controller } from '../common/controller.ts';
+import { API_SERVER } from '../../common/identity.ts';
+import { type ControllerDeps, controller } from '../common/controller.ts';
 import { aggregatedRules, completeBinding, completeRole } from './decide-roles.ts';
 import { type DefaultPolicy, defaultPolicy } from './default-policy.ts';
 

@@ -4,18 +4,12 @@
  */
 
 import { chmod, mkdir, rmdir } from 'node:fs/promises';
-import type { ActorContext, Behaviour } from '../../../src/actors/types.ts';
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
-import { createEventRecorder, type EventRecorder } from '../../../src/client/events.ts';
-import { runReconciler } from '../../../src/client/reconciler.ts';
-import type { Client, KindMap, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
+import type { KindMap, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../../src/lib/linux/mounts.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import type { Random } from '../../../src/lib/random.ts';
 import {
   LOCAL_PROVISIONER,
   nodeOfLocalVolume,
@@ -27,6 +21,12 @@ import type {
   PersistentVolumeClaim,
 } from '../../../src/resources/generated/kinds.ts';
 import {
+  type NodeAgent,
+  type NodeAgentContext,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../common/node-agent.ts';
+import {
   decideReclaim,
   isOwnName,
   needsProvisioning,
@@ -34,71 +34,38 @@ import {
   volumeNameOf,
 } from './provisioning.ts';
 
-export type LocalVolumesDeps = {
-  readonly client: Client;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-};
-
-export type LocalVolumesOptions = {
-  readonly nodeName: string;
-  /** The parent directory of the volumes' data. */
-  readonly root: string;
-};
-
-type Ended = { readonly kind: 'ended' };
-
 /** Containers may run as any user; the root directory keeps the host's users out. */
 const MODE = 0o777;
 const ROOT_MODE = 0o700;
 /** A removal that takes longer goes on with the next attempt. */
 const REMOVE_DEADLINE_MS = 90_000;
 
-/** The node's provisioner as an actor. */
-export function localVolumes(
-  deps: LocalVolumesDeps,
-  options: LocalVolumesOptions,
-): Behaviour<Ended, { readonly events: EventRecorder }> {
-  return {
-    init(actor: ActorContext<Ended>) {
-      const { client, clock, log: logger } = deps;
-      const named = { component: LOCAL_PROVISIONER, host: options.nodeName };
-      const events = createEventRecorder({ client, clock, logger, ...named });
-      const provisioner = new LocalProvisioner(deps, options, events);
-      actor.pipe(
-        (signal) => provisioner.run(signal),
-        (): Ended => ({ kind: 'ended' }),
-      );
-      return { events };
-    },
-    receive(state, _ended, actor) {
-      actor.stop();
-      return state;
-    },
-    dispose: ({ events }) => events.stop(),
-  };
+const AGENT = {
+  name: 'local-volumes',
+  manager: 'skein-volumes',
+  component: LOCAL_PROVISIONER,
+  // Upstream has no such controller: its roles are in agents/cluster/roles/controller-roles.ts.
+  account: 'local-volume-provisioner',
+};
+
+/** The node's provisioner. `root` is the parent directory of the volumes' data. */
+export function createVolumesAgent(deps: NodeAgentDeps, root: string): NodeAgent {
+  return nodeAgent(deps, AGENT, (context) => new LocalProvisioner(context, root).start());
 }
 
 class LocalProvisioner {
-  readonly #deps: LocalVolumesDeps;
+  readonly #deps: NodeAgentContext;
   readonly #node: string;
   readonly #directories: VolumeDirectories;
-  readonly #events: EventRecorder;
 
-  constructor(deps: LocalVolumesDeps, options: LocalVolumesOptions, events: EventRecorder) {
-    this.#deps = deps;
-    this.#node = options.nodeName;
-    this.#directories = new VolumeDirectories(options.root);
-    this.#events = events;
+  constructor(context: NodeAgentContext, root: string) {
+    this.#deps = context;
+    this.#node = context.nodeName;
+    this.#directories = new VolumeDirectories(root);
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    const { log: logger } = this.#deps;
-    await runReconciler({
-      ...this.#deps,
-      logger,
-      signal,
+  start(): void {
+    this.#deps.reconcile({
       name: 'local-volumes',
       watches: [
         {
@@ -117,7 +84,7 @@ class LocalProvisioner {
         },
       ],
       reconcile: (key, inner) => this.#reconcile(key, inner),
-    }).stopped;
+    });
   }
 
   async #reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
@@ -142,17 +109,17 @@ class LocalProvisioner {
     const subject = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: claim.metadata };
     const { namespace, name } = claim.metadata;
     const text = `External provisioner is provisioning volume for claim "${namespace}/${name}"`;
-    this.#events.event(subject, 'Normal', 'Provisioning', text);
+    this.#deps.events.event(subject, 'Normal', 'Provisioning', text);
     try {
       if (!(await this.#createVolume(claim))) return;
     } catch (error) {
       const className = storageClassOf(claim);
       const why = `failed to provision volume with StorageClass "${className}": ${messageOf(error)}`;
-      this.#events.event(subject, 'Warning', 'ProvisioningFailed', why);
+      this.#deps.events.event(subject, 'Warning', 'ProvisioningFailed', why);
       throw error;
     }
     const done = `Successfully provisioned volume ${volumeName}`;
-    this.#events.event(subject, 'Normal', 'ProvisioningSucceeded', done);
+    this.#deps.events.event(subject, 'Normal', 'ProvisioningSucceeded', done);
   }
 
   /**
@@ -191,7 +158,7 @@ class LocalProvisioner {
         await this.#directories.remove(name, signal);
       } catch (error) {
         const subject = { apiVersion: 'v1', kind: 'PersistentVolume', metadata: volume.metadata };
-        this.#events.event(subject, 'Warning', 'VolumeFailedDelete', messageOf(error));
+        this.#deps.events.event(subject, 'Warning', 'VolumeFailedDelete', messageOf(error));
         throw error;
       }
     }

@@ -1,7 +1,7 @@
 /** Announces the addresses of LoadBalancer Services and of the API. Loads its code when needed. */
 
 import { existsSync } from 'node:fs';
-import { API_SERVER, identityOf } from '../../../agents/cluster/common/controller.ts';
+import { API_SERVER, identityOf } from '../../../agents/common/identity.ts';
 import { untilBalancerNeeded } from '../../../agents/common/load-balancers.ts';
 import type { AnnouncerDeps } from '../../../agents/node/announcer/announcer.ts';
 import { Daemon } from '../../../agents/node/common/daemon.ts';

@@ -17,7 +17,6 @@ import type {
   ServiceAccountTokens,
 } from '../../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
-import { localVolumes } from '../../../agents/node/volumes/local-provisioner.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { gitVersion } from '../../api/discovery/version.ts';
 import type { TokenIssuer } from '../../api/types.ts';
@@ -65,19 +64,6 @@ const ORPHANS_DEADLINE_MS = 5000;
 
 /** 0s means no limit. */
 const ageOf = (text: string) => readDuration(text) || Number.POSITIVE_INFINITY;
-
-type NodeVolumesComponents = {
-  readonly actors: ActorSystem;
-  readonly client: Client;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly paths: DataPaths;
-};
-
-/** Upstream has no such controller: its roles are in agents/cluster/roles/controller-roles.ts. */
-const PROVISIONER = 'system:serviceaccount:kube-system:local-volume-provisioner';
-const SERVICE_ACCOUNTS = ['system:serviceaccounts', 'system:authenticated'];
 
 type PodTokenComponents = {
   readonly client: Pick<Client, 'requestToken' | 'informer'>;
@@ -211,20 +197,6 @@ export function withVolumeUsage(
     const usage = agent()?.volumeUsage() ?? [];
     return { ...details, persistentVolumes: [...details.persistentVolumes, ...usage] };
   };
-}
-
-/** Starts the provisioner; it stops with the actor system. */
-export function startNodeVolumes(
-  { actors, client, log, paths, ...rest }: NodeVolumesComponents,
-  { nodeName }: NodeConfig,
-): void {
-  const deps = {
-    ...rest,
-    client: client.as(PROVISIONER, SERVICE_ACCOUNTS).named('skein-volumes'),
-    log: log.child({ agent: 'volumes' }),
-  };
-  const behaviour = localVolumes(deps, { nodeName, root: paths.volumes });
-  actors.spawn(behaviour, { name: 'local-volumes' });
 }
 
 /**

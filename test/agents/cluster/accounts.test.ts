@@ -1,8 +1,8 @@
 /** Controllers are held to the roles of the accounts that they act as. The whole folder's tests run so; here is what they may not do. */
 
 import t from 'tap';
-import { identityOf } from '../../../agents/cluster/common/controller.ts';
 import { defaultPolicy } from '../../../agents/cluster/roles/default-policy.ts';
+import { identityOf } from '../../../agents/common/identity.ts';
 import { isForbidden } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { pod, TestCluster } from './support.ts';

@@ -1,9 +1,6 @@
 import t from 'tap';
-import {
-  API_SERVER,
-  CLUSTER_FENCE,
-  controller,
-} from '../../../agents/cluster/common/controller.ts';
+import { CLUSTER_FENCE, controller } from '../../../agents/cluster/common/controller.ts';
+import { API_SERVER } from '../../../agents/common/identity.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { TestCluster } from './support.ts';

@@ -3,9 +3,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Test } from 'tap';
-import { localVolumes } from '../../../../agents/node/volumes/local-provisioner.ts';
-import type { AnyRef } from '../../../../src/actors/types.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
+import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { createVolumesAgent } from '../../../../agents/node/volumes/local-provisioner.ts';
+import { agentDeps } from '../../node/common/agent-deps.ts';
 import { FakeNodes, node, type TestCluster } from '../support.ts';
 
 /** Registers nodes that run pods and make volumes; resolves with the directory above all of theirs. */
@@ -23,17 +23,13 @@ export async function startLocalNodes(
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const nodes = new FakeNodes(cluster);
   await nodes.register(...names.map((name) => node(name)));
-  const { client, clock, random, system } = cluster;
-  const provisioners = new Map<string, AnyRef>();
-  for (const nodeName of names) {
-    const options = { nodeName, root: `${directory}/${nodeName}` };
-    const behaviour = localVolumes({ client, clock, random, log: silentLogger }, options);
-    provisioners.set(nodeName, system.spawn(behaviour, { name: `local-volumes-${nodeName}` }));
+  const provisioners = new Map<string, NodeAgent>();
+  for (const name of names) {
+    const provisioner = createVolumesAgent(agentDeps(t, cluster, name), `${directory}/${name}`);
+    provisioners.set(name, provisioner);
+    await provisioner.start();
   }
-  const stop = async (name: string) => {
-    const provisioner = provisioners.get(name);
-    if (provisioner !== undefined) await system.stop(provisioner);
-  };
+  const stop = async (name: string) => provisioners.get(name)?.stop();
   return { nodes, directory, stop };
 }
 

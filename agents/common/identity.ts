@@ -1,0 +1,32 @@
+/**
+ * The identities of controllers and node agents: each acts as the upstream component with the same
+ * task, and has its roles. Tasks of upstream's API server itself run as `system:apiserver`.
+ */
+
+/** The user that a client impersonates. */
+type Identity = { readonly user: string; readonly groups: readonly string[] };
+
+/** Creates the objects that every cluster has, including the roles of all other identities. */
+export const API_SERVER = 'system:apiserver';
+
+/**
+ * Returns the identity of an account: a user (`system:kube-scheduler`, `system:node:<name>`), or a
+ * service account of kube-system (`job-controller`).
+ */
+export function identityOf(account: string): Identity {
+  if (account === API_SERVER) {
+    return { user: account, groups: ['system:masters', 'system:authenticated'] };
+  }
+  if (account.startsWith('system:node:')) {
+    return { user: account, groups: ['system:nodes', 'system:authenticated'] };
+  }
+  if (account.startsWith('system:')) return { user: account, groups: ['system:authenticated'] };
+  return {
+    user: `system:serviceaccount:kube-system:${account}`,
+    groups: [
+      'system:serviceaccounts',
+      'system:serviceaccounts:kube-system',
+      'system:authenticated',
+    ],
+  };
+}
