@@ -101,8 +101,7 @@ export async function runHere(
 ): Promise<never> {
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
-  for (const warning of warnings)
-    log.warn({ warning }, 'the configuration file needs a correction');
+  for (const warning of warnings) log.warn({ warning }, 'the configuration needs a correction');
   // Before the other modules are loaded: the thread loads its own in parallel, on another
   // processor.
   const thread = startConsensusThread({ log, logLevel: config.logLevel, logBindings });

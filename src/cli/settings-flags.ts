@@ -5,7 +5,7 @@
 
 import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { resolveConfig, settingOf } from '../node/settings/config.ts';
+import { nameAsGiven, resolveConfig, settingOf } from '../node/settings/config.ts';
 import { readConfigFile } from '../node/settings/config-file.ts';
 import {
   flagOf,
@@ -18,7 +18,7 @@ import {
 export type SettingFlags = Partial<Record<SettingKey, string>> & { readonly config?: string };
 
 export type LoadedConfig = ReturnType<typeof resolveConfig> & {
-  /** The entries of the file that are not obeyed as written. */
+  /** One for each setting that is not obeyed as written. */
   readonly warnings: readonly string[];
 };
 
@@ -53,7 +53,11 @@ export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
   };
   const nodeName = await settledName(settingOf('dataDir', sources));
   const resolved = resolveConfig({ ...sources, ...(nodeName && { settled: { nodeName } }) });
-  return { ...resolved, warnings: sources.file?.warnings ?? [] };
+  const warnings = [...(sources.file?.warnings ?? [])];
+  if (resolved.config.warmUp) {
+    warnings.push(`${nameAsGiven('warmUp', sources)} has no effect any more; remove it`);
+  }
+  return { ...resolved, warnings };
 }
 
 /** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */

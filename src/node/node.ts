@@ -32,7 +32,6 @@ import { raiseOwnPriority } from './machine/own-priority.ts';
 import { checkPrerequisites } from './machine/prerequisites.ts';
 import { type Shared, startServices } from './services.ts';
 import { checkApiAddress } from './serving/cluster-names.ts';
-import { rehearse } from './serving/rehearsal.ts';
 import { apiEndpoint, keepFamily } from './settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from './settings/settings.ts';
 import { GracefulShutdown, SYSTEMD } from './shutdown/graceful-shutdown.ts';
@@ -65,8 +64,6 @@ export interface RunningNode {
 }
 
 const HANDOVER_DEADLINE_MS = 3000;
-/** Leaves the first moment to clients that have waited for the node. */
-const REHEARSAL_DELAY_MS = 300;
 /** Time after which the work of a start is done. */
 const SETTLED_MS = 4000;
 
@@ -134,7 +131,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   removal.signal.addEventListener('abort', () => {
     void endAsRemoved().finally(() => failed.resolve(removal.signal.reason));
   });
-  stops.add('settling', scheduleWarmUp(shared, options.thread, config));
+  stops.add('settling', releaseWhenSettled(shared, options.thread));
   log.info({ api: `https://${apiEndpoint(config)}` }, 'the node is up');
   return {
     failed: failed.promise,
@@ -144,31 +141,15 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   };
 }
 
-/** After the start: warms up the API's code, then releases memory. Returns its stop function. */
-function scheduleWarmUp(
-  shared: Shared,
-  thread: ConsensusThread,
-  { warmUp }: NodeConfig,
-): () => Promise<void> {
-  const { clock, log } = shared;
-  const ended = new AbortController();
-  const upMs = clock.monotonicMs();
+/** Releases the memory of the start once its work is done. Returns its stop function. */
+function releaseWhenSettled({ clock }: Shared, thread: ConsensusThread): () => Promise<void> {
   let endReleases = () => {};
-  let timer = clock.after(REHEARSAL_DELAY_MS, async () => {
-    if (warmUp) {
-      await rehearse(shared, { signal: ended.signal }).catch((error: unknown) => {
-        log.debug({ error: messageOf(error) }, "the API's code could not be warmed up");
-      });
-    }
-    if (ended.signal.aborted) return;
-    timer = clock.after(Math.max(0, upMs + SETTLED_MS - clock.monotonicMs()), () => {
-      // Again, for the modules that agents have loaded since.
-      flushCompileCache();
-      endReleases = releaseAfterStart({ clock, releaseHeaps: thread.releaseHeaps });
-    });
+  const timer = clock.after(SETTLED_MS, () => {
+    // Again, for the modules that agents have loaded since.
+    flushCompileCache();
+    endReleases = releaseAfterStart({ clock, releaseHeaps: thread.releaseHeaps });
   });
   return async () => {
-    ended.abort();
     timer.cancel();
     endReleases();
   };

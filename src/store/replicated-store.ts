@@ -279,8 +279,7 @@ function unexpected(result: CommandResult): SkeinError {
 
 /**
  * A store without a cluster: the same state machine, commands and writer, with a counter instead of
- * a log. For the warm-up of the API, benchmarks and tests. A transaction is applied before
- * `transact` returns its promise.
+ * a log. For benchmarks and tests. A transaction is applied before `transact` returns its promise.
  */
 export function createLocalStore(options: LocalStoreOptions = {}): Store {
   const state = new StoreState(options);

@@ -18,4 +18,4 @@ const SUITES: Suites = {
   admission: admissionSuite,
 };
 
-await runSuites(t, { name: 'api', flags: ['--warm-up=true'] }, SUITES);
+await runSuites(t, { name: 'api' }, SUITES);

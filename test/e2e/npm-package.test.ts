@@ -59,7 +59,7 @@ await t.test('git URL: it gives the same code, which runs a lab', { timeout: 0 }
   const end = () => labDown(LAB, () => {});
   await end();
   t.teardown(end);
-  await skein('lab', 'up', `--name=${LAB}`, '--nodes=1', '--faults', '--flag=--warm-up=false');
+  await skein('lab', 'up', `--name=${LAB}`, '--nodes=1', '--faults');
   const lab = await LabCluster.open(LAB);
   const pid = await lab.pid('node1');
   t.match(await readlink(`/proc/${pid}/exe`), `${installed}/node_modules/node-linux-`);

@@ -212,7 +212,7 @@ t.test(
       'node3',
       `cd ${USER.home}; mkdir .kube; printf '${theirs}' > .kube/config; chown -R ada .`,
     );
-    const up = `"${SKEIN}" up --write-kubeconfig=true --warm-up=false --cgroup-root=/skein-lab-${name}-node3`;
+    const up = `"${SKEIN}" up --write-kubeconfig=true --cgroup-root=/skein-lab-${name}-node3`;
     const start = async (...command: string[]) => {
       const child = await cluster.spawnOnHost('node3', [...SUDO, ...command]);
       let said = '';

@@ -55,6 +55,11 @@ export function settingOf<K extends SettingKey>(key: K, sources: ConfigSources):
   return readSetting(key, givenFor(key, sources) ?? fallback()) as NodeConfig[K];
 }
 
+/** The flag, variable or key of the file under which a setting was given, if it was. */
+export function nameAsGiven(key: SettingKey, sources: ConfigSources): string | undefined {
+  return givenFor(key, sources)?.name;
+}
+
 function givenFor(key: SettingKey, { flags, environment, file }: ConfigSources): Given | undefined {
   const variable = environment[variableOf(key)];
   const candidates: Given[] = [

@@ -101,6 +101,7 @@ export type NodeConfig = PartsConfig & {
   readonly containerLogMaxFiles: number;
   /** Longest backoff (CrashLoopBackOff) before a container is restarted. */
   readonly maxContainerRestartPeriodSeconds: number;
+  /** Has no effect, but for a warning. */
   readonly warmUp: boolean;
   readonly logLevel: LogLevel;
 };
@@ -345,9 +346,9 @@ export const SETTINGS = {
     read: whole(1, 300),
   },
   warmUp: {
-    describe: 'spend some CPU after the start, so that the first API requests are faster',
-    shownDefault: 'true',
-    fallback: () => true,
+    describe: 'has no effect; accepted because release 0.3.0 had it',
+    shownDefault: 'false',
+    fallback: () => false,
     read: trueOrFalse,
   },
   logLevel: {

@@ -27,7 +27,7 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly name: string;
   /** Default 3. */
   readonly nodes?: number;
-  /** Further flags for every node. To save CPU, the warm-up is off unless they switch it on. */
+  /** Further flags for every node. */
   readonly flags?: readonly string[];
   /** Load the test images on every host. Default true; tests without pods save the time. */
   readonly images?: boolean;
@@ -75,7 +75,7 @@ export class TestCluster extends LabCluster {
       throw new Error(`an event loop of a node hung:\n${stalls.join('\n')}`);
     });
     endOnSignal(end);
-    // Not a flag, which the last release would refuse.
+    // Nodes of release 0.3.0 would spend CPU on a warm-up.
     process.env['SKEIN_WARM_UP'] = 'false';
     await lab.labUp({ ...rest, program, name, nodes, report: quiet });
     const cluster = new TestCluster(name, (await loadLab(name)).plan);

@@ -1,0 +1,19 @@
+import t from 'tap';
+import { loadConfig } from '../../src/cli/settings-flags.ts';
+
+t.test(
+  'settings: a warm-up that is asked for is warned of, by the name it was given',
+  async (t) => {
+    const dataDir = t.testdir({ 'empty.yaml': '', 'warm.yaml': 'warm-up: true' });
+    const warningsOf = async (file: string, flags = {}) =>
+      (await loadConfig({ dataDir, config: `${dataDir}/${file}`, ...flags })).warnings;
+    t.strictSame(await warningsOf('empty.yaml'), []);
+    t.strictSame(await warningsOf('empty.yaml', { warmUp: 'true' }), [
+      '--warm-up has no effect any more; remove it',
+    ]);
+    t.strictSame(await warningsOf('warm.yaml'), [
+      `${dataDir}/warm.yaml: warm-up has no effect any more; remove it`,
+    ]);
+    t.strictSame(await warningsOf('warm.yaml', { warmUp: 'false' }), []);
+  },
+);
