@@ -1,5 +1,5 @@
 /**
- * The recovery procedures of docs/operate/operations.md, on real hosts: a backup under load, a permanently
+ * The recovery procedures of docs/operate/recovery.md, on real hosts: a backup under load, a permanently
  * lost majority, offline inspection of data, and a restored cluster.
  */
 
