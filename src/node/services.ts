@@ -17,6 +17,7 @@ import { remoteContainerStreams } from '../mesh/container-client.ts';
 import { serveContainerStreams } from '../mesh/container-server.ts';
 import { serveJoin } from '../mesh/join.ts';
 import { startControllers } from './agents/controllers.ts';
+import { membersPort } from './agents/members-port.ts';
 import { type Announcer, startAnnouncer } from './agents/node-announcer.ts';
 import { startNodeDns } from './agents/node-dns.ts';
 import { startClusterImages } from './agents/node-images.ts';
@@ -103,6 +104,7 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   signal.throwIfAborted();
   const ruleHealth = new RuleHealth(clock);
   health.watchRules(ruleHealth);
+  const members = membersPort({ core, client, clock }, config);
   const network = createNodeNetwork(
     { client, ruleHealth, store, mesh, clock, log, nodeAddresses, site, stateDir: paths.network },
     config,
@@ -121,7 +123,10 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   health.watchAgent('ingress', ingress);
   await begin('pods');
   const agentDeps = { actors, client, clock, random, log, nodeName: config.nodeName };
-  for (const agent of createNodeAgents(agentDeps, { volumesDir: paths.volumes })) {
+  for (const agent of createNodeAgents(
+    { ...agentDeps, members, ruleHealth },
+    { volumesDir: paths.volumes },
+  )) {
     stops.add(agent.name, () => agent.stop());
     await agent.start();
   }

@@ -1,0 +1,46 @@
+/** What node agents may know of the cluster's members and the mesh. It needs no quorum. */
+
+import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
+
+export type Member = {
+  /** Its peer id, which is also the key of its signatures. */
+  readonly peer: string;
+  readonly apiPort: number | undefined;
+};
+
+/** The key with which this node is a member. */
+export type MemberIdentity = {
+  /** This node's private key. */
+  readonly secret: Uint8Array;
+  sign(text: string): Promise<string>;
+  verify(peer: string, text: string, signature: string): Promise<boolean>;
+};
+
+/** The `follow` methods return the function that stops them. */
+export interface Members {
+  /** The member that runs this node. */
+  get(nodeName: string): Member | undefined;
+  count(): number;
+  /** The reserved addresses and ports of all nodes; the same object until they change. */
+  addresses(): ClusterAddresses;
+  /** Calls `changed` now, and after each change of a member's record. */
+  follow(changed: () => void): () => void;
+  /**
+   * Calls `changed` with the names of the nodes that this one cannot reach, whenever they change.
+   * At first it reaches all. `withAddresses` adds the addresses of those nodes; default false.
+   */
+  followOutOfReach(
+    changed: (places: ReadonlySet<string>) => void,
+    options?: { readonly withAddresses?: boolean },
+  ): () => void;
+  /** Answers other nodes' requests for `method`. A later call replaces the handler. */
+  serve(method: string, handler: (from: string, signal: AbortSignal) => Promise<unknown>): void;
+  /** Asks another node's handler. Rejects with peer-unreachable if that is no member. */
+  request(
+    nodeName: string,
+    method: string,
+    options: { readonly deadlineMs: number; readonly signal: AbortSignal },
+  ): Promise<unknown>;
+  /** Loads this node's key. */
+  identity(): Promise<MemberIdentity>;
+}
