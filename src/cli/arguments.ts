@@ -5,7 +5,7 @@
 
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
 
 /** A whole number of at least 0, in digits. */
@@ -52,14 +52,9 @@ export const oneOf =
 
 /** Adds a command that talks to this machine's node over its control socket. */
 export function localCommand(program: Command, usage: string, about: string): Command {
-  return program
-    .command(usage)
-    .description(about)
-    .option(
-      '--data-dir <path>',
-      "the node's data directory [SKEIN_DATA_DIR]",
-      process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR,
-    );
+  const dataDir = new Option('--data-dir <path>', "the node's data directory [SKEIN_DATA_DIR]");
+  dataDir.default(process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR, DEFAULT_DATA_DIR);
+  return program.command(usage).description(about).addOption(dataDir);
 }
 
 /** Parses the path of a program, and makes it absolute. */

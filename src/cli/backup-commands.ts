@@ -38,7 +38,7 @@ function addBackup(program: Command): void {
   program
     .command('backup <file>')
     .description(
-      'write everything the running cluster holds, at one revision, to a file (- for standard output); any node will do',
+      'write all objects of the running cluster, at one revision, to a file (- for standard output); works on any node',
     )
     .option(
       '--data-dir <path>',
@@ -47,13 +47,16 @@ function addBackup(program: Command): void {
     )
     .option(
       '--passphrase-file <path>',
-      "include the cluster's keys, sealed with the first line of this file",
+      "include the cluster's keys, encrypted with the first line of this file",
     )
     .option(
       '--without-keys',
-      'leave the keys out: a restore makes a new authority, and needs the cluster key (skein secrets key) for Secrets',
+      'leave the keys out; a restore then creates a new CA, and needs the cluster key (skein secrets key) for Secrets',
     )
-    .option('--local', 'what this node knows, when there is no quorum to ask for more')
+    .option(
+      '--local',
+      "back up this node's copy, which may be stale; for a cluster without a quorum",
+    )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText('after', '\nskein verify <file> checks a backup, skein restore <file> uses it.')
     .action(async (path: string, flags: BackupFlags) => {
@@ -131,9 +134,9 @@ function addRestore(program: Command): void {
       )
       .option(
         '--passphrase-file <path>',
-        "opens the keys in the backup with this file's first line",
+        'decrypt the keys in the backup with the first line of this file',
       )
-      .option('--new-authority', 'make new keys although the backup holds the old ones')
+      .option('--new-authority', 'create a new CA and keys although the backup has the old ones')
       .option(
         '--secrets-key-file <path>',
         'the old cluster key (skein secrets key), when the keys are not taken from the backup',

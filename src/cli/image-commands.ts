@@ -30,13 +30,13 @@ export function addImageCommands(program: Command): void {
   localCommand(
     program,
     'images [name]',
-    'the images of all nodes: who has which, and how large they are',
+    'list the images of all nodes, with their sizes and the nodes that have them',
   )
     .option('--pinned', 'only those from skein image load, which are never collected')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText(
       'after',
-      '\n[name] shows only images whose name contains it. A node without an image brings it from one that has it, when no registry gives it.',
+      '\nWith [name], only images whose name contains it are listed.\nA node fetches an image from another node when no registry provides it.',
     )
     .action(async (name: string | undefined, { dataDir, output, pinned }: Listing) => {
       const all = await listImages(dataDir);
@@ -46,13 +46,15 @@ export function addImageCommands(program: Command): void {
         if ('error' in one) sayAside(`skein: ${one.node} does not answer: ${one.error}`);
       }
     });
-  const image = program.command('image').description('put images into the cluster, or remove them');
+  const image = program
+    .command('image')
+    .description('load images into the cluster, or remove them');
   localCommand(
     image,
     'load <file>',
-    'put the images of an archive (docker save; - for standard input) on this node; others bring them when a pod needs them',
+    'load the images of a `docker save` archive (- for standard input) on this node; other nodes fetch them when a pod needs them',
   )
-    .option('--all-nodes', 'have every node bring them now')
+    .option('--all-nodes', 'copy them to every node now')
     .addHelpText(
       'after',
       '\nAs in: docker save app:1 | skein image load -\nPods use it at once with a tag other than latest, or with imagePullPolicy: IfNotPresent.\nThe images are pinned: nodes keep them until skein image remove.',

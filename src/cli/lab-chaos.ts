@@ -25,20 +25,21 @@ const SEEDS = 1_000_000;
 const STEP_SECONDS = 6;
 
 const HELP = `
-A run has a lab of its own. Clients write, read and watch through every host without a pause, and keep books; a deployment is
-scaled, rolled out and loses pods; and one fault after the other is done to hosts, processes, disks, clocks and links. In the end
-everything is mended, and the cluster is held against the books.
+A run starts a lab of its own. Clients write, read and watch through every host and record each result, while
+a Deployment is scaled, rolled out and loses pods. Faults hit hosts, processes, disks, clocks and links, one
+after another. At the end all faults are undone, and the cluster is compared with the clients' records.
 
-It fails (exit code 1) when an acknowledged write is missing, a read was stale, a history fits no order, a term had two leaders, hosts
-differ, a container was made anew without need, writes paused for longer than 15 s although a majority was well, a fault was not
-recovered from, or the lab left anything behind. Then logs, data directories, the history of all operations and the journal are kept.
+The run fails (exit code 1) if an acknowledged write is missing, a read was stale, the history is not
+linearizable, a Raft term had two leaders, hosts differ, a container was recreated without need, writes paused
+for over 15 s despite a healthy majority, the cluster did not recover from a fault, or the lab left anything
+behind. Logs, data directories, the history of all operations and the journal are then kept.
 
-The same seed gives the same faults in the same order on the same number of hosts; the timing of what runs beside them is its own.
-Ctrl-C ends the faults early, and the audit is made all the same; a second one only takes the lab down.
+The same seed and number of hosts give the same faults in the same order; the timing of the workload varies.
+Ctrl-C ends the faults early and runs the checks; a second Ctrl-C only takes the lab down.
 
 Examples:
   skein lab chaos --minutes 30                      half an hour, from a random seed
-  skein lab chaos --seed 42 --nodes 5               again what seed 42 did, on five hosts
+  skein lab chaos --seed 42 --nodes 5               the faults of seed 42, on five hosts
   skein lab chaos --only hang-disk-leader,clock     only these faults
   skein lab chaos --plan --seed 42 --minutes 2      show what would be done, and do nothing
 
@@ -48,15 +49,25 @@ With --plan the kinds of faults are shown in brackets, as --only takes them.`;
 export function addChaosCommand(lab: Command): void {
   lab
     .command('chaos')
-    .description('break a lab of its own at random, from a seed, and judge the outcome')
+    .description(
+      'inject random faults into a new lab, from a seed, and check that nothing was lost',
+    )
     .option('--minutes <n>', 'how long to break things', minutes, 2)
-    .option('--seed <n>', 'repeats the faults of a run (default: random, and told)', wholeNumber)
+    .option(
+      '--seed <n>',
+      'repeat the faults of an earlier run (default: random, and printed)',
+      wholeNumber,
+    )
     .option('--nodes <n>', 'number of hosts, 3 or 5', oneOf('3', '5'), '3')
     .option('--hosts <prefix>', 'names the lab, and thereby its hosts', 'chaos')
-    .option('--only <faults>', 'these kinds of faults alone, comma-separated', (text) =>
+    .option('--only <faults>', 'only these kinds of faults, separated by commas', (text) =>
       text.split(','),
     )
-    .option('--keep <directory>', 'where to keep what a failed run leaves', '/var/tmp/skein-chaos')
+    .option(
+      '--keep <directory>',
+      'where to keep the logs and data of a failed run',
+      '/var/tmp/skein-chaos',
+    )
     .option('--plan', 'show the schedule and do nothing')
     .addHelpText('after', HELP)
     .action(run);

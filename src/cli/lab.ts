@@ -24,7 +24,7 @@ export function addLabCommands(program: Command): void {
   const lab = program
     .command('lab')
     .description(
-      'Real hosts on one machine (network namespaces with their own Docker) to develop and to break things.',
+      'run a test cluster on one machine and inject faults; each host is a network namespace with its own Docker',
     )
     .addHelpText(
       'after',
@@ -75,7 +75,7 @@ function addLifeCommands(lab: Command): void {
     faults?: boolean;
     ipFamilies?: LabFamilies;
   };
-  sub(lab, 'up', 'start a lab, or complete one; prints where the kubeconfig is')
+  sub(lab, 'up', 'start a lab, or its missing parts; prints the path of the kubeconfig')
     .option('--nodes <n>', 'number of hosts, 1 to 50', wholeNumber, 3)
     .option(
       '--flag <flag...>',
@@ -110,16 +110,18 @@ function addLifeCommands(lab: Command): void {
       });
       say(`export KUBECONFIG=${kubeconfig}`);
     });
-  sub(lab, 'down', 'end a lab and remove every trace of it').action(async ({ name }: Named) => {
-    await (await load()).labDown(name, sayProgress);
-  });
-  sub(lab, 'status', 'what runs on each host, and what it says of the cluster')
+  sub(lab, 'down', 'stop a lab and remove everything it created').action(
+    async ({ name }: Named) => {
+      await (await load()).labDown(name, sayProgress);
+    },
+  );
+  sub(lab, 'status', 'show what runs on each host, and its view of the cluster')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ name, output }: Named & { output: string }) => {
       const status = await (await load()).labStatus(name);
       say(output === 'json' ? JSON.stringify(status, null, 2) : describeLab(status));
     });
-  sub(lab, 'start <host>', 'start what does not run of a host: the host itself, Docker, Skein')
+  sub(lab, 'start <host>', 'start whatever is stopped on a host: the host itself, Docker, Skein')
     .option('--flag <flag...>', 'further flags for this start of `skein up`')
     .option('--program <path>', 'the `skein` that this host runs from now on', executable)
     .action(
@@ -128,7 +130,7 @@ function addLifeCommands(lab: Command): void {
         await labStart({ name, host, program, ...(flag ? { flags: flag } : {}) });
       },
     );
-  sub(lab, 'stop <host>', "end a host's Skein process in good order (SIGTERM)").action(
+  sub(lab, 'stop <host>', "stop a host's Skein process gracefully (SIGTERM)").action(
     async (host: string, { name }: Named) => {
       await (await load()).labStop(name, host);
     },
@@ -175,10 +177,7 @@ function describeFaults(host: string, { disk, clockOffsetMs }: HostFaults): stri
 
 function addFaultCommands(lab: Command): void {
   sub(lab, 'kill <host|leader>', "SIGKILL a host's Skein process; prints the host's name")
-    .option(
-      '--whole-host',
-      'everything on the host instead, containers included; its link goes dead',
-    )
+    .option('--whole-host', 'kill everything on the host, containers included, and cut its link')
     .action(async (host: string, options: Named & { wholeHost?: boolean }) => {
       const { describeLoss, labKill } = await load();
       const { name, wholeHost = false } = options;
@@ -197,14 +196,14 @@ function addFaultCommands(lab: Command): void {
       await (await load()).labIsolate(name, host);
     },
   );
-  sub(lab, 'heal', 'end every fault that lasts: cuts, slow links, pauses, disks, clocks').action(
+  sub(lab, 'heal', 'undo all lasting faults: cuts, slow links, pauses, disks, clocks').action(
     async ({ name }: Named) => {
       await (await load()).labHeal(name);
     },
   );
   lab
     .command('delay')
-    .description('slow the link between two hosts down, each way; 0 ends it')
+    .description('delay the link between two hosts in each direction; 0 removes the delay')
     .argument('<a>')
     .argument('<b>')
     .argument('<ms>', 'milliseconds', wholeNumber)
@@ -217,7 +216,7 @@ function addFaultCommands(lab: Command): void {
   sub(
     lab,
     'readdress <host> <address>',
-    'give a host another address of the lab, as a new lease would; then stop and start its Skein',
+    'give a host another address of the lab, as a new DHCP lease would; then stop and start its Skein',
   ).action(async (host: string, address: string, { name }: Named) => {
     await (await load()).labReaddress(name, host, address);
   });
@@ -228,11 +227,11 @@ function addHostFaultCommands(lab: Command): void {
   sub(
     lab,
     'pause <host|leader>',
-    "stop a host's Skein process in its tracks (SIGSTOP); prints the host's name",
+    "freeze a host's Skein process (SIGSTOP); prints the host's name",
   ).action(async (host: string, { name }: Named) => {
     say(await (await load()).labPause(name, host));
   });
-  sub(lab, 'resume <host>', 'let a process that was paused go on').action(
+  sub(lab, 'resume <host>', 'resume a paused Skein process').action(
     async (host: string, { name }: Named) => {
       await (await load()).labResume(name, host);
     },
@@ -250,7 +249,7 @@ function addHostFaultCommands(lab: Command): void {
     'clock <host|leader> <duration>',
     "set a host's wall clock ahead, e.g. by 1h or 90s; 0 sets it right; prints the host's name",
   )
-    .option('--behind', 'behind instead')
+    .option('--behind', 'set it back instead')
     .action(async (host: string, text: string, options: Named & { behind?: boolean }) => {
       const offsetMs = seconds(text) * (options.behind ? -1000 : 1000);
       say(await (await load()).labClock(options.name, host, offsetMs));
@@ -261,7 +260,7 @@ function addAccessCommands(lab: Command): void {
   sub(
     lab,
     'kubeconfig',
-    'print a kubeconfig with a context per host; also written to a file, whose path is told',
+    'print a kubeconfig with a context for each host; also writes it to a file and reports the path',
   ).action(async ({ name }: Named) => {
     const { text, path } = await (await load()).labKubeconfig(name);
     printSecret(text);
@@ -285,7 +284,7 @@ function addAccessCommands(lab: Command): void {
       const [first, ...rest] = command;
       process.exitCode = await (await load()).labExec(name, host, first === '--' ? rest : command);
     });
-  sub(lab, 'logs <host>', "the log of a host's Skein process")
+  sub(lab, 'logs <host>', "print the log of a host's Skein process")
     .option('-f, --follow', `print the last ${LOG_LINES_SHOWN} lines and keep printing`)
     .action(async (host: string, options: Named & { follow?: boolean }) => {
       const file = await (await load()).labLogFile(options.name, host);

@@ -23,24 +23,32 @@ const report = (line: string): void => void process.stderr.write(`${line}\n`);
 /** Adds the commands to `program`. */
 export function addMachineCommands(program: Command): void {
   localCommand(program, 'kubeconfig', "print an administrator's kubeconfig")
-    .option('--file <path>', 'put it into this file instead, beside the clusters that are in it')
+    .option('--file <path>', 'merge it into this file instead')
     .addOption(
       new Option('--merge', 'add it to your ~/.kube/config, also under sudo').conflicts('file'),
     )
-    .option('--server <url>', 'name this server: a node, or a name of --tls-san', serverUrl)
+    .option(
+      '--server <url>',
+      'the server in the kubeconfig: a node, or a name from --tls-san',
+      serverUrl,
+    )
     .action(runKubeconfig);
   const output = ['-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text'] as const;
   withSettings(
     program
       .command('doctor')
       .description(
-        'check this machine, before its first start or while its node runs, and name each remedy',
+        'check this machine and print a remedy for each problem; works before the first start and while the node runs',
       )
       .option(...output),
   )
     .addHelpText('after', '\nExit code: 0 no errors (there may be warnings), 1 errors.')
     .action(runDoctor);
-  localCommand(program, 'manifests', 'the state of each file in the manifests folders of all nodes')
+  localCommand(
+    program,
+    'manifests',
+    'show the state of each file in the manifests folders of all nodes',
+  )
     .option(...output)
     .addHelpText('after', '\nExit code: 1 if a file has failed.')
     .action(runManifests);
@@ -52,7 +60,10 @@ export function addMachineCommands(program: Command): void {
       )
       .option('--yes', 'do not ask')
       .option('--keep-data', 'keep membership, data and contexts: `skein up` brings the node back')
-      .option('--force', 'go on if the cluster cannot be left, or something cannot be removed'),
+      .option(
+        '--force',
+        'continue if the node cannot leave the cluster, or something cannot be removed',
+      ),
   ).action(runUninstall);
 }
 

@@ -12,7 +12,9 @@ const DEADLINE_MS = 20_000;
 
 /** Adds the commands to `program`. */
 export function addNetworkCommands(program: Command): void {
-  const network = program.command('network').description('address ranges of pods and Services');
+  const network = program
+    .command('network')
+    .description('change the address ranges of pods and Services');
   localCommand(
     network,
     'add-family',
@@ -26,7 +28,7 @@ export function addNetworkCommands(program: Command): void {
       '--service-cidr <range>',
       'addresses of Services in the new family (default: fd00:10:96::/112 or 10.96.0.0/16)',
     )
-    .requiredOption('--yes', 'yes, for good')
+    .requiredOption('--yes', 'confirm the change')
     .action(addFamily);
 }
 

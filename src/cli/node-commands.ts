@@ -43,7 +43,7 @@ function withRunFlags(command: Command): Command {
   command
     .option(
       '--service',
-      'save the settings, run the node as a service of systemd and return (default for the Debian package at a terminal)',
+      'save the settings, start the node as a systemd service and return (default for the Debian package at a terminal)',
     )
     .addOption(foreground.conflicts('service'));
   return withSettings(command);
@@ -68,7 +68,7 @@ function addRunCommands(program: Command): void {
     program
       .command('up')
       .description(
-        'run this machine as a node: makes a cluster at first start, comes back to its cluster afterwards',
+        'run this machine as a node: the first start creates a cluster, later starts return to it',
       ),
   ).action(async (flags: RunFlags) => {
     await run(flags, pendingJoinToken());
@@ -77,7 +77,7 @@ function addRunCommands(program: Command): void {
     program
       .command('join [token]')
       .description(
-        'run this machine as a node of an existing cluster; token from `skein token create`, as an argument or in the variable SKEIN_TOKEN',
+        'run this machine as a node of an existing cluster; pass a token from `skein token create` as the argument or in SKEIN_TOKEN',
       ),
   ).action(async (argument: string | undefined, flags: RunFlags) => {
     // Hide the arguments, with the token, from the list of processes.
@@ -95,7 +95,7 @@ function addRunCommands(program: Command): void {
   program
     .command('service')
     .description(
-      'print a unit for systemd that runs `skein up` at every start of the machine, with the settings of /etc/skein/config.yaml',
+      'print a systemd unit that runs `skein up` at boot, with the settings of /etc/skein/config.yaml',
     )
     .addHelpText(
       'after',
@@ -106,12 +106,12 @@ function addRunCommands(program: Command): void {
     program
       .command('reset')
       .description(
-        "make this machine forget its cluster: ends the node's containers, removes its network and deletes its data directory",
+        "make this machine forget its cluster: stop the node's containers, remove its network and delete its data directory",
       )
-      .requiredOption('--yes', 'yes, delete everything')
+      .requiredOption('--yes', 'confirm the deletion')
       .option(
         '--keep-pods',
-        'leave containers and their network running: a node that joins anew under the same name goes on with those that are still its own',
+        'leave containers and their network running; a node that joins under the same name adopts the pods that are still assigned to it',
       ),
   ).action(async ({ yes: _, keepPods = false, ...flags }: SettingFlags & ResetFlags) => {
     const { resetNode } = await import('../node/reset.ts');
@@ -133,7 +133,8 @@ const ask = <T>(dataDir: string, path: string): Promise<T> =>
   callControl<T>(controlSocketPath(dataDir), { method: 'GET', path });
 
 function addStatusCommands(program: Command): void {
-  const about = 'the cluster as a node sees it: members, leader, term, revision, health';
+  const about =
+    'show the cluster as this node sees it: members, Raft leader and term, revision, health';
   withKubeconfig(localCommand(program, 'status', about))
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .option(
@@ -148,7 +149,7 @@ function addStatusCommands(program: Command): void {
   localCommand(
     program,
     'actors',
-    "this node's tree of actors: mailbox depth, rate, restarts, last failure",
+    "show this node's controllers and agents (actors): queue depth, rate, restarts, last failure",
   )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, output }: AtNode) => {
@@ -179,7 +180,7 @@ function addMemberCommands(program: Command): void {
   localCommand(
     program,
     'remove <node>',
-    'remove another node from the cluster, alive or dead: it may not return under its old identity. Drain it first (kubectl drain) if it still works.',
+    'remove another node from the cluster, running or not; it cannot return under its old identity. If it still works, run `kubectl drain` first',
   ).action(async (node: string, { dataDir }: AtNode) => {
     const removal = await callControl<Removal>(controlSocketPath(dataDir), {
       method: 'DELETE',
@@ -204,13 +205,11 @@ function tokenLife(text: string): number {
 function addTokenCommands(program: Command): void {
   const token = program
     .command('token')
-    .description(
-      'tokens with which machines join the cluster, and the key of service account tokens',
-    );
-  localCommand(token, 'create', 'print a new token')
+    .description('manage join tokens and the signing key of service account tokens');
+  localCommand(token, 'create', 'print a new join token')
     .option(
       '--ttl <duration>',
-      'how long it is good for: 90s, 10m, 24h, 7d; at most 30d',
+      'how long it is valid: seconds, or 10m, 24h, 7d; at most 30d',
       tokenLife,
       TTL_DEFAULT_SECONDS,
     )
@@ -225,9 +224,12 @@ function addTokenCommands(program: Command): void {
   localCommand(
     token,
     'rotate-key',
-    'sign the tokens of service accounts with a new key from now on; tokens of the last four keys stay good',
+    'sign service account tokens with a new key; tokens signed with the last four keys stay valid',
   )
-    .option('--revoke', 'no token from before is good any more; pods get new ones as theirs age')
+    .option(
+      '--revoke',
+      'invalidate all earlier tokens; pods get new ones when theirs are due for renewal',
+    )
     .action(async ({ dataDir, revoke = false }: AtNode & { revoke?: boolean }) => {
       await callControl(controlSocketPath(dataDir), {
         method: 'POST',
@@ -238,7 +240,7 @@ function addTokenCommands(program: Command): void {
         `service account tokens have a new key${revoke ? ', and those from before have ended' : ''}`,
       );
     });
-  localCommand(token, 'list', 'tokens that are still good, without their secrets').action(
+  localCommand(token, 'list', 'list the valid join tokens, without their secrets').action(
     async ({ dataDir }: AtNode) => {
       const { tokens } = await ask<{ tokens: { id: string; expiresAtMs: number }[] }>(
         dataDir,
@@ -248,7 +250,7 @@ function addTokenCommands(program: Command): void {
       say(formatTable(['ID', 'GOOD UNTIL'], rows));
     },
   );
-  localCommand(token, 'revoke <id>', 'end a token now').action(
+  localCommand(token, 'revoke <id>', 'revoke a join token').action(
     async (id: string, { dataDir }: AtNode) => {
       const path = `/tokens/${encodeURIComponent(id)}`;
       await callControl(controlSocketPath(dataDir), { method: 'DELETE', path });

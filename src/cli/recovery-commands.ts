@@ -22,7 +22,7 @@ function addVerify(program: Command): void {
   program
     .command('verify <data-dir-or-backup>')
     .description(
-      "check a stopped node's log and snapshot, or a backup file, without changing anything: what is in them, what is torn (harmless) or damaged (where, and what to do)",
+      "check a stopped node's Raft log and snapshot, or a backup file; changes nothing, and reports the contents, incomplete writes (harmless) and damage, with a remedy",
     )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText('after', '\nExit code: 0 intact, 1 damaged.')
@@ -59,7 +59,7 @@ function addRecover(program: Command): void {
   program
     .command('recover')
     .description(
-      'when a majority is lost for good: make this stopped node the only member of a new cluster with everything its log holds; the others must join anew',
+      'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other nodes must join again',
     )
     .option(
       '--data-dir <path>',
@@ -67,8 +67,8 @@ function addRecover(program: Command): void {
       process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR,
     )
     .option('--dry-run', 'only show how new the log is and what would be done')
-    .option('--yes', 'yes, the others are lost for good')
-    .option('--force', 'although a majority of the voters answers')
+    .option('--yes', 'confirm that the other nodes are lost for good')
+    .option('--force', 'recover although a majority of the voters answers')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, dryRun, yes, force, output }: RecoverFlags) => {
       const { livingMembers, planRecovery, recoverNode } = await import(

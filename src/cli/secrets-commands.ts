@@ -31,11 +31,13 @@ const list = (text: string): readonly string[] => text.split(',').map((part) => 
 export function addSecretsCommands(program: Command): void {
   const secrets = program
     .command('secrets')
-    .description('encryption of Secrets in the log, snapshots and backups (on unless turned off)');
+    .description(
+      'manage the encryption of Secrets in the Raft log, snapshots and backups (on by default)',
+    );
   localCommand(
     secrets,
     'status',
-    'what is encrypted, under which key, and what each node still holds from before',
+    'show what is encrypted with which key, and which nodes still have older data',
   )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, output }: Reading) => show(await read(dataDir), output));
@@ -43,7 +45,7 @@ export function addSecretsCommands(program: Command): void {
     localCommand(
       secrets,
       'rotate',
-      'make a new key; every node then writes its data anew under it, and deletes what is under the former one',
+      'create a new data key; every node rewrites its data with it and deletes the data under the old key',
     ),
     'rotate',
   ).option(
@@ -52,20 +54,20 @@ export function addSecretsCommands(program: Command): void {
     list,
   );
   addChangeAction(
-    localCommand(secrets, 'enable', 'encrypt Secrets, and delete what was written in plain'),
+    localCommand(secrets, 'enable', 'encrypt Secrets, and delete what was stored unencrypted'),
     'enable',
   ).option('--kinds <kinds>', 'resources to encrypt, with commas (default: secrets)', list);
   addChangeAction(
-    localCommand(secrets, 'disable', 'write Secrets in plain from now on').requiredOption(
+    localCommand(secrets, 'disable', 'store Secrets unencrypted from now on').requiredOption(
       '--yes',
-      'yes, in plain',
+      'confirm that Secrets will be unencrypted',
     ),
     'disable',
   );
   localCommand(
     secrets,
     'key',
-    "print the cluster's key, which every node keeps in cluster.json; without it no log, snapshot or backup of this cluster can be read",
+    'print the cluster key, which every node keeps in cluster.json; without it the encrypted objects in Raft logs, snapshots and backups cannot be read',
   ).action(async ({ dataDir }: Reading) => {
     const path = '/secrets/key';
     const { key } = await callControl<{ key: string }>(controlSocketPath(dataDir), {
@@ -92,7 +94,7 @@ function addChangeAction(command: Command, action: string): Command {
     .option('--no-wait', 'return as soon as the change is in force')
     .option(
       '--timeout <duration>',
-      'how long to wait for the nodes to delete what is older; they go on by themselves',
+      'how long to wait for the nodes to delete their older data, in seconds or as 10m; they continue after a timeout',
       seconds,
       TIMEOUT_SECONDS,
     )

@@ -37,7 +37,7 @@ export function withSettings(command: Command): Command {
   }
   return command.addHelpText(
     'after',
-    '\nA flag wins over its variable, and that over the file, whose key for --data-dir is dataDir or data-dir.',
+    '\nA flag wins over its variable, and the variable over the file. The key for --data-dir is dataDir or data-dir.',
   );
 }
 

@@ -6,7 +6,8 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
 import { POOL_KIND } from '../../common/address-pools.ts';
 
-const DEFINITION = new URL('./address-pool-definition.yaml', import.meta.url);
+/** The CustomResourceDefinition of AddressPool. */
+export const POOL_DEFINITION = new URL('./address-pool-definition.yaml', import.meta.url);
 
 /** Defines AddressPool and sets the pool's addresses; its other fields stay. Safe to repeat. */
 export async function writeDefaultPool(
@@ -20,7 +21,7 @@ export async function writeDefaultPool(
   };
   const metadata = { name: 'default' };
   const spec = { addresses };
-  await create('CustomResourceDefinition', parse(await readFile(DEFINITION, 'utf8')));
+  await create('CustomResourceDefinition', parse(await readFile(POOL_DEFINITION, 'utf8')));
   await create(POOL_KIND, { apiVersion: 'skein.io/v1', kind: 'AddressPool', metadata, spec });
   await client.patch(POOL_KIND, metadata, { type: 'merge', body: { spec } });
 }

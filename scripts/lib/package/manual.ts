@@ -1,6 +1,6 @@
 /** The manual page and the default configuration, from the command line's own texts. Pure. */
 
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { flagOf, SETTING_KEYS, SETTINGS } from '../../../src/node/settings/settings.ts';
 
 const FILES = {
@@ -19,6 +19,13 @@ export function allCommands(command: Command, path = command.name()): [string, C
   return [[path, command], ...below.flatMap((sub) => allCommands(sub, `${path} ${sub.name()}`))];
 }
 
+/** True if the flag has the name of a node's setting. */
+export const isSettingFlag = ({ long }: Option): boolean => SETTING_FLAGS.has(long);
+
+/** True if `command` takes all settings of a node. */
+export const takesSettings = (command: Command): boolean =>
+  command.options.filter(isSettingFlag).length === SETTING_FLAGS.size;
+
 /** Returns skein(8) in the format of man(7). Settings are listed once, not with each command. */
 export function manualPage(program: Command, date: Date): string {
   const help = program.createHelp();
@@ -27,12 +34,11 @@ export function manualPage(program: Command, date: Date): string {
     .slice(1)
     .flatMap(([path, command]) => {
       const lines = [`.SS ${roff(`${path} ${command.usage()}`)}`, roff(command.description())];
-      const hasSettings =
-        command.options.filter(({ long }) => SETTING_FLAGS.has(long)).length === SETTING_FLAGS.size;
+      const hasSettings = takesSettings(command);
       if (hasSettings) lines.push('.PP', 'Also takes the SETTINGS below.');
       for (const option of command.options.filter(({ hidden }) => !hidden)) {
         const text = item(option.flags, help.optionDescription(option));
-        if (hasSettings && SETTING_FLAGS.has(option.long)) settings.add(text);
+        if (hasSettings && isSettingFlag(option)) settings.add(text);
         else lines.push(text);
       }
       return lines;

@@ -68,6 +68,9 @@ export type VerbsOptions = {
 /** Options with the defaults filled in. */
 export type VerbsSettings = Required<VerbsOptions>;
 
+/** The range from which Services get their node ports. */
+export const NODE_PORTS = { first: 30_000, last: 32_767 } as const;
+
 const NO_ADDRESSES: ClusterAddresses = { nodes: [], ranges: [] };
 
 /** More than any client receives. Thousands of fields may each cause a warning. */
@@ -77,7 +80,7 @@ export function settingsOf(options: VerbsOptions): VerbsSettings {
   return {
     serviceCidrs: options.serviceCidrs ?? ['10.96.0.0/16'],
     clusterAddresses: options.clusterAddresses ?? (() => NO_ADDRESSES),
-    nodePorts: options.nodePorts ?? { first: 30_000, last: 32_767 },
+    nodePorts: options.nodePorts ?? NODE_PORTS,
     evictionTolerationSeconds: options.evictionTolerationSeconds ?? 300,
     mountServiceAccountTokens: options.mountServiceAccountTokens ?? false,
     enableAdmissionPlugins: options.enableAdmissionPlugins ?? [],

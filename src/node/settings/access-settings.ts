@@ -56,14 +56,14 @@ const optional = (describe: string, read: (value: unknown) => string = anyText) 
 export const ACCESS_SETTINGS = {
   maxRequestsInflight: {
     describe:
-      'requests that this node works on at once, divided among priority levels by flow control; more of them wait longer for each other',
+      'number of requests that this node serves at once; API Priority and Fairness divides it among the priority levels and queues the rest',
     shownDefault: '128',
     fallback: () => 128,
     read: whole(8, 10_000),
   },
   anonymousAuth: {
     describe:
-      'serve requests without credentials as system:anonymous, who may see version and health unless roles say more',
+      'serve requests without credentials as system:anonymous, who by default may read only version and health',
     shownDefault: 'true',
     fallback: () => true,
     read: trueOrFalse,
@@ -75,37 +75,34 @@ export const ACCESS_SETTINGS = {
     read: trueOrFalse,
   },
   authorizationMode: {
-    describe: `who decides what users may do, separated by commas, of ${AUTHORIZATION_MODES.join(', ')}: a request is allowed if one of them allows it`,
+    describe: `authorizers, separated by commas (${AUTHORIZATION_MODES.join(', ')}); a request is allowed if one of them allows it`,
     shownDefault: 'Node,RBAC',
     fallback: () => ['Node', 'RBAC'],
     read: atLeastOne(list(AUTHORIZATION_MODES.length, oneOf(...AUTHORIZATION_MODES))),
   },
-  authorizationPolicyFile: optional(
-    'file of policies for the authorization mode ABAC, one JSON object a line',
-    path,
-  ),
+  authorizationPolicyFile: optional('file of ABAC policies, one JSON object per line', path),
   tokenAuthFile: optional(
-    'file of bearer tokens, one user a line: token,user,uid,"group1,group2"',
+    'file of static bearer tokens, one per line: token,user,uid,"group1,group2"',
     path,
   ),
   oidcIssuerUrl: optional('OpenID Connect provider whose ID tokens are accepted', httpsUrl),
   oidcClientId: optional('client id that ID tokens must be issued for'),
   oidcUsernameClaim: {
-    describe: 'claim of an ID token that is the name of the user',
+    describe: 'claim of the ID token that holds the user name',
     shownDefault: 'sub',
     fallback: () => 'sub',
     read: text,
   },
   oidcUsernamePrefix: {
-    describe: 'put before the names of those users; - for nothing',
-    shownDefault: 'the issuer and #, except before the claim email',
+    describe: 'prefix of OIDC user names; a single dash for none',
+    shownDefault: 'the issuer URL and #; none for the claim email',
     fallback: () => '',
     read: anyText,
   },
-  oidcGroupsClaim: optional('claim of an ID token that lists the groups of the user'),
-  oidcGroupsPrefix: optional('put before the names of those groups'),
+  oidcGroupsClaim: optional("claim of the ID token that lists the user's groups"),
+  oidcGroupsPrefix: optional('prefix of OIDC group names'),
   oidcCaFile: optional(
-    "authority of the provider's certificate, if the system does not know it",
+    'CA certificate of the OIDC provider, if the system does not trust it',
     path,
   ),
 } as const;

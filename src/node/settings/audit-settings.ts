@@ -30,28 +30,27 @@ const count = (fallback: number, min: number) => ({
 /** By their YAML keys, as in SETTINGS. */
 export const AUDIT_SETTINGS = {
   auditPolicyFile: {
-    describe:
-      'file with a Policy of audit.k8s.io/v1: which requests to this API are noted in the audit log, and how much of them',
+    describe: 'file with an audit.k8s.io/v1 Policy, which says what the audit log records',
     ...none(path),
   },
   auditLogPath: {
-    describe: 'file that audit events are written to, one a line; - for standard output',
+    describe: 'file to write audit events to, one per line; a single dash for standard output',
     ...none((value) => (value === '-' ? '-' : path(value))),
   },
   auditLogMaxage: {
-    describe: 'days that older audit logs are kept; 0 for as long as their number allows',
+    describe: 'days for which rotated audit logs are kept; 0: no limit',
     ...count(30, 0),
   },
   auditLogMaxbackup: {
-    describe: 'older audit logs that are kept beside the present one; 0 for any number',
+    describe: 'number of rotated audit logs that are kept; 0: no limit',
     ...count(10, 0),
   },
   auditLogMaxsize: {
-    describe: 'MiB at which an audit log is put aside and a new one begun',
+    describe: 'size, in MiB, at which the audit log is rotated',
     ...count(100, 1),
   },
   auditWebhookConfigFile: {
-    describe: 'kubeconfig that names a server which audit events are posted to, in batches',
+    describe: 'kubeconfig of a webhook that receives audit events in batches',
     ...none(path),
   },
 } as const;

@@ -39,13 +39,13 @@ function readDomain(value: unknown): string {
 export const DNS_SETTINGS = {
   clusterDns: {
     describe:
-      "name servers of pods. node: a resolver on this node; addresses: a cluster DNS that you run; none: the host's",
+      'name servers of pods. node: the built-in resolver; IP addresses: a cluster DNS that you run; none: those of the host',
     shownDefault: 'node',
     fallback: () => 'node',
     read: readClusterDns,
   },
   clusterDomain: {
-    describe: 'DNS domain of Services and pods; the same on every node',
+    describe: 'DNS domain of Services and pods. Set the same value on every node',
     shownDefault: 'cluster.local',
     fallback: () => 'cluster.local',
     read: readDomain,

@@ -28,54 +28,55 @@ const PULLS_MAX = 64;
 /** By their YAML keys, as in SETTINGS. */
 export const IMAGE_SETTINGS = {
   imagePullFallback: {
-    describe: 'local: an image that is present is used when its registry cannot be reached; never',
+    describe:
+      'local: use an image that the node has when its registry is unreachable; never: fail the pull',
     shownDefault: 'local',
     fallback: () => 'local',
     read: oneOf('local', 'never'),
   },
   imageGcHighThresholdPercent: {
     describe:
-      "share of the images' disk in use, in percent, above which images that nothing needs are removed, the longest unused first; 100: never",
+      'usage of the image disk, in percent, above which unused images are removed, the least recently used first; 100: never',
     shownDefault: '85',
     fallback: () => 85,
     read: whole(1, 100),
   },
   imageGcLowThresholdPercent: {
-    describe: 'share of the disk in use down to which they are removed',
+    describe: 'usage of the image disk, in percent, at which the removal of unused images stops',
     shownDefault: '80',
     fallback: () => 80,
     read: whole(0, 99),
   },
   imageMaximumGcAge: {
     describe:
-      'images that nothing has used for longer are removed, however much room there is; 0s: never for that',
+      'remove images that were unused for this long, even if the disk has room; 0s: no age limit',
     shownDefault: '0s',
     fallback: () => '0s',
     read: duration,
   },
   deadContainerMaximumAge: {
     describe:
-      'ended containers of which only the logs are of use are removed after this long; 0s: with their pod, by the next restart but one, or when the disk fills up',
+      'remove exited containers, which are kept for their logs, after this long; 0s: keep them until their pod is deleted, the container has restarted twice more, or the disk fills up',
     shownDefault: '0s',
     fallback: () => '0s',
     read: duration,
   },
   peerImages: {
     describe:
-      'on: an image that no registry gives is brought from a node that has it; off: this node asks registries only',
+      'on: fetch an image from another node when no registry provides it; off: use registries only',
     shownDefault: 'on',
     fallback: () => 'on',
     read: onOrOff,
   },
   imagePullsMax: {
-    describe: 'most images pulled at once; 1: one after another',
+    describe: 'maximum number of parallel image pulls',
     shownDefault: '3',
     fallback: () => 3,
     read: whole(1, PULLS_MAX),
   },
   registryConfig: {
     describe:
-      "this node's own credentials for registries, as docker login writes them, credential helpers included",
+      "file with this node's registry credentials, as written by docker login; credential helpers are supported",
     shownDefault: '/root/.docker/config.json',
     fallback: () => '/root/.docker/config.json',
     read: path,

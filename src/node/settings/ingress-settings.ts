@@ -11,13 +11,14 @@ export type IngressConfig = {
 export const INGRESS_SETTINGS = {
   ingress: {
     describe:
-      'on: this node serves Ingresses and Gateways; off: it does not; with off on every node no class or definition is installed',
+      'whether this node serves Ingresses and Gateways; with off on every node, no class and no Gateway API definition is installed',
     shownDefault: 'on',
     fallback: () => 'on',
     read: onOrOff,
   },
   ingressAccessLog: {
-    describe: 'the file that gets a line of JSON for each request through this node, or off',
+    describe:
+      'file that gets a line of JSON for each Ingress or Gateway request through this node, or off',
     shownDefault: 'ingress-access.log in the data directory',
     fallback: () => '',
     read: (value: unknown): string => (value === 'off' || value === '' ? value : path(value)),

@@ -25,14 +25,14 @@ export const KUBELET_SETTINGS = {
   },
   nodeLeaseDurationSeconds: {
     describe:
-      "duration of the nodes' Leases, which the leader renews for other programs after three quarters of it; 0 writes none",
+      'duration of the node Leases, in seconds; the leader renews them after three quarters of it, for other programs to read; 0: no Leases',
     shownDefault: '40',
     fallback: () => 40,
     read: whole(0, 86_400),
   },
   shutdownGracePeriod: {
     describe:
-      'how long a power-off or reboot waits for the pods to stop, at most; needs systemd; 0s turns it off',
+      'longest time that a power-off or reboot waits for the pods to stop; needs systemd; 0s turns it off',
     shownDefault: '2m',
     fallback: () => '2m',
     read: readShutdownPeriod,

@@ -18,7 +18,7 @@ const span = (value: unknown): string =>
 export const LOAD_BALANCER_SETTINGS = {
   loadBalancer: {
     describe:
-      'on: this node serves Services of type LoadBalancer; off: it does not; with off on every node they are left to another controller',
+      'whether this node serves Services of type LoadBalancer; with off on every node, they are left to another controller',
     shownDefault: 'on',
     fallback: () => 'on',
     read: onOrOff,

@@ -10,8 +10,9 @@ export type PluginConfig = {
 
 export const PLUGIN_SETTINGS = {
   kubeletDir: {
-    describe: "sockets and mounts of CSI drivers and device plugins; the kubelet's --root-dir",
-    shownDefault: '/var/lib/kubelet; with another --data-dir, kubelet below it',
+    describe:
+      "directory for the sockets and mounts of CSI drivers and device plugins, like the kubelet's root-dir",
+    shownDefault: '/var/lib/kubelet; with another --data-dir, kubelet in that directory',
     fallback: () => '',
     read: (value: unknown) => (value === '' ? '' : path(value)),
   },

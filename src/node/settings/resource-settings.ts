@@ -58,27 +58,26 @@ const items =
 /** By their YAML keys, as in SETTINGS. */
 export const RESOURCE_SETTINGS = {
   cgroupRoot: {
-    describe:
-      'control group below which those of pods are made; one of its own for each node where several share a machine',
+    describe: 'parent cgroup of all pods; nodes that share a machine each need their own',
     shownDefault: '/',
     fallback: () => '/',
     read: path,
   },
   kubeReserved: {
     describe:
-      'what pods do not get because Skein and Docker need it, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
+      'resources reserved for Skein and Docker, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
     shownDefault: 'memory=200Mi',
     fallback: () => ['memory=200Mi'],
     read: items(RESERVABLE.length, reserved),
   },
   systemReserved: {
-    describe: 'the same for the rest of the system',
+    describe: 'resources reserved for the operating system, in the format of --kube-reserved',
     shownDefault: 'memory=100Mi',
     fallback: () => ['memory=100Mi'],
     read: items(RESERVABLE.length, reserved),
   },
   podPidsLimit: {
-    describe: 'most processes of one pod; 0: no limit',
+    describe: 'maximum number of processes in a pod; 0: no limit',
     shownDefault: '0',
     fallback: () => 0,
     read: whole(0, PIDS_MAX),
@@ -90,31 +89,32 @@ export const RESOURCE_SETTINGS = {
     read: items(THRESHOLDS_MAX, readThreshold),
   },
   evictionSoft: {
-    describe: 'thresholds at which pods are evicted after a grace period',
+    describe:
+      'thresholds at which pods are evicted after a grace period, in the format of --eviction-hard',
     shownDefault: 'none',
     fallback: () => [],
     read: items(THRESHOLDS_MAX, readThreshold),
   },
   evictionSoftGracePeriod: {
-    describe: 'these periods, one for each soft threshold: memory.available=1m30s',
+    describe: 'grace period of each threshold of --eviction-soft: memory.available=1m30s',
     shownDefault: 'none',
     fallback: () => [],
     read: items(THRESHOLDS_MAX, readGracePeriod),
   },
   evictionMinimumReclaim: {
-    describe: 'how much more than its threshold is freed once one is met: nodefs.available=500Mi',
+    describe: 'amount that an eviction frees beyond its threshold: nodefs.available=500Mi',
     shownDefault: 'none',
     fallback: () => [],
     read: items(THRESHOLDS_MAX, readReclaim),
   },
   evictionPressureTransitionPeriod: {
-    describe: 'how long a node shows pressure after it was last seen',
+    describe: 'how long a node keeps a pressure condition after the pressure has ended',
     shownDefault: '5m',
     fallback: () => '5m',
     read: duration,
   },
   evictionMaxPodGracePeriod: {
-    describe: 'most seconds that a pod gets to end when a soft threshold evicts it',
+    describe: 'longest termination grace period, in seconds, of a pod that a soft threshold evicts',
     shownDefault: '0',
     fallback: () => 0,
     read: whole(0, 3600),

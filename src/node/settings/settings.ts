@@ -135,20 +135,20 @@ const zone = (value: unknown): string =>
 /** Every setting by its YAML key; the flag is the key in kebab-case, the variable SKEIN_ and upper case. */
 export const SETTINGS = {
   dataDir: {
-    describe: 'where this node keeps everything',
+    describe: "directory for this node's identity, Raft log, snapshots and volumes",
     shownDefault: '/var/lib/skein',
     fallback: () => '/var/lib/skein',
     read: path,
   },
   nodeName: {
-    describe: "the node's name in the cluster; settled when it joins",
+    describe: 'name of this node; fixed when it joins',
     shownDefault: 'the host name when it joins',
     fallback: () => hostname().toLowerCase(),
     read: nodeName,
   },
   advertiseAddress: {
     describe:
-      'address under which other nodes and clients reach this one, or an IPv4 and an IPv6 address separated by a comma; may change',
+      'address at which other nodes and clients reach this node, or an IPv4 and an IPv6 address separated by a comma; may be changed later',
     shownDefault: "the address of the default route's interface",
     fallback: defaultAdvertiseAddress,
     read: reachableAddresses,
@@ -173,14 +173,14 @@ export const SETTINGS = {
   },
   peers: {
     describe:
-      'where members may be found besides their last known addresses, separated by commas: host, host:port or a multiaddr; one of them is enough. Needed when all nodes changed their addresses at once and share no local network',
+      'further addresses at which to look for members, separated by commas; one that answers is enough. Needed when all nodes changed their addresses at once and share no local network',
     shownDefault: 'none',
     fallback: () => [],
     read: list(PEERS_MAX, readPeerAddress),
   },
   localDiscovery: {
     describe:
-      'fallback: when a majority of the members cannot be reached for some seconds, call the others by multicast (UDP port 7946); off',
+      'fallback: look for the other members by multicast (UDP port 7946) when a majority has been unreachable for some seconds; off: never',
     shownDefault: 'fallback',
     fallback: () => 'fallback',
     read: oneOf('fallback', 'off'),
@@ -198,149 +198,153 @@ export const SETTINGS = {
     read: atLeastOne(list(CNI_DIRS_MAX, path)),
   },
   cniConfDir: {
-    describe: 'directory of CNI configurations; one found there replaces the built-in network',
+    describe:
+      'directory of CNI configurations; a configuration found there replaces the built-in pod network',
     shownDefault: '/etc/cni/net.d',
     fallback: () => '/etc/cni/net.d',
     read: path,
   },
   clusterCidr: {
     describe:
-      'addresses of pods: IPv4, IPv6, or both with a comma, the primary first; settled when the cluster is made',
+      'address range of pods: IPv4, IPv6, or both separated by a comma, the primary first; fixed when the cluster is created',
     shownDefault: '10.244.0.0/16; for IPv6 fd00:10:244::/56',
     fallback: () => '10.244.0.0/16',
     read: cidrList('clusterCidr'),
   },
   serviceCidr: {
-    describe: 'addresses of services, of the same families; settled when the cluster is made',
+    describe:
+      'address range of Services, in the families of --cluster-cidr; fixed when the cluster is created',
     shownDefault: '10.96.0.0/16; for IPv6 fd00:10:96::/112',
     fallback: () => '10.96.0.0/16',
     read: cidrList('serviceCidr'),
   },
   secretsEncryption: {
     describe:
-      'seal secrets in log, snapshots and backups; settled when the cluster is made, changed with: skein secrets',
+      'encrypt Secrets in the Raft log, snapshots and backups; read when the cluster is created, changed later with `skein secrets`',
     shownDefault: 'true',
     fallback: () => true,
     read: trueOrFalse,
   },
   podNetwork: {
-    describe: 'vxlan: always tunnel between nodes; auto: no tunnel to nodes on the same link',
+    describe:
+      'vxlan: always tunnel pod traffic between nodes; auto: route it directly to nodes on the same link',
     shownDefault: 'vxlan',
     fallback: () => 'vxlan',
     read: oneOf('vxlan', 'auto'),
   },
   networkPolicy: {
-    describe: 'enforce NetworkPolicies; false: leave them to a CNI plugin that does',
+    describe: 'enforce NetworkPolicies; set it to false if a CNI plugin enforces them',
     shownDefault: 'true',
     fallback: () => true,
     read: trueOrFalse,
   },
   podNetworkEncryption: {
     describe:
-      'required: pod traffic between nodes passes WireGuard or is dropped; preferred: plaintext with nodes that have it off, for switching a running cluster',
+      'required: pod traffic between nodes goes through WireGuard or is dropped; preferred: also exchange plaintext with nodes that have it off, to switch a running cluster',
     shownDefault: 'off',
     fallback: () => 'off',
     read: oneOf('off', 'preferred', 'required'),
   },
   podNetworkKeyHours: {
-    describe: 'the age at which the WireGuard keys of all nodes are replaced',
+    describe: 'hours after which the WireGuard keys of all nodes are rotated',
     shownDefault: '168',
     fallback: () => 168,
     read: whole(1, 87_600),
   },
   defaultTolerationSeconds: {
-    describe: 'how long pods stay bound to a node that is not ready, unless they say otherwise',
+    describe:
+      'seconds for which a pod without tolerations of its own stays on a node that is not ready or unreachable',
     shownDefault: '300',
     fallback: () => 300,
     read: whole(0, 86_400),
   },
   cloudVolumes: {
     describe:
-      "local: claims of a storage class that names a cloud's provisioner (kubernetes.io/aws-ebs, ebs.csi.aws.com, ...) get a volume on a node's disk; off: they wait for that provisioner; the same on every node",
+      "local: claims of a StorageClass with a cloud provisioner (kubernetes.io/aws-ebs, ebs.csi.aws.com, ...) get a volume on a node's disk; off: they wait for that provisioner. Set the same value on every node",
     shownDefault: 'off',
     fallback: () => 'off',
     read: oneOf('local', 'off'),
   },
   enableAdmissionPlugins: {
-    describe: `admission plugins that run besides the default ones, separated by commas: ${ADMISSION_PLUGINS.join(', ')}`,
+    describe: `admission plugins to turn on besides the default ones, separated by commas: ${ADMISSION_PLUGINS.join(', ')}`,
     shownDefault: 'none',
     fallback: () => [],
     read: list(ADMISSION_PLUGINS.length, admissionPlugin),
   },
   disableAdmissionPlugins: {
-    describe: 'admission plugins of the default ones that do not run, separated by commas',
+    describe: 'default admission plugins to turn off, separated by commas',
     shownDefault: 'none',
     fallback: () => [],
     read: list(ADMISSION_PLUGINS.length, admissionPlugin),
   },
   votersMax: {
-    describe: 'most nodes that vote (1, 3 or 5); the others follow as learners',
+    describe:
+      'maximum number of nodes that vote in Raft (1, 3 or 5); the others replicate the data without a vote',
     shownDefault: '5',
     fallback: () => 5,
     read: votersMax,
   },
   reads: {
     describe:
-      'quorum: the leader asks a majority before each read; lease: it answers at once while a majority promised to wait for it, and a leader that dies is replaced up to 300 ms later; not for machines that may be frozen with all their clocks',
+      'quorum: the leader confirms each read with a majority; lease: it answers at once while it holds a lease, and a failed leader is replaced up to 300 ms later. Do not use lease on machines that can be paused together with their clocks',
     shownDefault: 'quorum',
     fallback: () => 'quorum',
     read: oneOf('quorum', 'lease'),
   },
   zone: {
     describe:
-      "rack, room or site: votes are spread over zones; kept as the Node's label topology.kubernetes.io/zone",
-    shownDefault: 'what the label says, if anything',
+      "rack, room or site of this node; voters are spread over zones. Stored as the Node's label topology.kubernetes.io/zone",
+    shownDefault: 'the value of that label, if any',
     fallback: () => '',
     read: zone,
   },
   historyMinutes: {
-    describe: 'how long past changes are kept, for watches to resume from',
+    describe: 'minutes for which past changes are kept, so that watches can resume',
     shownDefault: '10',
     fallback: () => 10,
     read: whole(1, 1440),
   },
   historyMib: {
-    describe: 'most memory for past changes, in MiB; the oldest go first',
+    describe: 'maximum memory for past changes, in MiB; the oldest are dropped first',
     shownDefault: '64',
     fallback: () => 64,
     read: whole(1, 4096),
   },
   storeQuotaMib: {
     describe:
-      "most MiB that the cluster's objects may take together; beyond it nothing new is stored until something is deleted; the same on every node",
+      'maximum size of all objects of the cluster, in MiB; above it new objects are refused until some are deleted. Set the same value on every node',
     shownDefault: '2048',
     fallback: () => 2048,
     read: whole(16, 65_536),
   },
   diskReserveMib: {
     describe:
-      'free disk space, in MiB, below which this node accepts nothing new and does not care to lead; 0: no limit',
+      'free disk space, in MiB, below which this node refuses new objects and avoids being the leader; 0: no limit',
     shownDefault: '128',
     fallback: () => 128,
     read: whole(0, 1_048_576),
   },
   containerLogMaxMib: {
-    describe: "size, in MiB, at which a container's log goes on in a new file",
+    describe: "size, in MiB, at which a container's log is rotated",
     shownDefault: '10',
     fallback: () => 10,
     read: whole(1, 10_240),
   },
   containerLogMaxFiles: {
-    describe: "files of a container's log that are kept; the oldest go first",
+    describe: 'number of log files that are kept for each container',
     shownDefault: '5',
     fallback: () => 5,
     read: whole(2, 100),
   },
   podManifestPath: {
-    describe:
-      'directory of manifests, or one file, whose pods this node runs by itself, with a cluster or without',
-    shownDefault: 'manifests below --data-dir',
+    describe: 'directory or file of static pods, which this node runs with or without a cluster',
+    shownDefault: 'manifests in the data directory',
     fallback: () => '',
     read: (value) => (value === '' ? '' : path(value)),
   },
   maxContainerRestartPeriodSeconds: {
     describe:
-      'longest wait, in seconds, before a container that keeps ending is started again; the first wait is 10 s, or this',
+      'longest CrashLoopBackOff delay, in seconds; the first delay is 10 s, or this value if it is less',
     shownDefault: '300',
     fallback: () => 300,
     read: whole(1, 300),
@@ -352,7 +356,7 @@ export const SETTINGS = {
     read: trueOrFalse,
   },
   logLevel: {
-    describe: 'debug, info, warn or error',
+    describe: 'lowest level of the messages that are logged',
     shownDefault: 'info',
     fallback: () => 'info',
     read: oneOf('debug', 'info', 'warn', 'error'),

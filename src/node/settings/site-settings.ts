@@ -52,22 +52,22 @@ function movingAddress(value: unknown): string {
 export const SITE_SETTINGS = {
   clusterName: {
     describe:
-      "the cluster's name, and that of its context in kubeconfigs; one node sets it for all",
-    shownDefault: 'unchanged, at first skein',
+      'name of the cluster and of its kubeconfig context; setting it on one node sets it for all',
+    shownDefault: "the cluster's present name; skein in a new cluster",
     fallback: () => undefined,
     read: optional((value) => (isNodeName(text(value)) ? text(value) : expected(NODE_NAME_RULE))),
   },
   tlsSan: {
     describe:
-      "further DNS names and addresses in the API's certificates, separated by commas, or none; one node sets them for all",
-    shownDefault: 'unchanged, at first none',
+      "further DNS names and addresses in the API's certificates, separated by commas, or none; setting it on one node sets it for all",
+    shownDefault: "the cluster's present value; none in a new cluster",
     fallback: () => undefined,
     read: optional((value) => (value === 'none' ? [] : list(NAMES_MAX, subjectName)(value))),
   },
   apiAddress: {
     describe:
-      'an unused address of the local network, or none: it moves to a node whose API works, and kubeconfigs name it; one node sets it for all; needs keepalived',
-    shownDefault: 'unchanged, at first none',
+      'virtual IP of the API, or none: an unused address of the local network that moves to a healthy node and is written to kubeconfigs. Needs keepalived; setting it on one node sets it for all',
+    shownDefault: "the cluster's present value; none in a new cluster",
     fallback: () => undefined,
     read: optional(movingAddress),
   },

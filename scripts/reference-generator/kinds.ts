@@ -1,0 +1,65 @@
+/** The kinds that a cluster serves: Skein's own with their fields, the others by name. */
+
+import { readFileSync } from 'node:fs';
+import { parse } from 'yaml';
+import {
+  definitionOf,
+  type GatewayKind,
+} from '../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { POOL_DEFINITION } from '../../agents/cluster/load-balancer/default-pool.ts';
+import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
+import { MANIFEST_DEFINITION } from '../../src/node/manifests/definition.ts';
+import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
+import { allKinds } from '../../src/resources/registry.ts';
+import { blocks, code, item, sentence, wrap } from './markdown.ts';
+
+type Schema = {
+  readonly type?: string;
+  readonly description?: string;
+  readonly default?: unknown;
+  readonly required?: readonly string[];
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly items?: Schema;
+};
+
+/** The generated part of kinds.md. */
+export function kindsText(): string {
+  const groups = Map.groupBy(allKinds, ({ group }) => group || 'core');
+  const gatewayKinds = (Object.keys(GATEWAY_KINDS) as GatewayKind[]).map(
+    (kind) => definitionOf(kind).spec.names,
+  );
+  const served = [...groups, [GATEWAY_GROUP, gatewayKinds] as const].map(([group, kinds]) => {
+    const names = kinds.map(({ kind }) => kind).sort();
+    return item(`${code(group)}: ${names.join(', ')}`);
+  });
+  return blocks(
+    definitionText(parse(readFileSync(POOL_DEFINITION, 'utf8'))),
+    definitionText(MANIFEST_DEFINITION),
+    '## Kinds of Kubernetes',
+    served.sort().join('\n'),
+  );
+}
+
+function definitionText({ spec }: CustomResourceDefinition): string {
+  const versions = spec.versions.map(({ name, schema }) => {
+    const root = (schema?.openAPIV3Schema ?? {}) as Schema;
+    const about = `${code(`${spec.group}/${name}`)}, scope ${spec.scope}. ${root.description ?? ''}`;
+    return blocks(wrap(about.trim()), fieldItems(root, '').join('\n'));
+  });
+  return blocks(`## ${spec.names.kind}`, ...versions);
+}
+
+/** One item for each field that has a description, at any depth. */
+function fieldItems({ properties = {}, required = [] }: Schema, prefix: string): string[] {
+  return Object.entries(properties).flatMap(([name, field]) => {
+    const path = prefix + name;
+    const below = fieldItems(field.items ?? field, field.items ? `${path}[].` : `${path}.`);
+    if (field.description === undefined) return below;
+    const facts = [
+      field.type,
+      ...(required.includes(name) && path.startsWith('spec.') ? ['required'] : []),
+      ...(field.default === undefined ? [] : [`default ${code(JSON.stringify(field.default))}`]),
+    ];
+    return [item(`${code(path)} (${facts.join(', ')}): ${sentence(field.description)}`), ...below];
+  });
+}

@@ -1,0 +1,59 @@
+/** The ports of a node. The words are written here; every number is the product's own. */
+
+import { PROXY_PORTS } from '../../agents/common/routing/entrances.ts';
+import { INGRESS_PORTS } from '../../agents/common/routing/gateway/shared-ports.ts';
+import { RESOLVER_PORT } from '../../agents/node/common/resolver-address.ts';
+import { WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
+import { VXLAN_PORT } from '../../agents/node/network/links.ts';
+import { NODE_PORTS } from '../../src/api/objects/context.ts';
+import { BEACON_PORT } from '../../src/mesh/beacon-socket.ts';
+import { flagOf, SETTINGS } from '../../src/node/settings/settings.ts';
+import { tableOf } from '../benchmarks/common/report.ts';
+import { blocks, code } from './markdown.ts';
+
+type Range = { readonly first: number; readonly last: number };
+
+const range = ({ first, last }: Range): string => `${first} to ${last}`;
+
+function configurable(key: 'apiPort' | 'meshPort' | 'kubeletPort'): string {
+  return `TCP ${SETTINGS[key].fallback()} (${code(flagOf(key))})`;
+}
+
+const BETWEEN_NODES = [
+  [configurable('meshPort'), 'the mesh: Raft, heartbeats, exec, logs, images', 'yes (Noise)'],
+  [configurable('apiPort'), 'the Kubernetes API, for the pods of other nodes', 'yes (TLS)'],
+  [`UDP ${VXLAN_PORT}`, 'traffic between pods (VXLAN)', 'no'],
+  [
+    `UDP ${WIREGUARD_PORTS.join(', ')}`,
+    `traffic between pods, with ${code(flagOf('podNetworkEncryption'))}`,
+    'yes (WireGuard)',
+  ],
+  [`UDP ${BEACON_PORT}`, 'finding members on the local network, by multicast', 'no, but signed'],
+  ['IP protocol 112', 'VRRP, with an AddressPool or an API address', 'no'],
+];
+
+const FROM_CLIENTS = [
+  [configurable('apiPort'), 'the Kubernetes API and the console'],
+  [configurable('kubeletPort'), 'the [kubelet API](kubelet-api.md), for monitoring'],
+  [`TCP ${[...INGRESS_PORTS.keys()].join(', ')}`, 'Ingresses, once there is one'],
+  [`TCP and UDP ${range(NODE_PORTS)}`, 'the node ports of Services'],
+  ['as declared', 'Services of type LoadBalancer, listeners of Gateways, and `hostPort`s'],
+];
+
+const FROM_PODS = [
+  [configurable('apiPort'), 'the Service `kubernetes`'],
+  [`UDP and TCP ${RESOLVER_PORT}`, "the node's DNS resolver; pods ask at port 53"],
+  [`TCP ${range(PROXY_PORTS)}`, 'the proxy behind the ports of Ingresses and Gateways'],
+];
+
+/** The generated part of ports.md. */
+export function portsText(): string {
+  return blocks(
+    '## Between nodes',
+    tableOf(['Port', 'Used for', 'Encrypted'], BETWEEN_NODES),
+    '## From clients',
+    tableOf(['Port', 'Used for'], FROM_CLIENTS),
+    '## From pods to a node',
+    tableOf(['Port', 'Used for'], FROM_PODS),
+  );
+}

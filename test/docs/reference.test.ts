@@ -1,0 +1,29 @@
+/** The pages of docs/reference say what the code does. */
+
+import { globSync, readFileSync } from 'node:fs';
+import { basename } from 'node:path';
+import t from 'tap';
+import { referencePages } from '../../scripts/reference-generator/pages.ts';
+
+const ROOT = new URL('../../', import.meta.url).pathname;
+const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
+const distinct = (names: readonly string[] | null) => [...new Set(names)].sort();
+
+t.test('docs: the generated reference is up to date', async (t) => {
+  for (const { path, text } of referencePages()) {
+    const remedy = 'if not, run: node scripts/generate-reference.ts';
+    t.ok(readFileSync(path, 'utf8') === text, `${basename(path)} is up to date; ${remedy}`);
+  }
+});
+
+t.test('docs: kinds.md has the names in skein.io/ that the product has', async (t) => {
+  const files = globSync('{src,agents}/**/*.ts', { cwd: ROOT });
+  const used = distinct(
+    files.flatMap((file) => read(file).match(/(?<=')skein\.io\/(?!v?\d)[\w-]+/g) ?? []),
+  );
+  t.ok(used.length > 20, `${used.length} names`);
+  t.strictSame(
+    distinct(read('docs/reference/kinds.md').match(/(?<=`)skein\.io\/(?!v\d)[\w-]+/g)),
+    used,
+  );
+});
