@@ -6,7 +6,7 @@ import {
   definitionOf,
   type GatewayKind,
 } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
-import { POOL_DEFINITION } from '../../agents/cluster/load-balancer/default-pool.ts';
+import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { MANIFEST_DEFINITION } from '../../src/node/manifests/definition.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';

@@ -1,8 +1,8 @@
 /** `skein kubeconfig`, `doctor`, `manifests`, `uninstall`: setting a machine up, and clearing it. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { ManifestStatus } from '../contracts/manifests.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
-import type { ManifestStatus } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { formatTable, printSecret } from './output.ts';

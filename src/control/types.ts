@@ -85,22 +85,3 @@ export type ConnectionAnswer = { readonly allowed: boolean; readonly reason: str
 
 /** An item of `GET /clocks`. */
 export type MemberClock = { readonly node: string; readonly aheadMs: number };
-
-export type ManifestCopy = {
-  readonly node: string;
-  readonly checksum: string;
-  readonly modified: string;
-  readonly skipped: boolean;
-};
-
-/** An item of `GET /manifests`; src/node/manifests/definition.ts describes the fields. */
-export type ManifestStatus = {
-  readonly file: string;
-  readonly state: 'Pending' | 'Applied' | 'Failed' | 'Skipped' | 'Removed';
-  readonly message: string;
-  readonly node: string;
-  readonly checksum: string;
-  readonly copies: readonly ManifestCopy[];
-  readonly objects: readonly string[];
-  readonly obsolete: readonly string[];
-};

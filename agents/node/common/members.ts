@@ -16,6 +16,9 @@ export type MemberIdentity = {
   verify(peer: string, text: string, signature: string): Promise<boolean>;
 };
 
+/** `--api-address` with its port: the address of the API that moves between the nodes. */
+export type ApiAddress = { readonly address: string; readonly port: number };
+
 /** The `follow` methods return the function that stops them. */
 export interface Members {
   /** The member that runs this node. */
@@ -33,6 +36,10 @@ export interface Members {
     changed: (places: ReadonlySet<string>) => void,
     options?: { readonly withAddresses?: boolean },
   ): () => void;
+  /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. */
+  followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
+  /** True while this node knows a leader. */
+  hasLeader(): boolean;
   /** Answers other nodes' requests for `method`. A later call replaces the handler. */
   serve(method: string, handler: (from: string, signal: AbortSignal) => Promise<unknown>): void;
   /** Asks another node's handler. Rejects with peer-unreachable if that is no member. */

@@ -6,6 +6,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { dataPaths } from '../disk/data-dir.ts';
+import { followApiNames, readApiNames } from '../members/api-names.ts';
 import { clusterAddressesOf } from '../members/cluster-addresses.ts';
 import { followMembers, memberOfNode, memberOfPeer, readMembers } from '../members/members.ts';
 import { followOutOfReach } from '../members/out-of-reach.ts';
@@ -13,7 +14,10 @@ import { splitHostPort } from '../settings/setting-readers.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type MembersComponents = {
-  readonly core: Pick<ClusterCore, 'store' | 'mesh' | 'cluster' | 'nodeAddresses' | 'site'>;
+  readonly core: Pick<
+    ClusterCore,
+    'store' | 'mesh' | 'consensus' | 'cluster' | 'nodeAddresses' | 'site'
+  >;
   readonly client: Pick<Client, 'informer'>;
   readonly clock: Clock;
 };
@@ -41,6 +45,9 @@ export function membersPort(
         config.nodeName,
         changed,
       ),
+    followApiAddress: (changed) =>
+      followApiNames(store, () => changed(readApiNames(store).endpoint)),
+    hasLeader: () => core.consensus.status().leader !== undefined,
     serve(method, handler) {
       if (!handlers.has(method)) {
         mesh.serve(method, async (_, from, signal) =>

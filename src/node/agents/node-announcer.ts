@@ -179,9 +179,7 @@ async function openRouters(
 /** Any node may have the flag, so the pool does not depend on which one leads. */
 async function applyPoolFlag(running: Running, config: NodeConfig): Promise<void> {
   if (config.loadBalancerAddresses.length === 0) return;
-  const { writeDefaultPool } = await import(
-    '../../../agents/cluster/load-balancer/default-pool.ts'
-  );
+  const { writeDefaultPool } = await import('../../../agents/common/default-pool.ts');
   const { user, groups } = identityOf(API_SERVER);
   const reconciler = runReconciler({
     ...running,

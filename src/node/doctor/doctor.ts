@@ -1,8 +1,9 @@
 /** The checks of `skein doctor`. */
 
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
+import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
-import type { ManifestStatus, MemberClock, NodeStatusReport } from '../../control/types.ts';
+import type { MemberClock, NodeStatusReport } from '../../control/types.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { dataPaths, readClusterFile } from '../disk/data-dir.ts';

@@ -1,4 +1,4 @@
-/** The CustomResourceDefinition of Manifest; the type is ManifestStatus in src/control/types.ts. */
+/** The CustomResourceDefinition of Manifest; the type is ManifestStatus in src/contracts. */
 
 import type { KindMap } from '../../client/types.ts';
 import { MANIFEST_KIND } from './record.ts';

@@ -11,7 +11,7 @@ import {
   type WatchOf,
 } from '../../client/reconciler.ts';
 import type { Client, KindMap, KindName, ReconcileResult } from '../../client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../control/types.ts';
+import type { ManifestCopy, ManifestStatus } from '../../contracts/manifests.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';

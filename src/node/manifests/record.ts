@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto';
 import type { Client, Informer, KindName } from '../../client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../control/types.ts';
+import type { ManifestCopy, ManifestStatus } from '../../contracts/manifests.ts';
 import type { KubeObject } from '../../resources/types.ts';
 
 export type Manifest = Pick<KubeObject, 'metadata'> & { readonly status: ManifestStatus };

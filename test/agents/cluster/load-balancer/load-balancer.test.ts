@@ -1,8 +1,8 @@
 import t from 'tap';
 import { claimsOf } from '../../../../agents/cluster/load-balancer/assignment.ts';
 import { decideAssignment } from '../../../../agents/cluster/load-balancer/decide-load-balancer.ts';
-import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
 import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
 import { INDEPENDENT_PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { deviceFor } from '../../../../agents/node/announcer/plan.ts';

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { portKey } from '../../../../agents/common/load-balancers.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { A, B, key, start } from './two-nodes.ts';

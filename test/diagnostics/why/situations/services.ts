@@ -1,6 +1,6 @@
 /** Services behind which nothing answers. */
 
-import { writeDefaultPool } from '../../../../agents/cluster/load-balancer/default-pool.ts';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import { service } from '../../../agents/cluster/objects.ts';

@@ -2,9 +2,9 @@
 
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
-import { isAlreadyExists } from '../../../src/client/errors.ts';
-import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
-import { POOL_KIND } from '../../common/address-pools.ts';
+import { isAlreadyExists } from '../../src/client/errors.ts';
+import type { Client, KindMap, KindName } from '../../src/client/types.ts';
+import { POOL_KIND } from './address-pools.ts';
 
 /** The CustomResourceDefinition of AddressPool. */
 export const POOL_DEFINITION = new URL('./address-pool-definition.yaml', import.meta.url);
