@@ -17,6 +17,7 @@ import { abortableWait, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { TimeBudget } from '../lib/event-loop/time-budget.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -29,7 +30,6 @@ import {
   TextPrefilter,
   wholeObjects,
 } from './informer-index.ts';
-import { TimeSlices } from './time-slices.ts';
 import type { Informer, InformerEvent, ObjectKey, SubscribeOptions } from './types.ts';
 
 export type InformerComponents = {
@@ -286,7 +286,7 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
    * loop.
    */
   async #walk(): Promise<void> {
-    const timeBudget = TimeSlices.ofReaders(this.#components.clock);
+    const timeBudget = TimeBudget.shared(this.#components.clock, 'readers');
     for (let used = 0; this.#pass !== undefined; used++) {
       while (timeBudget.isSpent) await timeBudget.yieldNow(used);
       if (!this.#walkPage(timeBudget)) this.#endPass();
@@ -294,7 +294,7 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
   }
 
   /** Visits objects until the slice is over, one at least. False when the pass has ended. */
-  #walkPage(timeBudget: TimeSlices): boolean {
+  #walkPage(timeBudget: TimeBudget): boolean {
     const { store } = this.#components;
     const revision = store.revision();
     const items = this.#items(this.#prefix, this.#pass, PAGE_OBJECTS);

@@ -2,11 +2,11 @@
 
 import { DEFINITIONS, outlineOf } from '../api/custom/outline.ts';
 import type { Clock } from '../lib/clock.ts';
+import { TimeBudget } from '../lib/event-loop/time-budget.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { KubeObject, ResourceKind } from '../resources/types.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import { type InformerComponents, StoreInformer } from './informer.ts';
-import { TimeSlices } from './time-slices.ts';
 import type { Informer, KindMap, KindName, ObjectKey } from './types.ts';
 
 /** Creates and caches the informer of each kind. */
@@ -69,7 +69,7 @@ export class InformerSet {
  * work. Runs as long as the informer. The parse cache keeps the results.
  */
 function readAhead(informer: Informer<unknown>, clock: Clock): void {
-  const timeBudget = TimeSlices.ofReaders(clock);
+  const timeBudget = TimeBudget.shared(clock, 'readers');
   const waiting = new Map<string, ObjectKey>();
   let isReading = false;
   const read = async () => {

@@ -12,7 +12,7 @@ import { cloneJson } from '../api/objects/json.ts';
 import { notFound } from '../api/status.ts';
 import type { ApiVerbs, ObjectAnswer, RequestContext, Target } from '../api/types.ts';
 import type { Clock } from '../lib/clock.ts';
-import { collect } from '../lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../lib/event-loop/time-budget.ts';
 import { parseJson } from '../lib/exact-json.ts';
 import type { Instruments } from '../lib/instruments.ts';
 import { invariant } from '../lib/invariant.ts';
@@ -24,7 +24,6 @@ import type { Store } from '../store/types.ts';
 import { type ClientVerbs, componentOf, measuredVerbs } from './client-metrics.ts';
 import { readerOf, wholeObjects } from './informer-index.ts';
 import { InformerSet } from './informers.ts';
-import { inSharedSlices } from './time-slices.ts';
 import type {
   Client,
   ClientDeleteOptions,
@@ -137,7 +136,7 @@ class InProcessClient implements LocalClient {
     const target = this.#permitted('list', all);
     const answer = await this.#verbs.list(this.#context(), target, selection);
     const read = readerOf(wholeObjects<KindMap[K]>(), answer.items.length);
-    const items = await inSharedSlices(
+    const items = await runInSharedBudget(
       this.#shared.components,
       collect(answer.items.values().map(read)),
     );

@@ -11,13 +11,13 @@ import { withDeadline } from '../lib/async.ts';
 import type { BackoffOptions } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { TimeBudget } from '../lib/event-loop/time-budget.ts';
 import { InvariantError, unreachable } from '../lib/invariant.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import { QueueMetrics } from './client-metrics.ts';
 import { isConflict, isNamespaceTerminating } from './errors.ts';
 import { formatKey } from './keys.ts';
-import { TimeSlices } from './time-slices.ts';
 import type { Client, InformerEvent, KindMap, KindName, ReconcileResult } from './types.ts';
 import { RETRY_BACKOFF, WorkQueue } from './work-queue.ts';
 
@@ -157,7 +157,7 @@ async function work(
   queue: WorkQueue,
   signal: AbortSignal,
 ): Promise<void> {
-  const timeBudget = TimeSlices.ofReconcilers(options.clock);
+  const timeBudget = TimeBudget.shared(options.clock, 'reconcilers');
   for (;;) {
     let key: string;
     try {

@@ -2,12 +2,11 @@
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import type { ClusterUsage, CustomMetrics, NodeUsage } from '../../../src/contracts/usage.ts';
 import { withDeadline } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesSelector, parseLabelSelector } from '../../../src/resources/common/labels.ts';
 import { identityOf } from '../../common/identity.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
@@ -284,7 +283,7 @@ async function podsOf(
   const required = selector.filter(({ operator }) => operator === '=');
   const labels = Object.fromEntries(required.map(({ key, values: [value = ''] }) => [key, value]));
   const isSelected = ({ metadata }: Pod) => matchesSelector(selector, metadata.labels);
-  return inSharedSlices(context, collect(candidatePods(pods, namespace, labels), isSelected));
+  return runInSharedBudget(context, collect(candidatePods(pods, namespace, labels), isSelected));
 }
 
 /** The metrics of one namespace's pods, by name. */

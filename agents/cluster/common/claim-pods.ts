@@ -5,9 +5,8 @@
  */
 
 import { isNotFound } from '../../../src/client/errors.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client } from '../../../src/client/types.ts';
-import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { runInSharedBudget, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { LabelSelector, Pod } from '../../common/kinds.ts';
 import { controllerReference, decideClaim, type PodOwner } from '../../common/owners.ts';
@@ -34,7 +33,7 @@ export async function claimPods(
 ): Promise<readonly Pod[]> {
   const { client } = context;
   const { finalizer } = claimed;
-  const claims = await inSharedSlices(context, sortByClaim(client, owner, claimed));
+  const claims = await runInSharedBudget(context, sortByClaim(client, owner, claimed));
   const { owned, adoptable, unwanted } = claims;
   for (const pod of unwanted) await release(client, owner, { pod, finalizer });
   if (adoptable.length === 0 || !(await mayAdopt(client, owner))) return owned;

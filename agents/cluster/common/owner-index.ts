@@ -3,9 +3,8 @@
  * a scan of the namespace.
  */
 
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { LabelSelector, Pod } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
@@ -34,7 +33,7 @@ export function ownedPods(
   context: Pick<ControllerContext, 'client' | 'clock' | 'signal'>,
   owner: Pick<KubeObject, 'metadata'>,
 ): Promise<Pod[]> {
-  return inSharedSlices(context, collect(ownedBy(context.client.informer('Pod'), owner)));
+  return runInSharedBudget(context, collect(ownedBy(context.client.informer('Pod'), owner)));
 }
 
 /**

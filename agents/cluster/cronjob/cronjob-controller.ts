@@ -3,10 +3,9 @@
 import { isAlreadyExists, isNotFound } from '../../../src/client/errors.ts';
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { CronJob, CronJobStatus, Job } from '../../common/kinds.ts';
 import { byName, controllerOf } from '../../common/owners.ts';
 import { isoSeconds } from '../../common/times.ts';
@@ -47,7 +46,7 @@ function keysOfJob(job: Job): readonly string[] {
 
 async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult> {
   const { client, clock } = context;
-  const jobs = await inSharedSlices(context, collect(ownedBy(client.informer('Job'), cronJob)));
+  const jobs = await runInSharedBudget(context, collect(ownedBy(client.informer('Job'), cronJob)));
   jobs.sort(byName);
   await tellMissing(context, cronJob, jobs);
   const decision = decideCron(cronJob, jobs, clock.nowMs());

@@ -6,9 +6,8 @@
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
@@ -121,7 +120,7 @@ async function deleteInstances(
   if (!isTrue(definition.status?.conditions, 'Established')) return true;
   const informer = metadataInformer(client, kind);
   const isWaiting = ({ metadata }: KubeObject) => metadata.deletionTimestamp === undefined;
-  const waiting = await inSharedSlices(context, collect(informer.scan(), isWaiting));
+  const waiting = await runInSharedBudget(context, collect(informer.scan(), isWaiting));
   await inBatches(waiting, (object) =>
     deleteIfPresent(client, kind, object as KindMap[typeof kind] & KubeObject),
   );

@@ -5,8 +5,8 @@
 
 import { formatKey, keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, InformerEvent } from '../../../src/client/types.ts';
+import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Pod } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
@@ -75,7 +75,7 @@ export function createDisruptionController(deps: ControllerDeps) {
             scaledAbove: (pod) => scaledAbove(client, pod),
             nowMs: clock.nowMs(),
           });
-          const { status, againMs } = await inSharedSlices(context, steps);
+          const { status, againMs } = await runInSharedBudget(context, steps);
           if (!sameStatus(budget.status, status)) {
             await client.updateStatus('PodDisruptionBudget', { ...budget, status });
           }

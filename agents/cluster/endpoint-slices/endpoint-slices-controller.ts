@@ -2,9 +2,8 @@
 
 import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { runReconciler, type WatchOf } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { EndpointSlice, Node, Service } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
@@ -89,7 +88,7 @@ async function reconcile(
   const { client, events } = context;
   const remove = (slice: EndpointSlice) => deleteIfPresent(client, 'EndpointSlice', slice);
   const slices = client.informer('EndpointSlice').scanIndex(INDEX, key);
-  const present = await inSharedSlices(context, collect(slices));
+  const present = await runInSharedBudget(context, collect(slices));
   const service = client.informer('Service').get(parseKey(key));
   if (!service || !isTopologyAuto(service)) reported.delete(key);
   if (!service || !isManaged(service)) {
@@ -104,7 +103,7 @@ async function reconcile(
     zoneOf: (name) => zoneOfNode(client.informer('Node').get({ name })),
     nodes: () => client.informer('Node').list(),
   });
-  const decision = await inSharedSlices(context, steps);
+  const decision = await runInSharedBudget(context, steps);
   // Create before delete, so that endpoints that move between slices are never missing.
   await inBatches(decision.create, (slice) => client.create('EndpointSlice', slice));
   await inBatches(decision.update, (slice) => client.update('EndpointSlice', slice));

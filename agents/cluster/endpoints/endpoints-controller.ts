@@ -2,8 +2,8 @@
 
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { candidatesOf, isManaged, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
@@ -43,7 +43,7 @@ async function reconcile(context: ControllerContext, key: string): Promise<Recon
   }
   if (!isManaged(service)) return { kind: 'done' };
   const steps = decideEndpoints(service, candidatesOf(client, service));
-  const next = decideWrite(present, await inSharedSlices(context, steps));
+  const next = decideWrite(present, await runInSharedBudget(context, steps));
   if (!next) return { kind: 'done' };
   if (present) await client.update('Endpoints', next);
   else await client.create('Endpoints', next);

@@ -8,9 +8,8 @@
 import type { AggregatedClient, Aggregator } from '../../../src/client/aggregated-client.ts';
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer, KindName, ReconcileResult } from '../../../src/client/types.ts';
-import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { runInSharedBudget, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { KubeObject, OwnerReference, ResourceKind } from '../../../src/resources/types.ts';
 import {
@@ -224,7 +223,7 @@ class GarbageCollector {
     if (duty !== 'nothing' && this.#aggregated?.isSyncing) {
       return { kind: 'again', afterMs: SYNCING_MS };
     }
-    const dependents = await inSharedSlices(this.#context, this.#dependentsOf(item.object));
+    const dependents = await runInSharedBudget(this.#context, this.#dependentsOf(item.object));
     await this.#settleOwner(item, dependents);
     await this.#settleOwned(item, dependents);
     return { kind: 'done' };

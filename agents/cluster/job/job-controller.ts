@@ -3,9 +3,8 @@
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { Informer, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Job, Pod } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
 import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
@@ -124,7 +123,7 @@ class JobController implements PodOwnersWork<Job> {
       .scanIndex(TRACKED_INDEX, `${namespace}/${name}`);
     // A former Job may have had the same name.
     const isStray = (pod: Pod) => !isCounting || controllerOf(pod)?.uid !== job.metadata.uid;
-    const strays = await inSharedSlices(this.#context, collect(tracked, isStray));
+    const strays = await runInSharedBudget(this.#context, collect(tracked, isStray));
     await inBatches(strays, (pod) => this.#setTracked(pod, false));
   }
 

@@ -8,9 +8,8 @@
 import type { Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
 import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
@@ -197,7 +196,7 @@ class NodeLifecycle {
       // Services must stop sending to the node's pods at once, whatever these last reported; that is
       // more urgent than the taints.
       const pods = podsOn(client.informer('Pod'), name);
-      const ready = await inSharedSlices(this.#context, collect(pods, isPodReady));
+      const ready = await runInSharedBudget(this.#context, collect(pods, isPodReady));
       await Promise.all(ready.map((pod) => this.#markNotReady(pod, name)));
     }
     const permit = this.#permit({ ...node, status: { conditions: [...conditions] } });
@@ -320,7 +319,7 @@ class NodeLifecycle {
         effect === 'NoExecute' || key === TAINT_UNREACHABLE || key === TAINT_OUT_OF_SERVICE,
     );
     const bound = isEvicting ? allPodsOn(client.informer('Pod'), node.metadata.name) : [];
-    const pods = await inSharedSlices(this.#context, collect(bound));
+    const pods = await runInSharedBudget(this.#context, collect(bound));
     const fencing = this.#revocations.decide(node, mayFence ? pods : [], clock.monotonicMs());
     // Nothing is evicted during the grace period: the node may still be connecting to the new
     // leader, and after a power cut of the whole site the others are only said to be ready.

@@ -6,9 +6,8 @@
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { collect } from '../../../src/lib/event-loop/time-budget.ts';
+import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
@@ -63,7 +62,7 @@ async function reconcile(
   const leftMs = sinceMs + quarantineMs - nowMs;
   if (leftMs > 0) return { kind: 'again', afterMs: leftMs };
   // Read before the API is asked: later pods may be those of a node that has returned.
-  const pods = await inSharedSlices(context, collect(allPodsOn(client.informer('Pod'), node)));
+  const pods = await runInSharedBudget(context, collect(allPodsOn(client.informer('Pod'), node)));
   try {
     await client.get('Node', { name: node });
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };

@@ -10,8 +10,8 @@
  */
 
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { InformerEvent, ReconcileResult } from '../../../src/client/types.ts';
+import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { heldSpec, sameResources } from '../../../src/resources/core/pod/resize.ts';
 import { countQuota, type Stock } from '../../../src/resources/core/quota/charge.ts';
 import { chargedUntilMs } from '../../../src/resources/core/quota/pod-usage.ts';
@@ -119,7 +119,7 @@ async function reconcile(
     .map((measured): Stock => ({ measured, objects: () => objectsOf(measured) }));
   let rebounded = false;
   for (const quota of client.informer('ResourceQuota').list(namespace)) {
-    const status = await inSharedSlices(context, countQuota(quota, stocks, nowMs));
+    const status = await runInSharedBudget(context, countQuota(quota, stocks, nowMs));
     if (sameStatus(quota.status, status)) continue;
     rebounded ||= !sameStatus(quota.status?.hard, status.hard);
     await client.updateStatus('ResourceQuota', { ...quota, status } satisfies ResourceQuota);

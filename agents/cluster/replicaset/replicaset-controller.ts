@@ -3,9 +3,8 @@
  * ReplicationControllers as ReplicaSets with a plain selector.
  */
 
-import { inSharedSlices } from '../../../src/client/time-slices.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { runInSharedBudget, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Pod, ReplicaSet } from '../../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../../common/owners.ts';
 import { sameStatus } from '../../common/writes.ts';
@@ -87,7 +86,7 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
       perNode: () => this.#activePerNode(replicaSet),
       nowMs: this.#context.clock.nowMs(),
     });
-    const decision = await inSharedSlices(this.#context, steps);
+    const decision = await runInSharedBudget(this.#context, steps);
     switch (decision.kind) {
       case 'enough':
         return undefined;

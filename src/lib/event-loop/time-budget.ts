@@ -1,5 +1,7 @@
 /**
  * Divides long computations into slices of a few milliseconds, between which the event loop runs.
+ * Steps that only await promises run within one turn of the event loop: a thousand short ones delay
+ * requests, timers and heartbeats like one long one. So such code checks `isSpent`, too.
  */
 
 import type { Clock } from '../clock.ts';
@@ -14,6 +16,7 @@ const OVERRUN_MS = 16;
 const ITEMS_PER_STEP = 256;
 
 type Turning = Pick<Clock, 'monotonicMs' | 'soon'>;
+type Waiter = { readonly slicesUsed: number; readonly resume: () => void };
 
 /**
  * Runs a generator to its end and resolves with its return value; each `yield` marks a point where
@@ -25,6 +28,25 @@ export async function runYielding<T>(steps: Steps<T>, clock: Turning): Promise<T
     const step = steps.next();
     if (step.done) return step.value;
     if (timeBudget.isSpent) await timeBudget.yieldNow();
+  }
+}
+
+/**
+ * As `runYielding`, in the budget that all reconcilers share. Rejects if `signal` has fired during a
+ * pause.
+ */
+export async function runInSharedBudget<T>(
+  { clock, signal }: { readonly clock: Turning; readonly signal?: AbortSignal },
+  steps: Steps<T>,
+): Promise<T> {
+  const timeBudget = TimeBudget.shared(clock, 'reconcilers');
+  for (let slicesUsed = 0; ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    while (timeBudget.isSpent) {
+      await timeBudget.yieldNow(++slicesUsed);
+      signal?.throwIfAborted();
+    }
   }
 }
 
@@ -57,11 +79,22 @@ export function endsStep(): boolean {
   return items === 0;
 }
 
-/** The time that an asynchronous function may run before it yields. Several may share an instance: they pause together. */
+/**
+ * The time that asynchronous work may run before it yields. A new budget belongs to one piece of
+ * work, such as a request, and its first slice begins at once. All users of a budget pause together.
+ */
 export class TimeBudget {
+  static readonly #shared = {
+    reconcilers: new WeakMap<Turning, TimeBudget>(),
+    readers: new WeakMap<Turning, TimeBudget>(),
+  };
   readonly #clock: Turning;
-  #begunMs: number;
-  #yielding: Promise<void> | undefined;
+  #isShared = false;
+  /** Undefined while nobody has used a shared budget in this turn. */
+  #begunMs: number | undefined;
+  #isOverrun = false;
+  /** Defined while the next slice is scheduled. */
+  #waiters: Waiter[] | undefined;
 
   constructor(clock: Turning) {
     this.#clock = clock;
@@ -69,25 +102,57 @@ export class TimeBudget {
   }
 
   /**
+   * The budget of all such users of `clock`, which share its event loop. It has one slice a turn,
+   * from its first use on. Readers (informers that pass through stored objects) have their own, so
+   * that reconcilers do not wait for such passes.
+   */
+  static shared(clock: Turning, users: 'reconcilers' | 'readers'): TimeBudget {
+    let timeBudget = TimeBudget.#shared[users].get(clock);
+    if (timeBudget === undefined) {
+      timeBudget = new TimeBudget(clock);
+      timeBudget.#isShared = true;
+      timeBudget.#begunMs = undefined;
+      TimeBudget.#shared[users].set(clock, timeBudget);
+    }
+    return timeBudget;
+  }
+
+  /**
    * True when a `yieldNow` is due. Checked after each step: an `await` without need would cost more
    * than most steps.
    */
   get isSpent(): boolean {
-    return this.#clock.monotonicMs() - this.#begunMs >= SLICE_MS;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#begunMs === undefined) {
+      this.#begunMs = nowMs;
+      this.#scheduleSlice();
+    }
+    return nowMs - this.#begunMs >= SLICE_MS;
   }
 
-  /** Resolves after the event loop has run. */
-  yieldNow(): Promise<void> {
-    this.#yielding ??= new Promise((resolve) => {
-      const resume = (): void => {
-        this.#yielding = undefined;
-        this.#begunMs = this.#clock.monotonicMs();
-        resolve();
-      };
-      // Called from an I/O callback, `soon` runs before any timer or new I/O.
-      const isOverrun = this.#clock.monotonicMs() - this.#begunMs >= OVERRUN_MS;
-      this.#clock.soon(isOverrun ? () => this.#clock.soon(resume) : resume);
-    });
-    return this.#yielding;
+  /**
+   * Resolves after the event loop has run. Those with the fewest `slicesUsed` (default 0) resume
+   * first, so that short work does not wait for long work. They may use up the new slice: users of
+   * a shared budget check `isSpent` again.
+   */
+  yieldNow(slicesUsed = 0): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    this.#isOverrun ||= nowMs - (this.#begunMs ?? nowMs) >= OVERRUN_MS;
+    return new Promise((resume) => this.#scheduleSlice().push({ slicesUsed, resume }));
+  }
+
+  #scheduleSlice(): Waiter[] {
+    if (this.#waiters !== undefined) return this.#waiters;
+    const waiters: Waiter[] = [];
+    const begin = (): void => {
+      this.#waiters = undefined;
+      this.#isOverrun = false;
+      this.#begunMs = this.#isShared ? undefined : this.#clock.monotonicMs();
+      for (const { resume } of waiters.sort((a, b) => a.slicesUsed - b.slicesUsed)) resume();
+    };
+    this.#waiters = waiters;
+    // Called from an I/O callback, `soon` runs before any timer or new I/O.
+    this.#clock.soon(() => (this.#isOverrun ? this.#clock.soon(begin) : begin()));
+    return waiters;
   }
 }
