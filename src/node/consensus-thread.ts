@@ -2,7 +2,7 @@
  * Starts the thread of mesh and consensus (consensus-worker.ts), and provides both to this thread.
  */
 
-import { MessageChannel, Worker } from 'node:worker_threads';
+import { MessageChannel } from 'node:worker_threads';
 import {
   type StartedConsensus,
   startRelayedConsensus,
@@ -13,6 +13,7 @@ import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
 import { createBeatTable } from '../lib/event-loop/loop-beats.ts';
 import { ThreadCalls } from '../lib/event-loop/thread-calls.ts';
 import { threadPort } from '../lib/event-loop/thread-port.ts';
+import { startWorker } from '../lib/event-loop/worker-thread.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
@@ -62,25 +63,20 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
   const { port1, port2 } = new MessageChannel();
   const beats = createBeatTable();
   const data: WorkerData = { port: port2, beats, log: { level: logLevel, bindings: logBindings } };
-  const worker = new Worker(new URL('./consensus-worker.ts', import.meta.url), {
-    name: 'consensus',
-    workerData: data,
-    transferList: [port2],
-  });
   const calls = new ThreadCalls(threadPort(port1), (error, method) => {
     log.error({ method, error }, 'a message of the consensus thread could not be handled');
   });
   const failed = Promise.withResolvers<unknown>();
-  let stopping = false;
-  const end = (error: unknown) => {
-    if (stopping) return;
-    stopping = true;
+  const onFailure = (error: unknown) => {
     // Pending calls, above all that of the start, reject with the reason.
     calls.end(new SkeinError('remote-failed', `the consensus thread failed: ${messageOf(error)}`));
     failed.resolve(error);
   };
-  worker.once('error', end);
-  worker.once('exit', (code) => end(new Error(`the consensus thread ended with code ${code}`)));
+  const worker = startWorker(
+    new URL('./consensus-worker.ts', import.meta.url),
+    { name: 'consensus', workerData: data, transferList: [port2] },
+    { onFailure },
+  );
   calls.hear('fatal', ([code, message, retryable]) => {
     const text = String(message);
     failed.resolve(
@@ -107,9 +103,8 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
       return releaseMemory({ clock, log });
     },
     stop: async () => {
-      stopping = true;
       calls.end();
-      await worker.terminate();
+      await worker.stop();
     },
   };
 }

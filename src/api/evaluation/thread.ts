@@ -4,10 +4,10 @@
  * idle, and frees its memory.
  */
 
-import { Worker } from 'node:worker_threads';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runYielding, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { startWorker, type WorkerThread } from '../../lib/event-loop/worker-thread.ts';
 import { stringifyJsonInSteps } from '../../lib/exact-json.ts';
 import type { PermissionQuestion } from '../../resources/cel/library/authorizer.ts';
 import { ApiError, failure } from '../status.ts';
@@ -37,7 +37,7 @@ export class EvaluationThread {
   readonly #clock: Pick<Clock, 'after'>;
   /** Waiting jobs by user, in the order of the users' turns. */
   readonly #queues = new Map<string, Job[]>();
-  #worker: Worker | undefined;
+  #worker: WorkerThread | undefined;
   #running: Job | undefined;
   /** The deadline of the running job, or the end of the idle worker. */
   #timer: Timer | undefined;
@@ -99,15 +99,15 @@ export class EvaluationThread {
     }
   }
 
-  #start(): Worker {
-    const worker = new Worker(new URL('./worker.ts', import.meta.url), {
-      resourceLimits: { maxOldGenerationSizeMb: MEMORY_MB_MAX },
-    });
-    const isCurrent = () => this.#worker === worker;
-    return worker
-      .on('message', (message: WorkerMessage) => isCurrent() && this.#receive(message))
-      .on('error', (error) => isCurrent() && this.#fail(messageOf(error)))
-      .on('exit', () => isCurrent() && this.#fail('the worker thread ended'));
+  #start(): WorkerThread {
+    return startWorker(
+      new URL('./worker.ts', import.meta.url),
+      { memoryMbMax: MEMORY_MB_MAX },
+      {
+        onMessage: (message: WorkerMessage) => this.#receive(message),
+        onFailure: (error) => this.#fail(messageOf(error)),
+      },
+    );
   }
 
   #receive(message: WorkerMessage): void {
@@ -145,7 +145,7 @@ export class EvaluationThread {
   }
 
   #stop(): void {
-    void this.#worker?.terminate();
+    void this.#worker?.stop();
     this.#worker = undefined;
   }
 }
@@ -168,12 +168,7 @@ function* encodeTask(task: object): Steps<string> {
 }
 
 /** The one thread of this process. Its timers do not keep the process alive. */
-export const evaluationThread = new EvaluationThread({
-  after: (ms, callback) => {
-    const timer = setTimeout(callback, ms).unref();
-    return { cancel: () => clearTimeout(timer) };
-  },
-});
+export const evaluationThread = new EvaluationThread(systemClock);
 
 /**
  * A task that the worker gave up, as an outcome that `failurePolicy` applies to. Rethrows other

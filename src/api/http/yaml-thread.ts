@@ -3,7 +3,8 @@
  * this node could neither respond nor send heartbeats.
  */
 
-import { Worker } from 'node:worker_threads';
+import { messageOf } from '../../lib/errors.ts';
+import { runInWorker } from '../../lib/event-loop/worker-thread.ts';
 import { tooManyRequests } from './errors.ts';
 import { parseYaml, writeYaml, type YamlOutcome } from './yaml.ts';
 import type { YamlTask } from './yaml-worker.ts';
@@ -36,28 +37,14 @@ export function writeYamlInWorker(json: string): string | Promise<string> {
 async function inThread(task: YamlTask): Promise<YamlOutcome> {
   if (threads >= THREADS_MAX) throw tooManyRequests();
   threads++;
+  const deadline = AbortSignal.timeout(DEADLINE_MS);
   try {
-    return await run(task);
+    const entry = new URL('./yaml-worker.ts', import.meta.url);
+    return await runInWorker(entry, { workerData: task, memoryMbMax: MEMORY_MB_MAX }, deadline);
+  } catch (error) {
+    const late = `the document takes longer than ${DEADLINE_MS / 1000} s to read; send it as JSON`;
+    return { kind: 'failed', why: deadline.aborted ? late : messageOf(error) };
   } finally {
     threads--;
   }
-}
-
-function run(task: YamlTask): Promise<YamlOutcome> {
-  return new Promise((resolve) => {
-    const worker = new Worker(new URL('./yaml-worker.ts', import.meta.url), {
-      workerData: task,
-      resourceLimits: { maxOldGenerationSizeMb: MEMORY_MB_MAX },
-    });
-    const end = (outcome: YamlOutcome) => {
-      clearTimeout(timer);
-      resolve(outcome);
-      void worker.terminate();
-    };
-    const why = `the document takes longer than ${DEADLINE_MS / 1000} s to read; send it as JSON`;
-    const timer = setTimeout(() => end({ kind: 'failed', why }), DEADLINE_MS);
-    worker.once('message', end);
-    worker.once('error', (error: Error) => end({ kind: 'failed', why: error.message }));
-    worker.once('exit', () => end({ kind: 'failed', why: 'the document could not be read' }));
-  });
 }

@@ -3,7 +3,7 @@
  * encoded in a worker thread.
  */
 
-import { Worker } from 'node:worker_threads';
+import { runInWorker } from '../../lib/event-loop/worker-thread.ts';
 import type { Dialect } from './custom-schemas.ts';
 import { encodeV2 } from './v2-protobuf.ts';
 import { encodeV3 } from './v3-protobuf.ts';
@@ -18,14 +18,9 @@ export function encodeDocument(text: Buffer, dialect: Dialect): Buffer {
 }
 
 /** The same without blocking the event loop. */
-export function encodeInWorker(text: Buffer, dialect: Dialect): Promise<Buffer> {
-  if (text.length <= DIRECT_BYTES_MAX) return Promise.resolve(encodeDocument(text, dialect));
-  return new Promise((resolve, reject) => {
-    const worker = new Worker(new URL('./protobuf-thread.ts', import.meta.url), {
-      workerData: { text, dialect },
-    });
-    worker.once('message', (encoded: Uint8Array) => resolve(Buffer.from(encoded.buffer)));
-    worker.once('error', reject);
-    worker.once('exit', () => reject(new Error('the thread that encodes a document has ended')));
-  });
+export async function encodeInWorker(text: Buffer, dialect: Dialect): Promise<Buffer> {
+  if (text.length <= DIRECT_BYTES_MAX) return encodeDocument(text, dialect);
+  const entry = new URL('./protobuf-thread.ts', import.meta.url);
+  const encoded = await runInWorker<Uint8Array>(entry, { workerData: { text, dialect } });
+  return Buffer.from(encoded.buffer);
 }
