@@ -4,7 +4,6 @@
  * Exits with 1 if a figure misses its limit; goals are only printed.
  */
 
-import { readFile } from 'node:fs/promises';
 import { loadavg } from 'node:os';
 import { messageOf } from '../src/lib/errors.ts';
 import { benchFairness } from './benchmarks/api/fairness.ts';
@@ -16,7 +15,8 @@ import { benchWatches } from './benchmarks/api/watches.ts';
 import { describeCores } from './benchmarks/common/hardware.ts';
 import { startBenchLab } from './benchmarks/common/lab.ts';
 import { stallRow } from './benchmarks/common/limits.ts';
-import { cellsOf, type Row, saveSection, tableOf } from './benchmarks/common/report.ts';
+import { saveResults } from './benchmarks/common/page.ts';
+import { type Row, rowsTable } from './benchmarks/common/report.ts';
 import { measureConsensus } from './benchmarks/consensus/compare.ts';
 import { consensusSection } from './benchmarks/consensus/table.ts';
 import { benchFailover, FAILOVER_PARTS } from './benchmarks/failover/index.ts';
@@ -30,10 +30,11 @@ import {
   PEER_PROGRAMS,
   type PeerProgram,
 } from './benchmarks/network/part.ts';
+import { benchIdle } from './benchmarks/node/idle.ts';
 import { benchPressure } from './benchmarks/node/pressure.ts';
 import { benchPods } from './benchmarks/pods/startup.ts';
 
-const HELP = `scripts/bench [--save] [--quick] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
+const HELP = `scripts/bench [--save] [--quick] [idle] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
   all parts without a name; exits with 1 if a figure misses its limit
   failover [${Object.keys(FAILOVER_PARTS).join('] [')}]
   console  the web console in chromium; takes --quick, too
@@ -45,12 +46,11 @@ const HELP = `scripts/bench [--save] [--quick] [api] [pods] [start] [failover] [
            kubernetes: programs to compare with, or KUBE_APISERVER and ETCD; else those of the search path
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
-  --save   writes the tables to docs/reference/benchmarks.md
+  --save   writes the tables, without the goals, to docs/reference/benchmarks.md
   --quick  consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
 
-/** A node has released the memory of its start by then. */
-const IDLE_MS = 60_000;
 const PARTS = [
+  'idle',
   'api',
   'pods',
   'start',
@@ -91,30 +91,32 @@ const quick = args.includes('--quick');
 const save = args.includes('--save') && !quick;
 const wants = (part: string) => parts.length === 0 || parts.includes(part);
 
+if (wants('idle')) await benchAlone('Idle node', 'idle', benchIdle);
 if (wants('api')) await benchProduct();
 if (wants('pods')) await benchNode();
 if (wants('start')) {
   const { benchStart } = await import('./benchmarks/node/start.ts');
-  await benchAlone('Start', () => benchStart(quick));
+  await benchAlone('Start', 'start', () => benchStart(quick));
 }
 if (wants('failover')) await benchFaults();
 if (wants('consensus')) {
   const figures = await measureConsensus({ quick, report: (line) => console.log(line) });
-  const section = consensusSection(figures);
-  console.log(`\n${section}`);
-  if (save) await saveSection('Consensus and store beside etcd', section);
+  await show('Consensus and store beside etcd', 'consensus', consensusSection(figures));
 }
 
 if (wants('console')) {
   const { benchConsole } = await import('./benchmarks/console/index.ts');
-  await onLab('benchui', 1, async (lab) => publish('Console', await benchConsole(lab, quick)));
+  await onLab('benchui', 1, async (lab) =>
+    publish('Console', 'console', await benchConsole(lab, quick)),
+  );
 }
 if (wants('memory')) await benchMany();
-if (wants('fairness')) await publish('Fairness', await benchFairness(quick));
-if (wants('pressure')) await publish('The machine under pressure', await benchPressure(quick));
+if (wants('fairness')) await publish('Fairness', 'fairness', await benchFairness(quick));
+if (wants('pressure'))
+  await publish('The machine under pressure', 'pressure', await benchPressure(quick));
 if (wants('stalls')) await benchStalls();
 if (wants('network')) await benchNetwork();
-if (wants('ingress')) await benchAlone('Ingress', benchIngress);
+if (wants('ingress')) await benchAlone('Ingress', 'ingress', benchIngress);
 if (wants('kubernetes')) await benchKubernetes();
 
 function pathOf(name: PeerProgram): string | undefined {
@@ -125,16 +127,13 @@ function pathOf(name: PeerProgram): string | undefined {
 async function benchFaults(): Promise<void> {
   for (const [name, part] of Object.entries(FAILOVER_PARTS)) {
     if (failoverParts.length > 0 && !failoverParts.includes(name)) continue;
-    await benchAlone(`Fail-over: ${name}`, () => benchFailover(part, quick));
+    await benchAlone(`Fail-over: ${name}`, `failover ${name}`, () => benchFailover(part, quick));
   }
 }
 
 async function benchStalls(): Promise<void> {
   const measured = await measureStalls((table) => console.log(table));
-  const load = `load average ${loadavg()[0]?.toFixed(0)} at the end`;
-  const section = stallsSection(measured, `${describeCores()}, ${load}`);
-  console.log(section);
-  if (save) await saveSection('Stalls of the event loop', section);
+  await show('Stalls of the event loop', 'stalls', stallsSection(measured, describeMachine()));
   for (const failure of pastLimit(measured)) {
     console.error(failure);
     process.exitCode = 1;
@@ -144,14 +143,14 @@ async function benchStalls(): Promise<void> {
 async function benchNetwork(): Promise<void> {
   for (const [name, measure] of Object.entries(NETWORK_PARTS)) {
     if (networkParts.length > 0 && !networkParts.includes(name)) continue;
-    await benchAlone(`Network: ${name}`, measure);
+    await benchAlone(`Network: ${name}`, `network ${name}`, measure);
   }
 }
 
 /** A part that fails, as for want of its peer program, does not stop the others. */
-async function benchAlone(heading: string, measure: NetworkBenchPart): Promise<void> {
+async function benchAlone(heading: string, part: string, measure: NetworkBenchPart): Promise<void> {
   try {
-    await publish(heading, await measure({ quick, pathOf }));
+    await publish(heading, part, await measure({ quick, pathOf }));
   } catch (error) {
     console.error(`${heading} is not measured: ${messageOf(error)}`);
     process.exitCode = 1;
@@ -173,10 +172,8 @@ async function benchKubernetes(): Promise<void> {
     const report = (line: string) => console.log(line);
     const { signal } = interrupted;
     const turns = await compareWithKubernetes(lab, { programs, report, signal });
-    const load = `load average ${loadavg()[0]?.toFixed(0)} at the end`;
-    const section = kubernetesSection(turns, programs.versions, `${describeCores()}, ${load}`);
-    console.log(`\n${section}`);
-    if (save) await saveSection('The API beside kube-apiserver', section);
+    const section = kubernetesSection(turns, programs.versions, describeMachine());
+    await show('The API beside kube-apiserver', 'kubernetes', section);
   });
 }
 
@@ -189,25 +186,32 @@ async function benchMany(): Promise<void> {
       rows.push(...(await part(lab)));
     });
   }
-  await publish('Many objects, many watches', rows);
+  await publish('Many objects, many watches', 'memory', rows);
 }
 
-/** Prints a table, and saves it under `heading` if that is wanted. */
-async function publish(heading: string, rows: readonly Row[]): Promise<void> {
-  const table = tableOf(['what', 'measured', 'goal'], rows.map(cellsOf));
-  console.log(`\n${table}`);
+/** Prints the table of a part, and saves it under `heading` if that is wanted. */
+async function publish(heading: string, part: string, rows: readonly Row[]): Promise<void> {
+  await show(heading, part, `Machine: ${describeMachine()}.\n\n${rowsTable(rows)}`);
   for (const { what, measured, goal } of rows.filter(({ isMissed }) => isMissed)) {
     console.error(`MISSED: ${what}: ${measured}; ${goal}`);
     process.exitCode = 1;
   }
-  if (save) await saveSection(heading, table);
+}
+
+async function show(heading: string, part: string, text: string): Promise<void> {
+  console.log(`\n${text}`);
+  if (save) await saveResults(heading, { part, text });
+}
+
+function describeMachine(): string {
+  return `${describeCores()}, load average ${loadavg()[0]?.toFixed(0)} at the end`;
 }
 
 /** Pods of one node. */
 async function benchNode(): Promise<void> {
   await onLab('bench1', 1, async (lab) => {
     const rows = await benchPods(lab, quick ? { singles: 10, replicas: [30], idle: 0 } : {});
-    await publish('Pods', [...rows, await stallRow(lab.name, 'meanwhile')]);
+    await publish('Pods', 'pods', [...rows, await stallRow(lab.name, 'meanwhile')]);
   });
 }
 
@@ -219,20 +223,13 @@ async function benchProduct(): Promise<void> {
     for (const { what, measured, goal } of more) console.log(`${what}: ${measured} (${goal})`);
   };
   await onLab('bench1', 1, async (lab) => {
-    await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
-    const mib = await residentMib(await lab.skeinPid('node1'));
-    add({ what: 'resident memory, idle node', measured: `${mib.toFixed(0)} MiB`, goal: '150 MiB' });
     add(...(await benchApi(lab, 'one node', { create: 4000, get: 8000, list: 600 })));
   });
   await onLab('bench1', 1, async (lab) => add(...(await benchReaders(lab))));
   await onLab('bench3', 3, async (lab) => {
     add(...(await benchApi(lab, 'three nodes', { create: 1000 })));
   });
-  const table = tableOf(['what', 'measured', 'goal or peer'], rows.map(cellsOf));
-  console.log(`\n${table}`);
-  if (!save) return;
-  const intro = 'Two cores; client and hosts on the same machine; HTTPS with client certificates.';
-  await saveSection('The product', `${intro}\n\n${table}`);
+  await publish('API throughput', 'api', rows);
 }
 
 async function onLab(
@@ -246,10 +243,4 @@ async function onLab(
   } finally {
     await lab.end();
   }
-}
-
-/** Resident memory of a process in MiB. */
-async function residentMib(pid: number): Promise<number> {
-  const status = await readFile(`/proc/${pid}/status`, 'utf8');
-  return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024;
 }

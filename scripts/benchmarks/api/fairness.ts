@@ -119,7 +119,8 @@ function rowsOf(rounds: readonly Round[]): Row[] {
     {
       what: `${PER_SECOND} gets a second of another user, median of ${rounds.length} rounds`,
       measured: `${latency('flooded')}, ${refused} refused`,
-      goal: `idle: ${latency('idle')}`,
+      peer: `without the flood: ${latency('idle')}`,
+      goal: '',
     },
     {
       what: 'its p99, as a ratio to idle',

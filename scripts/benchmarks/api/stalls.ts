@@ -64,14 +64,10 @@ export function pastLimit(measured: readonly FileTurns[]): string[] {
     );
 }
 
-/** The section of docs/reference/benchmarks.md, for the machine that `cores` describes. Pure. */
+/** The machine (`cores`), and the longest turn of each file. Pure. */
 export function stallsSection(measured: readonly FileTurns[], cores: string): string {
   const count = measured.flatMap(({ turns }) => turns).length;
-  return `\`scripts/bench stalls\` runs ${count} of the largest requests and workloads, prints the CPU time of the longest turn of the event loop in each, and exits with 1 if one is past
-its limit. The peer is Node's own \`JSON.parse\` and \`JSON.stringify\` of an object of 50,000 keys, in the same run. The tests run the same workloads, and count operations instead.
-These are the longest of each test file. ${cores}.
-
-${stallsTable(measured, 1)}`;
+  return `Machine: ${cores}. Workloads: ${count}.\n\n${stallsTable(measured, 1)}`;
 }
 
 async function turnsOf(file: string): Promise<TimedTurn[]> {

@@ -26,6 +26,8 @@ export type BenchLabOptions = {
   readonly flags?: readonly string[];
   /** Enables faults of disks and clocks. Default false. */
   readonly faults?: boolean;
+  /** The `skein` that the hosts run. Default: that of this checkout. */
+  readonly program?: string;
 };
 
 type Kubeconfig = {
@@ -39,7 +41,7 @@ const decode = (text: string): string => Buffer.from(text, 'base64').toString('u
 export async function startBenchLab(
   name: string,
   nodes: number,
-  { flags = [], faults = false }: BenchLabOptions = {},
+  { flags = [], faults = false, program }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
   await labDown(name, report);
@@ -48,6 +50,7 @@ export async function startBenchLab(
     nodes,
     report,
     faults,
+    ...(program && { program }),
     flags: ['--log-level=warn', ...flags],
   });
   const directory = await mkdtemp(`${tmpdir()}/skein-bench-`);

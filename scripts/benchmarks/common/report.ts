@@ -1,20 +1,27 @@
-/** Tables for people, and the sections of docs/reference/benchmarks.md: a run replaces the sections it measured and leaves the others. */
-
-import { readFile, writeFile } from 'node:fs/promises';
+/** The tables that `scripts/bench` prints. Pure. */
 
 export type Row = {
   readonly what: string;
   readonly measured: string;
-  /** The goal, or the peer in the same run. */
+  /** Another program in the same run. */
+  readonly peer?: string;
+  /** Printed, but not saved. */
   readonly goal: string;
   /** Present if the goal is a limit (`limits.ts`). */
   readonly isMissed?: boolean;
 };
 
-const PATH = new URL('../../../docs/reference/benchmarks.md', import.meta.url).pathname;
-const TITLE = '# Benchmarks';
+/** The table of a part, with a column for peers if a row has one. */
+export function rowsTable(rows: readonly Row[]): string {
+  const hasPeers = rows.some(({ peer }) => peer !== undefined);
+  const withPeer = (cells: string[], peer = '') => (hasPeers ? cells.toSpliced(2, 0, peer) : cells);
+  return tableOf(
+    withPeer(['what', 'measured', 'goal'], 'peer'),
+    rows.map((row) => withPeer(cellsOf(row), row.peer)),
+  );
+}
 
-/** The three cells of a row. */
+/** What was measured, the figure and its goal. */
 export function cellsOf({ what, measured, goal, isMissed }: Row): string[] {
   return [what, measured, isMissed ? `${goal} (MISSED)` : goal];
 }
@@ -27,20 +34,4 @@ export function tableOf(head: readonly string[], rows: readonly (readonly string
   const line = (cells: readonly string[]) =>
     `| ${widths.map((width, column) => (cells[column] ?? '').padEnd(width)).join(' | ')} |`;
   return [line(head), line(widths.map((width) => '-'.repeat(width))), ...rows.map(line)].join('\n');
-}
-
-/** `text` with the section under `## heading` replaced, or added at the end. Pure. */
-export function withSection(text: string, heading: string, body: string): string {
-  const section = `## ${heading}\n\n${body.trim()}\n`;
-  const parts = text.split(/^(?=## )/m);
-  const at = parts.findIndex((part) => part.startsWith(`## ${heading}\n`));
-  if (at < 0) return `${text.trimEnd()}\n\n${section}`;
-  parts[at] = at === parts.length - 1 ? section : `${section}\n`;
-  return parts.join('');
-}
-
-/** Replaces one section of docs/reference/benchmarks.md. */
-export async function saveSection(heading: string, body: string): Promise<void> {
-  const text = await readFile(PATH, 'utf8').catch(() => `${TITLE}\n`);
-  await writeFile(PATH, withSection(text, heading, body));
 }

@@ -1,4 +1,4 @@
-/** The figures of compare.ts as text: a table with ratios and goals, and what has to be said with it. Pure. */
+/** The figures of compare.ts as text: a table with ratios and goals. Pure. */
 
 import { tableOf } from '../common/report.ts';
 import { type ConsensusFigures, describeHardware, type LoadFigures } from './compare.ts';
@@ -14,19 +14,10 @@ const CALL_NAMES: Readonly<Record<string, string>> = {
   'lease-get': 'linearizable get, Skein with `--reads lease`',
 };
 
-/** The section of docs/reference/benchmarks.md. */
+/** The machine and the table. docs/reference/benchmarks.md has the method. */
 export function consensusSection(figures: ConsensusFigures): string {
-  const { hardware, etcdVersion, logBytes } = figures;
-  return [
-    `Three members each on hosts of their own (network namespaces on one bridge), one product at a time and in turns, the better of
-two rounds, each after 8 seconds of puts and of gets by 128 clients; data on the same disk; values of 256 bytes. ${describeHardware(hardware)}.`,
-    tableOf(['what', `etcd ${etcdVersion}`, 'Skein', 'Skein / etcd', 'goal'], rowsOf(figures)),
-    `Both are driven by the same client over etcd's own gRPC messages in plain text, each client on a connection of its own with one
-request in flight, spread evenly over the three members, the first one at the leader; members talk to each other encrypted (etcd with \`--peer-auto-tls\`).
-On Skein's side these messages are served by the benchmark, straight from mesh, consensus and store: what Kubernetes' API, JSON and
-TLS cost on top is in the other section. Settings are the products' defaults except where a line says otherwise. Members and client share the machine's cores. The
-restart is that of a lone member with ${sizeOf(logBytes)} of log and no snapshot, until its first linearizable read.`,
-  ].join('\n\n');
+  const head = ['what', `etcd ${figures.etcdVersion}`, 'Skein', 'Skein / etcd', 'goal'];
+  return `Machine: ${describeHardware(figures.hardware)}.\n\n${tableOf(head, rowsOf(figures))}`;
 }
 
 function rowsOf({ products: { etcd, Skein }, logBytes }: ConsensusFigures): string[][] {

@@ -91,7 +91,8 @@ async function measure(rig: Rig, size: typeof FULL, traefik: string): Promise<Ro
   add({
     what: 'memory of the proxy after that (PSS)',
     measured: `${await proportionalMib(skein.pids)} MiB`,
-    goal: (await Promise.all(beside)).join('; '),
+    peer: (await Promise.all(beside)).join('; '),
+    goal: '',
   });
   return rows;
 }

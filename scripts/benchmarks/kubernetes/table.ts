@@ -7,14 +7,12 @@ import type { Product, Turn } from './compare.ts';
 /** Requests per second that a warm node is to reach, as a multiple of kube-apiserver's. */
 const WARM_GOAL = 4;
 
-/** The section of docs/reference/benchmarks.md. `versions` names the programs, `cores` the hardware. */
+/** The machine (`cores`), the programs (`versions`) and the table. */
 export function kubernetesSection(turns: readonly Turn[], versions: string, cores: string): string {
   return [
-    `One node beside ${versions}, on one host: its loopback, its disk and its processors, ${cores}, which they share with the
-client. The same client sends the same requests to each in turns, 16 under way, by HTTPS with a client certificate; medians. "First" are the first thousand requests after a
-start, a quarter of each verb, begun some seconds after the server says that it is ready. "ms" is the processor time of all of the product's processes for a request: the steadier measure where others use the machine as well. Command: \`scripts/bench kubernetes\`.`,
+    `Machine: ${cores}.\nOne node runs beside ${versions}.`,
     tableOf(
-      ['what', 'kube-apiserver', 'Skein', 'rate', 'goal', 'processor time'],
+      ['what', 'kube-apiserver', 'Skein', 'rate', 'goal', 'CPU time'],
       [true, false].flatMap((first) => rowsOf(turns.filter((turn) => turn.first === first))),
     ),
   ].join('\n\n');

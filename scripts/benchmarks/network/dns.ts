@@ -98,7 +98,7 @@ async function measure(bench: Bench): Promise<Row[]> {
       ours.push(await load(bench, bench.ours));
       peer.push(await load(bench, bench.peer));
     }
-    rows.push({ what, measured: describe(ours), goal: `CoreDNS: ${describe(peer)}` });
+    rows.push({ what, measured: describe(ours), peer: `CoreDNS: ${describe(peer)}`, goal: '' });
   }
   rows.push(...(await sizeRows(bench, SERVICES.few)));
   if (bench.quick) return rows;
@@ -188,7 +188,8 @@ async function sizeRows({ lab, host, ours, peer, quick }: Bench, services: numbe
     {
       what: `resident memory, ${services} Services`,
       measured: await mib(ours),
-      goal: `at most 20 MiB; CoreDNS: ${await mib(peer)}`,
+      peer: `CoreDNS: ${await mib(peer)}`,
+      goal: 'at most 20 MiB',
     },
     {
       what: `from a write to its answer, ${services} Services`,

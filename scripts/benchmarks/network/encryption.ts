@@ -34,7 +34,8 @@ export async function benchEncryption({ quick }: NetworkBenchOptions): Promise<r
       {
         what: `One TCP stream between pods of two hosts, ${isDaemon ? 'wireguard-go' : 'kernel WireGuard'}`,
         measured: `${mbits} Mbit/s (${(mbits / plain.mbits).toFixed(2)} of VXLAN)`,
-        goal: `VXLAN: ${plain.mbits} Mbit/s`,
+        peer: `VXLAN: ${plain.mbits} Mbit/s`,
+        goal: '',
       },
       {
         what: `Pings lost in ${rotations} key rotations, one every 5 ms each way`,

@@ -70,7 +70,7 @@ export const benchServiceTraffic: NetworkBenchPart = async ({ quick, pathOf }) =
     for (const load of LOADS) {
       const [measured = '', peer] = await compare(rigs, load, quick ? 1 : 9);
       const what = `${load.what} through one of ${count} Services`;
-      rows.push({ what, measured, goal: `0.95 of direct; kube-proxy ${version}: ${peer}` });
+      rows.push({ what, measured, peer: `kube-proxy ${version}: ${peer}`, goal: '0.95 of direct' });
     }
     return rows;
   } finally {

@@ -130,7 +130,8 @@ class PodBench {
       {
         what: `Deployment of ${count} replicas, API call to all Ready, one host`,
         measured: `${ours.toFixed(1)} s, ${(ours / raw).toFixed(2)} times raw Docker`,
-        goal: `1.2 times raw Docker (sandbox, network and container each: ${raw.toFixed(1)} s)`,
+        peer: `raw Docker: ${raw.toFixed(1)} s`,
+        goal: '1.2 times raw Docker',
       },
       {
         what: `its deletion, until nothing of ${count} pods is left`,

@@ -1,5 +1,4 @@
 import t, { type Test } from 'tap';
-import { withSection } from '../../../../scripts/benchmarks/common/report.ts';
 import {
   bytesField,
   encodeFrame,
@@ -87,12 +86,4 @@ t.test('bench: fields of messages are read as they were written', async (t) => {
       [1, Buffer.from('key')],
     ],
   );
-});
-
-t.test('bench: a run replaces its section and leaves the others', async (t) => {
-  const text = withSection(withSection('# Benchmarks\n', 'One', 'first'), 'Two', 'second');
-  t.equal(text, '# Benchmarks\n\n## One\n\nfirst\n\n## Two\n\nsecond\n');
-  const changed = withSection(text, 'One', 'third');
-  t.equal(changed, '# Benchmarks\n\n## One\n\nthird\n\n## Two\n\nsecond\n');
-  t.equal(withSection(changed, 'Two', 'x'), '# Benchmarks\n\n## One\n\nthird\n\n## Two\n\nx\n');
 });
