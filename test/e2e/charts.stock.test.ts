@@ -1,4 +1,4 @@
-/** Helm, which Debian lacks, on three nodes. `scripts/charts` tries each chart of docs/guides/charts.md. */
+/** Helm, which Debian lacks, on three nodes. `scripts/charts` tries each chart of docs/reference/helm-charts.md. */
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-/** The program of `scripts/charts [name...]`: tries the charts of docs/guides/charts.md on one node. */
+/** The program of `scripts/charts [name...]`: tries the charts of docs/reference/helm-charts.md on one node. */
 
 import t from 'tap';
 import { TestCluster } from '../support/cluster.ts';
@@ -9,7 +9,8 @@ const CHARTS_AT_ONCE = 3;
 const chosen = process.argv.slice(2);
 const all = await readCharts();
 const unknown = chosen.filter((name) => !all.some((chart) => chart.name === name));
-if (unknown.length > 0) throw new Error(`docs/guides/charts.md has no chart ${unknown.join(', ')}`);
+if (unknown.length > 0)
+  throw new Error(`docs/reference/helm-charts.md has no chart ${unknown.join(', ')}`);
 
 const cluster = await TestCluster.start(t, { name: 'charts', nodes: 1, images: false });
 await loadStandIn(cluster);

@@ -1,6 +1,6 @@
 /**
  * The program in all pods of the stand-in chart. Without arguments it serves: webhooks and an
- * aggregated API. With the names of needs (docs/guides/charts.md), it checks each from inside its pod.
+ * aggregated API. With the names of needs (docs/reference/helm-charts.md), it checks each from inside its pod.
  */
 
 import assert from 'node:assert/strict';

@@ -18,13 +18,13 @@ export type Chart = {
 };
 
 const STAND_IN = join(import.meta.dirname, '../../fixtures/charts/stand-in');
-const TABLE = join(import.meta.dirname, '../../../docs/guides/charts.md');
+const TABLE = join(import.meta.dirname, '../../../docs/reference/helm-charts.md');
 export const FIRST_PORT = 21_000;
 /** These are checked in a pod of the DaemonSet, all others in the first of WORKLOADS. */
 const OF_NODES = ['daemonset', 'host', 'logs', 'csi', 'devices'];
 const WORKLOADS = ['statefulset', 'deployment', 'daemonset'];
 
-/** The charts of the table in docs/guides/charts.md. */
+/** The charts of the table in docs/reference/helm-charts.md. */
 export async function readCharts(): Promise<Chart[]> {
   const rows = (await readFile(TABLE, 'utf8')).matchAll(/^\| [\w-]+\/([\w-]+) +\|([^|]+)\|/gm);
   return Array.from(rows, ([, name = '', needs = ''], index) => ({

@@ -11,11 +11,10 @@ const read = (name: string, text: string) => readAnnotations({ [ANNOTATION_PREFI
 
 t.test("ingress annotations: the users' page lists exactly those of the table", async (t) => {
   const page = await readFile(
-    new URL('../../../docs/guides/networking/ingress.md', import.meta.url),
+    new URL('../../../docs/reference/ingress-annotations.md', import.meta.url),
     'utf8',
   );
-  const section = page.split(/^## /m).find((text) => text.startsWith('Annotations\n')) ?? '';
-  const firstCells = section.match(/^\|[^|]+/gm)?.join() ?? '';
+  const firstCells = page.match(/^\|[^|]+/gm)?.join() ?? '';
   const listed = [...firstCells.matchAll(/`([^`]+)`/g)].map(([, name]) => name);
   t.same(listed.sort(), [...Object.keys(ANNOTATIONS), ...RENAMED.keys()].sort());
 });

@@ -1,4 +1,4 @@
-/** The answers in which Skein departs from nginx on purpose. docs/guides/networking/ingress.md tells users. */
+/** The answers in which Skein departs from nginx on purpose. docs/guides/networking/from-ingress-nginx.md tells users. */
 
 import type { Answers } from './exchange.ts';
 

@@ -1,0 +1,45 @@
+/** The manifests in docs/guides are ones that the API accepts. */
+
+import { globSync, readFileSync } from 'node:fs';
+import t from 'tap';
+import { parse, parseAllDocuments } from 'yaml';
+import { definitionOf } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { ALL_GATEWAY_KINDS } from '../agents/cluster/gateway-definitions/install.ts';
+import { startServer } from '../api/http/harness.ts';
+
+const ROOT = new URL('../../', import.meta.url).pathname;
+const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+/** A file of kube-scheduler, not an object of the API. */
+const SCHEDULER_CONFIGURATION = 'KubeSchedulerConfiguration';
+
+const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
+
+t.test('docs: kubectl applies the manifests of the guides without a warning', async (t) => {
+  const api = await startServer(t);
+  for (const name of ['default', 'kube-system', 'auth']) await api.createNamespace(name);
+  await api.create(DEFINITIONS, parse(read('agents/common/address-pool-definition.yaml')));
+  for (const kind of ALL_GATEWAY_KINDS) await api.create(DEFINITIONS, definitionOf(kind));
+  await api.create('/apis/networking.k8s.io/v1/ingressclasses', {
+    metadata: {
+      name: 'default',
+      annotations: { 'ingressclass.kubernetes.io/is-default-class': 'true' },
+    },
+    spec: { controller: 'skein.io/ingress' },
+  });
+
+  const documents = globSync('docs/guides/**/*.md', { cwd: ROOT })
+    .flatMap((page) => [...read(page).matchAll(/```yaml\n(.*?)```/gs)])
+    .flatMap(([, text = '']) => parseAllDocuments(text));
+  t.strictSame(
+    documents.flatMap(({ errors }) => errors),
+    [],
+  );
+  const items = documents
+    .map((document) => document.toJS())
+    .filter(({ kind }) => kind !== undefined && kind !== SCHEDULER_CONFIGURATION);
+  t.ok(items.length > 20, `${items.length} objects`);
+
+  const stdin = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
+  const { code, stderr } = await api.kubectl(['apply', '--dry-run=server', '-f', '-'], { stdin });
+  t.strictSame({ code, stderr }, { code: 0, stderr: '' });
+});
