@@ -11,6 +11,7 @@ import { VERSION } from '../../../src/lib/version.ts';
 import { SCOPE_DROP_IN } from '../../../src/node/machine/node-process.ts';
 import { bundle } from './bundle.ts';
 import { bashCompletion, fishCompletion, zshCompletion } from './completions.ts';
+import { copyDocuments } from './documents.ts';
 import { licensesOf } from './licenses.ts';
 import { defaultConfiguration, manualPage } from './manual.ts';
 import { normalizeModes, runTool, withStage, writeFiles } from './stage.ts';
@@ -120,9 +121,7 @@ async function addDocuments(
     [`${DOCS}/THIRD-PARTY-LICENSES.gz`]: gzip(`${licenses}\n${await readFile(bundled, 'utf8')}`),
   });
   await rm(bundled);
-  for (const path of ['README.md', 'docs']) {
-    await cp(join(root, path), join(stage, DOCS, path), { recursive: true });
-  }
+  await copyDocuments(root, join(stage, DOCS));
 }
 
 async function addControl(root: string, stage: string, architecture: Architecture): Promise<void> {

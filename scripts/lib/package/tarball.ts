@@ -1,9 +1,9 @@
 /** Builds the npm package without touching dist/, which a lab may be running. */
 
-import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import manifest from '../../../package.json' with { type: 'json' };
 import { bundle } from './bundle.ts';
+import { copyDocuments } from './documents.ts';
 import { normalizeModes, runTool, withStage, writeFiles } from './stage.ts';
 
 /** Fields that only a checkout, or the installation from a git URL, has a use for. */
@@ -13,9 +13,7 @@ const CHECKOUT_FIELDS = ['scripts', 'devDependencies', 'overrides', 'bundleDepen
 export function buildTarball(root: string, out: string): Promise<string> {
   return withStage(async (stage) => {
     await bundle(root, join(stage, 'dist'));
-    for (const path of ['README.md', 'docs']) {
-      await cp(join(root, path), join(stage, path), { recursive: true });
-    }
+    await copyDocuments(root, stage);
     const fields = Object.entries(manifest).filter(([key]) => !CHECKOUT_FIELDS.includes(key));
     const text = JSON.stringify(Object.fromEntries(fields), null, 2);
     await writeFiles(stage, { 'package.json': `${text}\n` });
