@@ -46,7 +46,6 @@ import {
   type InitialObjectsOptions,
 } from './initial-objects/initial-objects-controller.ts';
 import { addTrackedIndex, createJobController } from './job/job-controller.ts';
-import { createJournalController } from './journal/journal-controller.ts';
 import {
   createKubernetesServiceController,
   type KubernetesServiceOptions,
@@ -130,7 +129,6 @@ export function createControllers(
   const { kinds, caCertificate, certificateSigner, usage } = options;
   const { aggregator, nodeLeaseDurationSeconds: leaseSeconds } = options;
   return [
-    ...(deps.journal ? [createJournalController(deps, deps.journal)] : []),
     createNamespaceController(deps, { kinds, aggregator }),
     createRolesController(deps),
     createCustomResourcesController(deps),

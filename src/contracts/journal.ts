@@ -18,3 +18,16 @@ export interface Journal {
 
 /** Lines of `details` beyond these are dropped. */
 export const DETAILS_MAX = 12;
+
+/** An object as the subject of an entry. */
+export function journalSubject(
+  apiVersion: string,
+  kind: string,
+  {
+    namespace,
+    name,
+    uid,
+  }: { namespace?: string | undefined; name: string; uid?: string | undefined },
+): JournalEntry['subject'] {
+  return { apiVersion, kind, ...(namespace && { namespace }), name, ...(uid && { uid }) };
+}

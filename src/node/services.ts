@@ -8,6 +8,7 @@ import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
 import { createActorSystem } from '../actors/system.ts';
 import { serveControl } from '../control/server.ts';
 import type { StartStep } from '../control/start-progress.ts';
+import type { Diagnostics } from '../diagnostics/index.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { ProcessRegistry } from '../lib/metrics.ts';
@@ -38,12 +39,11 @@ import { serveLeaving } from './members/leaving.ts';
 import { memberOfNode } from './members/members.ts';
 import { answers, removeNode } from './members/removal.ts';
 import { SecretsAtRest } from './secrets/secrets-at-rest.ts';
-import { type ApiComponents, type NodeApi, startApi } from './serving/api-server.ts';
+import { type ApiComponents, type NodeApi, openLocalApi, startApi } from './serving/api-server.ts';
 import { auditLogOf } from './serving/audit.ts';
 import { keepCertificatesFresh } from './serving/cluster-names.ts';
 import { serveUsage } from './serving/cluster-usage.ts';
-import { startHistory } from './serving/history.ts';
-import { startInsight } from './serving/insight.ts';
+import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import type { NodeConfig } from './settings/settings.ts';
 import type { StopList } from './stop-list.ts';
 
@@ -91,14 +91,23 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const details = withVolumeUsage(nodeDetails({ clock, random, paths }, config), () => pods);
   const inside = serveNodeInside({ mesh, store, details, metrics }, config);
   const status = () => reportStatus(core, config, { version: VERSION, health: health.report() });
-  const insight = startInsight({ core, clock, random, stops, status }, config);
-  const { journal, load } = insight;
+  const journal = startNodeJournal(context);
   const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
-  const handlers = startHistory({ ...shared, ...context, actors, client: insight.client }, config);
-  const sources = { health: health.checks, usage, inside, insight: { load, handlers }, journal };
-  const api = await serveApi(context, sources, () => pods);
-  insight.readWith(api);
-  const { client, tokens, authorizer, aggregator, customMetrics, kubeletPort } = api;
+  const sources = { health: health.checks, usage, inside, journal };
+  const ofApi = await apiComponents(context, sources, () => pods);
+  const local = await openLocalApi(ofApi, config);
+  const { client } = local;
+  const { streamsFor } = ofApi;
+  const diagnostics = startNodeDiagnostics(context, {
+    client,
+    streamsFor,
+    journal,
+    actors,
+    status,
+  });
+  const api = await startApi({ ...ofApi, diagnostics: diagnostics.apiRoutes }, local, config);
+  stops.add('api', () => api.close());
+  const { tokens, authorizer, aggregator, customMetrics, kubeletPort } = api;
   stops.add('actors', () => actors.shutdown());
   await begin('network');
   signal.throwIfAborted();
@@ -170,21 +179,17 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   stops.add('heartbeats', async () => endHeartbeats());
   stops.add('manifests', startManifests({ ...shared, ...api, store }, config));
   serveJoining(context, client);
-  await serveControlSocket(
-    context,
-    { actors, secrets, images, client, insight: insight.load },
-    health,
-  );
+  await serveControlSocket(context, { actors, secrets, images, client, diagnostics }, health);
   stops.add('certificate renewal', await keepCertificatesFresh({ ...shared, core, api }, config));
   return { pods: podsAgent, addresses: announcer };
 }
 
-/** Starts the audit log and the API. `localPods` is undefined until the pod agent runs. */
-async function serveApi(
+/** Opens the audit log and gathers the API's ports. `localPods` is undefined until the pod agent runs. */
+async function apiComponents(
   { core, config, shared, stops }: ServiceContext,
-  sources: Pick<ApiComponents, 'health' | 'usage' | 'inside' | 'insight' | 'journal'>,
+  sources: Pick<ApiComponents, 'health' | 'usage' | 'inside' | 'journal'>,
   localPods: () => PodsAgent | undefined,
-): Promise<NodeApi & Pick<ApiComponents, 'streamsFor'>> {
+): Promise<ApiComponents> {
   const { mesh, store, cluster, nodeAddresses, site } = core;
   const { clock, random, log, metrics } = shared;
   const audit = await auditLogOf({ clock, random, log, metrics }, config);
@@ -200,27 +205,11 @@ async function serveApi(
     mesh
       .peers()
       .some(({ peer, connected }) => !connected && peer === memberOfNode(store, nodeName)?.peer);
-  const api = await startApi(
-    {
-      cluster,
-      nodeAddresses,
-      site,
-      store,
-      clock,
-      random,
-      log,
-      metrics,
-      audit,
-      ...sources,
-      streamsFor,
-      isUnreachable,
-      leads: () => core.consensus.status().role === 'leader',
-    },
-    config,
-    VERSION,
-  );
-  stops.add('api', () => api.close());
-  return { ...api, streamsFor };
+  return {
+    ...{ ...sources, cluster, nodeAddresses, site, store, clock, random, log, metrics },
+    ...{ audit, streamsFor, isUnreachable },
+    leads: () => core.consensus.status().role === 'leader',
+  };
 }
 
 /** Admits machines that present a join token, and removes members that ask for it. */
@@ -242,7 +231,9 @@ function serveJoining({ core, shared, stops }: ServiceContext, client: NodeApi['
 
 async function serveControlSocket(
   { core, config, paths, shared: { clock, log }, stops }: ServiceContext,
-  parts: Pick<ControlComponents, 'actors' | 'secrets' | 'images' | 'client' | 'insight'>,
+  parts: Pick<ControlComponents, 'actors' | 'secrets' | 'images' | 'client'> & {
+    readonly diagnostics: Diagnostics;
+  },
   health: NodeHealthChecks,
 ): Promise<void> {
   const routes = controlRoutes({
@@ -254,6 +245,10 @@ async function serveControlSocket(
     version: VERSION,
     health: () => health.report(),
   });
-  const control = await serveControl(paths.socket, routes, log);
+  const control = await serveControl(
+    paths.socket,
+    { ...routes, ...parts.diagnostics.controlRoutes },
+    log,
+  );
   stops.add('control socket', () => control.close());
 }

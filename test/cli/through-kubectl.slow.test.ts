@@ -2,8 +2,8 @@
 
 import { execFile } from 'node:child_process';
 import t from 'tap';
-import type { Insight } from '../../src/api/insight/types.ts';
 import { createLocalClient } from '../../src/client/local-client.ts';
+import type { Answers } from '../../src/diagnostics/types.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
@@ -13,14 +13,14 @@ import { FakeMember } from '../diagnostics/overview/support.ts';
 
 const MAIN = `${import.meta.dirname}/../../src/cli/main.ts`;
 
-const api = await startServer(t, { insight: { load: async () => insight } });
+const api = await startServer(t, { diagnostics: { answers: async () => answers } });
 const client = createLocalClient(
   { ...api, kinds: allKinds, clock: systemClock, random: seededRandom(1), logger: silentLogger },
   { user: 'admin', groups: ['system:masters'] },
 );
 t.teardown(() => client.stop());
 const member = new FakeMember();
-const insight: Insight = member.insight(client, api.store);
+const answers: Answers = member.answers(client, api.store);
 const [, KUBECONFIG = ''] = api.kubectlBase;
 
 function skein(words: readonly string[], more: NodeJS.ProcessEnv = { KUBECONFIG }) {

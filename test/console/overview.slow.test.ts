@@ -1,7 +1,7 @@
 /** The overview in a browser, while a disk fills up and the quorum is lost. */
 
 import t from 'tap';
-import type { Insight } from '../../src/api/insight/types.ts';
+import type { Answers } from '../../src/diagnostics/types.ts';
 import { deployment, FakeMember } from '../diagnostics/overview/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole } from './support/console.ts';
@@ -11,9 +11,9 @@ const c = await startConsole(t, {
   controllers: ['journal', 'scheduler', 'deployment', 'replicaset'],
   nodes: ['a', 'b', 'c'],
   journal: member.journal,
-  server: { insight: { load: async () => insight } },
+  server: { diagnostics: { answers: async () => answers } },
 });
-const insight: Insight = member.insight(c.client, c.api.store);
+const answers: Answers = member.answers(c.client, c.api.store);
 member.journal.record({
   topic: 'election',
   subject: { apiVersion: 'v1', kind: 'Node', name: 'b' },

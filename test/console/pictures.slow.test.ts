@@ -52,13 +52,13 @@ const members: Members = {
     return actor('/a', { children: [actor('/a/pods', { children: [web] }), actor('/a/volumes')] });
   },
 };
-const handlers = pictureHandlers({
-  members,
-  client: () => c.client,
-  clock: systemClock,
-  networkPolicy: true,
-});
-const c: TestConsole = await startConsole(t, { server: { insight: { handlers } } });
+const handlers = {};
+const c: TestConsole = await startConsole(t, { server: { diagnostics: { handlers } } });
+const { client } = c;
+Object.assign(
+  handlers,
+  pictureHandlers({ members, client, clock: systemClock, networkPolicy: true }),
+);
 const namespace = 'default';
 const zoned = (name: string, zone: string) =>
   node(name, { labels: { 'topology.kubernetes.io/zone': zone } });

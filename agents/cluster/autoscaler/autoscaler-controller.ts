@@ -3,6 +3,7 @@
 import { parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
+import { journalSubject } from '../../../src/contracts/journal.ts';
 import type { ClusterUsage, CustomMetrics, NodeUsage } from '../../../src/contracts/usage.ts';
 import { withDeadline } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -12,7 +13,6 @@ import { identityOf } from '../../common/identity.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { journalSubject } from '../common/journal.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { type History, NO_HISTORY } from './behavior.ts';
 import { type Fetched, queryOf } from './custom-metrics.ts';

@@ -9,6 +9,7 @@ import type { Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
 import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { journalSubject } from '../../../src/contracts/journal.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
@@ -24,7 +25,6 @@ import {
   type ControllerDeps,
   openContext,
 } from '../common/controller.ts';
-import { journalSubject } from '../common/journal.ts';
 import { addNodeIndex, allPodsOn, podsOn } from '../common/pod-index.ts';
 import { isPodReady, podCondition } from '../common/pods.ts';
 import { mustEndFirst } from '../common/single-writer.ts';

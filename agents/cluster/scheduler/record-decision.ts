@@ -1,9 +1,8 @@
 /** The scheduler's entries in the journal. Each line of details begins with a node's name. */
 
-import { DETAILS_MAX } from '../../../src/contracts/journal.ts';
+import { DETAILS_MAX, journalSubject } from '../../../src/contracts/journal.ts';
 import type { Pod } from '../../common/kinds.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { journalSubject } from '../common/journal.ts';
 import { podCondition } from '../common/pods.ts';
 import type { Decision } from './decide-placement.ts';
 

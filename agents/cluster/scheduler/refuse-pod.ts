@@ -1,10 +1,10 @@
 /** The writes for a pod that fits on no node. */
 
+import { journalSubject } from '../../../src/contracts/journal.ts';
 import type { Pod } from '../../common/kinds.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { journalSubject } from '../common/journal.ts';
 import { podCondition } from '../common/pods.ts';
 import type { Preemption } from './preemption.ts';
 import type { PodInfo } from './requests.ts';

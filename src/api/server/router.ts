@@ -3,17 +3,16 @@
  * the verbs.
  */
 
-import type { Clock } from '../../lib/clock.ts';
 import { joinHostPort, unmappedIp } from '../../lib/ip.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Backend } from '../aggregation/backend.ts';
 import { forward } from '../aggregation/forward.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
-import { type Attributes, type Authorizer, refusal } from '../auth/authorizer.ts';
+import { type Attributes, refusal } from '../auth/authorizer.ts';
 import { answerReview, findReview } from '../auth/reviews.ts';
 import type { TokenVerification } from '../auth/service-account-tokens.ts';
 import type { BuiltInMetrics } from '../custom-metrics/built-in.ts';
-import type { KindCatalog, Serving } from '../discovery/catalog.ts';
+import type { Serving } from '../discovery/catalog.ts';
 import { DiscoveryDocuments, type Document } from '../discovery/documents.ts';
 import { verbsServed } from '../discovery/resource-entries.ts';
 import { readBody } from '../http/body.ts';
@@ -21,13 +20,11 @@ import { decodeBody } from '../http/decode.ts';
 import { sendDocument } from '../http/documents.ts';
 import { notAcceptable, unknownPath, wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
-import type { HealthCheck } from '../http/health.ts';
 import { bodyFormatOf, discoveryForm, discoveryType, negotiate } from '../http/negotiate.ts';
 import { type ApiPath, parsePath, type ResourcePath } from '../http/path.ts';
 import type { BodyRoom } from '../http/request-body-budget.ts';
 import { send, sendFormatted, sendValue } from '../http/respond.ts';
 import { writeOptions } from '../http/write-options.ts';
-import type { InsightSource } from '../insight/types.ts';
 import type { MetricsPages } from '../metrics/pages.ts';
 import type { RouteLabels } from '../metrics/request-metrics.ts';
 import type { OpenApiDocuments } from '../openapi/documents.ts';
@@ -35,14 +32,13 @@ import type { ProxyEndpoints } from '../proxy/endpoints.ts';
 import { writeRefused } from '../status.ts';
 import type { StreamEndpoints } from '../streams/endpoints.ts';
 import { methodVerb, type ResourceAttributes, resourceAttributes } from './attributes.ts';
+import type { DiagnosticRoutes, ServerParts } from './diagnostic-routes.ts';
 import { type FlowGate, isLongRunning } from './flow-gate.ts';
 import { type ResourceEndpoints, verbOf } from './resources.ts';
 
-export type RouterComponents = {
-  readonly catalog: KindCatalog;
+export type RouterComponents = ServerParts & {
   readonly aggregator: Aggregator | undefined;
   readonly authenticator: Authenticator;
-  readonly authorizer: Authorizer;
   readonly resources: ResourceEndpoints;
   readonly streams: StreamEndpoints;
   readonly proxy: ProxyEndpoints;
@@ -52,14 +48,10 @@ export type RouterComponents = {
   readonly metrics: MetricsPages;
   readonly flows: FlowGate;
   readonly bodies: BodyRoom;
-  readonly insight: InsightSource;
-  readonly clock: Clock;
-  readonly health: readonly HealthCheck[];
+  readonly diagnostics: DiagnosticRoutes;
 };
 
 type DiscoveryPath = Exclude<ApiPath, { kind: 'resource' | 'other' }>;
-
-const insightRoutes = () => import('../insight/routes.ts');
 
 /** Routes requests of authenticated users. */
 export class Router {
@@ -91,8 +83,8 @@ export class Router {
     const pass = entered instanceof Promise ? await entered : entered;
     try {
       if (exchange.path.startsWith('/skein/v1/')) {
-        const { serveInsight } = await insightRoutes();
-        return await serveInsight(this.#components, { ...exchange, begun: () => pass.leave() });
+        const admitted = { ...exchange, begun: () => pass.leave() };
+        return await this.#components.diagnostics.servePath(this.#components, admitted);
       }
       this.#authorize(attributes, exchange);
       const backend = this.#backendOfDocument(exchange);
@@ -173,7 +165,7 @@ export class Router {
     path: ResourcePath,
     attributes: ResourceAttributes,
   ): Promise<void> {
-    const { catalog, streams, proxy, resources, builtInMetrics } = this.#components;
+    const { catalog, streams, proxy, resources, builtInMetrics, diagnostics } = this.#components;
     const { verb } = attributes;
     // An explanation needs the permission for the object itself, so that existing roles work.
     const isWhy = path.subresource === 'why';
@@ -197,8 +189,7 @@ export class Router {
     }
     const deprecation = serving.served?.deprecated ?? serving.kind.deprecated;
     if (deprecation !== undefined) exchange.warnings.push(deprecation);
-    if (isWhy)
-      return (await insightRoutes()).serveWhy(this.#components, exchange, { path, serving });
+    if (isWhy) return diagnostics.serveWhy(this.#components, exchange, { path, serving });
     if (proxy.serves(path)) return proxy.serve(exchange, path);
     checkShape(path, serving, verb);
     if (streams.serves(path)) return streams.serve(exchange, path);

@@ -18,9 +18,9 @@ import { BuiltInMetrics } from '../custom-metrics/built-in.ts';
 import { fixedKinds, KindCatalog, type KindSource } from '../discovery/catalog.ts';
 import { FlowControl } from '../flow-control/flow-control.ts';
 import { WorkEstimator } from '../flow-control/work-estimate.ts';
+import { unknownPath } from '../http/errors.ts';
 import type { HealthCheck } from '../http/health.ts';
 import { BodyRoom } from '../http/request-body-budget.ts';
-import type { InsightSource } from '../insight/types.ts';
 import { MetricsPages } from '../metrics/pages.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
 import type { EndpointComponents } from '../objects/pick-endpoint.ts';
@@ -28,6 +28,7 @@ import { OpenApiDocuments } from '../openapi/documents.ts';
 import { ProxyEndpoints } from '../proxy/endpoints.ts';
 import { StreamEndpoints, type StreamsFor } from '../streams/endpoints.ts';
 import type { ApiVerbs } from '../types.ts';
+import type { DiagnosticRoutes } from './diagnostic-routes.ts';
 import { FlowGate } from './flow-gate.ts';
 import { RequestHandler } from './handler.ts';
 import {
@@ -67,7 +68,7 @@ export type ApiServerComponents = {
   /** Default: no console. */
   readonly console?: ConsoleGate | undefined;
   /** Default: `why` and /skein/v1 are not found. */
-  readonly insight?: InsightSource | undefined;
+  readonly diagnostics?: DiagnosticRoutes;
   /** Selects endpoints of services. Default: seeded from the system's entropy. */
   readonly random?: Random;
   readonly logger: Logger;
@@ -93,6 +94,9 @@ export type ApiServer = Listener;
  * wait for the disk or for other members may all resume in one turn, which must not take long.
  */
 const SEATS = 128;
+
+const notServed = () => Promise.reject(unknownPath());
+
 /** Builds the server; call listen() to start it. */
 export function createApiServer(
   components: ApiServerComponents,
@@ -149,7 +153,7 @@ function createHandler(
     metrics: new MetricsPages({ ...components, catalog }, options.skeinVersion),
     builtInMetrics: components.builtInMetrics ?? new BuiltInMetrics(components),
     bodies: new BodyRoom(),
-    insight: components.insight ?? {},
+    diagnostics: components.diagnostics ?? { serveWhy: notServed, servePath: notServed },
     clock,
     health,
     flows: new FlowGate(flowControl, new WorkEstimator(store)),

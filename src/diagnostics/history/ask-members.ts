@@ -18,9 +18,11 @@ export type Members = {
   actors(node: string): Promise<ActorTree>;
 };
 
+export type MemberList = () => readonly { readonly node: string; readonly peer: string }[];
+
 type Components = {
   readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request'>;
-  readonly members: () => readonly { readonly node: string; readonly peer: string }[];
+  readonly members: MemberList;
 };
 
 const HISTORY = 'node.history';

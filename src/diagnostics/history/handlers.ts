@@ -1,28 +1,28 @@
 /** The handlers of /skein/v1/history, /actors and /reachability. */
 
 import type { Query } from '../../api/http/query.ts';
-import type { InsightHandler } from '../../api/insight/types.ts';
 import { badRequest, failure } from '../../api/status.ts';
 import type { Client } from '../../client/types.ts';
 import type { UsageHistory } from '../../contracts/views.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { RouteHandler } from '../types.ts';
 import type { Members } from './ask-members.ts';
 import { type HistoryQuestion, heaviest } from './node-history.ts';
 import { NODE_METRICS, POD_METRICS, RANGES } from './track.ts';
 
-export type HandlerComponents = {
+type HandlerComponents = {
   readonly members: Members;
-  /** A function, because the API that owns the client is made with these handlers. */
-  readonly client: () => Client;
+  readonly client: Client;
   readonly clock: Clock;
   /** False if this node leaves policies to a CNI plugin. */
   readonly networkPolicy: boolean;
 };
 
-type Request = Parameters<InsightHandler>[0];
+type Request = Parameters<RouteHandler>[0];
 
-export function pictureHandlers(components: HandlerComponents): Record<string, InsightHandler> {
+/** Returns the handlers, by the first segment after /skein/v1. */
+export function pictureHandlers(components: HandlerComponents): Record<string, RouteHandler> {
   return {
     history: (request) => answerHistory(components, request),
     actors: async ({ query, access }) => {
@@ -34,9 +34,7 @@ export function pictureHandlers(components: HandlerComponents): Record<string, I
     reachability: async ({ query, access, signal }) => {
       const namespace = required(query, 'namespace');
       const { answerReachability } = await import('./reachability.ts');
-      const { client, clock, networkPolicy } = components;
-      const context = { client: client(), clock, networkPolicy, access, signal };
-      return answerReachability(context, namespace);
+      return answerReachability({ ...components, access, signal }, namespace);
     },
   };
 }
@@ -61,7 +59,7 @@ async function answerHistory(
   const answers =
     name === ''
       ? (await askAll()).flat()
-      : await members.history(kind === 'Node' ? name : await nodeOf(client(), question), question);
+      : await members.history(kind === 'Node' ? name : await nodeOf(client, question), question);
   const { stepMs } = RANGES[range];
   return {
     endMs: Math.floor(clock.nowMs() / stepMs) * stepMs,

@@ -7,7 +7,6 @@ import {
   type Policy,
   parsePolicy,
 } from '../../../agents/node/policy/policy.ts';
-import type { Access } from '../../api/insight/types.ts';
 import { failure } from '../../api/status.ts';
 import type { Client } from '../../client/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
@@ -17,6 +16,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { runYielding, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { familyOf } from '../../lib/ip.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
+import type { Access } from '../types.ts';
 import { type Isolated, openPorts } from './open-ports.ts';
 
 type Context = {

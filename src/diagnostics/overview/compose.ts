@@ -1,6 +1,5 @@
 /** Puts one user's overview together. Pure. */
 
-import type { ReadAccess } from '../../api/insight/types.ts';
 import type {
   Explanation,
   JournalEntry,
@@ -9,6 +8,7 @@ import type {
   Problem,
 } from '../../contracts/diagnostics.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
+import type { ReadAccess } from '../types.ts';
 import { kubectl } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
 import { lostVoter } from './last-known.ts';

@@ -1,9 +1,9 @@
 /** The overview for any number of watchers. They pull it: without one, nothing is computed. */
 
-import type { ReadAccess } from '../../api/insight/types.ts';
 import { abortableWait, sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { atOnce } from '../../lib/event-loop/time-budget.ts';
+import type { ReadAccess } from '../types.ts';
 import { type ClusterState, composeOverview } from './compose.ts';
 import { findShared, RecordedAccess } from './recorded-access.ts';
 import type { Survey, Surveys } from './surveys.ts';

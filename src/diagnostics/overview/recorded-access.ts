@@ -3,9 +3,9 @@
  * only through the questions that it asks; whoever gets the same answers may have its result.
  */
 
-import type { ReadAccess } from '../../api/insight/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import type { ReadAccess } from '../types.ts';
 
 type Question = {
   readonly verb: keyof ReadAccess;

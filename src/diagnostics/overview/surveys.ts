@@ -1,9 +1,9 @@
 /** Paces and shares the part of the overview that reads every object. */
 
-import type { ReadAccess } from '../../api/insight/types.ts';
 import type { Problem, WorkloadCount } from '../../contracts/diagnostics.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
+import type { ReadAccess } from '../types.ts';
 import { findShared, RecordedAccess } from './recorded-access.ts';
 
 export type Survey = {

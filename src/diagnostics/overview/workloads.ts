@@ -1,9 +1,9 @@
 /** Counts the workloads that a user may list. */
 
-import type { ReadAccess } from '../../api/insight/types.ts';
 import type { Client, KindMap, KindName } from '../../client/types.ts';
 import type { WorkloadCount } from '../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import type { ReadAccess } from '../types.ts';
 import { refTo } from '../why/common/refs.ts';
 
 /** Leaves out the kinds of which the user sees nothing. A Pod or Job that succeeded is ready. */

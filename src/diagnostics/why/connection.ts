@@ -16,7 +16,6 @@ import {
   type Party,
   type VerdictInput,
 } from '../../../agents/node/policy/verdict.ts';
-import type { ReadAccess } from '../../api/insight/types.ts';
 import { failure } from '../../api/status.ts';
 import { keyOf, parseKey } from '../../client/keys.ts';
 import type { Client } from '../../client/types.ts';
@@ -26,6 +25,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { cidrContains, familyOf, nthAddress, ofFamily } from '../../lib/ip.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
+import type { ReadAccess } from '../types.ts';
 import { lacksPodNetwork } from './cluster/node.ts';
 import {
   type ClusterView,

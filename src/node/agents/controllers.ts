@@ -13,6 +13,7 @@ import type { Client } from '../../client/types.ts';
 import { GATEWAY_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { ClusterUsage, CustomMetrics } from '../../contracts/usage.ts';
+import { createJournalController } from '../../diagnostics/index.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -44,7 +45,7 @@ export function startControllers(
   components: ControllerComponents,
   config: NodeConfig,
 ): { stop(): Promise<void> } {
-  const { core, actors, client, authorizer, usage, clock, random, log } = components;
+  const { core, actors, client, authorizer, usage, journal, clock, random, log } = components;
   const { consensus, store, cluster, nodeAddresses, site } = core;
   const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
@@ -57,33 +58,32 @@ export function startControllers(
     random,
     logger: log,
   });
-  const controllers = createControllers(
-    { client, clock, random, logger: log, journal: components.journal },
-    {
-      kinds: allKinds,
-      caCertificate: cluster.caCertificatePem,
-      certificateSigner: certificateSigner(cluster, authorizer),
-      usage,
-      customMetrics: components.customMetrics,
-      gatewayDefinitions: { mayInstall: () => consensus.levels().level >= GATEWAY_LEVEL },
-      initialObjects: { serviceCidrs },
-      kubernetesService: {
-        serviceIp: nthAddress(serviceCidrs[0] ?? '', 1),
-        apiPort: config.apiPort,
-      },
-      loadBalancer: { clusterAddresses },
-      ...(config.clusterDns === 'node' ? { dnsService: { serviceCidrs } } : {}),
-      aggregator: components.aggregator,
-      nodeLeaseDurationSeconds: config.nodeLeaseDurationSeconds,
-      nodeIpam: { clusterCidrs, clusterAddresses },
-      nodeLifecycle: {
-        defaultTolerationSeconds: config.defaultTolerationSeconds,
-        probeHost: (node) => probeHost(store, node),
-      },
-      persistentVolumes: { cloudVolumes: config.cloudVolumes },
+  const deps = { client, clock, random, logger: log, journal };
+  const controllers = createControllers(deps, {
+    kinds: allKinds,
+    caCertificate: cluster.caCertificatePem,
+    certificateSigner: certificateSigner(cluster, authorizer),
+    usage,
+    customMetrics: components.customMetrics,
+    gatewayDefinitions: { mayInstall: () => consensus.levels().level >= GATEWAY_LEVEL },
+    initialObjects: { serviceCidrs },
+    kubernetesService: {
+      serviceIp: nthAddress(serviceCidrs[0] ?? '', 1),
+      apiPort: config.apiPort,
     },
-  );
-  for (const { name, behaviour } of controllers) host.register(name, behaviour);
+    loadBalancer: { clusterAddresses },
+    ...(config.clusterDns === 'node' ? { dnsService: { serviceCidrs } } : {}),
+    aggregator: components.aggregator,
+    nodeLeaseDurationSeconds: config.nodeLeaseDurationSeconds,
+    nodeIpam: { clusterCidrs, clusterAddresses },
+    nodeLifecycle: {
+      defaultTolerationSeconds: config.defaultTolerationSeconds,
+      probeHost: (node) => probeHost(store, node),
+    },
+    persistentVolumes: { cloudVolumes: config.cloudVolumes },
+  });
+  for (const { name, behaviour } of [createJournalController(deps, journal), ...controllers])
+    host.register(name, behaviour);
   startStandbyCaches(client, allKinds);
   return host;
 }

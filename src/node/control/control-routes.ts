@@ -27,9 +27,8 @@ import { clusterKubeconfig } from '../serving/cluster-names.ts';
 import { defaultAddress } from '../settings/default-address.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
-import { type WhyComponents, whyRoutes } from './why-routes.ts';
 
-export type ControlComponents = WhyComponents & {
+export type ControlComponents = {
   readonly core: ClusterCore;
   readonly config: NodeConfig;
   readonly clock: Clock;
@@ -106,7 +105,6 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     ...networkRoutes(core, config),
     ...secretsRoutes(secrets, core.clusterKey),
     ...imageRoutes(images),
-    ...whyRoutes(components),
     'DELETE /nodes/': (_body, path) =>
       removeNode(
         { store, consensus, mesh, client, log, clusterId: cluster.clusterId },

@@ -17,8 +17,8 @@ import { BuiltInMetrics } from '../../api/custom-metrics/built-in.ts';
 import { createMetricsClient } from '../../api/custom-metrics/client.ts';
 import { fixedKinds, KindCatalog } from '../../api/discovery/catalog.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
-import type { InsightSource } from '../../api/insight/types.ts';
 import { type KubeletComponents, startKubeletServer } from '../../api/kubelet/server.ts';
+import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
 import type { Listener, ListenerOptions } from '../../api/server/listener.ts';
 import { type ApiServer, createApiServer } from '../../api/server/server.ts';
 import type { StreamsFor } from '../../api/streams/endpoints.ts';
@@ -33,6 +33,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
+import { VERSION } from '../../lib/version.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { certificateNames } from '../members/api-names.ts';
@@ -55,7 +56,6 @@ export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddress
   readonly leads: () => boolean;
   readonly usage: ClusterUsage;
   readonly inside: NodeInside;
-  readonly insight: InsightSource;
   readonly journal: Journal;
   readonly health: readonly HealthCheck[];
   readonly audit: AuditLog | undefined;
@@ -82,14 +82,17 @@ export type NodeApi = {
   renewCertificate(): Promise<void>;
 };
 
-/** Creates the API server and starts listening. */
+/** The API without its listeners: all that callers in this process need. */
+export type LocalApi = Awaited<ReturnType<typeof openLocalApi>>;
+
+/** Creates the API server over `local` and starts listening. */
 export async function startApi(
-  components: ApiComponents,
+  components: ApiComponents & { readonly diagnostics: DiagnosticRoutes },
+  local: LocalApi,
   config: NodeConfig,
-  version: string,
 ): Promise<NodeApi> {
-  const { cluster, store, clock, random, log, metrics, nodeAddresses } = components;
-  const { keys, tokens, permissions, verbs } = await openVerbs(components, config);
+  const { cluster, store, clock, log, nodeAddresses } = components;
+  const { keys, tokens, permissions, verbs, ownVerbs, client } = local;
   const { authenticator, gate } = await openAuthentication({ ...components, keys, tokens }, config);
   const authorityPems = [cluster.caCertificatePem];
   const apiName = `kubernetes.default.svc.${config.clusterDomain}`;
@@ -112,20 +115,10 @@ export async function startApi(
   const place = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
   const server = createApiServer(
     { ...served, console: gate, issuer: tokens.issuer, logger: log.child({ part: 'api' }) },
-    { ...place, port: config.apiPort, skeinVersion: version, seats: config.maxRequestsInflight },
+    { ...place, port: config.apiPort, skeinVersion: VERSION, seats: config.maxRequestsInflight },
   );
   await server.listen();
   const kubelet = await maybeServeKubeletApi(common, place, config);
-  const { audit } = components;
-  const ownVerbs = audit === undefined ? verbs : auditedVerbs(verbs, audit);
-  const client = createLocalClient(
-    {
-      verbs: ownVerbs,
-      ...{ kinds: allKinds, store, clock, logger: log, random, metrics },
-      authorizer: memberAuthorizer(store, permissions),
-    },
-    { user: 'system:skein', groups: ['system:skein', 'system:authenticated'] },
-  );
   return {
     verbs: ownVerbs,
     kinds,
@@ -148,10 +141,10 @@ export async function startApi(
   };
 }
 
-/** The verbs, with the token issuer and the permissions that they share with the server. */
-async function openVerbs(components: ApiComponents, config: NodeConfig) {
+/** Creates the verbs and the client, with the token issuer and the permissions behind them. */
+export async function openLocalApi(components: ApiComponents, config: NodeConfig) {
   const { cluster, store, clock, random, log, metrics, isUnreachable } = components;
-  const { nodeAddresses, site } = components;
+  const { nodeAddresses, site, audit } = components;
   const keys = replicatedTokenKeys(store, cluster.tokenKeyPem);
   const tokens = createServiceAccountTokens(
     { clock, live: createLiveObjects(store, clock) },
@@ -180,7 +173,16 @@ async function openVerbs(components: ApiComponents, config: NodeConfig) {
       disableAdmissionPlugins: config.disableAdmissionPlugins,
     },
   );
-  return { keys, tokens, permissions, verbs };
+  const ownVerbs = audit === undefined ? verbs : auditedVerbs(verbs, audit);
+  const client = createLocalClient(
+    {
+      verbs: ownVerbs,
+      ...{ kinds: allKinds, store, clock, logger: log, random, metrics },
+      authorizer: memberAuthorizer(store, permissions),
+    },
+    { user: 'system:skein', groups: ['system:skein', 'system:authenticated'] },
+  );
+  return { keys, tokens, permissions, verbs, ownVerbs, client };
 }
 
 /** The authenticator, and the console, whose sessions it accepts. */

@@ -22,6 +22,7 @@ import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { createLocalClient, type LocalClient } from '../../../src/client/local-client.ts';
 import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
 import type { Journal } from '../../../src/contracts/journal.ts';
+import { createJournalController } from '../../../src/diagnostics/journal/journal-controller.ts';
 import { type Clock, VirtualClock } from '../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -108,16 +109,14 @@ export class TestCluster {
     await this.store.claimFence(CLUSTER_FENCE, term);
     const logger = this.#options.logger ?? silentLogger;
     const { journal } = this.#options;
-    const agents = createControllers(
-      {
-        client: this.clientOfAgents,
-        clock: this.clock,
-        random: this.random,
-        logger,
-        ...(journal && { journal }),
-      },
-      { kinds: allKinds, caCertificate: CA, ...this.#options.agents },
-    );
+    const deps = { client: this.clientOfAgents, clock: this.clock, random: this.random, logger };
+    const agents = [
+      ...(journal ? [createJournalController(deps, journal)] : []),
+      ...createControllers(
+        { ...deps, ...(journal && { journal }) },
+        { kinds: allKinds, caCertificate: CA, ...this.#options.agents },
+      ),
+    ];
     const started = new Map<string, ActorRef<never>>();
     for (const name of names) {
       const agent = agents.find((one) => one.name === name);

@@ -34,8 +34,8 @@ import { ConsoleGate } from '../../../src/api/console/gate.ts';
 import type { ConsoleComponents } from '../../../src/api/console/types.ts';
 import { LiveKinds } from '../../../src/api/custom/live-kinds.ts';
 import { OutlineReader } from '../../../src/api/custom/outline.ts';
+import { unknownPath } from '../../../src/api/http/errors.ts';
 import type { HealthCheck } from '../../../src/api/http/health.ts';
-import type { InsightSource } from '../../../src/api/insight/types.ts';
 import type { VerbsOptions } from '../../../src/api/objects/context.ts';
 import { type ApiServerOptions, createApiServer } from '../../../src/api/server/server.ts';
 import type { StreamsFor } from '../../../src/api/streams/endpoints.ts';
@@ -44,6 +44,8 @@ import { usageKinds } from '../../../src/api/usage/kinds.ts';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
 import type { NodeInside } from '../../../src/contracts/node-details.ts';
 import type { ClusterUsage } from '../../../src/contracts/usage.ts';
+import { mountApiRoutes } from '../../../src/diagnostics/routes/mount.ts';
+import type { RouteSources } from '../../../src/diagnostics/types.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
@@ -66,7 +68,7 @@ export type HarnessOptions = Partial<Omit<ApiServerOptions, 'tls' | 'port'>> & {
   /** The usage that metrics.k8s.io serves. Default: the group is not served. */
   readonly usage?: ClusterUsage;
   readonly inside?: NodeInside;
-  readonly insight?: InsightSource;
+  readonly diagnostics?: Partial<RouteSources>;
   readonly leads?: () => boolean;
   readonly audit?: AuditLog;
   readonly verbs?: VerbsOptions;
@@ -160,7 +162,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     verbs: verbsOptions,
     usage,
     inside,
-    insight,
+    diagnostics,
     audit,
     clock = systemClock,
     ...rest
@@ -234,7 +236,11 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       streamsFor,
       ...(usage === undefined ? {} : { usage }),
       ...(inside === undefined ? {} : { inside }),
-      insight,
+      diagnostics: mountApiRoutes({
+        answers: () => Promise.reject(unknownPath()),
+        handlers: {},
+        ...diagnostics,
+      }),
       health,
       leads,
       audit,

@@ -9,6 +9,7 @@ import { createActorSystem } from '../../../src/actors/system.ts';
 import type { UserInfo } from '../../../src/api/types.ts';
 import { createLocalClient, type LocalClient } from '../../../src/client/local-client.ts';
 import type { Journal } from '../../../src/contracts/journal.ts';
+import { createJournalController } from '../../../src/diagnostics/journal/journal-controller.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -122,7 +123,10 @@ async function startControllers(t: Test, { store, verbs }: Harness, options: Con
   });
   await store.claimFence(CLUSTER_FENCE, 1);
   const deps = { ...common, client, ...(journal && { journal }) };
-  const all = createControllers(deps, { kinds: allKinds, caCertificate: CA });
+  const all = [
+    ...(deps.journal ? [createJournalController(deps, deps.journal)] : []),
+    ...createControllers(deps, { kinds: allKinds, caCertificate: CA }),
+  ];
   for (const name of names) {
     const controller = all.find((one) => one.name === name);
     if (!controller) throw new Error(`${name} is none of ${all.map((one) => one.name).join(', ')}`);

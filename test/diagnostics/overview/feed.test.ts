@@ -2,11 +2,11 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import type { ReadAccess } from '../../../src/api/insight/types.ts';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
 import type { ClusterState } from '../../../src/diagnostics/overview/compose.ts';
 import { OverviewFeed } from '../../../src/diagnostics/overview/feed.ts';
 import { Surveys } from '../../../src/diagnostics/overview/surveys.ts';
+import type { ReadAccess } from '../../../src/diagnostics/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 

@@ -1,12 +1,12 @@
 /** A node's real answers, on a replica of the test and with a consensus that the test dictates. */
 
-import type { Insight } from '../../../src/api/insight/types.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
 import type { NodeStatusReport } from '../../../src/control/types.ts';
+import { createAnswers } from '../../../src/diagnostics/answers.ts';
 import { SharedJournal } from '../../../src/diagnostics/journal/shared-journal.ts';
-import { createInsight } from '../../../src/diagnostics/overview/node-insight.ts';
+import type { Answers } from '../../../src/diagnostics/types.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Deployment } from '../../../src/resources/generated/kinds.ts';
@@ -33,9 +33,9 @@ export class FakeMember {
     }));
   }
 
-  insight(client: Client, store: { revision(): number }): Insight {
+  answers(client: Client, store: { revision(): number }): Answers {
     const consensus = { status: () => ({ commit: 0, progress: [] }) as unknown as ConsensusStatus };
-    return createInsight({
+    return createAnswers({
       ...{ client, store, consensus, mesh: this.#mesh, journal: this.journal, clock: this.#clock },
       network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
       streamsFor: () => this.streams,

@@ -1,11 +1,11 @@
 /** Proposes a roll-back, but only to a revision that is known to have run. */
 
 import { REVISION_LABEL } from '../../../../agents/cluster/common/revisions.ts';
-import { finishedRollout } from '../../../../agents/cluster/journal/changes.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { collect, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
+import { finishedRollout } from '../../journal/changes.ts';
 import { kubectl } from '../common/commands.ts';
 import type { World } from '../common/explainer.ts';
 import { refOf } from '../common/refs.ts';

@@ -1,29 +1,29 @@
 /** A node's answers to `why` and the overview, for the API and the control socket alike. */
 
-import type { Insight, ReadAccess } from '../../api/insight/types.ts';
-import type { StreamsFor } from '../../api/streams/pod-target.ts';
-import type { Client } from '../../client/types.ts';
-import type { Journal } from '../../contracts/journal.ts';
-import type { NodeStatusReport } from '../../control/types.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { runYielding, type Steps } from '../../lib/event-loop/time-budget.ts';
-import { newestFirst, TOPICS } from '../journal/ring.ts';
-import type { EndedRun, WhyContext } from '../why/common/explainer.ts';
-import { refOf } from '../why/common/refs.ts';
-import { type ConnectionSettings, explainConnection } from '../why/connection.ts';
-import { explain, prepareIndexes } from '../why/explain.ts';
-import { resolveRef } from '../why/kind-names.ts';
-import { LastOutputs } from '../why/last-outputs.ts';
-import { explainLeader } from '../why/leader.ts';
-import { findProblems } from '../why/problems.ts';
-import type { ClusterState } from './compose.ts';
-import { OverviewFeed } from './feed.ts';
-import { qualify } from './last-known.ts';
-import { describeMembers, type MemberSources } from './members.ts';
-import { type Survey, Surveys } from './surveys.ts';
-import { countWorkloads } from './workloads.ts';
+import type { StreamsFor } from '../api/streams/pod-target.ts';
+import type { Client } from '../client/types.ts';
+import type { Journal } from '../contracts/journal.ts';
+import type { NodeStatusReport } from '../control/types.ts';
+import type { Clock } from '../lib/clock.ts';
+import { runYielding, type Steps } from '../lib/event-loop/time-budget.ts';
+import { newestFirst, TOPICS } from './journal/ring.ts';
+import type { ClusterState } from './overview/compose.ts';
+import { OverviewFeed } from './overview/feed.ts';
+import { qualify } from './overview/last-known.ts';
+import { describeMembers, type MemberSources } from './overview/members.ts';
+import { type Survey, Surveys } from './overview/surveys.ts';
+import { countWorkloads } from './overview/workloads.ts';
+import type { Answers, ReadAccess } from './types.ts';
+import type { EndedRun, WhyContext } from './why/common/explainer.ts';
+import { refOf } from './why/common/refs.ts';
+import { type ConnectionSettings, explainConnection } from './why/connection.ts';
+import { explain, prepareIndexes } from './why/explain.ts';
+import { resolveRef } from './why/kind-names.ts';
+import { LastOutputs } from './why/last-outputs.ts';
+import { explainLeader } from './why/leader.ts';
+import { findProblems } from './why/problems.ts';
 
-export type InsightComponents = MemberSources & {
+export type AnswerComponents = MemberSources & {
   readonly client: Client;
   readonly network: ConnectionSettings;
   readonly streamsFor: StreamsFor;
@@ -37,7 +37,7 @@ const PROBLEMS_MAX = 100;
 const TIMELINE_MS = 3_600_000;
 
 /** Creates the answers; nothing runs until one is asked for. */
-export function createInsight(components: InsightComponents): Insight {
+export function createAnswers(components: AnswerComponents): Answers {
   const { client, store, journal, clock } = components;
   const outputs = new LastOutputs(components);
   const leadership = (status: NodeStatusReport) =>

@@ -1,10 +1,10 @@
 /** The permissions of one user, asked by resource or by the reference to an object. */
 
+import { type Attributes, type Authorizer, refusal } from '../../api/auth/authorizer.ts';
+import type { KindCatalog } from '../../api/discovery/catalog.ts';
+import type { UserInfo } from '../../api/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
-import { type Attributes, type Authorizer, refusal } from '../auth/authorizer.ts';
-import type { KindCatalog } from '../discovery/catalog.ts';
-import type { UserInfo } from '../types.ts';
-import type { Access, Resource } from './types.ts';
+import type { Access, Resource } from '../types.ts';
 
 type Collection = Omit<ObjectRef, 'name'>;
 

@@ -3,31 +3,33 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import t from 'tap';
-import type { Insight, InsightHandler } from '../../../src/api/insight/types.ts';
 import { createLocalClient } from '../../../src/client/local-client.ts';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
+import type { Answers, RouteHandler } from '../../../src/diagnostics/types.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
-import { FakeMember } from '../../diagnostics/overview/support.ts';
-import { startServer } from '../http/harness.ts';
+import { startServer } from '../../api/http/harness.ts';
+import { FakeMember } from '../overview/support.ts';
 
 const RBAC = 'rbac.authorization.k8s.io';
 const OVERVIEW = '/skein/v1/overview';
 
-const echo: InsightHandler = async ({ rest, access }) => {
+const echo: RouteHandler = async ({ rest, access }) => {
   access.require('list', { group: '', resource: 'nodes' });
   return { rest };
 };
-const api = await startServer(t, { insight: { load: async () => insight, handlers: { echo } } });
+const api = await startServer(t, {
+  diagnostics: { answers: async () => answers, handlers: { echo } },
+});
 const client = createLocalClient(
   { ...api, kinds: allKinds, clock: systemClock, random: seededRandom(1), logger: silentLogger },
   { user: 'admin', groups: ['system:masters'] },
 );
 t.teardown(() => client.stop());
 const member = new FakeMember();
-const insight: Insight = member.insight(client, api.store);
+const answers: Answers = member.answers(client, api.store);
 
 const schema = {
   openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },

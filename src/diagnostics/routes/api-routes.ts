@@ -1,27 +1,18 @@
 /** Serves the subresource `why` and the paths below /skein/v1; loaded at the first request. */
 
 import { once } from 'node:events';
-import type { Clock } from '../../lib/clock.ts';
+import { refusal } from '../../api/auth/authorizer.ts';
+import { unknownPath, wrongMethod } from '../../api/http/errors.ts';
+import { type Exchange, observerOf } from '../../api/http/exchange.ts';
+import { commonHeaders, send } from '../../api/http/respond.ts';
+import type { ServerParts, WhyTarget } from '../../api/server/diagnostic-routes.ts';
+import { badRequest, failure, notFound, subjectOf } from '../../api/status.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
-import { type Authorizer, refusal } from '../auth/authorizer.ts';
-import type { KindCatalog, Serving } from '../discovery/catalog.ts';
-import { unknownPath, wrongMethod } from '../http/errors.ts';
-import { type Exchange, observerOf } from '../http/exchange.ts';
-import type { HealthCheck } from '../http/health.ts';
-import type { ResourcePath } from '../http/path.ts';
-import { commonHeaders, send } from '../http/respond.ts';
-import { badRequest, failure, notFound, subjectOf } from '../status.ts';
+import type { Answers, RouteHandler, RouteSources } from '../types.ts';
 import { accessOf, describeRef } from './access.ts';
 import { heartbeats } from './heartbeat.ts';
-import type { Insight, InsightHandler, InsightSource } from './types.ts';
 
-type Components = {
-  readonly insight: InsightSource;
-  readonly authorizer: Authorizer;
-  readonly catalog: KindCatalog;
-  readonly clock: Clock;
-  readonly health: readonly HealthCheck[];
-};
+type Components = ServerParts & RouteSources;
 
 const JSON_TYPE = 'application/json';
 const BELOW_ROOT = /^\/skein\/v1\/([^/]+)\/?(.*)$/;
@@ -30,7 +21,7 @@ const BELOW_ROOT = /^\/skein\/v1\/([^/]+)\/?(.*)$/;
 export async function serveWhy(
   components: Components,
   exchange: Exchange,
-  { path, serving }: { readonly path: ResourcePath; readonly serving: Serving },
+  { path, serving }: WhyTarget,
 ): Promise<void> {
   const { group, version, kind, namespaced } = serving.kind;
   const { namespace, name } = path;
@@ -39,8 +30,8 @@ export async function serveWhy(
   if (exchange.request.method !== 'GET' || path.watchPrefix) throw wrongMethod();
   const apiVersion = group === '' ? version : `${group}/${version}`;
   const object = { apiVersion, kind, ...(namespace === undefined ? {} : { namespace }), name };
-  const insight = await load(components);
-  const explanation = await insight.explain(object, accessOf(components, exchange.user));
+  const answers = await components.answers();
+  const explanation = await answers.explain(object, accessOf(components, exchange.user));
   if (explanation === undefined) throw notFound(subjectOf(serving), name);
   await sendJson(exchange, explanation);
 }
@@ -49,7 +40,8 @@ export async function serveWhy(
  * Serves a path below /skein/v1 to any authenticated user: no role names these paths, the answers
  * are filtered instead. Rejects with ApiError.
  */
-export async function serveInsight(components: Components, exchange: Exchange): Promise<void> {
+export async function servePath(components: Components, exchange: Exchange): Promise<void> {
+  const { answers, handlers } = components;
   const { user, path, query, signal, request } = exchange;
   const allowed = !user.groups.includes('system:unauthenticated');
   exchange.annotate?.('authorization.k8s.io/decision', allowed ? 'allow' : 'forbid');
@@ -63,23 +55,22 @@ export async function serveInsight(components: Components, exchange: Exchange): 
   }
   if (name === 'overview' && rest === '') {
     const isWatch = query.flag('watch');
-    const lines = (await load(components)).overviews(access, signal);
+    const lines = (await answers()).overviews(access, signal);
     return isWatch ? sendEach(exchange, lines) : sendFirst(exchange, lines);
   }
   if (name === 'leader' && rest === 'why') {
     // The answer is about nodes throughout.
     access.require('get', { group: '', resource: 'nodes' });
-    return sendJson(exchange, await (await load(components)).explainLeader());
+    return sendJson(exchange, await (await answers()).explainLeader());
   }
   if (name === 'status' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });
-    return sendJson(exchange, (await load(components)).status());
+    return sendJson(exchange, (await answers()).status());
   }
   if (name === 'why' && (rest === 'object' || rest === 'connection')) {
-    const answer = answerWhy(await load(components), { rest, query, access });
+    const answer = answerWhy(await answers(), { rest, query, access });
     return sendJson(exchange, await answer.catch(asBadRequest));
   }
-  const { handlers = {} } = components.insight;
   const handler = Object.hasOwn(handlers, name) ? handlers[name] : undefined;
   if (handler === undefined) throw unknownPath();
   return sendJson(exchange, await handler({ rest, query, access, signal }));
@@ -87,27 +78,22 @@ export async function serveInsight(components: Components, exchange: Exchange): 
 
 /** The questions of `skein why` that name no path of the API. */
 async function answerWhy(
-  insight: Insight,
-  { rest, query, access }: Omit<Parameters<InsightHandler>[0], 'signal'>,
+  answers: Answers,
+  { rest, query, access }: Omit<Parameters<RouteHandler>[0], 'signal'>,
 ): Promise<object> {
   if (rest === 'connection')
-    return insight.explainConnection({ from: query.text('from'), to: query.text('to') }, access);
+    return answers.explainConnection({ from: query.text('from'), to: query.text('to') }, access);
   const [kind, namespace, name] = ['kind', 'namespace', 'name'].map((one) => query.text(one));
-  const object = insight.resolve({ kind, namespace, name });
+  const object = answers.resolve({ kind, namespace, name });
   if (!access.mayRead(object))
     throw failure(403, 'Forbidden', `you may not get the ${describeRef(object)}`);
-  const explanation = await insight.explain(object, access);
+  const explanation = await answers.explain(object, access);
   if (explanation !== undefined) return explanation;
   throw failure(404, 'NotFound', `there is no ${describeRef(object)}`);
 }
 
 function asBadRequest(error: unknown): never {
   throw hasCode(error, 'config-invalid') ? badRequest(messageOf(error)) : error;
-}
-
-function load({ insight }: Components): Promise<Insight> {
-  if (insight.load === undefined) throw unknownPath();
-  return insight.load();
 }
 
 async function sendJson({ response, warnings }: Exchange, value: unknown): Promise<void> {

@@ -1,15 +1,15 @@
 /** Records in the journal what shows in the status of objects: lost nodes, rollouts, evictions. */
 
 import { once } from 'node:events';
-import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
-import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
-import type { Journal } from '../../../src/contracts/journal.ts';
-import type { KubeObject } from '../../../src/resources/types.ts';
-import { API_SERVER } from '../../common/identity.ts';
-import { controllerOf } from '../../common/owners.ts';
-import { type ControllerDeps, controller } from '../common/controller.ts';
-import { journalSubject } from '../common/journal.ts';
-import { REVISION_HISTORY } from '../common/revisions.ts';
+import { type ControllerDeps, controller } from '../../../agents/cluster/common/controller.ts';
+import { REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
+import { API_SERVER } from '../../../agents/common/identity.ts';
+import { controllerOf } from '../../../agents/common/owners.ts';
+import type { Client, InformerEvent, KindMap, KindName } from '../../client/types.ts';
+import type { JournalEntry } from '../../contracts/diagnostics.ts';
+import type { Journal } from '../../contracts/journal.ts';
+import { journalSubject } from '../../contracts/journal.ts';
+import type { KubeObject } from '../../resources/types.ts';
 import {
   autoscalerChange,
   deploymentChange,

@@ -1,6 +1,7 @@
 /** The journal's line for a change of an object; undefined if it is not worth one. Pure. */
 
-import type { KindMap } from '../../../src/client/types.ts';
+import { podCondition } from '../../../agents/cluster/common/pods.ts';
+import { REVISION, REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
 import type {
   Deployment,
   DeploymentCondition,
@@ -8,9 +9,8 @@ import type {
   NodeCondition,
   Pod,
   ReplicaSet,
-} from '../../common/kinds.ts';
-import { podCondition } from '../common/pods.ts';
-import { REVISION, REVISION_HISTORY } from '../common/revisions.ts';
+} from '../../../agents/common/kinds.ts';
+import type { KindMap } from '../../client/types.ts';
 
 type Autoscaler = KindMap['HorizontalPodAutoscaler'];
 

@@ -1,7 +1,7 @@
-/** The interface between the routes of `why` and /skein/v1, and the node that answers them. */
+/** The types between the routes and the code that answers them. */
 
-import type { Explanation, ObjectRef } from '../../contracts/diagnostics.ts';
-import type { Query } from '../http/query.ts';
+import type { Query } from '../api/http/query.ts';
+import type { Explanation, ObjectRef } from '../contracts/diagnostics.ts';
 
 export type Resource = {
   readonly group: string;
@@ -31,7 +31,7 @@ export type ReadAccess = Pick<Access, 'mayRead' | 'mayReadLog' | 'mayList'>;
 type Question = Readonly<Record<string, unknown>>;
 
 /** Answers from the local replica. Each holds only what `access` allows. */
-export interface Insight {
+export interface Answers {
   /** Undefined if the object does not exist. */
   explain(object: ObjectRef, access: ReadAccess): Promise<Explanation | undefined>;
   /** Reads `{kind, namespace?, name}`, with the kind as kubectl spells it. Throws config-invalid. */
@@ -49,7 +49,7 @@ export interface Insight {
 }
 
 /** Answers `GET /skein/v1/<name>/<rest>` with a value for JSON. It must consult `access`. */
-export type InsightHandler = (request: {
+export type RouteHandler = (request: {
   /** Still percent-encoded; may be empty. */
   readonly rest: string;
   readonly query: Query;
@@ -57,9 +57,9 @@ export type InsightHandler = (request: {
   readonly signal: AbortSignal;
 }) => Promise<unknown>;
 
-export type InsightSource = {
-  /** Called for each request. Default: no `why` and no overview. */
-  readonly load?: () => Promise<Insight>;
-  /** By the first segment after /skein/v1. Default none. */
-  readonly handlers?: Readonly<Record<string, InsightHandler>>;
+export type RouteSources = {
+  /** Loads the code of `why` and the overview at the first call. */
+  readonly answers: () => Promise<Answers>;
+  /** By the first segment after /skein/v1. */
+  readonly handlers: Readonly<Record<string, RouteHandler>>;
 };

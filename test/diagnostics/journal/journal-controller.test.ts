@@ -1,10 +1,10 @@
 /** The entries that the scheduler and the controllers leave in the journal. */
 
 import t, { type Test } from 'tap';
-import { autoscalerChange, podChange } from '../../../agents/cluster/journal/changes.ts';
 import type { JournalEntry } from '../../../src/contracts/diagnostics.ts';
-import { deployment } from '../../diagnostics/overview/support.ts';
-import { FakeNodes, node, pod, podAsking, TestCluster } from './support.ts';
+import { autoscalerChange, podChange } from '../../../src/diagnostics/journal/changes.ts';
+import { FakeNodes, node, pod, podAsking, TestCluster } from '../../agents/cluster/support.ts';
+import { deployment } from '../overview/support.ts';
 
 const WEB = { namespace: 'default', name: 'web' };
 

@@ -1,9 +1,9 @@
 /** Signs of life for a console: a machine without power closes no connection, but falls silent. */
 
+import type { HealthCheck } from '../../api/http/health.ts';
 import type { Heartbeat } from '../../contracts/diagnostics.ts';
 import { sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { HealthCheck } from '../http/health.ts';
 
 type Components = { readonly clock: Clock; readonly health: readonly HealthCheck[] };
 

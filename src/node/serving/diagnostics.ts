@@ -1,0 +1,54 @@
+/** Wires src/diagnostics to this node. */
+
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import type { Journal } from '../../contracts/journal.ts';
+import {
+  type Diagnostics,
+  type DiagnosticsComponents,
+  startDiagnostics,
+  startJournal,
+} from '../../diagnostics/index.ts';
+import type { Random } from '../../lib/random.ts';
+import type { ClusterCore } from '../cluster-core.ts';
+import type { DataPaths } from '../disk/data-dir.ts';
+import { readMembers } from '../members/members.ts';
+import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../settings/settings.ts';
+import type { StopList } from '../stop-list.ts';
+
+type Context = {
+  readonly core: ClusterCore;
+  readonly config: NodeConfig;
+  readonly paths: Pick<DataPaths, 'pods'>;
+  readonly shared: Pick<DiagnosticsComponents, 'clock' | 'log'> & { readonly random: Random };
+  readonly stops: StopList;
+};
+
+/** Starts before the verbs, which record evictions. */
+export function startNodeJournal({ core, config, shared, stops }: Context): Journal {
+  const { mesh, consensus, store } = core;
+  const members = () => readMembers(store);
+  const { journal, stop } = startJournal({ ...shared, mesh, consensus, members }, config.nodeName);
+  stops.add('journal', async () => stop());
+  return journal;
+}
+
+/** Starts after the client and before the listeners, which mount its routes. */
+export function startNodeDiagnostics(
+  { core, config, paths, shared, stops }: Context,
+  sources: Pick<DiagnosticsComponents, 'client' | 'streamsFor' | 'journal' | 'actors' | 'status'>,
+): Diagnostics {
+  const { mesh, consensus, store, cluster } = core;
+  const { clock, random, log } = shared;
+  const diagnostics = startDiagnostics(
+    {
+      ...{ ...sources, mesh, consensus, store, clock, log },
+      members: () => readMembers(store),
+      runtime: createDockerRuntime({ socketPath: config.dockerSocket, clock, random }),
+      network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },
+    },
+    { nodeName: config.nodeName, directory: paths.pods },
+  );
+  stops.add('usage history', async () => diagnostics.stop());
+  return diagnostics;
+}
