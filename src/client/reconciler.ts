@@ -62,9 +62,10 @@ export type ReconcilerOptions = {
   readonly watches: readonly ReconcilerWatch[];
   /**
    * Deadline of one call of `reconcile`; then its signal fires and the key is requeued. Default 2
-   * min.
+   * min. A call that ignores its signal goes on, and may overlap the next. With 'none' no call is
+   * abandoned: `stopped` waits for it.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | 'none';
   readonly backoff?: BackoffOptions;
   reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult>;
 };
@@ -187,12 +188,10 @@ async function reconcileOnce(
   const { name, clock, logger, timeoutMs = TIMEOUT_DEFAULT_MS } = options;
   let result: ReconcileResult;
   try {
-    result = await withDeadline((inner) => options.reconcile(key, inner), {
-      deadlineMs: timeoutMs,
-      clock,
-      what: `${name} of ${key}`,
-      signal,
-    });
+    const call = (inner: AbortSignal) => options.reconcile(key, inner);
+    result = await (timeoutMs === 'none'
+      ? call(signal)
+      : withDeadline(call, { deadlineMs: timeoutMs, clock, what: `${name} of ${key}`, signal }));
   } catch (error) {
     if (signal.aborted) return;
     if (error instanceof InvariantError) {

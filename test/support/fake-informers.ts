@@ -1,6 +1,12 @@
 /** Informers filled by tests, for agents whose tests concern the kernel rather than the API. */
 
-import type { Client, Informer, InformerEvent } from '../../src/client/types.ts';
+import type {
+  Client,
+  Informer,
+  InformerEvent,
+  KindMap,
+  ObjectKey,
+} from '../../src/client/types.ts';
 import { abortableWait } from '../../src/lib/async.ts';
 import { Instruments } from '../../src/lib/instruments.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
@@ -99,6 +105,8 @@ class View {
 }
 
 export class FakeInformers {
+  /** The events that were written, a repeated one each time. */
+  readonly events: KindMap['Event'][] = [];
   readonly #view = new View();
   readonly #informers = new Map<string, FakeInformer>();
 
@@ -112,12 +120,25 @@ export class FakeInformers {
     this.#view.finish();
   }
 
-  /** A client that only supports `informer`. */
+  /** A client that supports `informer`, as any user, and writes events. */
   get client(): Client {
-    return {
+    return this.clientWith({});
+  }
+
+  /** The same with further methods. */
+  clientWith(methods: object): Client {
+    const client = {
       informer: (kind: string) => this.#of(kind),
       instruments: new Instruments(),
+      as: () => client,
+      named: () => client,
+      create: async (_kind: 'Event', event: KindMap['Event']) => void this.events.push(event),
+      patch: async (_kind: 'Event', { name }: ObjectKey) => {
+        this.events.push(...this.events.filter(({ metadata }) => metadata.name === name).slice(-1));
+      },
+      ...methods,
     } as unknown as Client;
+    return client;
   }
 
   put<T extends KubeObject>(kind: string, object: T): void {

@@ -11,7 +11,7 @@ import {
   runReconciler,
 } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
-import { abortableWait } from '../../../src/lib/async.ts';
+import { abortableWait, abortError } from '../../../src/lib/async.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
@@ -72,6 +72,11 @@ export interface CallableAgent<Api> extends NodeAgent {
   readonly failure: string | undefined;
   /** Resolves with `current` once there is one; rejects with aborted. */
   whenRunning(signal: AbortSignal): Promise<Api>;
+  /**
+   * Resolves with the agent's answer. If the agent fails instead of answering, the next start gets
+   * the question again. Rejects with aborted when `signal` fires or the agent is stopped.
+   */
+  ask<T>(question: (api: Api) => Promise<T>, signal?: AbortSignal): Promise<T>;
 }
 
 /** Starts an agent's work, and returns what others may call. It must not wait for the cluster. */
@@ -96,6 +101,7 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
   readonly #options: NodeAgentOptions;
   readonly #start: StartAgent<Api>;
   readonly #firstStart = Promise.withResolvers<void>();
+  readonly #stop = new AbortController();
   #running = Promise.withResolvers<Api>();
   #actor: AnyRef | undefined;
 
@@ -119,11 +125,25 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
   }
 
   async stop(): Promise<void> {
+    this.#stop.abort();
     if (this.#actor !== undefined) await this.#deps.actors.stop(this.#actor);
   }
 
   whenRunning(signal: AbortSignal): Promise<Api> {
     return abortableWait(this.#running.promise, signal);
+  }
+
+  async ask<T>(question: (api: Api) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const waiting = signal ? AbortSignal.any([signal, this.#stop.signal]) : this.#stop.signal;
+    for (;;) {
+      if (waiting.aborted) throw abortError(waiting);
+      const api = this.current ?? (await this.whenRunning(waiting));
+      try {
+        return await abortableWait(question(api), waiting);
+      } catch (error) {
+        if (waiting.aborted || this.current === api) throw error;
+      }
+    }
   }
 
   #begin(actor: ActorContext<Ended>): Incarnation {

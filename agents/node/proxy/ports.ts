@@ -9,24 +9,3 @@ export interface LegacyFirewall {
   /** Removes the rules of `admit`. */
   withdraw(clusterCidr: string, comment: string): Promise<void>;
 }
-
-export type FlowEnd = { readonly ip: string; readonly port: number };
-
-/**
- * A conntrack entry: original source and destination, and the reply's source, which differs after
- * DNAT.
- */
-export type Flow = {
-  readonly from: FlowEnd;
-  readonly to: FlowEnd;
-  readonly replyFrom: FlowEnd;
-};
-
-/**
- * The conntrack table. After an entry is deleted, the flow's next packet passes the NAT rules
- * again.
- */
-export interface Conntrack {
-  /** Deletes stale UDP entries and returns their number. Never rejects. */
-  deleteStaleUdp(isStale: (flow: Flow) => boolean): Promise<number>;
-}

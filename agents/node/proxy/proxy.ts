@@ -15,6 +15,7 @@ import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { entropyRandom, type Random } from '../../../src/lib/random.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
+import type { Conntrack } from '../common/conntrack.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import { waitForReplica } from '../common/replica.ts';
@@ -24,7 +25,7 @@ import { type ForwardAdmission, forwardAdmission } from './foreign-rules.ts';
 import { HealthCheckServers } from './health-checks.ts';
 import type { HostPortRule } from './host-ports.ts';
 import { ProxyMetrics } from './metrics.ts';
-import type { Conntrack, LegacyFirewall } from './ports.ts';
+import type { LegacyFirewall } from './ports.ts';
 import type { ClusterRanges } from './ruleset.ts';
 import { ProxyTables } from './tables.ts';
 

@@ -5,9 +5,9 @@
  */
 
 import { cidrContains, familyOf, type IpFamily } from '../../../src/lib/ip.ts';
+import type { Flow, FlowEnd } from '../common/conntrack.ts';
 import { RESOLVER_ADDRESSES } from '../common/resolver-address.ts';
 import { type HostPortRule, hostPortsFor } from './host-ports.ts';
-import type { Flow, FlowEnd } from './ports.ts';
 import type { ClusterRanges } from './ruleset.ts';
 import type { ServicePortModel } from './service-model.ts';
 

@@ -4,11 +4,11 @@
  * No pod has a container.
  */
 
+import { kernelConntrack } from '../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { PolicyAgent } from '../../../agents/node/policy/agent.ts';
 import type { Sandbox } from '../../../agents/node/policy/desired.ts';
-import { kernelConntrack } from '../../../agents/node/proxy/conntrack.ts';
 import { createProxy } from '../../../agents/node/proxy/proxy.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { invariant } from '../../../src/lib/invariant.ts';

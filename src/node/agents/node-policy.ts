@@ -1,5 +1,6 @@
 /** Puts the network policy agent between the pod agent and the pod network. */
 
+import { kernelConntrack } from '../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import type { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { removeTables } from '../../../agents/node/common/nftables/table-syncer.ts';
@@ -9,7 +10,6 @@ import type { PodNetworkAgent } from '../../../agents/node/network/pod-network.t
 import { POLICY_TABLE, PolicyAgent } from '../../../agents/node/policy/agent.ts';
 import type { Sandbox } from '../../../agents/node/policy/desired.ts';
 import { QUARANTINE_TABLES } from '../../../agents/node/policy/quarantine.ts';
-import { kernelConntrack } from '../../../agents/node/proxy/conntrack.ts';
 import { createEventRecorder } from '../../client/events.ts';
 import type { Client } from '../../client/types.ts';
 import type { Clock } from '../../lib/clock.ts';

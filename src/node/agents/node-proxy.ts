@@ -1,7 +1,7 @@
 /** The node's service proxy, which follows the members' addresses and the mesh's links. */
 
+import { kernelConntrack } from '../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
-import { kernelConntrack } from '../../../agents/node/proxy/conntrack.ts';
 import { kernelHasSctp, routeLocalhost } from '../../../agents/node/proxy/kernel.ts';
 import { legacyFirewall } from '../../../agents/node/proxy/legacy-firewall.ts';
 import {

@@ -13,10 +13,16 @@ type Given = Pick<NodeAgentDeps, 'client' | 'clock'> & Partial<Pick<NodeAgentDep
 
 /** Gives the node an actor system of its own, which ends with the test. */
 export function agentDeps(t: Test, given: Given, nodeName: string): TestAgentDeps {
+  const deps = processAgentDeps(given, nodeName);
+  t.teardown(() => deps.actors.shutdown());
+  return deps;
+}
+
+/** The same outside a test: the caller stops its agents, or exits. */
+export function processAgentDeps(given: Given, nodeName: string): TestAgentDeps {
   const { client, clock, log = silentLogger } = given;
   const random = seededRandom(1);
   const actors = createActorSystem({ clock, random, logger: log }, { node: nodeName });
-  t.teardown(() => actors.shutdown());
   return { actors, client, clock, random, log, nodeName };
 }
 

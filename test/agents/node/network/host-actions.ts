@@ -4,6 +4,7 @@
  */
 
 import { createInterface } from 'node:readline';
+import { kernelConntrack } from '../../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { startAttachmentRepair } from '../../../../agents/node/network/attachment-repair.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
@@ -21,7 +22,6 @@ import {
 } from '../../../../agents/node/network/service-routes.ts';
 import { overlapping, readSiteNetworks } from '../../../../agents/node/network/site-networks.ts';
 import { enableForwarding } from '../../../../agents/node/network/sysctls.ts';
-import { kernelConntrack } from '../../../../agents/node/proxy/conntrack.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/host-ports.ts';
 import { routeLocalhost } from '../../../../agents/node/proxy/kernel.ts';
 import { createProxy, type ServiceProxy } from '../../../../agents/node/proxy/proxy.ts';

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
+import type { Conntrack, Flow, FlowEnd } from '../../../../agents/node/common/conntrack.ts';
 import { observeTable } from '../../../../agents/node/common/nftables/observed.ts';
 import type { NftListing } from '../../../../agents/node/common/nftables/port.ts';
-import type { Conntrack, Flow, FlowEnd } from '../../../../agents/node/proxy/ports.ts';
 import { createProxy, type ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
 import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';

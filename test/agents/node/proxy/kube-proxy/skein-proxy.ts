@@ -1,7 +1,7 @@
 /** Skein's proxy on the rig's node. */
 
+import { kernelConntrack } from '../../../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../../../agents/node/common/nftables/libnftables.ts';
-import { kernelConntrack } from '../../../../../agents/node/proxy/conntrack.ts';
 import { createProxy } from '../../../../../agents/node/proxy/proxy.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';

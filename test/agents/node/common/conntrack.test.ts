@@ -1,5 +1,5 @@
 import t from 'tap';
-import { deletionOf, readUdpFlow } from '../../../../agents/node/proxy/conntrack.ts';
+import { deletionOf, readUdpFlow } from '../../../../agents/node/common/conntrack.ts';
 import { attribute, readAttributes, readMessages } from '../../../../src/lib/linux/netlink.ts';
 
 const port = (type: number, number: number) =>

@@ -13,7 +13,27 @@ import {
   readAttributes,
 } from '../../../src/lib/linux/netlink.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { Conntrack, Flow, FlowEnd } from './ports.ts';
+
+export type FlowEnd = { readonly ip: string; readonly port: number };
+
+/**
+ * A conntrack entry: original source and destination, and the reply's source, which differs after
+ * DNAT.
+ */
+export type Flow = {
+  readonly from: FlowEnd;
+  readonly to: FlowEnd;
+  readonly replyFrom: FlowEnd;
+};
+
+/**
+ * The conntrack table. After an entry is deleted, the flow's next packet passes the NAT rules
+ * again.
+ */
+export interface Conntrack {
+  /** Deletes stale UDP entries and returns their number. Never rejects. */
+  deleteStaleUdp(isStale: (flow: Flow) => boolean): Promise<number>;
+}
 
 /** Messages of the subsystem ctnetlink (1): IPCTNL_MSG_CT_GET and IPCTNL_MSG_CT_DELETE. */
 const GET_FLOWS = (1 << 8) | 1;
