@@ -1,11 +1,7 @@
 /** The pod agent's dependencies and options. */
 
-import type { ActorSystem } from '../../../src/actors/types.ts';
-import type { Client } from '../../../src/client/types.ts';
 import type { NodeDetails } from '../../../src/contracts/node-details.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import type { Random } from '../../../src/lib/random.ts';
+import type { NodeAgentDeps } from '../common/node-agent.ts';
 import {
   type ClusterDns,
   type PodSettings,
@@ -24,9 +20,7 @@ import type { NodeResources, ResourceOptions } from './node-object/resources.ts'
 import type { ContainerRuntime, Dialer, PodNetwork, ServiceAccountTokens, Vault } from './ports.ts';
 import type { Mounter } from './volumes/mounter.ts';
 
-export type PodsAgentDeps = {
-  readonly client: Client;
-  readonly actors: ActorSystem;
+export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly runtime: ContainerRuntime;
   readonly network: PodNetwork;
   readonly tokens: ServiceAccountTokens;
@@ -39,10 +33,6 @@ export type PodsAgentDeps = {
   readonly imagePins?: ImagePins;
   /** Resource usage of the node and its pods (usage/details.ts). */
   readonly details: () => Promise<NodeDetails>;
-  readonly clock: Clock;
-  readonly log: Logger;
-  /** Default: system entropy. */
-  readonly random?: Random;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
   /** Default: mount(8). */

@@ -56,6 +56,8 @@ export interface PodNetwork {
   attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment>;
   /** Idempotent: releases addresses and rules even when the namespace is gone or was never attached. */
   detach(target: PodNetworkTarget, signal: AbortSignal): Promise<void>;
+  /** Detaches every sandbox whose container id is not in `alive`. Default: nothing outlives a sandbox. */
+  collect?(alive: ReadonlySet<string>, signal: AbortSignal): Promise<unknown>;
 }
 
 /** A device of the host in a container. */

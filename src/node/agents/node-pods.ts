@@ -3,8 +3,6 @@
  */
 
 import { mkdir } from 'node:fs/promises';
-import type { PodNetworkAgent } from '../../../agents/node/network/pod-network.ts';
-import { LABEL, TYPE_SANDBOX } from '../../../agents/node/pods/common/labels.ts';
 import type { ClusterDns } from '../../../agents/node/pods/common/settings.ts';
 import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
 import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
@@ -24,7 +22,6 @@ import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import type { NodeDetails } from '../../contracts/node-details.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { VERSION } from '../../lib/version.ts';
@@ -44,7 +41,7 @@ export type NodePodsComponents = {
   readonly client: Client;
   readonly store: Pick<Store, 'readBarrier'>;
   readonly actors: ActorSystem;
-  readonly network: PodNetwork & Pick<PodNetworkAgent, 'collect'>;
+  readonly network: PodNetwork;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -58,9 +55,6 @@ export type NodePodsComponents = {
   readonly nodeAddresses: readonly string[];
   readonly details: () => Promise<NodeDetails>;
 };
-
-/** For releasing them. A start is not held up by a runtime or a plugin that hangs. */
-const ORPHANS_DEADLINE_MS = 5000;
 
 /** 0s means no limit. */
 const ageOf = (text: string) => readDuration(text) || Number.POSITIVE_INFINITY;
@@ -85,7 +79,7 @@ export async function startNodePods(
   const runtime = await startRuntime({ ...components, client, log: podsLog }, config);
   const agent = createPodsAgent(
     {
-      client,
+      client: components.client,
       actors,
       runtime,
       imageStore: images.imageStore,
@@ -97,7 +91,7 @@ export async function startNodePods(
       tokens: podTokens({ client, issuer: tokens, log: podsLog }),
       details: components.details,
       clock,
-      log: podsLog,
+      log: components.log,
     },
     {
       nodeName: config.nodeName,
@@ -136,7 +130,6 @@ export async function startNodePods(
     },
   );
   await mkdir(paths.manifests, { recursive: true, mode: 0o700 });
-  await releaseOrphans(runtime, network, podsLog);
   // Added before the start: one that fails half-way has started actors already.
   stops.add('pods', () => agent.stop());
   await agent.start();
@@ -166,25 +159,6 @@ async function startRuntime(
   );
   stops.add('fencing leases', async () => fencing.stop());
   return fencing.runtime;
-}
-
-/**
- * Releases what is attached for sandboxes that are gone: the machine lost power, or somebody removed them while no node ran. Not later: a
- * sandbox that was just made would be in no list yet. Never rejects.
- */
-async function releaseOrphans(
-  runtime: Pick<ContainerRuntime, 'list'>,
-  network: Pick<PodNetworkAgent, 'collect'>,
-  log: Logger,
-): Promise<void> {
-  const signal = AbortSignal.timeout(ORPHANS_DEADLINE_MS);
-  try {
-    // Those of any node name: it may have been another before.
-    const sandboxes = await runtime.list(`${LABEL.type}=${TYPE_SANDBOX}`, signal);
-    await network.collect(new Set(sandboxes.map(({ id }) => id)), signal);
-  } catch (error) {
-    log.warn({ error: messageOf(error) }, 'addresses of pods that are gone may still be taken');
-  }
 }
 
 /** Adds the CSI volumes of the pod agent, once that runs, to a node's measurements. */

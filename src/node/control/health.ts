@@ -3,7 +3,8 @@
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
 import type { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { describeRefusals } from '../../../agents/node/common/rules-condition.ts';
-import { type PodsAgent, RUNTIME_UNTRIED } from '../../../agents/node/pods/pods-agent.ts';
+import { RUNTIME_UNTRIED } from '../../../agents/node/pods/kubelet.ts';
+import type { PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
 import { NODE_SHUTTING_DOWN } from '../../../agents/node/pods/shutdown/plan.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
 import type { ClusterCore } from '../cluster-core.ts';

@@ -137,7 +137,6 @@ export class SimNode {
 
   async #startPods(actors: ReturnType<AgentDoors['createActorSystem']>): Promise<void> {
     const { doors, machine } = this.#components;
-    const { clock, log } = this.#shared;
     const { node } = machine;
     const client = this.client.as(`system:node:${node}`, ['system:nodes', 'system:authenticated']);
     const subnet = () => client.informer('Node').get({ name: node })?.spec.podCIDR;
@@ -145,7 +144,7 @@ export class SimNode {
     const root = `/sim/${node}/agent`;
     const agent = doors.createPodsAgent(
       {
-        ...{ client, actors, clock, log },
+        ...{ ...this.#shared, client: this.client, actors },
         runtime: await this.#startRuntime(client, root),
         network: this.#port(machine.addresses.port(subnet, refuse)),
         vault: { seal: (_, value) => value, open: (_, sealed) => sealed },

@@ -43,6 +43,7 @@ export async function startPodAgent(scene: Scene, test: Test): Promise<Machine> 
       ...machine,
       client: scene.client,
       actors: system,
+      random: scene.cluster.random,
       tokens: { create: async () => ({ token: 'token', expiresAtMs: clock.nowMs() + 3_600_000 }) },
       vault: new Sealer(Buffer.alloc(32, 1), 'test'),
       details: () => details.details(),

@@ -4,6 +4,7 @@ import t from 'tap';
 import type { Pod, PodStatus } from '../../../../../agents/node/pods/kinds.ts';
 import type { Client } from '../../../../../src/client/types.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { interceptClient } from '../../../../support/intercept-client.ts';
 import { isReady } from '../support/cluster.ts';
 import {
   containerId,
@@ -101,10 +102,5 @@ function landingLate(inner: Client): Client {
     setImmediate(() => void inner.patch(...args));
     throw new Error('the deadline has passed');
   };
-  return new Proxy(inner, {
-    get(target, name) {
-      const value: unknown = name === 'patch' ? patch : Reflect.get(target, name);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+  return interceptClient(inner, (method) => (method === 'patch' ? patch : undefined));
 }

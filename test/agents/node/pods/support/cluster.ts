@@ -172,6 +172,10 @@ export class TestNode {
     return last;
   }
 
+  get actors(): ActorSystem {
+    return this.#system;
+  }
+
   /** The uids of the pods that have an actor. */
   podActors(): string[] {
     const supervisor = this.#system.tree().children.find(({ path }) => path.endsWith('/pods'));
@@ -210,7 +214,8 @@ export class TestNode {
     const details = new DetailsCollector({ runtime, clock }, { nodeName: NODE, root });
     return createPodsAgent(
       {
-        client: this.client.as(`system:node:${NODE}`, ['system:nodes', 'system:authenticated']),
+        client: this.client,
+        random: seededRandom(3),
         actors: this.#system,
         runtime,
         network: this.network,

@@ -2,6 +2,7 @@
 
 import { ApiError } from '../../../../../src/client/errors.ts';
 import type { Client, Informer } from '../../../../../src/client/types.ts';
+import { interceptClient } from '../../../../support/intercept-client.ts';
 
 export class CutClient {
   readonly client: Client;
@@ -25,15 +26,11 @@ export class CutClient {
       );
     const isCut = () => this.#cut;
     const joined = () => this.#joined;
-    this.client = new Proxy(inner, {
-      get(target, name) {
-        const value: unknown = Reflect.get(target, name);
-        if (typeof value !== 'function') return value;
-        if (name === 'informer') {
-          return (kind: 'Pod') => cutInformer(inner.informer(kind), isCut, joined);
-        }
-        return (...args: unknown[]) => (isCut() ? unavailable() : value.apply(target, args));
-      },
+    this.client = interceptClient(inner, (method, client) => {
+      if (method === 'informer') {
+        return (kind: 'Pod') => cutInformer(client.informer(kind), isCut, joined);
+      }
+      return isCut() ? unavailable : undefined;
     });
   }
 
