@@ -7,7 +7,7 @@ import { WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
 import { VXLAN_PORT } from '../../agents/node/network/links.ts';
 import { NODE_PORTS } from '../../src/api/objects/context.ts';
 import { BEACON_PORT } from '../../src/mesh/beacon-socket.ts';
-import { flagOf, SETTINGS } from '../../src/node/settings/settings.ts';
+import { flagOf, SETTINGS } from '../../src/settings/settings.ts';
 import { tableOf } from '../benchmarks/common/report.ts';
 import { blocks, code } from './markdown.ts';
 

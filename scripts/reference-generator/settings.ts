@@ -7,7 +7,7 @@ import {
   SETTINGS,
   type Setting,
   variableOf,
-} from '../../src/node/settings/settings.ts';
+} from '../../src/settings/settings.ts';
 import { code, item, sentence, wrap } from './markdown.ts';
 
 /** The generated part of settings.md. */

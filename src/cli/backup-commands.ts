@@ -4,9 +4,9 @@ import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { controlSocketPath, DEFAULT_DATA_DIR, streamControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
-import type { BackupSummary } from '../node/recovery/backup-file.ts';
-import { type Passphrase, readPassphrase } from '../node/recovery/passphrase-file.ts';
-import type { Restored } from '../node/recovery/restore.ts';
+import type { BackupSummary } from '../recovery/backup-file.ts';
+import { type Passphrase, readPassphrase } from '../recovery/passphrase-file.ts';
+import type { Restored } from '../recovery/restore.ts';
 import { oneOf } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
@@ -61,7 +61,7 @@ function addBackup(program: Command): void {
     .addHelpText('after', '\nskein verify <file> checks a backup, skein restore <file> uses it.')
     .action(async (path: string, flags: BackupFlags) => {
       const { passBackup, refuseExisting, writeBackupFile } = await import(
-        '../node/recovery/backup-file.ts'
+        '../recovery/backup-file.ts'
       );
       const { passphraseFile, withoutKeys = false, local = false, dataDir } = flags;
       if ((passphraseFile === undefined) === !withoutKeys) {
@@ -144,7 +144,7 @@ function addRestore(program: Command): void {
       .option('-o, --output <format>', 'text or json', outputFormat, 'text'),
   ).action(async (path: string, flags: RestoreFlags) => {
     const { passphraseFile, newAuthority = false, secretsKeyFile, output, ...settings } = flags;
-    const { restoreBackup } = await import('../node/recovery/restore.ts');
+    const { restoreBackup } = await import('../recovery/restore.ts');
     const { config } = await loadConfig(settings);
     const passphrase = passphraseFile && (await readSecret(passphraseFile));
     const secretsKey = secretsKeyFile && (await readSecret(secretsKeyFile));
@@ -160,7 +160,7 @@ function addRestore(program: Command): void {
 
 /** `skein verify <file>`. */
 export async function verifyBackupFile(path: string, output: string): Promise<void> {
-  const { verifyBackup } = await import('../node/recovery/backup-file.ts');
+  const { verifyBackup } = await import('../recovery/backup-file.ts');
   const report = await verifyBackup(path);
   if (output === 'json') return say(JSON.stringify(report, null, 2));
   const { sealed } = report.content;

@@ -1,7 +1,7 @@
 /** Text output of the recovery commands. */
 
-import type { RecoveryPlan } from '../node/recovery/recover.ts';
-import type { DataDirReport } from '../node/recovery/verify.ts';
+import type { RecoveryPlan } from '../recovery/recover.ts';
+import type { DataDirReport } from '../recovery/verify.ts';
 
 const line = (label: string, text: string): string => `${label.padEnd(10)}${text}`;
 const plural = (count: number, one: string, many = `${one}s`): string =>

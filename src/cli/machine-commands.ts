@@ -79,20 +79,20 @@ async function runKubeconfig({ dataDir, file, merge, server }: KubeconfigFlags):
     ...(server === undefined ? { method: 'GET' } : { method: 'POST', body: { server } }),
   });
   if (merge) {
-    const { mergeForUser } = await import('../node/kubeconfig/user-kubeconfig.ts');
+    const { mergeForUser } = await import('../host/kubeconfig/user-kubeconfig.ts');
     const { path, name, isCurrent } = await mergeForUser(dataDir, kubeconfig);
     const isRead = (process.env['KUBECONFIG'] || path) === path;
     const flags = `${isRead ? '' : ` --kubeconfig ${path}`}${isCurrent ? '' : ` --context ${name}`}`;
     say(`kubectl${flags} get nodes\nThe context "${name}" is in ${path}.`);
     if (!isCurrent) say(`To make it the current one: kubectl config use-context ${name}`);
   } else if (file !== undefined) {
-    const { mergeIntoFile } = await import('../node/kubeconfig/user-kubeconfig.ts');
+    const { mergeIntoFile } = await import('../host/kubeconfig/user-kubeconfig.ts');
     await mergeIntoFile(dataDir, file, kubeconfig);
   } else printSecret(kubeconfig);
 }
 
 async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): Promise<void> {
-  const { diagnose } = await import('../node/doctor/doctor.ts');
+  const { diagnose } = await import('../host/doctor/doctor.ts');
   const findings = await diagnose(loadConfig(settings));
   const ok = findings.every(({ level }) => level !== 'error');
   const rows = findings.flatMap((finding) => [

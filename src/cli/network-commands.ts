@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
-import type { CidrSettings } from '../node/settings/cluster-cidrs.ts';
+import type { CidrSettings } from '../settings/cluster-cidrs.ts';
 import { localCommand } from './arguments.ts';
 
 type AddOptions = Partial<CidrSettings> & { readonly dataDir: string };

@@ -31,7 +31,7 @@ function addVerify(program: Command): void {
         throw new SkeinError('config-invalid', `there is no ${path}`, { cause });
       });
       if (entry.isFile()) return verifyBackupFile(path, output);
-      const { verifyDataDir } = await import('../node/recovery/verify.ts');
+      const { verifyDataDir } = await import('../recovery/verify.ts');
       const report = await verifyDataDir(path);
       say(output === 'json' ? JSON.stringify(report, null, 2) : describeDataDir(report));
       if (!report.intact) process.exitCode = 1;
@@ -71,9 +71,7 @@ function addRecover(program: Command): void {
     .option('--force', 'recover although a majority of the voters answers')
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .action(async ({ dataDir, dryRun, yes, force, output }: RecoverFlags) => {
-      const { livingMembers, planRecovery, recoverNode } = await import(
-        '../node/recovery/recover.ts'
-      );
+      const { livingMembers, planRecovery, recoverNode } = await import('../recovery/recover.ts');
       const plan = await planRecovery(dataDir);
       const living = await livingMembers(plan.others);
       const answering = living.map(({ node }) => node);

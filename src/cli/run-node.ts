@@ -5,7 +5,7 @@ import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { startConsensusThread } from '../node/consensus-thread.ts';
 import type { RunningNode, StartOptions } from '../node/node.ts';
-import type { NodeConfig, SettingKey } from '../node/settings/settings.ts';
+import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 
 export type RunOptions = {
   readonly given: ReadonlySet<SettingKey>;
@@ -109,7 +109,7 @@ export async function runHere(
   try {
     const [{ startNode, withFormerFamily }, { watchAddress }] = await Promise.all([
       import('../node/node.ts'),
-      import('../node/settings/default-address.ts'),
+      import('../settings/default-address.ts'),
     ]);
     const isGiven = options.given.has('advertiseAddress');
     code = await runNode(isGiven ? config : await withFormerFamily(config), options, {

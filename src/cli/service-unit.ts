@@ -3,8 +3,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
-import { hasSystemd } from '../node/machine/node-process.ts';
-import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../node/machine/own-priority.ts';
+import { hasSystemd } from '../host/node-process.ts';
+import { GROUP_WEIGHT, OOM_SCORE_ADJUST } from '../host/own-priority.ts';
 
 /** The path of this `skein` program. */
 export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.url));

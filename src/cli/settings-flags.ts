@@ -5,15 +5,15 @@
 
 import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { nameAsGiven, resolveConfig, settingOf } from '../node/settings/config.ts';
-import { readConfigFile } from '../node/settings/config-file.ts';
+import { nameAsGiven, resolveConfig, settingOf } from '../settings/config.ts';
+import { readConfigFile } from '../settings/config-file.ts';
 import {
   flagOf,
   SETTING_KEYS,
   SETTINGS,
   type SettingKey,
   variableOf,
-} from '../node/settings/settings.ts';
+} from '../settings/settings.ts';
 
 export type SettingFlags = Partial<Record<SettingKey, string>> & { readonly config?: string };
 
@@ -62,7 +62,7 @@ export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
 
 /** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */
 async function settledName(dataDir: string): Promise<string | undefined> {
-  const { dataPaths, readClusterFile } = await import('../node/disk/data-dir.ts');
+  const { dataPaths, readClusterFile } = await import('../data-directory/data-dir.ts');
   // Errors in the file are reported by the commands that load all settings.
   const file = await readClusterFile(dataPaths(dataDir).cluster).catch(() => undefined);
   return file?.node;

@@ -5,10 +5,10 @@ import { awaitProgress, type Patience } from '../control/await-progress.ts';
 import { callControl, controlSocketPath, DEFAULT_DATA_DIR } from '../control/client.ts';
 import { observeStart } from '../control/start-progress.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import { hasSystemd, nodeProcess, serviceProcess } from '../host/node-process.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
-import { hasSystemd, nodeProcess, serviceProcess } from '../node/machine/node-process.ts';
-import type { NodeConfig } from '../node/settings/settings.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import { showProgress } from './output.ts';
 
 /** A node without a quorum or without Docker runs, and may stay so for long. */

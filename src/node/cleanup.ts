@@ -21,19 +21,19 @@ import { createDockerImages } from '../../agents/node/pods/runtime/docker-images
 import { createDockerRuntime } from '../../agents/node/pods/runtime/docker-runtime.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
+import { dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
+import { undoHostChanges } from '../host/host-changes.ts';
+import { removeInhibitDelay } from '../host/shutdown/logind.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import { kubeletDirOf } from '../settings/plugin-settings.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import { removeAnnouncements } from './agents/node-announcer.ts';
 import { removeNodeDns } from './agents/node-dns.ts';
 import { removeNodeEncryption } from './agents/node-encryption.ts';
 import { LOG_DIRECTORY } from './agents/node-internals.ts';
 import { removePolicyRules } from './agents/node-policy.ts';
-import { dataPaths, readClusterFile } from './disk/data-dir.ts';
-import { undoHostChanges } from './machine/host-changes.ts';
-import { cidrsOf } from './settings/cluster-cidrs.ts';
-import { kubeletDirOf } from './settings/plugin-settings.ts';
-import type { NodeConfig } from './settings/settings.ts';
-import { removeInhibitDelay } from './shutdown/logind.ts';
 
 const CALL_DEADLINE_MS = 30_000;
 /** Time between SIGTERM and SIGKILL. */

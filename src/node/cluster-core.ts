@@ -5,39 +5,44 @@
 
 import type { StartedConsensus } from '../consensus/relay/relayed-consensus.ts';
 import type { Consensus } from '../consensus/types.ts';
+import {
+  type ClusterFile,
+  clusterKeyOf,
+  type DataPaths,
+  logDirectory,
+} from '../data-directory/data-dir.ts';
+import { FreeSpace } from '../data-directory/free-space.ts';
+import { clearMachineRecord } from '../data-directory/machine-record.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { ofFamily } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { ProcessRegistry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
+import { type PlaceOptions, resolveMembership } from '../membership/joining/cluster-bootstrap.ts';
+import { refusedError } from '../membership/joining/own-identity.ts';
+import { Supersession } from '../membership/joining/superseded.ts';
+import { admissionOf } from '../membership/members.ts';
+import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
+import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
 import type { ClusterKey } from '../sealing/cluster-key.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../sealing/record.ts';
+import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import {
+  completeAddresses,
+  meshAddresses,
+  meshListenAddresses,
+  type OwnAddresses,
+} from '../settings/own-addresses.ts';
 import { createReplicatedStore } from '../store/replicated-store.ts';
 import { SpaceQuota } from '../store/space-quota.ts';
 import { StoreState } from '../store/state.ts';
 import { registerStoreMetrics } from '../store/store-metrics.ts';
 import type { Store } from '../store/types.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
-import { type ClusterFile, clusterKeyOf, type DataPaths, logDirectory } from './disk/data-dir.ts';
-import { FreeSpace } from './disk/free-space.ts';
-import { clearMachineRecord } from './disk/machine-record.ts';
-import { type PlaceOptions, resolveMembership } from './joining/cluster-bootstrap.ts';
-import { refusedError } from './joining/own-identity.ts';
-import { Supersession } from './joining/superseded.ts';
 import { followKnowledge, memberKnowledge } from './member-facts.ts';
-import { admissionOf } from './members/members.ts';
-import { guardedRanges, SiteOverlaps } from './members/site-overlaps.ts';
-import { VotersFreeSpace } from './members/voters-free-space.ts';
-import { cidrsOf } from './settings/cluster-cidrs.ts';
-import {
-  completeAddresses,
-  meshAddresses,
-  meshListenAddresses,
-  type OwnAddresses,
-} from './settings/own-addresses.ts';
 
 export type ClusterCoreComponents = {
   readonly clock: Clock;

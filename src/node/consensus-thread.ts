@@ -8,6 +8,7 @@ import {
   startRelayedConsensus,
 } from '../consensus/relay/relayed-consensus.ts';
 import type { StateMachine } from '../consensus/types.ts';
+import { releaseMemory } from '../host/release-memory.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
 import { createBeatTable } from '../lib/event-loop/loop-beats.ts';
@@ -17,7 +18,6 @@ import { startWorker } from '../lib/event-loop/worker-thread.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
-import { releaseMemory } from './machine/release-memory.ts';
 
 export type ConsensusThreadOptions = {
   readonly log: Logger;

@@ -14,6 +14,8 @@ import { relayConsensus } from '../consensus/relay/consensus-relay.ts';
 import { MachineRelay } from '../consensus/relay/machine-relay.ts';
 import type { ConsensusMember } from '../consensus/types.ts';
 import { StoredEntries } from '../consensus/wal/stored-entries.ts';
+import { unusable } from '../data-directory/data-dir.ts';
+import { releaseMemory } from '../host/release-memory.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { observeTurns } from '../lib/event-loop/loop-turns.ts';
@@ -28,8 +30,6 @@ import { multicastBeacon } from '../mesh/beacon-socket.ts';
 import { createMesh, type MeshNode } from '../mesh/mesh.ts';
 import { relayMesh } from '../mesh/relay/mesh-relay.ts';
 import type { MeshSelf } from '../mesh/relay/relayed-mesh.ts';
-import { unusable } from './disk/data-dir.ts';
-import { releaseMemory } from './machine/release-memory.ts';
 
 export type WorkerData = {
   readonly port: MessagePort;

@@ -4,14 +4,14 @@
  * since this thread may be busy when it is needed.
  */
 
+import type { ClusterFile } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
+import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
+import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
 import type { MemberKnowledge } from '../mesh/relay/mesh-relay.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { Zones } from './consensus-worker.ts';
-import type { ClusterFile } from './disk/data-dir.ts';
-import { SUPERSEDED_PREFIX, type SupersededRecord } from './joining/superseded.ts';
-import { MEMBERS_PREFIX, memberZones, readMembers } from './members/members.ts';
 
 /** Nodes change often, but their zones hardly ever. */
 const ZONES_PAUSE_MS = 500;

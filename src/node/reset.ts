@@ -2,15 +2,20 @@
 
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
+import {
+  dataPaths,
+  KEPT_WITH_PODS,
+  readClusterFile,
+  takeDataDir,
+} from '../data-directory/data-dir.ts';
+import { clearMachineRecord, readMachineRecord } from '../data-directory/machine-record.ts';
+import { withRecordedSettings } from '../host/host-changes.ts';
+import { removeMergedContexts } from '../host/kubeconfig/user-kubeconfig.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import { cleanUpHost } from './cleanup.ts';
-import { dataPaths, KEPT_WITH_PODS, readClusterFile, takeDataDir } from './disk/data-dir.ts';
-import { clearMachineRecord, readMachineRecord } from './disk/machine-record.ts';
-import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
-import { withRecordedSettings } from './machine/host-changes.ts';
-import type { NodeConfig } from './settings/settings.ts';
 
 export type ResetOptions = {
   /**

@@ -2,18 +2,18 @@
 
 import { readdir } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
-import { messageOf, SkeinError } from '../lib/errors.ts';
-import { silentLogger } from '../lib/logger.ts';
-import { type ClusterFile, dataPaths, readClusterFile } from './disk/data-dir.ts';
+import { type ClusterFile, dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
 import {
   disableService,
   nodeProcess,
   serviceProcess,
   stopNodeProcess,
   waitForExit,
-} from './machine/node-process.ts';
+} from '../host/node-process.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+import { silentLogger } from '../lib/logger.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import { installedNode, resetNode } from './reset.ts';
-import type { NodeConfig } from './settings/settings.ts';
 
 export type UninstallOptions = {
   /** Keep membership, data directory and kubeconfig contexts. */

@@ -10,7 +10,7 @@ import { createProgram } from '../../src/cli/program.ts';
 import { type ControlRoutes, serveControl } from '../../src/control/server.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
-import { flagOf, SETTING_KEYS, variableOf } from '../../src/node/settings/settings.ts';
+import { flagOf, SETTING_KEYS, variableOf } from '../../src/settings/settings.ts';
 
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
 

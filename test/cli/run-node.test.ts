@@ -3,8 +3,8 @@ import { runNode } from '../../src/cli/run-node.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import type { RunningNode, StartOptions } from '../../src/node/node.ts';
-import { resolveConfig } from '../../src/node/settings/config.ts';
-import type { SettingKey } from '../../src/node/settings/settings.ts';
+import { resolveConfig } from '../../src/settings/config.ts';
+import type { SettingKey } from '../../src/settings/settings.ts';
 
 const CONFIG = resolveConfig({ flags: { nodeName: 'node1' }, environment: {} }).config;
 

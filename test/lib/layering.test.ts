@@ -93,7 +93,7 @@ t.test(
     const short = (layer: string) => layer.replace('src/', '');
     const above = new Set<string>();
     for (const [, layer = '', cell = ''] of page.matchAll(
-      /^\| \[?(raft|agents|src\/\w+)\/.*\| ([^|]*?) *\|$/gm,
+      /^\| \[?(raft|agents|src\/[\w-]+)\/.*\| ([^|]*?) *\|$/gm,
     )) {
       const listed =
         cell === 'everything above'

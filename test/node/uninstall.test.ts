@@ -2,7 +2,7 @@
 
 import { registerHooks } from 'node:module';
 import t from 'tap';
-import type { NodeConfig } from '../../src/node/settings/settings.ts';
+import type { NodeConfig } from '../../src/settings/settings.ts';
 
 const RUNNING_SERVICE = `
   export const serviceProcess = async () => 4242;

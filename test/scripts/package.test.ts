@@ -6,7 +6,7 @@ import { defaultConfiguration, manualPage } from '../../scripts/lib/package/manu
 import { createProgram } from '../../src/cli/program.ts';
 import { withGivenSettings } from '../../src/cli/run-service.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
-import { SETTING_KEYS } from '../../src/node/settings/settings.ts';
+import { SETTING_KEYS } from '../../src/settings/settings.ts';
 
 t.test('build: references to files point into the built product', async (t) => {
   const url = (path: string): string => `new URL('${path}', import.meta.url)`;

@@ -129,7 +129,7 @@ t.test('run-tests: files are found by their ending, and belong to a tier', async
     'test/deep/er/a.test.ts',
   ]);
   const places = {
-    'test/node/machine/free-ports.test.ts': ['unit', 'always'],
+    'test/host/free-ports.test.ts': ['unit', 'always'],
     'test/node/start.system.test.ts': ['system', 'always'],
     'test/e2e/core.test.ts': ['e2e', 'always'],
     'test/cli/commands.slow.test.ts': ['slow', 'in-turn'],

@@ -169,7 +169,9 @@ t.test('schedule: the tables fit the repository', async (t) => {
     'each word of FOLDERS is in a test file',
   );
   const folders = ['src', 'agents', 'agents/node'].flatMap((parent) =>
-    readdirSync(join(ROOT, parent)).map((name) => `${parent}/${name}/`),
+    readdirSync(join(ROOT, parent), { withFileTypes: true })
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => `${parent}/${name}/`),
   );
   t.strictSame(
     folders.filter((folder) => !(folder in FOLDERS)),

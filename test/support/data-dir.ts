@@ -7,16 +7,16 @@ import { bootstrapConfState } from '../../raft/config-change.ts';
 import { asIndex, asTerm, type Entry } from '../../raft/types.ts';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
 import { bootstrapGroup } from '../../src/consensus/open-state.ts';
-import { loadIdentity } from '../../src/mesh/identity.ts';
 import {
   type ClusterFile,
   dataPaths,
   logDirectory,
   type MemberRecord,
   writeClusterFile,
-} from '../../src/node/disk/data-dir.ts';
-import { memberKey, memberNameKey } from '../../src/node/members/members.ts';
-import { putRecord } from '../../src/node/recovery/group-files.ts';
+} from '../../src/data-directory/data-dir.ts';
+import { memberKey, memberNameKey } from '../../src/membership/members.ts';
+import { loadIdentity } from '../../src/mesh/identity.ts';
+import { putRecord } from '../../src/recovery/group-files.ts';
 import { encodeCommand } from '../../src/store/commands.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';

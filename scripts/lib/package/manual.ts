@@ -1,7 +1,7 @@
 /** The manual page and the default configuration, from the command line's own texts. Pure. */
 
 import type { Command, Option } from 'commander';
-import { flagOf, SETTING_KEYS, SETTINGS } from '../../../src/node/settings/settings.ts';
+import { flagOf, SETTING_KEYS, SETTINGS } from '../../../src/settings/settings.ts';
 
 const FILES = {
   '/etc/skein/config.yaml': 'The settings of the node.',

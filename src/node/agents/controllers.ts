@@ -18,13 +18,13 @@ import type { Clock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import { probeHost } from '../../membership/heartbeats.ts';
 import { allKinds } from '../../resources/registry.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { clusterAddressesOf } from '../members/cluster-addresses.ts';
-import { probeHost } from '../members/heartbeats.ts';
 import { certificateSigner } from '../serving/certificates.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type ControllerComponents = {
   readonly core: Pick<ClusterCore, 'consensus' | 'store' | 'cluster' | 'nodeAddresses' | 'site'>;

@@ -2,16 +2,21 @@
 
 import type { Members } from '../../../agents/node/common/members.ts';
 import type { Client } from '../../client/types.ts';
+import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { followApiNames, readApiNames } from '../../membership/api-names.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import {
+  followMembers,
+  memberOfNode,
+  memberOfPeer,
+  readMembers,
+} from '../../membership/members.ts';
+import { followOutOfReach } from '../../membership/out-of-reach.ts';
+import { splitHostPort } from '../../settings/setting-readers.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { dataPaths } from '../disk/data-dir.ts';
-import { followApiNames, readApiNames } from '../members/api-names.ts';
-import { clusterAddressesOf } from '../members/cluster-addresses.ts';
-import { followMembers, memberOfNode, memberOfPeer, readMembers } from '../members/members.ts';
-import { followOutOfReach } from '../members/out-of-reach.ts';
-import { splitHostPort } from '../settings/setting-readers.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type MembersComponents = {
   readonly core: Pick<

@@ -16,11 +16,11 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { followApiNames, readApiNames } from '../../membership/api-names.ts';
+import { readMembers } from '../../membership/members.ts';
+import { listenAddress } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { followApiNames, readApiNames } from '../members/api-names.ts';
-import { readMembers } from '../members/members.ts';
-import { listenAddress } from '../settings/own-addresses.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type AnnouncerComponents = {
   readonly client: Client;

@@ -12,12 +12,12 @@ import { resolverAddresses } from '../../../agents/node/dns/unbound-config.ts';
 import type { ClusterDns } from '../../../agents/node/pods/common/settings.ts';
 import { createEventRecorder } from '../../client/events.ts';
 import type { Client } from '../../client/types.ts';
+import type { ClusterSettings } from '../../data-directory/data-dir.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { ClusterSettings } from '../disk/data-dir.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 export type NodeDnsComponents = {

@@ -4,15 +4,15 @@ import { existsSync } from 'node:fs';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import { type Encryption, keyFileOf } from '../../../agents/node/network/encryption.ts';
 import type { WireguardDeps } from '../../../agents/node/network/wireguard/wireguard.ts';
+import { type ClusterSettings, dataPaths } from '../../data-directory/data-dir.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { cidrContains } from '../../lib/ip.ts';
+import { memberOfNode } from '../../membership/members.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { completeAddresses } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { type ClusterSettings, dataPaths } from '../disk/data-dir.ts';
-import { memberOfNode } from '../members/members.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import { completeAddresses } from '../settings/own-addresses.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -10,15 +10,15 @@ import type { ImageStore, StoredImage } from '../../../agents/node/pods/images/s
 import { imageDisk } from '../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import type { DataPaths, MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { memberOfNode, readMembers } from '../../membership/members.ts';
 import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import type { DataPaths, MemberRecord } from '../disk/data-dir.ts';
-import { memberOfNode, readMembers } from '../members/members.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 export type ClusterImagesComponents = Pick<ClusterCore, 'mesh' | 'store'> & {

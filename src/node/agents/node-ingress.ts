@@ -15,11 +15,11 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { ProcessRegistry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
+import { followOutOfReach } from '../../membership/out-of-reach.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import { type CidrSettings, cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { followOutOfReach } from '../members/out-of-reach.ts';
-import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 export type NodeIngressComponents = {

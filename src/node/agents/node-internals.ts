@@ -6,16 +6,16 @@
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { LogPart, NodeDetails, NodeInside } from '../../contracts/node-details.ts';
+import type { DataPaths } from '../../data-directory/data-dir.ts';
+import { readHostLog } from '../../host/host-logs.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
+import { memberOfNode } from '../../membership/members.ts';
+import { kubeletConfiguration } from '../../settings/kubelet-configuration.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import type { DataPaths } from '../disk/data-dir.ts';
-import { readHostLog } from '../machine/host-logs.ts';
-import { memberOfNode } from '../members/members.ts';
-import { kubeletConfiguration } from '../settings/kubelet-configuration.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type NodeInsideComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
   readonly details: () => Promise<NodeDetails>;

@@ -13,12 +13,12 @@ import {
 import { builtInReservations } from '../../../agents/node/network/reservations.ts';
 import { createEventRecorder } from '../../client/events.ts';
 import type { ObjectKey } from '../../client/types.ts';
+import type { ClusterSettings } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { ClusterSettings } from '../disk/data-dir.ts';
-import { followMembers } from '../members/members.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
+import { followMembers } from '../../membership/members.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import { openNodeEncryption } from './node-encryption.ts';
 import { createNodePolicy } from './node-policy.ts';
 import { type NodeProbes, type NodeProbesComponents, startNodeProbes } from './node-probes.ts';

@@ -7,13 +7,13 @@ import type { PeerView } from '../../../agents/node/network/probes/verdict.ts';
 import type { Client } from '../../client/types.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
+import { memberOfNode, memberOfPeer } from '../../membership/members.ts';
+import { hasOwnCni } from '../../membership/site-overlaps.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import { type CidrSettings, cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { splitHostPort } from '../../settings/setting-readers.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { memberOfNode, memberOfPeer } from '../members/members.ts';
-import { hasOwnCni } from '../members/site-overlaps.ts';
-import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
-import { splitHostPort } from '../settings/setting-readers.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type NodeProbesComponents = ConditionWriter & {
   readonly client: Client;

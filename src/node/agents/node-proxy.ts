@@ -10,16 +10,16 @@ import {
   type ServiceProxy,
 } from '../../../agents/node/proxy/proxy.ts';
 import { createEventRecorder } from '../../client/events.ts';
+import type { ClusterSettings } from '../../data-directory/data-dir.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import { followMembers } from '../../membership/members.ts';
+import { followOutOfReach } from '../../membership/out-of-reach.ts';
+import type { SiteOverlaps } from '../../membership/site-overlaps.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import type { ClusterSettings } from '../disk/data-dir.ts';
-import { clusterAddressesOf } from '../members/cluster-addresses.ts';
-import { followMembers } from '../members/members.ts';
-import { followOutOfReach } from '../members/out-of-reach.ts';
-import type { SiteOverlaps } from '../members/site-overlaps.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type NodeProxyComponents = Pick<
   Required<ProxyDeps>,

@@ -9,23 +9,28 @@ import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import {
+  issueToken,
+  listTokens,
+  revokeToken,
+  TOKEN_TTL_SECONDS,
+} from '../../membership/joining/join-tokens.ts';
+import { requestLeave } from '../../membership/leaving.ts';
+import { serveClocks } from '../../membership/member-clocks.ts';
+import { readMembers } from '../../membership/members.ts';
+import { removeNode } from '../../membership/removal.ts';
+import { addFamily } from '../../membership/second-family.ts';
 import { encodeToken } from '../../mesh/join-token.ts';
+import { Backups } from '../../recovery/backup.ts';
+import type { SecretsAtRest } from '../../rotation/secrets-at-rest.ts';
 import type { ClusterKey } from '../../sealing/cluster-key.ts';
+import { defaultAddress } from '../../settings/default-address.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/node-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { issueToken, listTokens, revokeToken, TOKEN_TTL_SECONDS } from '../joining/join-tokens.ts';
 import { manifestsOf } from '../manifests/record.ts';
-import { clusterAddressesOf } from '../members/cluster-addresses.ts';
-import { requestLeave } from '../members/leaving.ts';
-import { serveClocks } from '../members/member-clocks.ts';
-import { readMembers } from '../members/members.ts';
-import { removeNode } from '../members/removal.ts';
-import { addFamily } from '../members/second-family.ts';
-import { Backups } from '../recovery/backup.ts';
-import type { SecretsAtRest } from '../secrets/secrets-at-rest.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
-import { defaultAddress } from '../settings/default-address.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
 
 export type ControlComponents = {

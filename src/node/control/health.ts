@@ -7,10 +7,10 @@ import { RUNTIME_UNTRIED } from '../../../agents/node/pods/kubelet.ts';
 import type { PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
 import { NODE_SHUTTING_DOWN } from '../../../agents/node/pods/shutdown/plan.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
+import { restartAdvice } from '../../membership/second-family.ts';
+import { missingAddresses } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { restartAdvice } from '../members/second-family.ts';
-import { missingAddresses } from '../settings/own-addresses.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
 
 /** The pod agent's part in the node's readiness. */

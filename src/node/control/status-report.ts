@@ -4,12 +4,12 @@ import { faultsOf } from '../../../agents/node/common/node-faults.ts';
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
 import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
+import { readMembers } from '../../membership/members.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
+import { apiEndpoint } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import { objectKey } from '../../store/keys.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { readMembers } from '../members/members.ts';
-import { apiEndpoint } from '../settings/own-addresses.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type NodeHealth = {
   readonly check: string;

@@ -1,8 +1,8 @@
 /** Watches the manifests folder; loads the deployer once this node or another has a file. */
 
 import { messageOf } from '../../lib/errors.ts';
-import { memberOfNode } from '../members/members.ts';
-import type { NodeConfig } from '../settings/settings.ts';
+import { memberOfNode } from '../../membership/members.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { Deployer, DeployerComponents } from './deployer.ts';
 import { type FolderFile, ManifestFolder } from './folder.ts';
 import { manifestsOf } from './record.ts';

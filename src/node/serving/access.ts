@@ -12,9 +12,9 @@ import type { Clock } from '../../lib/clock.ts';
 import { readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { AccessConfig } from '../../settings/access-settings.ts';
+import { flagOf, type SettingKey } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import type { AccessConfig } from '../settings/access-settings.ts';
-import { flagOf, type SettingKey } from '../settings/settings.ts';
 
 export type AccessComponents = {
   readonly store: StoreReader;

@@ -11,8 +11,8 @@ import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Counter, type Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
-import type { AuditConfig } from '../settings/audit-settings.ts';
-import { flagOf, type SettingKey } from '../settings/settings.ts';
+import type { AuditConfig } from '../../settings/audit-settings.ts';
+import { flagOf, type SettingKey } from '../../settings/settings.ts';
 
 export type AuditComponents = {
   readonly clock: Clock;

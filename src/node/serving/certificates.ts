@@ -8,11 +8,11 @@ import {
 } from '../../api/auth/certificate-requests.ts';
 import { kubeconfigText } from '../../api/auth/kubeconfig.ts';
 import { type IssueOptions, issueClient, issueServing, type KeyPair } from '../../api/auth/pki.ts';
+import type { ClusterFile } from '../../data-directory/data-dir.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import { isClockSet, OUTLASTING_MS } from '../../lib/unset-clock.ts';
-import type { ClusterFile } from '../disk/data-dir.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 
 type AuthorityFile = Pick<ClusterFile, 'caCertificatePem' | 'caKeyPem'>;
 

@@ -1,6 +1,7 @@
 /** Keeps the serving certificate and the kubeconfigs in line with the cluster's names. */
 
 import { runReconciler } from '../../client/reconciler.ts';
+import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { cidrContains, joinHostPort } from '../../lib/ip.ts';
@@ -9,13 +10,17 @@ import type { Logger } from '../../lib/logger.ts';
 import { writePrivateFile } from '../../lib/private-file.ts';
 import type { Random } from '../../lib/random.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
+import {
+  followApiNames,
+  givenNames,
+  readApiNames,
+  writeApiNames,
+} from '../../membership/api-names.ts';
+import { addressesOfMember } from '../../membership/cluster-addresses.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { apiEndpoint } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { dataPaths } from '../disk/data-dir.ts';
-import { followApiNames, givenNames, readApiNames, writeApiNames } from '../members/api-names.ts';
-import { addressesOfMember } from '../members/cluster-addresses.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import { apiEndpoint } from '../settings/own-addresses.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import type { NodeApi } from './api-server.ts';
 import { startRenewal } from './certificate-renewal.ts';
 import { adminKubeconfig } from './certificates.ts';

@@ -8,9 +8,9 @@ import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
+import { readMembers } from '../../membership/members.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { readMembers } from '../members/members.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 export type ClusterUsageComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
   readonly clock: Clock;

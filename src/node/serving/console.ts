@@ -4,10 +4,10 @@ import { ConsoleGate } from '../../api/console/gate.ts';
 import type { ConsoleComponents } from '../../api/console/types.ts';
 import type { ConsoleServer } from '../../contracts/console-session.ts';
 import { joinHostPort } from '../../lib/ip.ts';
+import { readApiNames } from '../../membership/api-names.ts';
+import { readMembers } from '../../membership/members.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { readApiNames } from '../members/api-names.ts';
-import { readMembers } from '../members/members.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 
 /** Undefined with `--console=false`. */
 export function maybeConsoleGate(

@@ -2,6 +2,7 @@
 
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { Journal } from '../../contracts/journal.ts';
+import type { DataPaths } from '../../data-directory/data-dir.ts';
 import {
   type Diagnostics,
   type DiagnosticsComponents,
@@ -9,11 +10,10 @@ import {
   startJournal,
 } from '../../diagnostics/index.ts';
 import type { Random } from '../../lib/random.ts';
+import { readMembers } from '../../membership/members.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import type { DataPaths } from '../disk/data-dir.ts';
-import { readMembers } from '../members/members.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../settings/settings.ts';
 import type { StopList } from '../stop-list.ts';
 
 type Context = {

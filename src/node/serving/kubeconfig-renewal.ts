@@ -1,12 +1,12 @@
 /** Has the contexts renewed that `skein up` and `skein kubeconfig` wrote into users' files. */
 
 import { fileURLToPath } from 'node:url';
+import { readWrittenContexts } from '../../host/kubeconfig/written-contexts.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
-import { readWrittenContexts } from '../kubeconfig/written-contexts.ts';
 import { isRenewalDue } from './certificate-renewal.ts';
 
 export type KubeconfigRenewal = {
@@ -18,7 +18,7 @@ export type KubeconfigRenewal = {
 };
 
 /** A process of its own, since it takes on the users' ids. */
-const PROGRAM = fileURLToPath(new URL('../kubeconfig/renew-main.ts', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('../../host/kubeconfig/renew-main.ts', import.meta.url));
 const DEADLINE_MS = 180_000;
 
 /** Starts that process only if a context is due. Never rejects: failures are logged. */

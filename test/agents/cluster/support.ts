@@ -26,7 +26,7 @@ import { createJournalController } from '../../../src/diagnostics/journal/journa
 import { type Clock, VirtualClock } from '../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { memberAuthorizer } from '../../../src/node/members/member-permissions.ts';
+import { memberAuthorizer } from '../../../src/membership/member-permissions.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';

@@ -9,7 +9,7 @@ import { pictureHandlers } from '../../../src/diagnostics/history/handlers.ts';
 import { NodeHistory } from '../../../src/diagnostics/history/node-history.ts';
 import type { Access, Resource } from '../../../src/diagnostics/types.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { memberKey, readMembers } from '../../../src/node/members/members.ts';
+import { memberKey, readMembers } from '../../../src/membership/members.ts';
 import type { NetworkPolicy } from '../../../src/resources/generated/kinds.ts';
 import { pod, TestCluster } from '../../agents/cluster/support.ts';
 

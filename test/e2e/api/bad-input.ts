@@ -9,7 +9,7 @@ import { decodeJwt, importPKCS8, SignJWT } from 'jose';
 import type { Test } from 'tap';
 import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
 import { type Answer, ApiClient, statusOf } from '../../../src/chaos/api-client.ts';
-import type { ClusterFile } from '../../../src/node/disk/data-dir.ts';
+import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
 import { BAD_BODIES, BAD_PATCHES, BAD_REQUESTS, type Case } from '../support/bad-requests.ts';
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { processFacts } from '../support/process-facts.ts';

@@ -6,8 +6,8 @@
 import { mkdir, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
 import { ApiClient } from '../../../src/chaos/api-client.ts';
-import type { BackupReport } from '../../../src/node/recovery/backup-file.ts';
-import type { DataDirReport } from '../../../src/node/recovery/verify.ts';
+import type { BackupReport } from '../../../src/recovery/backup-file.ts';
+import type { DataDirReport } from '../../../src/recovery/verify.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { type Output, type TestCluster, waitFor } from '../support/cluster.ts';
 import { SKEIN } from '../support/program.ts';

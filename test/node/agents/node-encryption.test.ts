@@ -1,6 +1,6 @@
 import t from 'tap';
 import { openNodeEncryption } from '../../../src/node/agents/node-encryption.ts';
-import { resolveConfig } from '../../../src/node/settings/config.ts';
+import { resolveConfig } from '../../../src/settings/config.ts';
 import { scratch } from '../../support/data-dir.ts';
 
 t.test('encryption: required is refused where its rules would cut the machine off', async (t) => {

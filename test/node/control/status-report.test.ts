@@ -1,12 +1,12 @@
 import t from 'tap';
 import { asIndex, asTerm } from '../../../raft/types.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
+import type { MemberRecord } from '../../../src/data-directory/data-dir.ts';
+import { putMember } from '../../../src/membership/members.ts';
 import type { ClusterCore } from '../../../src/node/cluster-core.ts';
 import { NodeHealthChecks } from '../../../src/node/control/health.ts';
 import { reportStatus } from '../../../src/node/control/status-report.ts';
-import type { MemberRecord } from '../../../src/node/disk/data-dir.ts';
-import { putMember } from '../../../src/node/members/members.ts';
-import { resolveConfig } from '../../../src/node/settings/config.ts';
+import { resolveConfig } from '../../../src/settings/config.ts';
 import { objectKey } from '../../../src/store/keys.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 

@@ -6,7 +6,7 @@ import t from 'tap';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { permissionsOf, tokenLookups } from '../../../src/node/serving/access.ts';
-import { resolveConfig } from '../../../src/node/settings/config.ts';
+import { resolveConfig } from '../../../src/settings/config.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 
 const parts = { store: createLocalStore(), clock: systemClock, log: silentLogger };

@@ -4,7 +4,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { auditLogOf } from '../../../src/node/serving/audit.ts';
-import { resolveConfig } from '../../../src/node/settings/config.ts';
+import { resolveConfig } from '../../../src/settings/config.ts';
 
 const POLICY = `apiVersion: audit.k8s.io/v1
 kind: Policy

@@ -2,9 +2,9 @@ import { X509Certificate } from 'node:crypto';
 import t from 'tap';
 import { parse } from 'yaml';
 import { createAuthority } from '../../../src/api/auth/pki.ts';
+import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
 import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import type { ClusterFile } from '../../../src/node/disk/data-dir.ts';
 import {
   CHECK_MS,
   RENEW_AFTER_MS,

@@ -464,9 +464,9 @@ export const behaviours: readonly Behaviour[] = [
     number: 26,
     name: 'a lost, wiped or older data directory is detected, and never votes again',
     guards: [
-      guard('node/joining/own-identity.test.ts', 'identity: * is refused with the remedy', {
+      guard('membership/joining/own-identity.test.ts', 'identity: * is refused with the remedy', {
         ...{
-          file: 'src/node/joining/own-identity.ts',
+          file: 'src/membership/joining/own-identity.ts',
           find: 'file.settled && !hasLog',
           replace: 'false',
         },

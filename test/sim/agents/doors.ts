@@ -10,9 +10,9 @@ import type * as modes from '../../../src/api/auth/authorization-modes.ts';
 import type * as verbs from '../../../src/api/verbs/index.ts';
 import type * as localClient from '../../../src/client/local-client.ts';
 import type * as errors from '../../../src/lib/errors.ts';
-import type * as heartbeats from '../../../src/node/members/heartbeats.ts';
-import type * as permissions from '../../../src/node/members/member-permissions.ts';
-import type * as members from '../../../src/node/members/members.ts';
+import type * as heartbeats from '../../../src/membership/heartbeats.ts';
+import type * as permissions from '../../../src/membership/member-permissions.ts';
+import type * as members from '../../../src/membership/members.ts';
 import type * as registry from '../../../src/resources/registry.ts';
 import type * as memoryNftables from '../../agents/node/common/nftables/memory-nftables.ts';
 import type * as memoryRuntime from '../../agents/node/pods/memory-runtime.ts';
@@ -48,9 +48,9 @@ const DOORS = [
   'src/api/verbs/index.ts',
   'src/client/local-client.ts',
   'src/lib/errors.ts',
-  'src/node/members/heartbeats.ts',
-  'src/node/members/member-permissions.ts',
-  'src/node/members/members.ts',
+  'src/membership/heartbeats.ts',
+  'src/membership/member-permissions.ts',
+  'src/membership/members.ts',
   'src/resources/registry.ts',
 ];
 

@@ -24,7 +24,7 @@ import { crc32c } from '../../../src/lib/crc32c.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MeshStream } from '../../../src/mesh/types.ts';
-import type { SecretsAtRest } from '../../../src/node/secrets/secrets-at-rest.ts';
+import type { SecretsAtRest } from '../../../src/rotation/secrets-at-rest.ts';
 import type { CommandResult } from '../../../src/store/commands.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Store } from '../../../src/store/types.ts';

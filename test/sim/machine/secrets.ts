@@ -7,7 +7,7 @@ import type { Consensus } from '../../../src/consensus/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
-import type { SecretsAtRest } from '../../../src/node/secrets/secrets-at-rest.ts';
+import type { SecretsAtRest } from '../../../src/rotation/secrets-at-rest.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Store, StoredObject } from '../../../src/store/types.ts';
 import { AUTHORITY, SEALING_KEY, sealedPrefixes } from '../checkers/sealing-model.ts';

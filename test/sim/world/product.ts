@@ -15,7 +15,7 @@ import type * as relayedConsensus from '../../../src/consensus/relay/relayed-con
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
 import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
-import type * as secrets from '../../../src/node/secrets/secrets-at-rest.ts';
+import type * as secrets from '../../../src/rotation/secrets-at-rest.ts';
 import type * as clusterKey from '../../../src/sealing/cluster-key.ts';
 import type * as replicatedStore from '../../../src/store/replicated-store.ts';
 import type * as state from '../../../src/store/state.ts';
@@ -66,7 +66,7 @@ const DOORS = [
   'src/lib/codec.ts',
   'src/lib/event-loop/thread-calls.ts',
   'src/lib/errors.ts',
-  'src/node/secrets/secrets-at-rest.ts',
+  'src/rotation/secrets-at-rest.ts',
   'src/sealing/cluster-key.ts',
   'src/store/replicated-store.ts',
   'src/store/state.ts',
@@ -86,7 +86,8 @@ const SHIMS: readonly {
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },
   { of: 'node:os', under: 'agents/node/pods/', by: '../agents/shims/os.ts' },
-  { of: 'node:os', under: 'src/node/', by: '../agents/shims/os.ts' },
+  { of: 'node:os', under: 'src/membership/', by: '../agents/shims/os.ts' },
+  { of: 'node:os', under: 'src/settings/', by: '../agents/shims/os.ts' },
 ];
 
 const copies = new Map<string, readonly Edit[]>();

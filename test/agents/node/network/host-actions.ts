@@ -30,9 +30,9 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { familyOf } from '../../../../src/lib/ip.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { rangesOfNewCluster } from '../../../../src/node/members/site-overlaps.ts';
-import { completeCidrs } from '../../../../src/node/settings/cluster-cidrs.ts';
+import { rangesOfNewCluster } from '../../../../src/membership/site-overlaps.ts';
 import type { EndpointSlice, Service } from '../../../../src/resources/generated/kinds.ts';
+import { completeCidrs } from '../../../../src/settings/cluster-cidrs.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 
 export type HostAction =

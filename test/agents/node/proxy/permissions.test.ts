@@ -5,7 +5,7 @@ import { createLocalClient } from '../../../../src/client/local-client.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
-import { memberAuthorizer } from '../../../../src/node/members/member-permissions.ts';
+import { memberAuthorizer } from '../../../../src/membership/member-permissions.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { setUp } from '../../../api/verbs/harness.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';

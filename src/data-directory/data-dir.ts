@@ -1,0 +1,291 @@
+/**
+ * A node's data directory and its identity: the cluster and the keys that were generated or granted
+ * at first start. Directories are 0700, files 0600.
+ */
+
+import { chmod, mkdir, readFile } from 'node:fs/promises';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import { type FileLock, lockFile, shareLock } from '../lib/linux/file-lock.ts';
+import { writePrivateFile } from '../lib/private-file.ts';
+import { ClusterKey } from '../sealing/cluster-key.ts';
+
+/**
+ * The cluster's CA certificate and key, the key that signs service account tokens (PEM), and the
+ * cluster key for encryption at rest.
+ */
+export type ClusterKeys = {
+  readonly caCertificatePem: string;
+  readonly caKeyPem: string;
+  readonly tokenKeyPem: string;
+  /**
+   * The cluster key as text (see src/sealing). Absent in files and grants of versions without one:
+   * then derived.
+   */
+  readonly secretsKey?: string;
+};
+
+/** Settings of the whole cluster. The ranges may gain a second family; `cidrsOf` splits them. */
+export type ClusterSettings = {
+  readonly clusterId: string;
+  readonly clusterCidr: string;
+  readonly serviceCidr: string;
+};
+
+/** The cluster's record of a member. */
+export type MemberRecord = {
+  readonly peer: string;
+  readonly node: string;
+  /** Multiaddrs of its mesh; hints only. */
+  readonly addresses: readonly string[];
+  /** Address of its API server, host and port. */
+  readonly api: string;
+  /** Of a node with two families, whose mesh may use only one. Release 0.2.0 ignores it. */
+  readonly nodeAddresses?: readonly string[];
+  /** Its newest start: the number, and the incarnation in the mesh. */
+  readonly start?: number;
+  readonly incarnation?: string;
+};
+
+/** The file `cluster.json`: this node's membership in a cluster. */
+export type ClusterFile = ClusterSettings &
+  ClusterKeys & {
+    readonly node: string;
+    readonly peer: string;
+    /** The members to dial before the replicated state is available. */
+    readonly members: readonly MemberRecord[];
+    /** Revision of the newest change in `members`. Default 0. */
+    readonly membersRevision?: number;
+    /** True on the node that created the cluster. */
+    readonly founder: boolean;
+    /**
+     * True once the node's log contains the cluster's state: from then on an empty log is a lost
+     * log.
+     */
+    readonly settled: boolean;
+    /**
+     * Number of the node's starts with this directory; written before the start is announced.
+     * Default 0.
+     */
+    readonly starts?: number;
+    /** True once the node was removed from the cluster: it cannot return with this identity. */
+    readonly removed?: boolean;
+    /**
+     * The cluster that a survivor recovered without this node: it cannot return with this identity.
+     */
+    readonly supersededBy?: string;
+    /**
+     * The directory of the log, relative to the data directory. Absent: `consensus`. A recovery
+     * writes a new one next to the old.
+     */
+    readonly log?: string;
+  };
+
+export type DataPaths = {
+  readonly root: string;
+  readonly identity: string;
+  readonly cluster: string;
+  /** The members' last signed addresses. */
+  readonly addresses: string;
+  readonly pods: string;
+  /** Default directory of static pods' manifests. */
+  readonly manifests: string;
+  /** Seccomp profiles of type Localhost. */
+  readonly seccomp: string;
+  /** Images being transferred between nodes. */
+  readonly images: string;
+  readonly network: string;
+  /** Data of local persistent volumes, which outlive pods and restarts. */
+  readonly volumes: string;
+  readonly socket: string;
+  readonly adminKubeconfig: string;
+  /** Records of changes outside the directory, for a reset. */
+  readonly hostChanges: string;
+  readonly mergedContexts: string;
+  /** Outside the directory: the machine's record of its node. */
+  readonly machine: string;
+};
+
+/** The entries that do not belong to one cluster: `skein reset --keep-pods` keeps them. */
+export const KEPT_WITH_PODS: readonly string[] = [
+  'pods',
+  'images',
+  'kubelet',
+  'manifests',
+  'network',
+  'volumes',
+  'host-changes.json',
+  'merged-contexts.json',
+];
+
+/** Returns the paths in the data directory. */
+export function dataPaths(root: string): DataPaths {
+  return {
+    root,
+    identity: `${root}/identity.key`,
+    cluster: `${root}/cluster.json`,
+    addresses: `${root}/addresses`,
+    pods: `${root}/pods`,
+    manifests: `${root}/manifests`,
+    seccomp: `${root}/seccomp`,
+    images: `${root}/images`,
+    network: `${root}/network`,
+    volumes: `${root}/volumes`,
+    socket: `${root}/skein.sock`,
+    adminKubeconfig: `${root}/admin.kubeconfig`,
+    hostChanges: `${root}/host-changes.json`,
+    mergedContexts: `${root}/merged-contexts.json`,
+    machine: `${root.replace(/\/+$/, '')}-machine/node.json`,
+  };
+}
+
+/** Returns the directory of the log and snapshots of the cluster in `file`. */
+export function logDirectory({ root }: DataPaths, file: Pick<ClusterFile, 'log'>): string {
+  return `${root}/${file.log ?? 'consensus'}`;
+}
+
+/**
+ * Creates the data directory if needed, restricts it to its owner and locks it for this process.
+ * Rejects with config-invalid when another process uses it, with disk-failed and the remedy when it
+ * cannot be written.
+ */
+export async function takeDataDir(root: string): Promise<FileLock> {
+  let outcome: Awaited<ReturnType<typeof lockFile>>;
+  try {
+    await makeDirectory(root);
+    await chmod(root, 0o700);
+    // Writes the pid, so that a full or read-only disk fails here and not halfway through the
+    // start.
+    outcome = await lockFile(`${root}/lock`);
+  } catch (cause) {
+    throw unusable(root, cause);
+  }
+  if (outcome.kind === 'locked') return outcome.lock;
+  throw inUse(root, outcome.holder, 'stop it first, or give this one another --data-dir');
+}
+
+/**
+ * Keeps a node from starting in the data directory while it is being read; writes nothing. Rejects
+ * with config-invalid when a process uses it.
+ */
+export async function shareDataDir(root: string): Promise<FileLock> {
+  const outcome = await shareLock(`${root}/lock`);
+  if (outcome.kind === 'locked') return outcome.lock;
+  const remedy = 'stop it first (its containers go on), or look at a copy of the directory';
+  throw inUse(root, outcome.holder, remedy);
+}
+
+function inUse(root: string, holder: number | undefined, remedy: string): SkeinError {
+  const who = holder === undefined ? 'another process' : `process ${holder}`;
+  return new SkeinError('config-invalid', `${root} is in use: ${who} runs a node there; ${remedy}`);
+}
+
+async function makeDirectory(path: string): Promise<void> {
+  const mode = 0o700;
+  try {
+    await mkdir(path, { recursive: true, mode });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    // On a read-only file system only the non-recursive form reports the actual error.
+    await mkdir(path, { mode });
+  }
+}
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  ENOSPC: 'the disk is full; free some space',
+  EDQUOT: 'the disk quota is used up',
+  EIO: 'the disk fails (dmesg says more); replace it and join this machine anew',
+  EROFS: 'the file system is read-only; mount it for writing',
+  EACCES: 'permission is denied; run as root',
+  EPERM: 'permission is denied; run as root',
+  ENOTDIR: 'a part of the path is a file',
+  EEXIST: 'it is a file',
+  ENOENT: 'it cannot be made there',
+};
+
+/**
+ * Returns an error that describes why a directory cannot be written; other failures are returned
+ * unchanged.
+ */
+export function unusable(root: string, failure: unknown): unknown {
+  const cause = fileFailure(failure);
+  const remedy = REMEDIES[cause?.code ?? ''];
+  const elsewhere = cause?.path !== undefined && !`${cause.path}/`.startsWith(`${root}/`);
+  if (cause === undefined || remedy === undefined || elsewhere) return failure;
+  return new SkeinError(
+    'disk-failed',
+    `${root} cannot be written: ${remedy}, or choose another --data-dir (${cause.message})`,
+    { cause: failure },
+  );
+}
+
+/**
+ * System calls that fail because of a disk; others have the same error codes, but other remedies.
+ */
+const FILE_CALLS =
+  /^(open|write|writev|mkdir|rename|f?sync|fdatasync|ftruncate|f?chmod|unlink|rmdir)$/;
+
+/** Finds the failed system call among the causes of a disk failure. */
+function fileFailure(failure: unknown): NodeJS.ErrnoException | undefined {
+  if (!(failure instanceof Error)) return undefined;
+  const { syscall } = failure as NodeJS.ErrnoException;
+  if (syscall !== undefined) return FILE_CALLS.test(syscall) ? failure : undefined;
+  return hasCode(failure, 'disk-failed') ? fileFailure(failure.cause) : undefined;
+}
+
+/**
+ * Reads this node's membership; undefined before it has one. Throws data-damaged with the remedy.
+ */
+export async function readClusterFile(path: string): Promise<ClusterFile | undefined> {
+  let content: string;
+  try {
+    content = await readFile(path, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+  try {
+    return validateClusterFile(JSON.parse(content));
+  } catch (cause) {
+    throw new SkeinError(
+      'data-damaged',
+      `${path} cannot be read (${messageOf(cause)}); remove the node from the cluster, delete its data directory and join again`,
+      { cause },
+    );
+  }
+}
+
+const TEXTS = [
+  'clusterId',
+  'clusterCidr',
+  'serviceCidr',
+  'caCertificatePem',
+  'caKeyPem',
+  'tokenKeyPem',
+  'node',
+  'peer',
+] as const;
+
+/** Validates the file. Throws an Error that names the first missing field. */
+function validateClusterFile(value: unknown): ClusterFile {
+  const file = (value ?? {}) as Partial<Record<keyof ClusterFile, unknown>>;
+  const lacking = TEXTS.find((name) => typeof file[name] !== 'string' || file[name] === '');
+  if (lacking !== undefined) throw new Error(`it lacks ${lacking}`);
+  if (!Array.isArray(file.members)) throw new Error('it lacks members');
+  if (file.secretsKey !== undefined) ClusterKey.fromText(String(file.secretsKey));
+  return value as ClusterFile;
+}
+
+/** Replaces the file durably. */
+export async function writeClusterFile(path: string, file: ClusterFile): Promise<void> {
+  await writePrivateFile(path, `${JSON.stringify(file, null, 2)}\n`);
+}
+
+/**
+ * Returns the cluster key; in clusters older than cluster keys it is derived, equal on every
+ * member. Throws config-invalid when it is malformed.
+ */
+export function clusterKeyOf({ secretsKey, caKeyPem }: ClusterKeys): ClusterKey {
+  return secretsKey === undefined
+    ? ClusterKey.fromAuthority(caKeyPem)
+    : ClusterKey.fromText(secretsKey);
+}

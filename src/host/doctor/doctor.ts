@@ -1,0 +1,130 @@
+/** The checks of `skein doctor`. */
+
+import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
+import type { ManifestStatus } from '../../contracts/manifests.ts';
+import { callControl } from '../../control/client.ts';
+import type { MemberClock, NodeStatusReport } from '../../control/types.ts';
+import { dataPaths, readClusterFile } from '../../data-directory/data-dir.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { familyOf } from '../../lib/ip.ts';
+import { removedError } from '../../membership/removal.ts';
+import { guardedRanges, rangesOfNewCluster } from '../../membership/site-overlaps.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
+import { withRecordedSettings } from '../host-changes.ts';
+import { findLeftovers } from '../leftovers.ts';
+import { checkDocker } from './docker-checks.ts';
+import { type Finding, failure, fromMessage, orElse, warning } from './finding.ts';
+import { checkKernel } from './kernel-checks.ts';
+import { checkCgroups, checkDisk, evaluateClock, isClockSynchronized } from './machine-checks.ts';
+import { checkFirewall, checkFreePorts, checkNames, evaluateRoutes } from './network-checks.ts';
+import { checkPrograms } from './program-checks.ts';
+import { ruleSamples } from './rule-samples.ts';
+
+export type Diagnosis = Finding & { readonly check: string };
+
+const SEE_LOG = "read the node's log: journalctl -u skein";
+/** For health checks whose message has no remedy. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  quorum: 'start or reconnect the other voters; if they are lost for good: skein recover',
+  runtime: 'systemctl restart docker',
+};
+
+/** Runs all checks; invalid settings are the only finding. Never rejects. */
+export async function diagnose(
+  settings: Promise<{
+    readonly config: NodeConfig;
+    readonly given: ReadonlySet<string>;
+    readonly warnings?: readonly string[];
+  }>,
+): Promise<Diagnosis[]> {
+  let config: NodeConfig;
+  const diagnoses: Diagnosis[] = [];
+  try {
+    const loaded = await settings;
+    config = await withRecordedSettings(loaded.config, loaded.given);
+    for (const text of loaded.warnings ?? []) {
+      diagnoses.push({ check: 'settings', ...fromMessage('warning', text, 'remove it') });
+    }
+  } catch (error) {
+    return [{ check: 'settings', ...failure(messageOf(error), 'correct it: skein up --help') }];
+  }
+  for (const [check, run] of Object.entries(await checksFor(config, (await settings).given))) {
+    const findings = await run().catch((error: unknown) => [
+      warning(`not checked: ${messageOf(error)}`, 'mend the errors, and run this again as root'),
+    ]);
+    diagnoses.push(...findings.map((finding) => ({ check, ...finding })));
+  }
+  return diagnoses;
+}
+
+async function checksFor(
+  config: NodeConfig,
+  given: ReadonlySet<string>,
+): Promise<Record<string, () => Promise<Finding[]>>> {
+  const paths = dataPaths(config.dataDir);
+  const ask = <T>(path: string) => callControl<T>(paths.socket, { method: 'GET', path });
+  const status = await ask<NodeStatusReport>('/status').catch(() => undefined);
+  const cluster = await readClusterFile(paths.cluster).catch(() => undefined);
+  const ranges = cluster ?? (await rangesOfNewCluster(config, given));
+  const { clusterCidrs } = cidrsOf(ranges);
+  return {
+    programs: () => checkPrograms(config),
+    docker: () => checkDocker(config, process.env),
+    kernel: async () =>
+      checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) })),
+    cgroups: () => checkCgroups(),
+    firewall: () => checkFirewall(config, clusterCidrs),
+    ports: async () =>
+      status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),
+    routes: async () =>
+      evaluateRoutes(await readSiteNetworks(), await guardedRanges(ranges, config.cniConfDir)),
+    names: () => checkNames(config),
+    clock: async () =>
+      evaluateClock(isClockSynchronized(), status ? await ask<MemberClock[]>('/clocks') : []),
+    disk: () => checkDisk(config),
+    leftovers: async () =>
+      orElse(
+        (await findLeftovers(config)).map(({ what, remedy }) => warning(what, remedy)),
+        'no files or devices of k3s or Podman are in the way',
+      ),
+    node: async () => (status ? evaluateNode(status) : checkStoppedNode(config.dataDir)),
+    ...(status && { manifests: async () => evaluateManifests(await ask('/manifests')) }),
+  };
+}
+
+async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
+  try {
+    const file = await readClusterFile(dataPaths(dataDir).cluster);
+    if (file === undefined) return orElse([], `none in ${dataDir} yet: skein up, or skein join`);
+    if (file.removed) throw removedError(file.clusterId, dataDir);
+    return [warning(`${file.node} does not run, or does not answer`, `skein up, or ${SEE_LOG}`)];
+  } catch (error) {
+    return [fromMessage('error', messageOf(error), 'run this as root, with the right --data-dir')];
+  }
+}
+
+function evaluateNode({ node, health, members }: NodeStatusReport): Finding[] {
+  const own = health.flatMap(({ check, ok, detail }) =>
+    detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
+  );
+  const others = members
+    .filter(({ connected, ready }) => !connected || ready !== 'True')
+    .map((member) =>
+      warning(
+        `${member.node} is not ${member.connected ? 'Ready' : 'connected'}`,
+        member.connected
+          ? `kubectl describe node ${member.node}`
+          : `run skein doctor there; if it is gone for good: skein remove ${member.node}`,
+      ),
+    );
+  return orElse([...own, ...others], `${node} is healthy, and all members are Ready`);
+}
+
+function evaluateManifests(manifests: readonly ManifestStatus[]): Finding[] {
+  const failed = manifests.filter(({ state }) => state === 'Failed');
+  return orElse(
+    failed.map(({ file, node, message }) => warning(`${file}: ${message}`, `edit it on ${node}`)),
+    'no file has an error',
+  );
+}

@@ -1,0 +1,118 @@
+/**
+ * Releases memory after the start, and after a busy time: expired events of the watch window, parsed
+ * objects, the Raft log before a new snapshot, and then the garbage of both threads.
+ */
+
+import type { Consensus } from '../consensus/types.ts';
+import type { Clock } from '../lib/clock.ts';
+import { messageOf } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import { forgetParsed } from '../store/stored-version.ts';
+import { residentMib } from './release-memory.ts';
+
+export type IdleMemoryComponents = {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Drops expired events. */
+  readonly history: { dropOld(): void };
+  readonly consensus: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
+  /** Collects the garbage of both threads. */
+  readonly releaseHeaps: () => Promise<void>;
+};
+
+/** One measurement: the event loop's utilization since the last, 0 to 1, and resident memory. */
+export type Usage = { readonly utilization: number; readonly residentMib: number };
+
+const SAMPLE_MS = 30_000;
+const IDLE_UTILIZATION = 0.1;
+/** By then the events of the busy time have expired, if the window has its default age. */
+const IDLE_SAMPLES = 22;
+/** Less growth since the last release is not worth another. */
+const GROWTH_MIB = 8;
+/** A shorter log is not worth a snapshot. */
+const LOG_ENTRIES_MIN = 5000;
+/** A release after the start waits until the event loop is used less than this for QUIET_MS. */
+const QUIET_UTILIZATION = 0.25;
+const QUIET_MS = 1000;
+/** V8 drops the bytecode of functions that have not run for 30 s, as those of the start. */
+const BYTECODE_AGE_MS = 32_000;
+/** In a larger process the garbage of the start is not worth a collection. */
+const START_RELEASE_MIB_MAX = 300;
+
+/** Decides when to release memory: it has grown, and the event loop has been idle for long. */
+export class IdleDetector {
+  /** The least memory since the last release. Zero at first: a start replays the log. */
+  #lowestMib = 0;
+  #idleSamples = 0;
+
+  isDue({ utilization, residentMib }: Usage): boolean {
+    this.#lowestMib = Math.min(this.#lowestMib, residentMib);
+    this.#idleSamples = utilization < IDLE_UTILIZATION ? this.#idleSamples + 1 : 0;
+    if (this.#idleSamples < IDLE_SAMPLES || residentMib < this.#lowestMib + GROWTH_MIB)
+      return false;
+    this.#lowestMib = residentMib;
+    this.#idleSamples = 0;
+    return true;
+  }
+}
+
+/** Releases memory after busy times until the returned function is called. */
+export function keepIdleMemoryLow(
+  components: IdleMemoryComponents,
+  measure = usageMeter(),
+): () => void {
+  const { clock, log, history } = components;
+  const idle = new IdleDetector();
+  const sample = () => {
+    timer = clock.after(SAMPLE_MS, sample);
+    history.dropOld();
+    if (!idle.isDue(measure())) return;
+    release(components).catch((error: unknown) => {
+      log.debug({ error: messageOf(error) }, 'memory of an idle node could not be released');
+    });
+  };
+  let timer = clock.after(SAMPLE_MS, sample);
+  return () => timer.cancel();
+}
+
+/**
+ * Releases the garbage of the start, and later its bytecode, until the returned function is called.
+ * A busy node is left alone: the collections would cost it its optimized code.
+ */
+export function releaseAfterStart(
+  { clock, releaseHeaps }: Pick<IdleMemoryComponents, 'clock' | 'releaseHeaps'>,
+  measure = usageMeter(),
+): () => void {
+  let isFirst = true;
+  const watch = () => {
+    measure();
+    timer = clock.after(QUIET_MS, sample);
+  };
+  const sample = () => {
+    const { utilization, residentMib } = measure();
+    if (residentMib >= START_RELEASE_MIB_MAX) return;
+    if (utilization >= QUIET_UTILIZATION) return watch();
+    void releaseHeaps();
+    if (isFirst) timer = clock.after(BYTECODE_AGE_MS, watch);
+    isFirst = false;
+  };
+  let timer = clock.after(QUIET_MS, sample);
+  return () => timer.cancel();
+}
+
+async function release({ consensus, releaseHeaps }: IdleMemoryComponents): Promise<void> {
+  forgetParsed();
+  const { applied } = consensus.status();
+  const { entry = applied } = await consensus.oldestStored();
+  if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
+  await releaseHeaps();
+}
+
+function usageMeter(): () => Usage {
+  let before = performance.eventLoopUtilization();
+  return () => {
+    const { utilization } = performance.eventLoopUtilization(before);
+    before = performance.eventLoopUtilization();
+    return { utilization, residentMib: residentMib() };
+  };
+}

@@ -1,0 +1,167 @@
+/**
+ * The node's priority for CPU, memory and disk. A node without CPU time, or killed by the OOM
+ * killer, loses leadership and its pods for a while; a pod that waits is only slow. So the node,
+ * like a kubelet, sets its own priority at its start: it is the last to be killed, its threads have
+ * a higher priority, and its cgroup a higher weight. All pods together weigh as much as one
+ * ordinary thread on each processor (agents/node/pods/cgroups). Under systemd the unit sets the
+ * same (`skein service`), and the cgroup is not changed.
+ */
+
+import { access, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PROCESS_NICE, raiseProcessPriority } from '../lib/linux/thread-priority.ts';
+import type { Logger } from '../lib/logger.ts';
+
+/** As a kubelet's: only processes that must never be killed come later. */
+export const OOM_SCORE_ADJUST = -999;
+/** Ten times the default weight of a cgroup, for CPU and I/O, in units of cgroup v2. */
+export const GROUP_WEIGHT = 1000;
+
+export type MachineFiles = {
+  /** Default /proc/self. */
+  readonly process?: string;
+  /** Default /sys/fs/cgroup. */
+  readonly groups?: string;
+  /** Exists if systemd runs. Default /run/systemd/system. */
+  readonly systemd?: string;
+};
+
+/** None advises writing a unit: the Debian package has one, which a file in /etc would hide. */
+const REMEDY = {
+  foreground: 'end it, and let systemd run it: skein up --service',
+  service: 'compare its unit (systemctl cat skein) with the one that "skein service" prints',
+  withoutSystemd: 'run it with these capabilities',
+} as const;
+
+/**
+ * The files with a cgroup's weight, by controller; a kernel has those of its version and
+ * schedulers.
+ */
+const WEIGHTS = {
+  cpu: [
+    { file: 'cpu.weight', value: GROUP_WEIGHT },
+    { file: 'cpu.shares', value: 10 * 1024 },
+  ],
+  io: [
+    { file: 'io.weight', value: GROUP_WEIGHT },
+    { file: 'io.bfq.weight', value: GROUP_WEIGHT },
+    { file: 'blkio.bfq.weight', value: GROUP_WEIGHT },
+    { file: 'blkio.weight', value: GROUP_WEIGHT },
+  ],
+} as const;
+
+/**
+ * Sets all priorities. Returns a warning with the remedy, and logs it, if one was not permitted;
+ * otherwise undefined. Never rejects.
+ */
+export async function raiseOwnPriority(
+  log: Logger,
+  files: MachineFiles = {},
+): Promise<string | undefined> {
+  const { process: own = '/proc/self', groups = '/sys/fs/cgroup' } = files;
+  const { systemd = '/run/systemd/system' } = files;
+  const lacks: string[] = [];
+  if (!(await lowerOomScore(own))) {
+    lacks.push('it may be ended before its pods when memory runs out (no CAP_SYS_RESOURCE)');
+  }
+  if (!(await raiseProcessPriority())) {
+    lacks.push('its threads wait for a processor like all others (no CAP_SYS_NICE)');
+  }
+  await raiseSession(own);
+  const group = await readFile(join(own, 'cgroup'), 'utf8').catch(() => '');
+  const hasSystemd = await exists(systemd);
+  if (!hasSystemd) await setCgroupWeight(groups, group);
+  else if (await hasDefaultWeight(groups, group)) {
+    lacks.push('its control group weighs no more than any other');
+  }
+  if (lacks.length === 0) return undefined;
+  const place = /\/skein\.service$/m.test(group) ? 'service' : 'foreground';
+  const remedy = REMEDY[hasSystemd ? place : 'withoutSystemd'];
+  const why = `this node has no share of the machine of its own: ${lacks.join('; ')}; ${remedy}`;
+  log.warn({}, why);
+  return why;
+}
+
+/** Programs started by the node inherit it. False if it is not permitted. */
+async function lowerOomScore(own: string): Promise<boolean> {
+  const file = join(own, 'oom_score_adj');
+  try {
+    if (Number(await readFile(file, 'utf8')) > OOM_SCORE_ADJUST) {
+      await writeFile(file, String(OOM_SCORE_ADJUST));
+    }
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Outside of cgroups the kernel may weigh sessions (autogroups) instead of threads. The session of
+ * a terminal is left alone: other programs started there would get the same weight.
+ */
+async function raiseSession(own: string): Promise<void> {
+  const stat = await readFile(join(own, 'stat'), 'utf8').catch(() => '');
+  // After the name, which may contain anything: state, parent, group, session, terminal.
+  const terminal = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[4];
+  if (terminal !== '0') return;
+  // The file is missing in kernels without autogroups.
+  await writeFile(join(own, 'autogroup'), String(PROCESS_NICE)).catch(() => {});
+}
+
+/** Sets the weight of this process's cgroups, unless they contain other processes. */
+async function setCgroupWeight(base: string, membership: string): Promise<void> {
+  for (const controller of ['cpu', 'io'] as const) {
+    const group = groupOf(base, membership, controller);
+    if (group === undefined || !(await isOurs(group))) continue;
+    for (const { file, value } of WEIGHTS[controller]) {
+      const path = join(group, file);
+      const weight = await readWeight(path);
+      if (weight !== undefined && weight < value) {
+        await writeFile(path, String(value)).catch(() => {});
+      }
+    }
+  }
+}
+
+/** True if systemd gives this process an ordinary weight. */
+async function hasDefaultWeight(base: string, membership: string): Promise<boolean> {
+  const group = groupOf(base, membership, 'cpu');
+  if (group === undefined) return false;
+  for (const { file, value } of WEIGHTS.cpu) {
+    const weight = await readWeight(join(group, file));
+    // A weight above the default was set by an administrator.
+    if (weight !== undefined) return weight <= value / 10;
+  }
+  return false;
+}
+
+/**
+ * Returns the directory of this process's cgroup for a controller (cgroups(7)); undefined for the
+ * root, which has no weight.
+ */
+function groupOf(base: string, membership: string, controller: 'cpu' | 'io'): string | undefined {
+  const lines = membership.split('\n').map((line) => /^\d+:([^:]*):(.*)$/.exec(line));
+  const name = controller === 'io' ? 'blkio' : controller;
+  const first = lines.find((line) => line?.[1]?.split(',').includes(name));
+  const path = (first ?? lines.find((line) => line?.[1] === ''))?.[2] ?? '/';
+  if (path === '/') return undefined;
+  return join(base, first === undefined ? '' : name, path);
+}
+
+async function isOurs(group: string): Promise<boolean> {
+  const processes = await readFile(join(group, 'cgroup.procs'), 'utf8').catch(() => '');
+  return processes.trim() === String(process.pid);
+}
+
+/** `io.weight` has the word default before its number. */
+async function readWeight(path: string): Promise<number | undefined> {
+  const text = await readFile(path, 'utf8').catch(() => undefined);
+  return text === undefined ? undefined : Number(/\d+/.exec(text)?.[0]);
+}
+
+function exists(path: string): Promise<boolean> {
+  return access(path).then(
+    () => true,
+    () => false,
+  );
+}

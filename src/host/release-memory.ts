@@ -1,0 +1,49 @@
+/**
+ * Returns memory to the kernel. V8 collects only when memory is requested, and the allocator frees
+ * pages only on request: an idle process would keep the garbage of its start, or of a busy time,
+ * for ever. Each thread has a heap of its own; the allocator is shared.
+ */
+
+import { promisify } from 'node:util';
+import type { Clock } from '../lib/clock.ts';
+import { messageOf } from '../lib/errors.ts';
+import { koffi } from '../lib/linux/ffi.ts';
+import type { Logger } from '../lib/logger.ts';
+
+export type ReleaseComponents = { readonly clock: Clock; readonly log: Logger };
+
+/** `v8::Isolate::GetCurrent` and `MemoryPressureNotification`, as Node exports them to addons. */
+const GET_ISOLATE = 'void *_ZN2v87Isolate10GetCurrentEv()';
+const NOTIFY =
+  'void _ZN2v87Isolate26MemoryPressureNotificationENS_19MemoryPressureLevelE(void *, int)';
+/** `kModerate` starts a compacting collection that marks in steps; `gc()` would stall the loop. */
+const MODERATE = 1;
+/** A collection compacts only the pages that the one before left sparse. */
+const COLLECTIONS = 3;
+/** Time for one collection. Under way, it ignores the next request. */
+const COLLECTION_MS = 700;
+
+/** Shrinks the heap of the calling thread and trims the allocator, beside the loop. Never rejects. */
+export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<void> {
+  const beforeMib = residentMib();
+  try {
+    const self = koffi.load(null);
+    const isolate: unknown = self.func(GET_ISOLATE)();
+    // From another thread V8 posts a task; from this one it would collect on koffi's own stack.
+    const notify = promisify(self.func(NOTIFY).async);
+    for (let done = 0; done < COLLECTIONS; done++) {
+      await notify(isolate, MODERATE);
+      await new Promise<void>((resolve) => void clock.after(COLLECTION_MS, resolve));
+    }
+    await promisify(self.func('int malloc_trim(size_t pad)').async)(0);
+    log.debug({ beforeMib, afterMib: residentMib() }, 'memory was released');
+  } catch (error) {
+    // With another C library or V8 the node runs as well, with more memory.
+    log.debug({ error: messageOf(error) }, 'memory could not be released');
+  }
+}
+
+/** Resident memory of the process. */
+export function residentMib(): number {
+  return Math.round(process.memoryUsage.rss() / 2 ** 20);
+}

@@ -1,0 +1,69 @@
+/**
+ * The names of the whole cluster: `--cluster-name`, `--tls-san`, `--api-address`. They are one
+ * record in the replicated state, which a node with such a flag updates at its start. A cluster
+ * without these flags has no record, and release 0.2.0 ignores it.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { NodeConfig } from '../settings/settings.ts';
+import { internalKey } from '../store/keys.ts';
+import type { Store, StoreReader } from '../store/types.ts';
+
+export type ApiNames = {
+  readonly clusterName: string;
+  readonly tlsSan: readonly string[];
+  /** The address that moves between the nodes. */
+  readonly endpoint: { readonly address: string; readonly port: number } | null;
+};
+
+export type NameSettings = Pick<NodeConfig, 'clusterName' | 'tlsSan' | 'apiAddress' | 'apiPort'>;
+
+export const API_NAMES_PREFIX = '/skein/api/';
+const RECORD_KEY = internalKey('api', 'names');
+const DEFAULTS: ApiNames = { clusterName: 'skein', tlsSan: [], endpoint: null };
+
+/** The names in this node's replica. */
+export function readApiNames(store: Pick<StoreReader, 'get'>): ApiNames {
+  return (store.get(RECORD_KEY)?.object as ApiNames | undefined) ?? DEFAULTS;
+}
+
+/** Calls `listener` now if names are set, and when they change. Returns its stop function. */
+export function followApiNames(store: StoreReader, listener: () => void): () => void {
+  const started = store.watch(API_NAMES_PREFIX, undefined, listener);
+  if (store.get(RECORD_KEY) !== undefined) listener();
+  return () => {
+    if (started.kind === 'watching') started.watch.close();
+  };
+}
+
+/** The names that this node's settings set. */
+export function givenNames(settings: NameSettings): Partial<ApiNames> {
+  const { clusterName, tlsSan, apiAddress: address, apiPort: port } = settings;
+  return {
+    ...(clusterName && { clusterName }),
+    ...(tlsSan && { tlsSan }),
+    ...(address !== undefined && { endpoint: address === '' ? null : { address, port } }),
+  };
+}
+
+/** Writes the given names; false after a lost race. Rejects while there is no quorum. */
+export async function writeApiNames(store: Store, given: Partial<ApiNames>): Promise<boolean> {
+  await store.readBarrier();
+  const key = RECORD_KEY;
+  const revision = store.get(key)?.revision;
+  const names = { ...readApiNames(store), ...given };
+  if (isDeepStrictEqual(names, readApiNames(store))) return true;
+  const result = await store.transact({
+    checks: [revision === undefined ? { key, is: 'absent' } : { key, is: 'at', revision }],
+    operations: [{ op: 'put', key, value: Buffer.from(JSON.stringify(names)), revisionOffset: -1 }],
+  });
+  return result.kind === 'committed';
+}
+
+/** The further names of this node's certificate; its own stay when another node sets others. */
+export function certificateNames(store: StoreReader, settings: NameSettings): string[] {
+  const names = [readApiNames(store), givenNames(settings)].flatMap(({ tlsSan = [], endpoint }) =>
+    endpoint ? [...tlsSan, endpoint.address] : tlsSan,
+  );
+  return [...new Set(names)];
+}

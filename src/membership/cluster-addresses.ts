@@ -1,0 +1,136 @@
+/**
+ * The ports and addresses of this cluster's nodes: this one's from its settings, the others' from
+ * their member records. API and mesh may have other ports on every node; tunnel and local discovery
+ * have the same everywhere.
+ */
+
+import { isIP } from 'node:net';
+import { WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
+import { VXLAN_PORT } from '../../agents/node/network/links.ts';
+import type { ClusterAddresses, NodeAddresses, OwnPort } from '../contracts/cluster-addresses.ts';
+import type { ClusterSettings, MemberRecord } from '../data-directory/data-dir.ts';
+import { hostCidr } from '../lib/ip.ts';
+import { BEACON_PORT } from '../mesh/beacon-socket.ts';
+import { cidrsOf } from '../settings/cluster-cidrs.ts';
+import { splitHostPort } from '../settings/setting-readers.ts';
+import { flagOf, type NodeConfig } from '../settings/settings.ts';
+import type { StoreReader } from '../store/types.ts';
+import { API_NAMES_PREFIX, readApiNames } from './api-names.ts';
+import { MEMBERS_PREFIX, readMembers } from './members.ts';
+
+type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
+  readonly nodeAddresses: readonly string[];
+  /** Taken to be the same on all nodes. Default 0: none. */
+  readonly kubeletPort?: number;
+  /** Default: no network of the site lies in the cluster's ranges. */
+  readonly site?: { readonly cidrs: readonly string[] };
+  /** Default off. */
+  readonly podNetworkEncryption?: NodeConfig['podNetworkEncryption'];
+};
+type Ranges = Pick<ClusterSettings, 'clusterCidr' | 'serviceCidr'>;
+
+const SHARED_PORTS: readonly OwnPort[] = [
+  { protocol: 'UDP', port: VXLAN_PORT, use: 'the tunnel between the pods of different nodes' },
+  { protocol: 'UDP', port: BEACON_PORT, use: 'the search for nodes on the local network' },
+];
+/** Reserved only with encryption: without it, pods of earlier releases keep them. */
+const ENCRYPTION_PORTS = WIREGUARD_PORTS.map(
+  (port): OwnPort => ({ protocol: 'UDP', port, use: 'the WireGuard tunnel between nodes' }),
+);
+
+const apiOn = (port: number): OwnPort => ({
+  protocol: 'TCP',
+  port,
+  use: 'the Kubernetes API',
+  flag: flagOf('apiPort'),
+});
+const kubeletOn = (port: number): OwnPort => ({
+  protocol: 'TCP',
+  port,
+  use: 'the kubelet API',
+  flag: flagOf('kubeletPort'),
+});
+const meshOn = (port: number): OwnPort => ({
+  protocol: 'TCP',
+  port,
+  use: 'the mesh between nodes',
+  flag: flagOf('meshPort'),
+});
+
+/**
+ * Returns a function for the current addresses of all nodes; it returns the same object until one
+ * of them changes.
+ */
+export function clusterAddressesOf(
+  store: Pick<StoreReader, 'changedAt' | 'get' | 'list'>,
+  config: OwnConfig,
+  cluster: Ranges,
+): () => ClusterAddresses {
+  let known: { readonly at: number; readonly addresses: ClusterAddresses } | undefined;
+  return () => {
+    const at = Math.max(store.changedAt(MEMBERS_PREFIX), store.changedAt(API_NAMES_PREFIX));
+    if (known?.at !== at || known.addresses.site !== config.site?.cidrs) {
+      known = {
+        at,
+        addresses: describeCluster(store as StoreReader, config, cluster),
+      };
+    }
+    return known.addresses;
+  };
+}
+
+/** The ports at which other nodes reach this one. */
+export function ownPorts(config: Omit<OwnConfig, 'nodeAddresses'>): OwnPort[] {
+  const { apiPort, meshPort } = config;
+  return [apiOn(apiPort), meshOn(meshPort), ...SHARED_PORTS, ...optionalPorts(config)];
+}
+
+const optionalPorts = (config: Partial<OwnConfig>): OwnPort[] => [
+  ...(config.kubeletPort ? [kubeletOn(config.kubeletPort)] : []),
+  ...((config.podNetworkEncryption ?? 'off') === 'off' ? [] : ENCRYPTION_PORTS),
+];
+
+/** This node first, then the other members. */
+function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges): ClusterAddresses {
+  const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
+  const { endpoint } = readApiNames(store);
+  const self: NodeAddresses = {
+    name: config.nodeName,
+    addresses: config.nodeAddresses,
+    ports: ownPorts(config),
+  };
+  const others = readMembers(store)
+    .filter(({ node }) => node !== config.nodeName)
+    .map(addressesOfMember);
+  const further = optionalPorts(config);
+  return {
+    nodes: [self, ...others.map((node) => ({ ...node, ports: [...node.ports, ...further] }))],
+    ranges: [
+      ...serviceCidrs.map((cidr) => ({ cidr, of: 'Services' })),
+      ...clusterCidrs.map((cidr) => ({ cidr, of: 'pods' })),
+      ...(endpoint ? [{ cidr: hostCidr(endpoint.address), of: 'API' }] : []),
+    ],
+    ...(config.site && { site: config.site.cidrs }),
+  };
+}
+
+/** The addresses and ports in a member's record. */
+export function addressesOfMember(member: MemberRecord): NodeAddresses {
+  const { node, addresses, api, nodeAddresses = [] } = member;
+  const { host: apiHost, port: apiPort } = splitHostPort(api);
+  const mesh = addresses.flatMap((address) => {
+    const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? [];
+    return host === undefined ? [] : [{ host, port: Number(port) }];
+  });
+  const hosts = new Set([apiHost, ...nodeAddresses, ...mesh.map(({ host }) => host)]);
+  const meshPorts = new Set(mesh.map(({ port }) => port));
+  return {
+    name: node,
+    addresses: [...hosts].filter((host) => isIP(host) !== 0),
+    ports: [
+      ...(apiPort === undefined ? [] : [apiOn(apiPort)]),
+      ...[...meshPorts].map(meshOn),
+      ...SHARED_PORTS,
+    ],
+  };
+}

@@ -1,0 +1,86 @@
+/**
+ * Node heartbeats without consensus: every node gossips one twice a second, so that each knows
+ * which others are alive; and reports to the leader's node-lifecycle actor, which alone writes, and
+ * only on changes.
+ */
+
+import { loadavg } from 'node:os';
+import {
+  HEARTBEAT_MS,
+  type NodeHeartbeat,
+  PEER_WINDOW_MS,
+  type ReportedReadiness,
+} from '../../agents/cluster/index.ts';
+import { singletonPath } from '../actors/singleton.ts';
+import type { ActorSystem } from '../actors/types.ts';
+import type { Consensus } from '../consensus/types.ts';
+import type { Clock } from '../lib/clock.ts';
+import { kernelAnswers } from '../lib/kernel-answers.ts';
+import type { Mesh } from '../mesh/types.ts';
+import { splitHostPort } from '../settings/setting-readers.ts';
+import type { Store } from '../store/types.ts';
+import { readMembers } from './members.ts';
+import type { VotersFreeSpace } from './voters-free-space.ts';
+
+const TOPIC = 'skein/beat/1';
+
+export type HeartbeatComponents = {
+  readonly store: Store;
+  readonly consensus: Consensus;
+  /** Adds the state of the disks to the heartbeats. */
+  readonly votersFreeSpace: Pick<VotersFreeSpace, 'beat' | 'hear'>;
+  readonly mesh: Pick<Mesh, 'publish' | 'subscribe'>;
+  readonly clock: Clock;
+  readonly actors: ActorSystem;
+  /** Returns the node's own readiness problems. */
+  readonly readiness: () => ReportedReadiness | 'starting' | undefined;
+};
+
+/** Starts sending heartbeats; returns the function that stops them. */
+export function startHeartbeats(components: HeartbeatComponents, nodeName: string): () => void {
+  const { mesh, store, consensus, votersFreeSpace, clock, actors, readiness } = components;
+  const heardAtMs = new Map<string, number>();
+  const unsubscribe = mesh.subscribe(TOPIC, (told, from) => {
+    heardAtMs.set(from, clock.monotonicMs());
+    votersFreeSpace.hear(told, from);
+  });
+
+  const peersHeard = (): string[] => {
+    const since = clock.monotonicMs() - PEER_WINDOW_MS;
+    return readMembers(store)
+      .filter(({ peer }) => (heardAtMs.get(peer) ?? Number.NEGATIVE_INFINITY) >= since)
+      .map(({ node }) => node);
+  };
+
+  let timer = clock.after(0, beat);
+  function beat(): void {
+    timer = clock.after(HEARTBEAT_MS, beat);
+    mesh.publish(TOPIC, votersFreeSpace.beat());
+    const { leader } = consensus.status();
+    if (leader === undefined) return;
+    const ready = readiness();
+    // Ready=False, however briefly, would take the running pods out of their Services.
+    if (ready === 'starting') return;
+    const heartbeat: NodeHeartbeat = {
+      kind: 'heartbeat',
+      node: nodeName,
+      sentAtMonotonic: clock.monotonicMs(),
+      peersHeard: peersHeard(),
+      load: loadavg()[0] ?? 0,
+      ...(ready ? { ready } : {}),
+    };
+    actors.resolve<NodeHeartbeat>(singletonPath(leader, 'node-lifecycle')).tell(heartbeat);
+  }
+  return () => {
+    timer.cancel();
+    unsubscribe();
+  };
+}
+
+/** Resolves with true if the kernel of a member's host accepts or refuses a TCP connection. */
+export function probeHost(store: Store, nodeName: string): Promise<boolean> {
+  const api = readMembers(store).find(({ node }) => node === nodeName)?.api ?? '';
+  const { host, port } = splitHostPort(api);
+  if (port === undefined) return Promise.resolve(false);
+  return kernelAnswers(host, port);
+}

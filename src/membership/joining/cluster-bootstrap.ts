@@ -1,0 +1,187 @@
+/**
+ * This node's membership in a cluster: created with the cluster, granted for a join token, or read
+ * from its data directory. Each start is counted before it is announced.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { readdir } from 'node:fs/promises';
+import { maybeExtendAuthority } from '../../api/auth/extend-authority.ts';
+import { authorityHash, createAuthority } from '../../api/auth/pki.ts';
+import { createTokenKey } from '../../api/auth/service-account-tokens.ts';
+import { OUR_LEVELS } from '../../consensus/versions.ts';
+import {
+  type ClusterFile,
+  clusterKeyOf,
+  type DataPaths,
+  logDirectory,
+  type MemberRecord,
+  readClusterFile,
+  writeClusterFile,
+} from '../../data-directory/data-dir.ts';
+import {
+  type MachineRecord,
+  readMachineRecord,
+  writeMachineRecord,
+} from '../../data-directory/machine-record.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { requestJoin } from '../../mesh/join.ts';
+import { parseToken } from '../../mesh/join-token.ts';
+import type { JoinableMesh } from '../../mesh/mesh.ts';
+import { ClusterKey } from '../../sealing/cluster-key.ts';
+import { apiEndpoint } from '../../settings/own-addresses.ts';
+import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
+import { refuseOtherCidrs } from '../second-family.ts';
+import { rangesOfNewCluster } from '../site-overlaps.ts';
+import { type JoinGrant, parseGrant } from './join-grant.ts';
+import { identityFault, rejoinRemedy } from './own-identity.ts';
+
+export type PlaceComponents = {
+  readonly log: Logger;
+  readonly signal: AbortSignal;
+};
+
+export type PlaceOptions = {
+  readonly config: NodeConfig;
+  /** Settings that were set explicitly. */
+  readonly given: ReadonlySet<SettingKey>;
+  readonly paths: DataPaths;
+  readonly token?: string | undefined;
+  readonly version: string;
+};
+
+const JOIN_DEADLINE_MS = 30_000;
+const AUTHORITY_EXTENDED =
+  "the cluster's CA was made while the clock was not set, and has been extended; replace copies of kubeconfigs with `skein kubeconfig`";
+
+/** Returns this node's member record. */
+export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number): MemberRecord {
+  return {
+    peer: mesh.self,
+    node: config.nodeName,
+    addresses: mesh.addresses(),
+    api: apiEndpoint(config),
+    ...(start === undefined ? {} : { start, incarnation: mesh.incarnation }),
+  };
+}
+
+function restartMember(
+  file: ClusterFile,
+  mesh: JoinableMesh,
+  options: PlaceOptions,
+  log: Logger,
+): ClusterFile {
+  const { config, paths, token } = options;
+  if (file.peer !== mesh.self) {
+    throw new SkeinError(
+      'data-damaged',
+      `${paths.identity} is the key of ${mesh.self}, but ${paths.cluster} belongs to ${file.peer}; put the key back, or ${rejoinRemedy(paths.root)}`,
+    );
+  }
+  if (file.node !== config.nodeName) {
+    throw new SkeinError(
+      'config-invalid',
+      `this node joined as "${file.node}" and cannot become "${config.nodeName}"; use --node-name ${file.node}, or, if ${paths.root} was copied from that node, delete it and join`,
+    );
+  }
+  refuseOtherCidrs(file, config, options.given);
+  if (token !== undefined) {
+    log.info({ cluster: file.clusterId }, 'already a member of a cluster; the token is not needed');
+  }
+  return file;
+}
+
+/** Reads, creates or requests this node's membership in a cluster, and counts the start. */
+export async function resolveMembership(
+  mesh: JoinableMesh,
+  components: PlaceComponents,
+  options: PlaceOptions,
+): Promise<ClusterFile> {
+  const { paths, token } = options;
+  const [existing, machine] = await Promise.all([
+    readClusterFile(paths.cluster),
+    readMachineRecord(paths.machine),
+  ]);
+  const log = logDirectory(paths, existing ?? {});
+  const segments = await readdir(`${log}/wal`).catch(() => []);
+  const fault = identityFault({
+    root: paths.root,
+    file: existing,
+    machine,
+    hasLog: segments.length > 0,
+    joining: token !== undefined,
+  });
+  if (fault !== undefined) throw fault;
+  const place = existing
+    ? restartMember(existing, mesh, options, components.log)
+    : token === undefined
+      ? await createCluster(mesh, components.log, options)
+      : await joinCluster(mesh, token, machine, components, options);
+  const starts = (place.starts ?? 0) + 1;
+  const caCertificatePem = await maybeExtendAuthority({
+    certificatePem: place.caCertificatePem,
+    keyPem: place.caKeyPem,
+  });
+  if (caCertificatePem !== place.caCertificatePem) components.log.warn({}, AUTHORITY_EXTENDED);
+  const cluster = { ...place, caCertificatePem, starts, secretsKey: clusterKeyOf(place).toText() };
+  // Both are written before this start is announced: a number must never be announced twice.
+  await writeClusterFile(paths.cluster, cluster);
+  const { clusterId, node, peer } = cluster;
+  await writeMachineRecord(paths.machine, { clusterId, node, peer, start: starts }).catch(
+    (error: unknown) =>
+      components.log.warn({ error: messageOf(error) }, 'the machine record could not be written'),
+  );
+  return cluster;
+}
+
+async function createCluster(
+  mesh: JoinableMesh,
+  log: Logger,
+  { config, given }: PlaceOptions,
+): Promise<ClusterFile> {
+  const [authority, tokenKeyPem] = await Promise.all([createAuthority(), createTokenKey()]);
+  const clusterId = randomUUID();
+  const ranges = await rangesOfNewCluster(config, given);
+  log.info({ clusterId, ...ranges }, 'creating a new cluster');
+  return {
+    clusterId,
+    ...ranges,
+    caCertificatePem: authority.certificatePem,
+    caKeyPem: authority.keyPem,
+    tokenKeyPem,
+    secretsKey: ClusterKey.generate().toText(),
+    node: config.nodeName,
+    peer: mesh.self,
+    members: [ownRecord(mesh, config)],
+    founder: true,
+    settled: false,
+  };
+}
+
+async function joinCluster(
+  mesh: JoinableMesh,
+  token: string,
+  machine: MachineRecord | undefined,
+  { log, signal }: PlaceComponents,
+  options: PlaceOptions,
+): Promise<ClusterFile> {
+  const { config, version } = options;
+  // A machine with a wiped directory sends its former identity, which cannot be running any more.
+  const former = machine === undefined ? {} : { former: machine.peer };
+  const request = { ...ownRecord(mesh, config), version, levels: OUR_LEVELS, ...former };
+  const parsed = parseToken(token);
+  log.info({ at: parsed.addresses }, 'joining the cluster');
+  const grant: JoinGrant = parseGrant(
+    await requestJoin(mesh, parsed, request, { deadlineMs: JOIN_DEADLINE_MS, signal }),
+  );
+  if (!authorityHash(grant.caCertificatePem).equals(parsed.caHash)) {
+    throw new SkeinError(
+      'not-admitted',
+      'the cluster that answered has another authority than the token names; ask for a new token',
+    );
+  }
+  const file = { ...grant, node: config.nodeName, peer: mesh.self, founder: false, settled: false };
+  refuseOtherCidrs(file, config, options.given);
+  log.info({ clusterId: grant.clusterId, members: grant.members.length }, 'joined the cluster');
+  return file;
+}

@@ -1,0 +1,214 @@
+/**
+ * Follows the cluster's members: the mesh admits exactly them, a copy is stored for the next start,
+ * and our own record is kept current. A node that was removed stops.
+ *
+ * The newest list counts, whatever its source, and a list is as new as the newest change in it. Our
+ * own replica may lag far behind: 1. a node joins, or returns, while a member that it does not know
+ * leads; 2. it reads the log from the beginning, or has only its former state; 3. if it used that
+ * list, it would refuse the leader, and never catch up.
+ */
+
+import type { Consensus } from '../../consensus/types.ts';
+import {
+  type ClusterFile,
+  type DataPaths,
+  writeClusterFile,
+} from '../../data-directory/data-dir.ts';
+import { backoffMs } from '../../lib/backoff.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import { messageOf, type SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
+import type { JoinableMesh } from '../../mesh/mesh.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
+import type { Store } from '../../store/types.ts';
+import { admissionOf, followMembers, type MemberList, putMember } from '../members.ts';
+import { REMOVED_METHOD, removedError } from '../removal.ts';
+import { currentCidrs, followCidrs } from '../second-family.ts';
+import { ownRecord } from './cluster-bootstrap.ts';
+import { parseMemberList } from './join-grant.ts';
+import type { Supersession } from './superseded.ts';
+import { acceptsSuperseded, supersededError } from './superseded.ts';
+
+export type MembershipComponents = {
+  readonly core: {
+    readonly cluster: ClusterFile;
+    readonly mesh: JoinableMesh;
+    readonly nodeAddresses: readonly string[];
+    readonly store: Store;
+    readonly supersession: Supersession;
+    readonly consensus: Pick<Consensus, 'status'>;
+  };
+  readonly config: NodeConfig;
+  readonly paths: DataPaths;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** Called when this node was removed from the cluster. */
+  readonly onRemoved: (error: SkeinError) => void;
+  /** Called when this node must stop without touching its pods. */
+  readonly onFatal: (error: Error) => void;
+};
+
+/** RPC method for the newest list of members, called on every member that connects. */
+export const MEMBERS_METHOD = 'node.members';
+const MEMBERS_DEADLINE_MS = 5_000;
+const ANNOUNCE_BACKOFF = { initialMs: 100, maxMs: 5000 };
+
+/** Starts following. Returns the function that stops it, after pending writes to disk. */
+export function startMembership(components: MembershipComponents): { stop(): Promise<void> } {
+  const membership = new Membership(components);
+  return { stop: () => membership.stop() };
+}
+
+class Membership {
+  readonly #components: MembershipComponents;
+  readonly #stopping = new AbortController();
+  readonly #unfollow: () => void;
+  #file: ClusterFile;
+  #writing = Promise.resolve();
+  #retry: Timer | undefined;
+  #removed = false;
+  #supersededBy: string | undefined;
+  /**
+   * The member whose message that we are superseded was ignored; it is repeated with every dial.
+   */
+  #disobeyed: string | undefined;
+
+  constructor(components: MembershipComponents) {
+    this.#components = components;
+    const { core } = components;
+    const { mesh, store, cluster } = core;
+    this.#file = cluster;
+    const unfollow = followMembers(store, (list) => this.#follow(list));
+    const unfollowCidrs = followCidrs(store, () => this.#saveCidrs());
+    const unlisten = mesh.onPeer(({ kind, peer }) => {
+      if (kind === 'connected') void this.#ask(peer);
+    });
+    this.#unfollow = () => {
+      unfollow();
+      unfollowCidrs();
+      unlisten();
+    };
+    mesh.serve(MEMBERS_METHOD, async (body) => {
+      const { membersRevision } = (body ?? {}) as Partial<Record<keyof MemberList, unknown>>;
+      const { members, membersRevision: ours = 0 } = this.#file;
+      return ours > Number(membersRevision) ? { members, membersRevision: ours } : {};
+    });
+    mesh.serve(REMOVED_METHOD, async (body) => {
+      const { clusterId } = (body ?? {}) as { clusterId?: unknown };
+      if (clusterId === cluster.clusterId) this.#endAsRemoved();
+      return {};
+    });
+    const startMs = components.clock.monotonicMs();
+    core.supersession.follow((by) => this.#onSuperseded(by, startMs));
+    void this.#announce(0);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#retry?.cancel();
+    this.#unfollow();
+    await this.#writing;
+  }
+
+  /** Adopts `list`, unless ours is newer. */
+  #follow({ members, membersRevision }: MemberList): void {
+    // Until the first record is applied the copy from the last run, or from the grant, is used.
+    if (members.length === 0 || membersRevision < (this.#file.membersRevision ?? 0)) return;
+    const { core, config } = this.#components;
+    const { mesh } = core;
+    mesh.admit(admissionOf(members, mesh.self, config.peers));
+    const settled = this.#file.settled || members.some(({ peer }) => peer === mesh.self);
+    const same = JSON.stringify(members) === JSON.stringify(this.#file.members);
+    if (same && settled === this.#file.settled) return;
+    this.#write({ ...this.#file, members, membersRevision, settled });
+  }
+
+  /** Saves a second address family for the next start. */
+  #saveCidrs(): void {
+    const { core, log } = this.#components;
+    const cidrs = currentCidrs(core.store, this.#file);
+    if (cidrs.clusterCidr === this.#file.clusterCidr) return;
+    log.warn(cidrs, 'the cluster has a second address family; restart this node to use it');
+    this.#write({ ...this.#file, ...cidrs });
+  }
+
+  /** Asks a member for changes that neither our replica nor the copy of our last run contains. */
+  async #ask(peer: string): Promise<void> {
+    const { core, log } = this.#components;
+    const { membersRevision = 0 } = this.#file;
+    const options = { deadlineMs: MEMBERS_DEADLINE_MS, signal: this.#stopping.signal };
+    try {
+      const answer = await core.mesh.request(peer, MEMBERS_METHOD, { membersRevision }, options);
+      if ((answer as Partial<MemberList> | null)?.members === undefined) return;
+      this.#follow(parseMemberList(answer));
+    } catch (error) {
+      // The previous release does not serve this method.
+      log.debug({ peer, error: messageOf(error) }, 'a member did not send its list of members');
+    }
+  }
+
+  #write(file: ClusterFile): void {
+    const { paths, log } = this.#components;
+    this.#file = file;
+    this.#writing = this.#writing
+      .then(() => writeClusterFile(paths.cluster, file))
+      .catch((error: unknown) => {
+        log.error({ error: messageOf(error) }, 'cluster.json could not be saved');
+      });
+  }
+
+  /** Writes our addresses to our member record; retries while there is no quorum. */
+  async #announce(attempt: number): Promise<void> {
+    const { core, config, clock, random, log } = this.#components;
+    const { store, mesh, cluster, nodeAddresses } = core;
+    const { signal } = this.#stopping;
+    if (signal.aborted) return;
+    try {
+      await store.readBarrier({ signal });
+      const record = {
+        ...ownRecord(mesh, config, cluster.starts),
+        ...(nodeAddresses.length > 1 && { nodeAddresses }),
+      };
+      // The member that admitted us created our record; only the first node creates its own.
+      const mustExist = !(cluster.founder && !this.#file.settled);
+      const outcome = await putMember(store, record, { mustExist });
+      if (outcome.kind === 'written') {
+        log.info({ addresses: record.addresses }, 'the addresses of this node were announced');
+      }
+      if (outcome.kind === 'absent') this.#endAsRemoved();
+    } catch (error) {
+      if (signal.aborted) return;
+      log.debug({ error: messageOf(error) }, 'the addresses of this node cannot be announced yet');
+      const delayMs = backoffMs(attempt, random, ANNOUNCE_BACKOFF);
+      this.#retry = clock.after(delayMs, () => void this.#announce(attempt + 1));
+    }
+  }
+
+  #onSuperseded(by: string, startMs: number): void {
+    if (this.#supersededBy === by || this.#stopping.signal.aborted) return;
+    const { core, clock, log, paths, onFatal } = this.#components;
+    const hasLeader = core.consensus.status().leader !== undefined;
+    if (!acceptsSuperseded({ hasLeader, upMs: clock.monotonicMs() - startMs })) {
+      if (this.#disobeyed === by) return;
+      this.#disobeyed = by;
+      const text =
+        'a former member was recovered as a cluster of its own, although this one works: remove it here (skein remove), and reset it there';
+      log.error({ cluster: by }, text);
+      return;
+    }
+    this.#supersededBy = by;
+    this.#write({ ...this.#file, supersededBy: by });
+    void this.#writing.then(() => onFatal(supersededError(by, paths.root)));
+  }
+
+  #endAsRemoved(): void {
+    if (this.#removed || this.#stopping.signal.aborted) return;
+    this.#removed = true;
+    const { paths, onRemoved } = this.#components;
+    this.#write({ ...this.#file, removed: true });
+    const error = removedError(this.#file.clusterId, paths.root);
+    void this.#writing.then(() => onRemoved(error));
+  }
+}

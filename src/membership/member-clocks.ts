@@ -1,0 +1,30 @@
+/** Compares the members' wall clocks with this node's, for `skein doctor`. */
+
+import type { MemberClock } from '../control/types.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Mesh } from '../mesh/types.ts';
+import type { StoreReader } from '../store/types.ts';
+import { readMembers } from './members.ts';
+
+const CLOCK_METHOD = 'node.clock';
+/** Also bounds the error of a measurement, to half of it. */
+const DEADLINE_MS = 1500;
+
+/** Tells others the time. Returns the function that asks them; silent members are left out. */
+export function serveClocks(
+  { mesh, store }: { readonly mesh: Mesh; readonly store: StoreReader },
+  clock: Clock,
+): () => Promise<MemberClock[]> {
+  mesh.serve(CLOCK_METHOD, async () => clock.nowMs());
+  return async () => {
+    const others = readMembers(store).filter(({ peer }) => peer !== mesh.self);
+    const answers = await Promise.allSettled(
+      others.map(async ({ peer, node }) => {
+        const askedMs = clock.nowMs();
+        const theirs = await mesh.request(peer, CLOCK_METHOD, {}, { deadlineMs: DEADLINE_MS });
+        return { node, aheadMs: Number(theirs) - (askedMs + clock.nowMs()) / 2 };
+      }),
+    );
+    return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+  };
+}

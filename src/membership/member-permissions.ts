@@ -1,0 +1,52 @@
+/**
+ * Authorization of the cluster's own components, whatever --authorization-mode is for others: node
+ * agents have the rights of system:nodes, controllers those of their roles. The first leader
+ * creates these roles while the controllers start; until all of them have existed once, missing
+ * ones count as they will be created.
+ */
+
+import { type DefaultPolicy, defaultPolicy } from '../../agents/cluster/roles/default-policy.ts';
+import type { Permissions } from '../api/auth/authorization-modes.ts';
+import type { Authorizer } from '../api/auth/authorizer.ts';
+import { createRoleAuthorizer } from '../api/auth/rbac/authorizer.ts';
+import { RBAC_GROUP, RoleIndex } from '../api/auth/rbac/role-index.ts';
+import { objectKey } from '../store/keys.ts';
+import type { Key, StoreReader } from '../store/types.ts';
+
+/** Returns the authorizer for clients in this process. */
+export function memberAuthorizer(
+  store: Pick<StoreReader, 'get'>,
+  { members }: Pick<Permissions, 'members'>,
+): Authorizer {
+  let planned: Planned | undefined;
+  let isComplete = false;
+  return {
+    authorize(attributes) {
+      const decision = members.authorize(attributes);
+      if (decision.allowed || isComplete) return decision;
+      planned ??= plan();
+      isComplete = planned.keys.every((key) => store.get(key) !== undefined);
+      // The last role may have been created since the first check.
+      return (isComplete ? members : planned.authorizer).authorize(attributes);
+    },
+    rulesOf: (user, namespace) => members.rulesOf(user, namespace),
+  };
+}
+
+type Planned = { readonly keys: readonly Key[]; readonly authorizer: Authorizer };
+
+function plan(): Planned {
+  const index = new RoleIndex();
+  const keys: Key[] = [];
+  const policy = defaultPolicy();
+  for (const kind of Object.keys(policy) as (keyof DefaultPolicy)[]) {
+    for (const object of policy[kind]) {
+      const { namespace, name } = object.metadata;
+      const place = { group: RBAC_GROUP, plural: `${kind.toLowerCase()}s`, name };
+      const key = objectKey({ ...place, ...(namespace === undefined ? {} : { namespace }) });
+      index.put({ key, object });
+      keys.push(key);
+    }
+  }
+  return { keys, authorizer: createRoleAuthorizer(index) };
+}

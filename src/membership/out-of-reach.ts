@@ -1,0 +1,63 @@
+/** The nodes whose endpoints this node's proxies use only as a last resort. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { lacksPodNetwork } from '../../agents/common/host-state.ts';
+import type { Client } from '../client/types.ts';
+import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { Mesh, PeerId } from '../mesh/types.ts';
+import type { Node } from '../resources/generated/kinds.ts';
+import type { StoreReader } from '../store/types.ts';
+import { readMembers } from './members.ts';
+import { followReach, placesOf } from './reach.ts';
+
+export type OutOfReachComponents = {
+  readonly client: Pick<Client, 'informer'>;
+  readonly store: StoreReader;
+  readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>;
+  readonly clock: Clock;
+  /** Default: nodes are given by name only. */
+  readonly clusterAddresses?: () => ClusterAddresses;
+};
+
+/**
+ * Calls `changed` with the names and addresses of the nodes that the mesh has lost, and the names of
+ * those to which no tunnel works, whenever they change. Returns the function that stops it.
+ */
+export function followOutOfReach(
+  components: OutOfReachComponents,
+  nodeName: string,
+  changed: (places: ReadonlySet<string>) => void,
+): () => void {
+  const { client, store, clusterAddresses = () => ({ nodes: [], ranges: [] }) } = components;
+  const nodes = client.informer('Node');
+  let lost: readonly PeerId[] = [];
+  let known: ReadonlySet<string> = new Set();
+  const look = (): void => {
+    const silent = placesOf(lost, readMembers(store), clusterAddresses());
+    const places = new Set([...silent, ...withoutTunnel(nodes.list(), nodeName)]);
+    if (isDeepStrictEqual(places, known)) return;
+    known = places;
+    changed(places);
+  };
+  const unsubscribe = nodes.subscribe((event) => {
+    const before = event.type === 'modified' && lacksPodNetwork(event.previous);
+    if (lacksPodNetwork(event.object) !== before) look();
+  });
+  const unfollow = followReach(components, (peers) => {
+    lost = peers;
+    look();
+  });
+  return () => {
+    unsubscribe();
+    unfollow();
+  };
+}
+
+/** The nodes that lack their pod network; all others if `self` does. */
+function withoutTunnel(nodes: readonly Node[], self: string): string[] {
+  const isCutOff = nodes.some((node) => node.metadata.name === self && lacksPodNetwork(node));
+  return nodes
+    .filter((node) => node.metadata.name !== self && (isCutOff || lacksPodNetwork(node)))
+    .map(({ metadata }) => metadata.name);
+}

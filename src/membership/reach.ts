@@ -1,0 +1,146 @@
+/**
+ * The members that the mesh cannot reach, with hysteresis, for use in firewall rules: a link that
+ * breaks for a moment changes nothing, and an unstable one counts as lost until it holds. The
+ * decision takes the time as an input; followReach connects it to the mesh.
+ */
+
+import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
+import type { MemberRecord } from '../data-directory/data-dir.ts';
+import type { Clock, Timer } from '../lib/clock.ts';
+import type { Mesh, PeerId } from '../mesh/types.ts';
+
+export type ReachLimits = {
+  /**
+   * A member without a link for this long is unreachable: as long as the leader waits for a silent
+   * node. Default 2500 ms.
+   */
+  readonly lostMs?: number;
+  /**
+   * How long a link must hold before its member is reachable again; doubles each time it was lost
+   * again. Default 2000 ms.
+   */
+  readonly trialMs?: number;
+  /** The longest of these times. Default 60 s. */
+  readonly trialMsMax?: number;
+};
+
+const DEFAULTS = { lostMs: 2500, trialMs: 2000, trialMsMax: 60_000 } as const;
+/** A link that has held this many times as long starts again with `trialMs`. */
+const TRIALS_TO_FORGET = 5;
+
+type Link = {
+  connected: boolean;
+  /** Since when it has been connected, or disconnected. */
+  sinceMs: number;
+  /** The first break since the link last held long enough; undefined while it holds. */
+  brokenMs: number | undefined;
+  lost: boolean;
+  trialMs: number;
+};
+
+/** The decision for all members. Pure: monotonic time is passed with each call. */
+export class ReachTracker {
+  readonly #limits: Required<ReachLimits>;
+  readonly #links = new Map<PeerId, Link>();
+
+  constructor(limits: ReachLimits = {}) {
+    this.#limits = { ...DEFAULTS, ...limits };
+  }
+
+  /** Records whether there is a link with `peer`. A new member has `lostMs` to connect. */
+  see(peer: PeerId, connected: boolean, nowMs: number): void {
+    const link = this.#links.get(peer);
+    if (link === undefined) {
+      const brokenMs = connected ? undefined : nowMs;
+      const { trialMs } = this.#limits;
+      this.#links.set(peer, { connected, sinceMs: nowMs, brokenMs, lost: false, trialMs });
+      return;
+    }
+    if (link.connected === connected) return;
+    this.#evaluate(link, nowMs);
+    if (!connected) {
+      const heldMs = nowMs - link.sinceMs;
+      if (heldMs >= TRIALS_TO_FORGET * link.trialMs) link.trialMs = this.#limits.trialMs;
+      link.brokenMs ??= nowMs;
+    }
+    link.connected = connected;
+    link.sinceMs = nowMs;
+  }
+
+  /** Drops former members. */
+  keep(peers: ReadonlySet<PeerId>): void {
+    for (const peer of this.#links.keys()) if (!peers.has(peer)) this.#links.delete(peer);
+  }
+
+  /** Returns the members that are unreachable now. */
+  lost(nowMs: number): readonly PeerId[] {
+    return [...this.#links].flatMap(([peer, link]) => (this.#evaluate(link, nowMs) ? [peer] : []));
+  }
+
+  /** Returns when the result may change without a change of a link; undefined if it cannot. */
+  nextMs(nowMs: number): number | undefined {
+    const due = [...this.#links.values()].flatMap((link) => {
+      this.#evaluate(link, nowMs);
+      if (link.brokenMs === undefined) return [];
+      if (link.connected) return [link.sinceMs + link.trialMs];
+      return link.lost ? [] : [link.brokenMs + this.#limits.lostMs];
+    });
+    return due.length === 0 ? undefined : Math.min(...due);
+  }
+
+  #evaluate(link: Link, nowMs: number): boolean {
+    const { brokenMs, connected, sinceMs, trialMs } = link;
+    if (brokenMs === undefined) return false;
+    if (connected && nowMs - sinceMs >= trialMs) {
+      link.brokenMs = undefined;
+      link.lost = false;
+    } else if (!connected && !link.lost && nowMs - brokenMs >= this.#limits.lostMs) {
+      link.lost = true;
+      link.trialMs = Math.min(2 * trialMs, this.#limits.trialMsMax);
+    }
+    return link.lost;
+  }
+}
+
+/**
+ * Calls `changed` with the unreachable members whenever the set changes. Returns the function that
+ * stops it.
+ */
+export function followReach(
+  { mesh, clock }: { readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>; readonly clock: Clock },
+  changed: (lost: readonly PeerId[]) => void,
+): () => void {
+  const judge = new ReachTracker();
+  let known = '';
+  let timer: Timer | undefined;
+  const look = (): void => {
+    const nowMs = clock.monotonicMs();
+    const peers = mesh.peers();
+    judge.keep(new Set(peers.map(({ peer }) => peer)));
+    for (const { peer, connected } of peers) judge.see(peer, connected, nowMs);
+    const lost = judge.lost(nowMs);
+    const dueMs = judge.nextMs(nowMs);
+    timer?.cancel();
+    timer = dueMs === undefined ? undefined : clock.after(Math.max(1, dueMs - nowMs), look);
+    if (lost.join() === known) return;
+    known = lost.join();
+    changed(lost);
+  };
+  const unfollow = mesh.onPeer(look);
+  look();
+  return () => {
+    unfollow();
+    timer?.cancel();
+  };
+}
+
+/** Returns the names and addresses of the nodes of `lost`, as used in EndpointSlices. Pure. */
+export function placesOf(
+  lost: readonly PeerId[],
+  members: readonly Pick<MemberRecord, 'peer' | 'node'>[],
+  { nodes }: ClusterAddresses,
+): ReadonlySet<string> {
+  const names = new Set(members.flatMap(({ peer, node }) => (lost.includes(peer) ? [node] : [])));
+  const addresses = nodes.filter(({ name }) => names.has(name)).flatMap((node) => node.addresses);
+  return new Set([...names, ...addresses]);
+}

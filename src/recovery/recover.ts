@@ -1,0 +1,267 @@
+/**
+ * `skein recover`: a survivor of a cluster that lost its majority continues alone, as a new cluster
+ * with the state of its log.
+ *
+ * Entries after the commit index may have been acknowledged, because followers learn of a commit
+ * only with the leader's next message. All of them are kept and applied: dropping an acknowledged
+ * one would lose a write, while applying others is what any new leader does (their writers got an
+ * unknown outcome). Entries that this member never received are lost, and it cannot know whether
+ * there are any.
+ *
+ * The old group is fenced off: the new one has another cluster id and no other member, and keeps
+ * the ids of the former ones, so that a returning one gets the reason of its refusal and ends.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { access, mkdir, rename, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { membersOf } from '../../raft/config-change.ts';
+import { inspectStorage, newestConfState } from '../consensus/inspect-storage.ts';
+import {
+  type ClusterFile,
+  dataPaths,
+  logDirectory,
+  type MemberRecord,
+  shareDataDir,
+  takeDataDir,
+  writeClusterFile,
+} from '../data-directory/data-dir.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { syncDirectory } from '../lib/private-file.ts';
+import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
+import { memberKey, memberNameKey, readMembers } from '../membership/members.ts';
+import { currentCidrs } from '../membership/second-family.ts';
+import { splitHostPort } from '../settings/setting-readers.ts';
+import type { StoreState } from '../store/state.ts';
+import type { Operation, Revision } from '../store/types.ts';
+import { clearAttempt, edit, putRecord, REVISION_JUMP, writeGroup } from './group-files.ts';
+import {
+  type LogStanding,
+  type OfflineNode,
+  readOfflineNode,
+  rebuildState,
+  standingOf,
+} from './offline-node.ts';
+
+export type RecoveryPlan = {
+  readonly node: string;
+  readonly peer: string;
+  readonly clusterId: string;
+  readonly standing: LogStanding;
+  /** Revision of the state with all entries of the log. */
+  readonly revision: number;
+  readonly objects: number;
+  /** Members that the new cluster will not include. */
+  readonly others: readonly (MemberRecord & { readonly votes: boolean })[];
+};
+
+export type Recovered = {
+  readonly clusterId: string;
+  readonly revision: number;
+  /** Directory with the replaced files. */
+  readonly kept: string;
+};
+
+/** The steps of a recovery, in order. */
+export type RecoveryStep = 'read' | 'write' | 'check' | 'keep' | 'commit' | 'set-aside';
+
+export type RecoverOptions = {
+  /** Called at the start of each step; an error ends the recovery there. Default: nothing. */
+  readonly onStep?: (step: RecoveryStep) => void;
+  /** For the name of the directory with the replaced files. */
+  readonly nowMs: number;
+};
+
+type Survivor = OfflineNode & {
+  readonly cluster: ClusterFile;
+  readonly standing: LogStanding;
+  /** All current and former members of the group. */
+  readonly former: readonly string[];
+};
+
+const ANSWER_MS = 1500;
+
+/**
+ * Returns the plan for a recovery of the node in `root`. Changes nothing. Rejects like recoverNode.
+ */
+export async function planRecovery(root: string): Promise<RecoveryPlan> {
+  const lock = await shareDataDir(root);
+  try {
+    const survivor = await readSurvivor(root);
+    return planOf(survivor, await rebuildState(survivor.storage, 'end', survivor.cluster));
+  } finally {
+    await lock.release();
+  }
+}
+
+/**
+ * Makes the node in `root` the only member of a new cluster. Up to the step `commit` the node is
+ * unchanged; that step switches to the new cluster atomically. Rejects with config-invalid while
+ * the node runs, with data-damaged when its log is corrupt.
+ */
+export async function recoverNode(root: string, options: RecoverOptions): Promise<Recovered> {
+  const { onStep = () => {}, nowMs } = options;
+  await access(root).catch(() => {
+    throw new SkeinError('config-invalid', `${root} is no data directory of a node`);
+  });
+  const lock = await takeDataDir(root);
+  try {
+    onStep('read');
+    const survivor = await readSurvivor(root);
+    const { cluster, paths, standing } = survivor;
+    await clearAttempt(root, cluster.log);
+    const clusterId = randomUUID();
+    const state = await rebuildState(survivor.storage, 'end', cluster);
+    const start = { index: standing.lastIndex, term: Math.max(standing.term, standing.lastTerm) };
+    const position = edit(state, start, supersedeMembers(state, cluster, clusterId), clusterId);
+    state.skipTo((state.revision() + REVISION_JUMP) as Revision);
+    onStep('write');
+    const log = await writeGroup(root, {
+      clusterId,
+      nodeId: cluster.peer,
+      state,
+      position,
+      former: survivor.former,
+    });
+    const own = readMembers(state);
+    const recovered: ClusterFile = {
+      ...cluster,
+      ...currentCidrs(state, cluster),
+      clusterId,
+      log,
+      members: own,
+      membersRevision: 0,
+      settled: true,
+    };
+    onStep('check');
+    await checkWritten(root, recovered, state);
+    onStep('keep');
+    const kept = await keepClusterFile(root, cluster, nowMs);
+    onStep('commit');
+    await writeClusterFile(paths.cluster, recovered);
+    onStep('set-aside');
+    // The old log is not used any more.
+    await clearAttempt(root, log);
+    await rename(logDirectory(paths, cluster), `${kept}/${cluster.log ?? 'consensus'}`);
+    return { clusterId, revision: state.revision(), kept };
+  } finally {
+    await lock.release();
+  }
+}
+
+async function readSurvivor(root: string): Promise<Survivor> {
+  const node = await readOfflineNode(root);
+  const { cluster, storage, faults } = node;
+  const refuse = (file: string, what: string): never => {
+    throw new SkeinError(
+      'data-damaged',
+      `nothing can be recovered from ${root}: ${file}: ${what}. See: skein verify ${root}; recover from another survivor, or restore a backup`,
+    );
+  };
+  const [fault] = faults;
+  if (fault || !cluster) return refuse(fault?.file ?? root, fault?.what ?? 'it is not readable');
+  const damage = storage.findings.find(({ kind }) => kind === 'damaged');
+  if (damage) return refuse(damage.file, damage.what);
+  if (!storage.state?.snapshot) {
+    return refuse(storage.directory, 'this node has not received the state of the cluster yet');
+  }
+  const conf = newestConfState(storage.state);
+  const former = conf ? [...membersOf(conf), ...(conf.removed ?? [])] : [];
+  return { ...node, cluster, standing: standingOf(storage.state), former };
+}
+
+function planOf({ cluster, standing }: Survivor, state: StoreState): RecoveryPlan {
+  return {
+    node: cluster.node,
+    peer: cluster.peer,
+    clusterId: cluster.clusterId,
+    standing,
+    revision: state.revision(),
+    objects: state.count('/'),
+    others: othersOf(state, cluster).map((member) => ({
+      ...member,
+      votes: standing.voters.includes(member.peer),
+    })),
+  };
+}
+
+/** Returns the members in the state; if there are none yet, those in the cluster file. */
+function othersOf(state: StoreState, cluster: ClusterFile): readonly MemberRecord[] {
+  const known = readMembers(state);
+  return (known.length > 0 ? known : cluster.members).filter(({ peer }) => peer !== cluster.peer);
+}
+
+/**
+ * Nodes and pods stay: nodes that rejoin find theirs, and pods of the others are evicted as from
+ * any dead node.
+ */
+function supersedeMembers(state: StoreState, cluster: ClusterFile, clusterId: string): Operation[] {
+  const own = cluster.members.find(({ peer }) => peer === cluster.peer);
+  const operations: Operation[] = [];
+  for (const { peer, node } of othersOf(state, cluster)) {
+    const record: SupersededRecord = {
+      peer,
+      node,
+      clusterId: cluster.clusterId,
+      supersededBy: clusterId,
+    };
+    operations.push(
+      { op: 'delete', key: memberKey(peer) },
+      { op: 'delete', key: memberNameKey(node) },
+      putRecord(supersededKey(peer), record),
+    );
+  }
+  const { peer, node } = cluster;
+  const known = readMembers(state).find((member) => member.peer === peer);
+  const record = known ?? own ?? { peer, node, addresses: [], api: '' };
+  operations.push(putRecord(memberKey(peer), record), putRecord(memberNameKey(node), { peer }));
+  return operations;
+}
+
+/** Reads back the new log: after the commit it is the only one in use. */
+async function checkWritten(root: string, file: ClusterFile, state: StoreState): Promise<void> {
+  const identity = { nodeId: file.peer, clusterId: file.clusterId };
+  const storage = await inspectStorage(logDirectory(dataPaths(root), file), identity);
+  const read = await rebuildState(storage, 'end', file);
+  const same = read.revision() === state.revision() && read.count('/') === state.count('/');
+  if (storage.findings.length === 0 && same) return;
+  const what = storage.findings[0]?.what ?? 'it holds another state';
+  throw new SkeinError('disk-failed', `what was written to ${storage.directory} reads as: ${what}`);
+}
+
+/** Creates the directory for the replaced files, with the former cluster.json in it. */
+async function keepClusterFile(root: string, file: ClusterFile, nowMs: number): Promise<string> {
+  const stamp = new Date(nowMs).toISOString().replaceAll(/[:.]/g, '-');
+  const kept = `${root}/replaced-${stamp}`;
+  await mkdir(kept, { mode: 0o700 });
+  await writeFile(`${kept}/cluster.json`, `${JSON.stringify(file, null, 2)}\n`, {
+    mode: 0o600,
+    flush: true,
+  });
+  await syncDirectory(kept);
+  await syncDirectory(root);
+  return kept;
+}
+
+/** Returns the members whose API port accepts a connection. */
+export async function livingMembers<M extends Pick<MemberRecord, 'api'>>(
+  members: readonly M[],
+): Promise<readonly M[]> {
+  const answers = await Promise.all(members.map(({ api }) => answersAt(api)));
+  return members.filter((_, at) => answers[at]);
+}
+
+function answersAt(api: string): Promise<boolean> {
+  const { host, port = 0 } = splitHostPort(api);
+  if (host === '' || port < 1 || port > 65_535) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: ANSWER_MS });
+    const end = (answered: boolean) => {
+      socket.destroy();
+      resolve(answered);
+    };
+    socket.once('connect', () => end(true));
+    socket.once('timeout', () => end(false));
+    socket.once('error', () => end(false));
+  });
+}

@@ -1,0 +1,285 @@
+/**
+ * `skein restore`: creates a new cluster of one node from a backup, with another id and other
+ * members than the original; with the backup's keys clients and tokens stay valid, without them it
+ * has a new CA.
+ *
+ * Nodes of the old cluster do not exist here. Their Node objects and the pods bound to them are
+ * omitted, so that controllers create new pods at once; a pod without a controller is lost with its
+ * node, as in any cluster. A node with this node's name stays, with its pods: those that still run
+ * on the machine continue.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { readdir } from 'node:fs/promises';
+import { createAuthority } from '../api/auth/pki.ts';
+import { createTokenKey } from '../api/auth/service-account-tokens.ts';
+import { levelFault, OUR_LEVELS } from '../consensus/versions.ts';
+import { STEP_FILE } from '../control/start-progress.ts';
+import {
+  type ClusterFile,
+  type DataPaths,
+  dataPaths,
+  KEPT_WITH_PODS,
+  type MemberRecord,
+  takeDataDir,
+  writeClusterFile,
+} from '../data-directory/data-dir.ts';
+import { writeMachineRecord } from '../data-directory/machine-record.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { temporaryOf } from '../lib/private-file.ts';
+import { VERSION } from '../lib/version.ts';
+import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
+import { SUPERSEDED_PREFIX } from '../membership/joining/superseded.ts';
+import {
+  MEMBER_NAMES_PREFIX,
+  MEMBERS_PREFIX,
+  memberKey,
+  memberNameKey,
+  readMembers,
+} from '../membership/members.ts';
+import { loadIdentity } from '../mesh/identity.ts';
+import { ClusterKey } from '../sealing/cluster-key.ts';
+import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
+import type { NodeConfig } from '../settings/settings.ts';
+import { StoreState } from '../store/state.ts';
+import type { Operation, Revision } from '../store/types.ts';
+import { openBackup } from './backup-file.ts';
+import type { BackupHeader } from './backup-format.ts';
+import { type BackupKeys, openKeys } from './backup-keys.ts';
+import {
+  ATTEMPT,
+  attemptIn,
+  clearAttempt,
+  edit,
+  putRecord,
+  REVISION_JUMP,
+  writeGroup,
+} from './group-files.ts';
+
+export type RestoreOptions = {
+  readonly config: Pick<
+    NodeConfig,
+    'dataDir' | 'nodeName' | 'advertiseAddress' | 'apiPort' | 'meshPort'
+  >;
+  /** Decrypts the keys in the backup. */
+  readonly passphrase?: string;
+  /** Tried after the passphrase; see passphrase-file.ts. Default: none. */
+  readonly misreadings?: readonly string[];
+  /**
+   * Called when everything except cluster.json is written, which activates it. Default: nothing.
+   */
+  readonly onCommit?: () => void;
+  /** Generate new keys although the backup contains the old ones. Default false. */
+  readonly newAuthority?: boolean;
+  /**
+   * The cluster key as text, for a backup whose keys are not used. Needed only if Secrets are
+   * encrypted.
+   */
+  readonly secretsKey?: string;
+};
+
+export type Restored = {
+  readonly clusterId: string;
+  readonly node: string;
+  readonly header: BackupHeader;
+  readonly revision: number;
+  readonly objects: number;
+  /** Omitted nodes of the old cluster, and the number of their pods. */
+  readonly nodesLeftOut: readonly string[];
+  readonly podsLeftOut: number;
+  /** Omitted pods without a controller, as namespace/name. */
+  readonly podsLost: readonly string[];
+  /** True if CA and token key are those of the old cluster. */
+  readonly keysKept: boolean;
+};
+
+const PODS_PREFIX = '/core/pods/';
+const NODES_PREFIX = '/core/nodes/';
+/** What an "empty" directory may contain: remains of an interrupted restore, or of a reset. */
+const HARMLESS: readonly string[] = [
+  STEP_FILE,
+  'lock',
+  'identity.key',
+  ATTEMPT,
+  ...['identity.key', ATTEMPT, 'cluster.json'].map(temporaryOf),
+  ...KEPT_WITH_PODS,
+];
+
+/**
+ * Creates the data directory of a new cluster's first node from the backup at `path`. Rejects with
+ * config-invalid when the directory is not empty or a key is missing, with data-damaged when the
+ * backup is corrupt; then only files remain that the next attempt deletes.
+ */
+export async function restoreBackup(path: string, options: RestoreOptions): Promise<Restored> {
+  const { config, onCommit = () => {} } = options;
+  const backup = await openBackup(path);
+  const paths = dataPaths(config.dataDir);
+  const lock = await takeDataDir(paths.root);
+  try {
+    await refuseFilled(paths);
+    const { header } = backup;
+    const fault = levelFault(header.level, OUR_LEVELS, VERSION);
+    if (fault) throw fault;
+    const opened = await keysFor(path, backup, options);
+    const state = new StoreState({ clusterKey: ClusterKey.fromText(opened.keys.secretsKey) });
+    await state.restore(backup.data);
+    await clearAttempt(paths.root, undefined);
+    const clusterId = randomUUID();
+    const { id: peer } = await loadIdentity(paths.identity);
+    const self = recordOf(peer, config);
+    const former = readMembers(state).map((member) => member.peer);
+    const leftOut = omitOldNodes(state, config.nodeName);
+    const operations = [...leftOut.operations, ...replaceMembers(state, self)];
+    const start = { index: state.appliedIndex, term: header.term + 1 };
+    const position = edit(state, start, operations, clusterId);
+    state.skipTo((state.revision() + REVISION_JUMP) as Revision);
+    const log = await writeGroup(paths.root, { clusterId, nodeId: peer, state, position, former });
+    const { clusterCidr, serviceCidr } = header;
+    const file: ClusterFile = {
+      clusterId,
+      clusterCidr,
+      serviceCidr,
+      ...opened.keys,
+      node: config.nodeName,
+      peer,
+      members: [self],
+      founder: true,
+      settled: true,
+      log,
+    };
+    // Replaces the machine's record of any former node.
+    await writeMachineRecord(paths.machine, { clusterId, node: file.node, peer, start: 0 });
+    onCommit();
+    await writeClusterFile(paths.cluster, file);
+    await clearAttempt(paths.root, log);
+    return {
+      clusterId,
+      node: file.node,
+      header,
+      revision: state.revision(),
+      objects: state.count('/'),
+      nodesLeftOut: leftOut.nodes,
+      podsLeftOut: leftOut.pods,
+      podsLost: leftOut.lost,
+      keysKept: opened.kept,
+    };
+  } finally {
+    await lock.release();
+  }
+}
+
+async function refuseFilled({ root }: DataPaths): Promise<void> {
+  const attempt = await attemptIn(root);
+  const names = await readdir(root);
+  const found = names.find((name) => !HARMLESS.includes(name) && name !== attempt);
+  if (found === undefined) return;
+  throw new SkeinError(
+    'config-invalid',
+    `${root} is not empty (it holds ${found}): a backup is restored into an empty directory only; choose another --data-dir, or, if what is there may go: skein reset --yes --data-dir ${root}`,
+  );
+}
+
+/**
+ * Returns the new cluster's keys: those in the backup, or new ones with the cluster key for its
+ * Secrets.
+ */
+async function keysFor(
+  path: string,
+  { header, keys }: { readonly header: BackupHeader; readonly keys: Buffer | undefined },
+  { passphrase, misreadings = [], newAuthority = false, secretsKey }: RestoreOptions,
+): Promise<{ readonly keys: BackupKeys; readonly kept: boolean }> {
+  if (!keys && passphrase !== undefined) {
+    throw new SkeinError(
+      'config-invalid',
+      `${path} holds no keys: --passphrase-file opens nothing`,
+    );
+  }
+  const held =
+    keys && passphrase !== undefined ? await openKeys(keys, passphrase, ...misreadings) : undefined;
+  if (held && !newAuthority) return { keys: held, kept: true };
+  if (keys && !newAuthority) {
+    throw new SkeinError(
+      'config-invalid',
+      `${path} holds the keys of its cluster: give their passphrase (--passphrase-file), so that kubeconfigs and tokens stay good, or --new-authority`,
+    );
+  }
+  const text = held?.secretsKey ?? secretsKey;
+  const given = text === undefined ? undefined : ClusterKey.fromText(text);
+  if (header.clusterKey !== null && given?.id !== header.clusterKey) {
+    const which = given ? `the one that was given is ${given.id}` : 'none was given';
+    const way = header.keys
+      ? 'give the passphrase of the backup (--passphrase-file), or that key (--secrets-key-file)'
+      : 'give that key (--secrets-key-file); `skein secrets key` printed it on a member of the old cluster';
+    throw new SkeinError(
+      'key-missing',
+      `Secrets in ${path} are sealed under cluster key ${header.clusterKey}, and ${which}: ${way}`,
+    );
+  }
+  const [authority, tokenKeyPem] = await Promise.all([createAuthority(), createTokenKey()]);
+  const fresh: BackupKeys = {
+    caCertificatePem: authority.certificatePem,
+    caKeyPem: authority.keyPem,
+    tokenKeyPem,
+    secretsKey: (given ?? ClusterKey.generate()).toText(),
+  };
+  return { keys: fresh, kept: false };
+}
+
+function recordOf(peer: string, config: RestoreOptions['config']): MemberRecord {
+  return {
+    peer,
+    node: config.nodeName,
+    addresses: meshAddresses(config),
+    api: apiEndpoint(config),
+  };
+}
+
+type Pod = {
+  readonly metadata: {
+    readonly namespace?: string;
+    readonly name?: string;
+    readonly ownerReferences?: readonly { readonly controller?: boolean }[];
+  };
+  readonly spec?: { readonly nodeName?: string };
+};
+
+/** Returns the deletions of the old cluster's nodes and of the pods bound to them. */
+function omitOldNodes(state: StoreState, nodeName: string) {
+  const operations: Operation[] = [];
+  const nodes: string[] = [];
+  const lost: string[] = [];
+  let pods = 0;
+  const remove = (key: string): void => void operations.push({ op: 'delete', key });
+  for (const { key } of itemsOf(state, NODES_PREFIX)) {
+    const name = key.slice(key.lastIndexOf('/') + 1);
+    if (name === nodeName) continue;
+    nodes.push(name);
+    remove(key);
+  }
+  for (const { key, object } of itemsOf(state, PODS_PREFIX)) {
+    const { metadata, spec } = object as Pod;
+    if (spec?.nodeName === undefined || spec.nodeName === nodeName) continue;
+    pods++;
+    remove(key);
+    const owned = metadata.ownerReferences?.some(({ controller }) => controller) ?? false;
+    if (!owned) lost.push(`${metadata.namespace}/${metadata.name}`);
+  }
+  return { operations, nodes, pods, lost };
+}
+
+/** Replaces all members by this node, and deletes the old cluster's join tokens. */
+function replaceMembers(state: StoreState, self: MemberRecord): Operation[] {
+  const former = [MEMBERS_PREFIX, MEMBER_NAMES_PREFIX, SUPERSEDED_PREFIX, JOIN_TOKENS_PREFIX];
+  return [
+    ...former.flatMap((prefix) =>
+      itemsOf(state, prefix).map(({ key }) => ({ op: 'delete', key }) as const),
+    ),
+    putRecord(memberKey(self.peer), self),
+    putRecord(memberNameKey(self.node), { peer: self.peer }),
+  ];
+}
+
+function itemsOf(state: StoreState, prefix: string) {
+  const listed = state.list(prefix);
+  return listed.kind === 'listed' ? listed.items : [];
+}

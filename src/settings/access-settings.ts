@@ -1,0 +1,108 @@
+/**
+ * Settings for authentication, authorization and flow control. Names and meanings are those of
+ * kube-apiserver's flags.
+ */
+
+import { AUTHORIZATION_MODES, type AuthorizationMode } from '../api/auth/authorization-modes.ts';
+import {
+  atLeastOne,
+  expected,
+  list,
+  oneOf,
+  path,
+  text,
+  trueOrFalse,
+  whole,
+} from './setting-readers.ts';
+
+export type AccessConfig = {
+  /** Whether requests without credentials are served, as system:anonymous. */
+  readonly anonymousAuth: boolean;
+  /** Whether /ui/ and its sessions are served. */
+  readonly console: boolean;
+  readonly authorizationMode: readonly AuthorizationMode[];
+  /** Empty when there is no such file; the same for the following ones. */
+  readonly authorizationPolicyFile: string;
+  readonly tokenAuthFile: string;
+  readonly oidcIssuerUrl: string;
+  readonly oidcClientId: string;
+  readonly oidcUsernameClaim: string;
+  readonly oidcUsernamePrefix: string;
+  readonly oidcGroupsClaim: string;
+  readonly oidcGroupsPrefix: string;
+  readonly oidcCaFile: string;
+  /** Divided among the priority levels of flow control. */
+  readonly maxRequestsInflight: number;
+};
+
+const orNone =
+  (read: (value: unknown) => string) =>
+  (value: unknown): string =>
+    value === '' ? '' : read(value);
+const anyText = orNone(text);
+const httpsUrl = (value: unknown): string =>
+  URL.canParse(text(value)) && text(value).startsWith('https://')
+    ? text(value)
+    : expected('an address that begins with https://');
+
+const optional = (describe: string, read: (value: unknown) => string = anyText) => ({
+  describe,
+  shownDefault: 'none',
+  fallback: () => '',
+  read: orNone(read),
+});
+
+/** By their YAML keys, as in SETTINGS. */
+export const ACCESS_SETTINGS = {
+  maxRequestsInflight: {
+    describe:
+      'number of requests that this node serves at once; API Priority and Fairness divides it among the priority levels and queues the rest',
+    shownDefault: '128',
+    fallback: () => 128,
+    read: whole(8, 10_000),
+  },
+  anonymousAuth: {
+    describe:
+      'serve requests without credentials as system:anonymous, who by default may read only version and health',
+    shownDefault: 'true',
+    fallback: () => true,
+    read: trueOrFalse,
+  },
+  console: {
+    describe: 'serve the web console at /ui/ on the API port, and accept its sessions',
+    shownDefault: 'true',
+    fallback: () => true,
+    read: trueOrFalse,
+  },
+  authorizationMode: {
+    describe: `authorizers, separated by commas (${AUTHORIZATION_MODES.join(', ')}); a request is allowed if one of them allows it`,
+    shownDefault: 'Node,RBAC',
+    fallback: () => ['Node', 'RBAC'],
+    read: atLeastOne(list(AUTHORIZATION_MODES.length, oneOf(...AUTHORIZATION_MODES))),
+  },
+  authorizationPolicyFile: optional('file of ABAC policies, one JSON object per line', path),
+  tokenAuthFile: optional(
+    'file of static bearer tokens, one per line: token,user,uid,"group1,group2"',
+    path,
+  ),
+  oidcIssuerUrl: optional('OpenID Connect provider whose ID tokens are accepted', httpsUrl),
+  oidcClientId: optional('client id that ID tokens must be issued for'),
+  oidcUsernameClaim: {
+    describe: 'claim of the ID token that holds the user name',
+    shownDefault: 'sub',
+    fallback: () => 'sub',
+    read: text,
+  },
+  oidcUsernamePrefix: {
+    describe: 'prefix of OIDC user names; a single dash for none',
+    shownDefault: 'the issuer URL and #; none for the claim email',
+    fallback: () => '',
+    read: anyText,
+  },
+  oidcGroupsClaim: optional("claim of the ID token that lists the user's groups"),
+  oidcGroupsPrefix: optional('prefix of OIDC group names'),
+  oidcCaFile: optional(
+    'CA certificate of the OIDC provider, if the system does not trust it',
+    path,
+  ),
+} as const;

@@ -1,0 +1,139 @@
+/**
+ * config.yaml. A setting's key is in camelCase (`dataDir`) or spelled as its flag (`data-dir`);
+ * k3s-keys.ts translates or answers the keys of k3s. Values stay text, as those of flags are.
+ */
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { isScalar, Scalar } from 'yaml';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+import { didYouMean } from '../lib/near-miss.ts';
+import { readYaml, readYamlFile } from '../lib/read-yaml.ts';
+import { isK3sKey, k3sMeanings, type Meaning } from './k3s-keys.ts';
+import { flagOf, SETTING_KEYS, type SettingKey } from './settings.ts';
+
+export type ConfigFile = {
+  readonly path: string;
+  readonly values: Readonly<Partial<Record<SettingKey, unknown>>>;
+  /** What the file calls each setting, for messages. Default: its key. */
+  readonly names?: Readonly<Partial<Record<SettingKey, string>>>;
+  /** One for each entry that is not obeyed as written, with the path. Default: none. */
+  readonly warnings?: readonly string[];
+};
+
+type Values = Readonly<Record<string, unknown>>;
+
+const SPELLINGS: ReadonlyMap<string, SettingKey> = new Map(
+  SETTING_KEYS.flatMap((key) => [
+    [key, key],
+    [kebabOf(key), key],
+  ]),
+);
+
+/** Reads the file. Rejects with config-invalid, which names it and every refused key. */
+export async function readConfigFile(path: string): Promise<ConfigFile> {
+  try {
+    const { warnings, ...settings } = parseConfigFile(await readFile(path));
+    const { dataDir } = settings.values;
+    // `skein reset` deletes the whole directory.
+    if (dataDir !== undefined && existsSync(`${dataDir}/agent/k3scontroller.kubeconfig`)) {
+      const problem = `${settings.names.dataDir}: ${dataDir} holds the data of k3s`;
+      if (!existsSync(`${dataDir}/cluster.json`)) throw new Error(`${problem}; name another`);
+      warnings.push(`${problem}, which skein reset would delete; move that away`);
+    }
+    if (existsSync(`${path}.d`)) warnings.push(`the files in ${path}.d are not read; merge them`);
+    return { path, ...settings, warnings: warnings.map((warning) => `${path}: ${warning}`) };
+  } catch (cause) {
+    throw new SkeinError('config-invalid', `${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/**
+ * Returns the text of a file with `settings` in it, under the spelling that it has for them;
+ * undefined if it has these values already. Comments and other entries stay. Pure.
+ */
+export function withSettingsSaved(
+  content: Uint8Array,
+  settings: Readonly<Partial<Record<SettingKey, string>>>,
+): string | undefined {
+  const { before, document, after } = readYamlFile(content, { scalars: 'text', onGarbled() {} });
+  let isChanged = false;
+  for (const key of SETTING_KEYS) {
+    const value = settings[key];
+    if (value === undefined) continue;
+    const kebab = kebabOf(key);
+    // Under the spelling that k3s shares, the value could be read back with its meaning there.
+    if (document.has(kebab) && k3sMeanings(kebab, { ...document.toJS(), [kebab]: value })) {
+      document.delete(kebab);
+    }
+    const spelling = document.has(kebab) ? kebab : key;
+    if (String(document.get(spelling)) === value) continue;
+    const scalar = new Scalar(value);
+    // Release 0.3.0 refuses a number where it expects a text.
+    if (!/^(?!null$)[a-z/]/i.test(value)) scalar.type = Scalar.QUOTE_DOUBLE;
+    const old = document.get(spelling, true);
+    if (isScalar(old) && old.comment) scalar.comment = old.comment;
+    document.set(spelling, scalar);
+    isChanged = true;
+  }
+  return isChanged ? before + document.toString({ lineWidth: 0 }) + after : undefined;
+}
+
+function parseConfigFile(content: Uint8Array) {
+  const warnings: string[] = [];
+  const onGarbled = (problem: string) => warnings.push(problem);
+  const entries = readYaml(content, { scalars: 'text', onGarbled }) ?? {};
+  if (typeof entries !== 'object' || Array.isArray(entries)) {
+    throw new Error('expected a map of settings, with lines like "zone: north"');
+  }
+  const values: Partial<Record<SettingKey, unknown>> = {};
+  const names: Partial<Record<SettingKey, string>> = {};
+  const refusals: string[] = [];
+  // A setting's own key wins over one of k3s, wherever it stands.
+  const keys = Object.keys(entries).sort((a, b) => +SPELLINGS.has(b) - +SPELLINGS.has(a));
+  for (const key of keys) {
+    const meanings = meaningsOf(key, entries as Values);
+    if (meanings === undefined) refusals.push(unknownKey(key));
+    for (const meaning of meanings ?? []) {
+      const name = meaning.part === undefined ? key : `${key}: ${meaning.part}`;
+      if (meaning.kind !== 'setting') {
+        if (meaning.kind === 'refused') refusals.push(`${name} is refused (${meaning.instead})`);
+        else warnings.push(`${name} has no effect; ${meaning.instead}`);
+      } else if (names[meaning.key] === undefined) {
+        [values[meaning.key], names[meaning.key]] = [meaning.value, name];
+      } else if (SPELLINGS.has(key)) {
+        refusals.push(`${names[meaning.key]} and ${key} are one setting; remove one`);
+      } else if (!isDeepStrictEqual(values[meaning.key], meaning.value)) {
+        warnings.push(`${name} has no effect; remove it, or ${names[meaning.key]}, which wins`);
+      }
+    }
+  }
+  if (refusals.length > 0) throw new Error(refusals.join('; '));
+  return { values, names, warnings };
+}
+
+/** Undefined for an unknown key. */
+function meaningsOf(key: string, entries: Values): Meaning[] | undefined {
+  const setting = SPELLINGS.get(key);
+  const value = entries[key];
+  // What is left of a list whose items are commented out.
+  if (value === null && (setting !== undefined || isK3sKey(key))) {
+    return [{ kind: 'unused', instead: 'give it a value, or remove it' }];
+  }
+  try {
+    return k3sMeanings(key, entries) ?? (setting && [{ kind: 'setting', key: setting, value }]);
+  } catch (error) {
+    return [{ kind: 'refused', instead: messageOf(error) }];
+  }
+}
+
+function unknownKey(key: string): string {
+  const hint =
+    didYouMean(key, [...SPELLINGS.keys()]) || ' (the keys are the flags of skein up --help)';
+  return `unknown key "${key}"${hint}`;
+}
+
+function kebabOf(key: SettingKey): string {
+  return flagOf(key).slice(2);
+}

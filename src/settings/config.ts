@@ -1,0 +1,127 @@
+/**
+ * The configuration of a node. Each setting is a flag, an environment variable and a key of the
+ * YAML file, looked up in that order; an invalid value is refused with the name under which it was
+ * set.
+ */
+
+import { readThresholds } from '../../agents/node/pods/eviction/thresholds.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+import { familyOf } from '../lib/ip.ts';
+import { type CidrSettings, completeCidrs } from './cluster-cidrs.ts';
+import type { ConfigFile } from './config-file.ts';
+import {
+  flagOf,
+  type NodeConfig,
+  SETTING_KEYS,
+  SETTINGS,
+  type SettingKey,
+  variableOf,
+} from './settings.ts';
+
+export type ConfigSources = {
+  readonly flags: Readonly<Partial<Record<SettingKey, unknown>>>;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly file?: ConfigFile;
+  /** Values recorded when the node joined: they override defaults, which may have changed since. */
+  readonly settled?: { readonly nodeName: string };
+};
+
+type Given = { readonly name: string; readonly value: unknown };
+
+/** Returns the configuration, and which settings were set explicitly. Throws config-invalid. */
+export function resolveConfig(sources: ConfigSources): {
+  readonly config: NodeConfig;
+  readonly given: ReadonlySet<SettingKey>;
+} {
+  const given = new Set<SettingKey>();
+  const config: Record<string, unknown> = {};
+  for (const key of SETTING_KEYS) {
+    if (givenFor(key, sources) !== undefined) given.add(key);
+    config[key] = settingOf(key, sources);
+  }
+  Object.assign(config, resolveCidrs(config as NodeConfig, given));
+  refuseContradictions(config as NodeConfig);
+  refuseMissingGracePeriod(config as NodeConfig);
+  return { config: config as NodeConfig, given };
+}
+
+/** One setting by itself. Throws config-invalid. */
+export function settingOf<K extends SettingKey>(key: K, sources: ConfigSources): NodeConfig[K] {
+  const settled = key === 'nodeName' ? sources.settled?.nodeName : undefined;
+  const fallback = () => ({
+    name: `${flagOf(key)} (its default)`,
+    value: settled ?? SETTINGS[key].fallback(),
+  });
+  return readSetting(key, givenFor(key, sources) ?? fallback()) as NodeConfig[K];
+}
+
+/** The flag, variable or key of the file under which a setting was given, if it was. */
+export function nameAsGiven(key: SettingKey, sources: ConfigSources): string | undefined {
+  return givenFor(key, sources)?.name;
+}
+
+function givenFor(key: SettingKey, { flags, environment, file }: ConfigSources): Given | undefined {
+  const variable = environment[variableOf(key)];
+  const candidates: Given[] = [
+    { name: flagOf(key), value: flags[key] },
+    // An empty variable is one that nobody set: that is how unit files and shells unset them.
+    { name: variableOf(key), value: variable === '' ? undefined : variable },
+    { name: `${file?.path}: ${file?.names?.[key] ?? key}`, value: file?.values[key] },
+  ];
+  return candidates.find(({ value }) => value !== undefined);
+}
+
+function readSetting(key: SettingKey, { name, value }: Given): unknown {
+  try {
+    return SETTINGS[key].read(value);
+  } catch (cause) {
+    throw new SkeinError(
+      'config-invalid',
+      `${name}: ${messageOf(cause)}, got ${JSON.stringify(value)}`,
+      { cause },
+    );
+  }
+}
+
+/** The defaults of the ranges depend on each other, and on the family of the node's address. */
+function resolveCidrs(config: NodeConfig, given: ReadonlySet<SettingKey>): CidrSettings {
+  const { clusterCidr, serviceCidr, advertiseAddress } = config;
+  const explicit = {
+    ...(given.has('clusterCidr') ? { clusterCidr } : {}),
+    ...(given.has('serviceCidr') ? { serviceCidr } : {}),
+  };
+  return completeCidrs(explicit, familyOf(advertiseAddress[0]));
+}
+
+/** Refuses settings that are valid individually but contradict each other. */
+function refuseContradictions(config: NodeConfig): void {
+  const { apiPort, meshPort } = config;
+  if (apiPort === meshPort) {
+    const flags = `${flagOf('apiPort')} and ${flagOf('meshPort')}`;
+    throw new SkeinError('config-invalid', `${flags}: expected two ports, got ${apiPort} for both`);
+  }
+  const { imageGcHighThresholdPercent: high, imageGcLowThresholdPercent: low } = config;
+  if (low >= high) {
+    const flags = `${flagOf('imageGcLowThresholdPercent')} and ${flagOf('imageGcHighThresholdPercent')}`;
+    throw new SkeinError(
+      'config-invalid',
+      `${flags}: expected the first to be lower, got ${low} and ${high}`,
+    );
+  }
+}
+
+/** A soft eviction threshold without a grace period would never evict a pod. */
+function refuseMissingGracePeriod(config: NodeConfig): void {
+  const { evictionHard, evictionSoft, evictionSoftGracePeriod, evictionMinimumReclaim } = config;
+  try {
+    readThresholds({
+      hard: evictionHard,
+      soft: evictionSoft,
+      softGracePeriod: evictionSoftGracePeriod,
+      minimumReclaim: evictionMinimumReclaim,
+    });
+  } catch (cause) {
+    const text = `${flagOf('evictionSoftGracePeriod')}: ${messageOf(cause)}`;
+    throw new SkeinError('config-invalid', text, { cause });
+  }
+}

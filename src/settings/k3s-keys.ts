@@ -1,0 +1,201 @@
+/**
+ * What the keys of k3s's config.yaml mean here. A key sets the settings that do the same, or is
+ * answered with what replaces it. It is refused if a node that ran without it would be less
+ * protected, or in another cluster, than the file says. Answers quote no value that may be a
+ * secret. Pure.
+ */
+
+import { isIP } from 'node:net';
+import { cidrContains } from '../lib/ip.ts';
+import { booleanOf } from '../lib/read-yaml.ts';
+import { expected, text, trueOrFalse } from './setting-readers.ts';
+import { flagOf, SETTING_KEYS, type SettingKey } from './settings.ts';
+
+/** `part` names an item of the key's list, such as `traefik` of `disable`. */
+export type Meaning = { readonly part?: string } & (
+  | { readonly kind: 'setting'; readonly key: SettingKey; readonly value: unknown }
+  | { readonly kind: 'unused' | 'refused'; readonly instead: string }
+);
+
+type Values = Readonly<Record<string, unknown>>;
+/** No meaning: Skein does anyway what the key asks for. */
+type Translation = (value: unknown) => Meaning[];
+
+const setting = (key: SettingKey, value: unknown): Meaning => ({ kind: 'setting', key, value });
+const unused = (instead: string): Meaning => ({ kind: 'unused', instead });
+const refused = (instead: string): Meaning => ({ kind: 'refused', instead });
+const renamed = (key: SettingKey) => (value: unknown) => [setting(key, value)];
+const ifTrue = (meaning: Meaning) => (value: unknown) => (trueOrFalse(value) ? [meaning] : []);
+
+const K3S_SERVICE_CIDR = '10.43.0.0/16';
+const NO_COUNTERPART = unused('Skein has no such setting');
+const JOIN = 'run "skein token create" on a member, and "skein join <token>" on this machine';
+const KUBECONFIG = unused(
+  'skein up adds a context to ~/.kube/config, and skein kubeconfig prints one for others',
+);
+
+const COMPONENTS: Readonly<Record<string, Meaning>> = {
+  traefik: setting('ingress', 'off'),
+  servicelb: setting('loadBalancer', 'off'),
+  coredns: unused("clusterDns, with your own DNS's address, turns the node's resolver off"),
+  'local-storage': unused('local volumes are built in; make your own StorageClass the default'),
+  'metrics-server': unused('metrics are built in; a metrics-server that you install takes over'),
+};
+
+const BACKENDS: Readonly<Record<string, Meaning>> = {
+  vxlan: setting('podNetwork', 'vxlan'),
+  'host-gw': setting('podNetwork', 'auto'),
+  'wireguard-native': setting('podNetworkEncryption', 'required'),
+  wireguard: setting('podNetworkEncryption', 'required'),
+  ipsec: refused('set podNetworkEncryption: required, which uses WireGuard'),
+  none: unused('a CNI configuration in /etc/cni/net.d replaces the built-in pod network'),
+};
+
+const KUBELET_FLAGS: Readonly<Record<string, Translation>> = {
+  ...sameFlags(
+    /^(eviction|cluster-d|(kube|system)-reserved|resolv-conf|cgroup-root|pod-manifest-path|container-log-max-files|image-maximum)/,
+  ),
+  'container-log-max-size': (value) => [
+    setting('containerLogMaxMib', /^(\d+)Mi$/.exec(text(value))?.[1] ?? expected('a size in Mi')),
+  ],
+  'image-gc-high-threshold': renamed('imageGcHighThresholdPercent'),
+  'image-gc-low-threshold': renamed('imageGcLowThresholdPercent'),
+  'max-pods': (value) => (value === '110' ? [] : [unused('a node runs up to 110 pods')]),
+  'node-ip': renamed('advertiseAddress'),
+  'pod-max-pids': (value) => [setting('podPidsLimit', value === '-1' ? '0' : value)],
+  port: renamed('kubeletPort'),
+  'register-with-taints': () => [refused('set taints with kubectl taint node')],
+  'root-dir': renamed('kubeletDir'),
+};
+
+const API_SERVER_FLAGS: Readonly<Record<string, Translation>> = {
+  ...sameFlags(
+    /^(audit-|oidc-|authorization-|anonymous-auth|token-auth-file|max-requests|\w+-admission-plugins)/,
+  ),
+  'admission-control-config-file': () => [
+    refused('set Pod Security levels with the labels of each namespace'),
+  ],
+  'default-not-ready-toleration-seconds': renamed('defaultTolerationSeconds'),
+  'default-unreachable-toleration-seconds': renamed('defaultTolerationSeconds'),
+  'encryption-provider-config': () => [unused('Secrets are encrypted at rest by default')],
+};
+/** Flags of the API server that decide who gets in. */
+const ACCESS_FLAG = /^(authentication-|authorization-|oidc-|client-ca-|tls-)/;
+
+const TRANSLATIONS: Readonly<Record<string, Translation>> = {
+  'cluster-init': () => [],
+  'cluster-reset': ifTrue(refused('run skein recover, or skein restore')),
+  debug: ifTrue(setting('logLevel', 'debug')),
+  disable: (value) =>
+    itemsOf(value)
+      .flatMap((item) => item.split(/\s*,\s*/))
+      .map((part) => ({ part, ...(own(COMPONENTS, part) ?? unused('Skein does not install it')) })),
+  'disable-agent': ifTrue(refused('every node can run pods; use kubectl cordon or kubectl taint')),
+  'disable-cloud-controller': () => [],
+  'disable-default-registry-endpoint': ifTrue(
+    refused("a pull asks the image's own registry after its mirrors; block it in the firewall"),
+  ),
+  'disable-helm-controller': () => [],
+  'disable-kube-proxy': ifTrue(unused('every node routes Services with nftables')),
+  'disable-network-policy': (value) => [setting('networkPolicy', !trueOrFalse(value))],
+  docker: () => [],
+  'embedded-registry': (value) => [setting('peerImages', value)],
+  'flannel-backend': (value) => [
+    own(BACKENDS, text(value)) ?? expected(`one of ${Object.keys(BACKENDS).join(', ')}`),
+  ],
+  'https-listen-port': renamed('apiPort'),
+  'kube-apiserver-arg': flags(API_SERVER_FLAGS, (name) =>
+    ACCESS_FLAG.test(name) ? refused('see the access settings in skein up --help') : NO_COUNTERPART,
+  ),
+  'kubelet-arg': flags(KUBELET_FLAGS, () => NO_COUNTERPART),
+  'node-ip': renamed('advertiseAddress'),
+  rootless: ifTrue(refused('a node runs as root')),
+};
+
+/** The keys whose value makes no difference; the first match counts. */
+const ANSWERS: readonly (readonly [keys: RegExp, meaning: Meaning])[] = [
+  [/^server$/, refused(JOIN)],
+  [/^(agent-)?token(-file)?$/, unused(`to join a cluster, ${JOIN}`)],
+  [/^write-kubeconfig-(mode|group)$/, KUBECONFIG],
+  [/^node-label$/, unused('set labels with kubectl label node, and the zone with the key zone')],
+  [/^node-taint$/, refused('set taints with kubectl taint node')],
+  [
+    /^(node-(external-ip|(in|ex)ternal-dns)|flannel-(iface|external-ip))$/,
+    unused("advertiseAddress is the node's address; tlsSan adds others to the API's certificate"),
+  ],
+  [/^vpn-auth(-file)?$/, refused('start the VPN first, and set advertiseAddress to its address')],
+  [/^datastore-/, refused('the nodes store the cluster themselves, and read no other database')],
+  [/^cluster-reset-restore-path$/, refused('run skein restore, with a file of skein backup')],
+  [/^etcd-(snapshot|s3|disable-snapshots)/, unused('run skein backup from a timer')],
+  [/^default-local-storage-path$/, unused('local volumes are in volumes/ below dataDir')],
+  [/^service-node-port-range$/, unused('node ports are 30000 to 32767')],
+  [/^(log|v|vmodule|alsologtostderr)$/, unused('the log goes to the journal; see logLevel')],
+  [/^image-credential-provider-/, unused('registryConfig may name credential helpers')],
+  [
+    /^(container-runtime-endpoint|image-service-endpoint|snapshotter|default-runtime|selinux)$/,
+    unused('containers run in Docker: see dockerSocket, and /etc/docker/daemon.json'),
+  ],
+  [/^(pause-image|system-default-registry)$/, unused('Skein pulls no image of its own')],
+  [/^disable-(apiserver|controller-manager|etcd|scheduler)$/, unused('all nodes are alike')],
+  [/^(etcd-|flannel-|helm-|kube-.*-arg$|supervisor-)/, NO_COUNTERPART],
+  [
+    /^(advertise-port|egress-selector-mode|enable-pprof|lb-server-port|nonroot-devices|prefer-bundled-bin|protect-kernel-defaults|secrets-encryption-provider|servicelb-namespace|tls-san-security|with-node-id)$/,
+    NO_COUNTERPART,
+  ],
+];
+
+/**
+ * The meanings of `key` in a file with `values`; undefined if it is not k3s's, or means what our
+ * setting of that name does. Throws an Error with the expected format.
+ */
+export function k3sMeanings(key: string, values: Values): Meaning[] | undefined {
+  const value = values[key];
+  // These two are also spellings of our settings, with other values.
+  if (key === 'write-kubeconfig' && /[/.]/.test(String(value))) return [KUBECONFIG];
+  if (key === 'cluster-dns' && isPackagedDns(values)) {
+    return [unused("pods ask the node's resolver; for a DNS that you run, write clusterDns")];
+  }
+  const translation = own(TRANSLATIONS, key);
+  if (translation) return translation(value);
+  const answer = ANSWERS.find(([keys]) => keys.test(key))?.[1];
+  return answer && (booleanOf(value) === false ? [] : [answer]);
+}
+
+/** True for a key that only k3s has. */
+export const isK3sKey = (key: string): boolean =>
+  Object.hasOwn(TRANSLATIONS, key) || ANSWERS.some(([keys]) => keys.test(key));
+
+/** For k3s the address is that of its own CoreDNS. Here it would turn the resolver off. */
+function isPackagedDns(values: Values): boolean {
+  const [address = ''] = String(values['cluster-dns']).split(',');
+  const cidrs = String(values['service-cidr'] ?? K3S_SERVICE_CIDR).split(/\s*,\s*/);
+  const isService = isIP(address) !== 0 && cidrs.some((cidr) => cidrContains(cidr, address));
+  return isService && !String(values['disable']).includes('coredns');
+}
+
+/** Translates a list of `name=value`, as k3s passes it to a component. */
+function flags(
+  known: Readonly<Record<string, Translation>>,
+  otherwise: (name: string) => Meaning,
+): Translation {
+  return (list) =>
+    itemsOf(list).flatMap((item) => {
+      const [, part = '', value = 'true'] = /^-*([^=]*)(?:=(.*))?$/s.exec(item) ?? [];
+      const meanings = own(known, part)?.(value) ?? [otherwise(part)];
+      return meanings.map((meaning) => ({ part, ...meaning }));
+    });
+}
+
+/** Our settings whose flags match `names`: Kubernetes' component has them too. */
+function sameFlags(names: RegExp): Record<string, Translation> {
+  const all = SETTING_KEYS.map((key) => [flagOf(key).slice(2), renamed(key)] as const);
+  return Object.fromEntries(all.filter(([name]) => names.test(name)));
+}
+
+function itemsOf(value: unknown): string[] {
+  return [value].flat().map(text);
+}
+
+function own<T>(table: Readonly<Record<string, T>>, key: string): T | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined;
+}

@@ -1,0 +1,47 @@
+/** Settings of what other programs expect of a kubelet: its port, its Lease, its shutdown. */
+
+import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
+import { duration, expected, whole } from './setting-readers.ts';
+
+export type KubeletConfig = {
+  /** 0: the kubelet API is not served. */
+  readonly kubeletPort: number;
+  /** 0: no Leases are written while this node leads. */
+  readonly nodeLeaseDurationSeconds: number;
+  /** A duration. `0s`: a shutdown of the machine does not wait for pods. */
+  readonly shutdownGracePeriod: string;
+};
+
+/** Less leaves no time for a grace period; after 30 min systemd powers off by force. */
+const SHUTDOWN_MS = { min: 10_000, max: 25 * 60_000 };
+
+export const KUBELET_SETTINGS = {
+  kubeletPort: {
+    describe:
+      'TCP port of the kubelet API, for Prometheus, metrics-server and agents; a free one is used if it is taken; 0 turns it off',
+    shownDefault: '10250',
+    fallback: () => 10_250,
+    read: whole(0, 65_535),
+  },
+  nodeLeaseDurationSeconds: {
+    describe:
+      'duration of the node Leases, in seconds; the leader renews them after three quarters of it, for other programs to read; 0: no Leases',
+    shownDefault: '40',
+    fallback: () => 40,
+    read: whole(0, 86_400),
+  },
+  shutdownGracePeriod: {
+    describe:
+      'longest time that a power-off or reboot waits for the pods to stop; needs systemd; 0s turns it off',
+    shownDefault: '2m',
+    fallback: () => '2m',
+    read: readShutdownPeriod,
+  },
+} as const;
+
+function readShutdownPeriod(value: unknown): string {
+  const text = String(value) === '0' ? '0s' : duration(value);
+  const ms = readDuration(text) ?? 0;
+  const fits = ms === 0 || (ms >= SHUTDOWN_MS.min && ms <= SHUTDOWN_MS.max);
+  return fits ? text : expected('a duration from 10s to 25m, or 0s to turn it off');
+}

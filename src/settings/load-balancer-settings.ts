@@ -1,0 +1,33 @@
+/** Settings of the built-in load balancer. */
+
+import { parseSpan, SPAN_FORMS } from '../lib/address-span.ts';
+import { expected, list, onOrOff, text } from './setting-readers.ts';
+
+export type LoadBalancerConfig = {
+  readonly loadBalancer: 'on' | 'off';
+  /** The addresses of the AddressPool `default`; empty: that pool is left as it is. */
+  readonly loadBalancerAddresses: readonly string[];
+};
+
+/** As `maxItems` in the definition of AddressPool. */
+const SPANS_MAX = 64;
+
+const span = (value: unknown): string =>
+  parseSpan(text(value)) ? text(value) : expected(SPAN_FORMS);
+
+export const LOAD_BALANCER_SETTINGS = {
+  loadBalancer: {
+    describe:
+      'whether this node serves Services of type LoadBalancer; with off on every node, they are left to another controller',
+    shownDefault: 'on',
+    fallback: () => 'on',
+    read: onOrOff,
+  },
+  loadBalancerAddresses: {
+    describe:
+      'unused addresses of the local network for LoadBalancer Services, separated by commas: 192.168.1.240-192.168.1.250 or CIDR blocks; written to the AddressPool "default" at each start',
+    shownDefault: 'none: such Services get the addresses of nodes',
+    fallback: () => [],
+    read: list(SPANS_MAX, span),
+  },
+} as const;

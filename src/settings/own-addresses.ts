@@ -1,0 +1,78 @@
+/** The addresses that a node listens on and announces, from its settings. */
+
+import { familyOf, type IpFamily, joinHostPort, ofFamily } from '../lib/ip.ts';
+import { defaultAddress, NO_ADDRESS } from './default-address.ts';
+import { tcpMultiaddr } from './setting-readers.ts';
+import type { NodeConfig } from './settings.ts';
+
+export type OwnAddresses = {
+  /** The Node's InternalIPs: at most one of each family, the cluster's primary family first. */
+  readonly nodeAddresses: readonly string[];
+  /** For the cluster's families that `--advertise-address` lacks; NO_ADDRESS if there is none. */
+  readonly detectedAddresses: readonly string[];
+};
+
+const EVERY_ADDRESS = { IPv4: '0.0.0.0', IPv6: '::' } as const;
+
+/** Completes the advertised addresses with the machine's own in the families of `clusterCidrs`. */
+export function completeAddresses(
+  advertised: readonly string[],
+  clusterCidrs: readonly string[],
+  detect: (family: IpFamily) => string = defaultAddress,
+): OwnAddresses {
+  const families = clusterCidrs.map(familyOf);
+  const detectedAddresses = families
+    .filter((family) => ofFamily(advertised, family) === undefined)
+    .map((family) => detect(family));
+  const found = detectedAddresses.filter((address) => address !== NO_ADDRESS[familyOf(address)]);
+  const ordered = families.flatMap((family) => ofFamily([...advertised, ...found], family) ?? []);
+  return { nodeAddresses: [...new Set([...ordered, ...advertised])], detectedAddresses };
+}
+
+/**
+ * The default address of a node that announced `formerApi` (host:port) before. One that used IPv4
+ * waits for it: at a boot, a public IPv6 address often appears before the DHCP lease.
+ */
+export function keepFamily(detected: string, formerApi: string | undefined): string {
+  const usedIpv4 = formerApi !== undefined && !formerApi.startsWith('[');
+  return usedIpv4 && familyOf(detected) === 'IPv6' ? NO_ADDRESS.IPv4 : detected;
+}
+
+/** A warning for each family of the cluster in which the machine has no address. */
+export function missingAddresses({ nodeAddresses, detectedAddresses }: OwnAddresses): string[] {
+  return detectedAddresses
+    .filter((address) => !nodeAddresses.includes(address))
+    .map(familyOf)
+    .map(
+      (family) =>
+        `the cluster uses ${family}, but this machine has no ${family} address: give it one, or name it in --advertise-address`,
+    );
+}
+
+/** `host:port` of this node's API, for kubeconfigs and its member record. */
+export function apiEndpoint(config: Pick<NodeConfig, 'advertiseAddress' | 'apiPort'>): string {
+  return joinHostPort(config.advertiseAddress[0], config.apiPort);
+}
+
+/** The multiaddrs under which other nodes reach this one's mesh. */
+export function meshAddresses(config: Pick<NodeConfig, 'advertiseAddress' | 'meshPort'>): string[] {
+  return config.advertiseAddress.map((address) => tcpMultiaddr(address, config.meshPort));
+}
+
+/**
+ * The address to listen on, to be reached at `addresses`; `::` takes both families. IPv6 stays
+ * closed unless it is used: a machine behind IPv4 NAT often has a public IPv6 address.
+ */
+export function listenAddress(
+  { bindAddress }: Pick<NodeConfig, 'bindAddress'>,
+  addresses: readonly string[],
+): string {
+  return bindAddress ?? EVERY_ADDRESS[ofFamily(addresses, 'IPv6') ? 'IPv6' : 'IPv4'];
+}
+
+/** The multiaddrs for the mesh to listen on; libp2p's IPv6 sockets take no IPv4. */
+export function meshListenAddresses(config: NodeConfig): string[] {
+  const host = listenAddress(config, config.advertiseAddress);
+  const hosts = host === EVERY_ADDRESS.IPv6 ? Object.values(EVERY_ADDRESS) : [host];
+  return hosts.map((address) => tcpMultiaddr(address, config.meshPort));
+}

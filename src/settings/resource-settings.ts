@@ -1,0 +1,122 @@
+/**
+ * Settings for the resources of pods on this machine. Names and meanings are those of a kubelet.
+ */
+
+import {
+  HARD_DEFAULTS,
+  readGracePeriod,
+  readReclaim,
+  readThreshold,
+  SIGNALS,
+} from '../../agents/node/pods/eviction/thresholds.ts';
+import { parseQuantity } from '../resources/common/quantity.ts';
+import { duration, expected, list, path, text, whole } from './setting-readers.ts';
+
+export type ResourceConfig = {
+  /** The parent of the pods' cgroups. */
+  readonly cgroupRoot: string;
+  /** Items like memory=200Mi. */
+  readonly kubeReserved: readonly string[];
+  readonly systemReserved: readonly string[];
+  /** Most processes of one pod; 0: no limit. */
+  readonly podPidsLimit: number;
+  /** Items like memory.available<100Mi. */
+  readonly evictionHard: readonly string[];
+  readonly evictionSoft: readonly string[];
+  /** Items like memory.available=1m30s, one for each soft threshold. */
+  readonly evictionSoftGracePeriod: readonly string[];
+  readonly evictionMinimumReclaim: readonly string[];
+  readonly evictionPressureTransitionPeriod: string;
+  /** Seconds. */
+  readonly evictionMaxPodGracePeriod: number;
+};
+
+const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage', 'pid'];
+const THRESHOLDS_MAX = SIGNALS.length;
+const PIDS_MAX = 4_194_304;
+
+const reserved = (value: unknown): string => {
+  const [name = '', amount = '', ...more] = text(value).split('=');
+  const quantity = parseQuantity(amount);
+  const fits = RESERVABLE.includes(name) && more.length === 0 && quantity && quantity.nanos >= 0n;
+  return fits
+    ? text(value)
+    : expected(`amounts like memory=200Mi, each of ${RESERVABLE.join(', ')}`);
+};
+
+/** Parses lists whose items `read` accepts; an empty text is an empty list. */
+const items =
+  (max: number, read: (text: string) => unknown) =>
+  (value: unknown): string[] => {
+    if (value === '') return [];
+    return list(max, (item) => {
+      read(text(item));
+      return text(item);
+    })(value);
+  };
+
+/** By their YAML keys, as in SETTINGS. */
+export const RESOURCE_SETTINGS = {
+  cgroupRoot: {
+    describe: 'parent cgroup of all pods; nodes that share a machine each need their own',
+    shownDefault: '/',
+    fallback: () => '/',
+    read: path,
+  },
+  kubeReserved: {
+    describe:
+      'resources reserved for Skein and Docker, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
+    shownDefault: 'memory=200Mi',
+    fallback: () => ['memory=200Mi'],
+    read: items(RESERVABLE.length, reserved),
+  },
+  systemReserved: {
+    describe: 'resources reserved for the operating system, in the format of --kube-reserved',
+    shownDefault: 'memory=100Mi',
+    fallback: () => ['memory=100Mi'],
+    read: items(RESERVABLE.length, reserved),
+  },
+  podPidsLimit: {
+    describe: 'maximum number of processes in a pod; 0: no limit',
+    shownDefault: '0',
+    fallback: () => 0,
+    read: whole(0, PIDS_MAX),
+  },
+  evictionHard: {
+    describe: `thresholds at which pods are evicted at once, separated by commas; signals are ${SIGNALS.join(', ')}`,
+    shownDefault: HARD_DEFAULTS.join(','),
+    fallback: () => [...HARD_DEFAULTS],
+    read: items(THRESHOLDS_MAX, readThreshold),
+  },
+  evictionSoft: {
+    describe:
+      'thresholds at which pods are evicted after a grace period, in the format of --eviction-hard',
+    shownDefault: 'none',
+    fallback: () => [],
+    read: items(THRESHOLDS_MAX, readThreshold),
+  },
+  evictionSoftGracePeriod: {
+    describe: 'grace period of each threshold of --eviction-soft: memory.available=1m30s',
+    shownDefault: 'none',
+    fallback: () => [],
+    read: items(THRESHOLDS_MAX, readGracePeriod),
+  },
+  evictionMinimumReclaim: {
+    describe: 'amount that an eviction frees beyond its threshold: nodefs.available=500Mi',
+    shownDefault: 'none',
+    fallback: () => [],
+    read: items(THRESHOLDS_MAX, readReclaim),
+  },
+  evictionPressureTransitionPeriod: {
+    describe: 'how long a node keeps a pressure condition after the pressure has ended',
+    shownDefault: '5m',
+    fallback: () => '5m',
+    read: duration,
+  },
+  evictionMaxPodGracePeriod: {
+    describe: 'longest termination grace period, in seconds, of a pod that a soft threshold evicts',
+    shownDefault: '0',
+    fallback: () => 0,
+    read: whole(0, 3600),
+  },
+} as const;

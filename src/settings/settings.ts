@@ -1,0 +1,384 @@
+/**
+ * The settings of a node: meaning, valid values and default of each. A reader converts a text or
+ * YAML value to the setting's value, or throws an Error with the expected format.
+ */
+
+import { hostname } from 'node:os';
+import { ADMISSION_PLUGINS } from '../api/admission/plugin-names.ts';
+import type { LogLevel } from '../lib/logger.ts';
+import { ACCESS_SETTINGS, type AccessConfig } from './access-settings.ts';
+import { AUDIT_SETTINGS, type AuditConfig } from './audit-settings.ts';
+import { cidrList } from './cluster-cidrs.ts';
+import { defaultAdvertiseAddress } from './default-address.ts';
+import { DNS_SETTINGS, type DnsConfig } from './dns-settings.ts';
+import { IMAGE_SETTINGS, type ImageConfig } from './image-settings.ts';
+import { INGRESS_SETTINGS, type IngressConfig } from './ingress-settings.ts';
+import { KUBELET_SETTINGS, type KubeletConfig } from './kubelet-settings.ts';
+import { LOAD_BALANCER_SETTINGS, type LoadBalancerConfig } from './load-balancer-settings.ts';
+import { PLUGIN_SETTINGS, type PluginConfig } from './plugin-settings.ts';
+import { RESOURCE_SETTINGS, type ResourceConfig } from './resource-settings.ts';
+import {
+  atLeastOne,
+  expected,
+  ipAddress,
+  isNodeName,
+  list,
+  localSocket,
+  NODE_NAME_RULE,
+  oneOf,
+  path,
+  reachableAddresses,
+  readPeerAddress,
+  text,
+  trueOrFalse,
+  whole,
+} from './setting-readers.ts';
+import { SITE_SETTINGS, type SiteConfig } from './site-settings.ts';
+
+/** Settings that are defined in separate files. */
+type PartsConfig = AccessConfig &
+  AuditConfig &
+  DnsConfig &
+  ImageConfig &
+  IngressConfig &
+  KubeletConfig &
+  LoadBalancerConfig &
+  PluginConfig &
+  ResourceConfig &
+  SiteConfig;
+
+export type NodeConfig = PartsConfig & {
+  readonly dataDir: string;
+  readonly nodeName: string;
+  /** Addresses under which other nodes and clients reach this one; at most one of each family. */
+  readonly advertiseAddress: readonly [string, ...string[]];
+  /** Undefined: every address of the families in use. */
+  readonly bindAddress: string | undefined;
+  readonly apiPort: number;
+  readonly meshPort: number;
+  /** Multiaddrs of members, in addition to known ones. */
+  readonly peers: readonly string[];
+  /** Whether to use local discovery when too few members are reachable. */
+  readonly localDiscovery: 'fallback' | 'off';
+  readonly dockerSocket: string;
+  readonly cniBinDirs: readonly string[];
+  readonly cniConfDir: string;
+  /** The ranges of a new cluster, with commas; `cidrsOf` returns the lists. */
+  readonly clusterCidr: string;
+  readonly serviceCidr: string;
+  /** Whether a new cluster encrypts its Secrets at rest. */
+  readonly secretsEncryption: boolean;
+  readonly podNetwork: 'vxlan' | 'auto';
+  readonly networkPolicy: boolean;
+  readonly podNetworkEncryption: 'off' | 'preferred' | 'required';
+  readonly podNetworkKeyHours: number;
+  readonly defaultTolerationSeconds: number;
+  /**
+   * Whether local volumes replace those of cloud provisioners in StorageClasses; the same on every
+   * node.
+   */
+  readonly cloudVolumes: 'local' | 'off';
+  /** Admission plugins to enable or disable, relative to the default ones. */
+  readonly enableAdmissionPlugins: readonly string[];
+  readonly disableAdmissionPlugins: readonly string[];
+  readonly votersMax: number;
+  readonly reads: 'quorum' | 'lease';
+  /** Failure domain of the machine; empty: that of the Node's label. */
+  readonly zone: string;
+  /**
+   * Age of the events from which watches resume and earlier lists are served, if their size allows.
+   */
+  readonly historyMinutes: number;
+  readonly historyMib: number;
+  /** Size of all objects of the cluster, as text. */
+  readonly storeQuotaMib: number;
+  /** Free disk space below which new objects are refused; 0: no limit. */
+  readonly diskReserveMib: number;
+  /** Directory of static pods' manifests; empty: `manifests` in the data directory. */
+  readonly podManifestPath: string;
+  /** Rotation of each container's log. */
+  readonly containerLogMaxMib: number;
+  readonly containerLogMaxFiles: number;
+  /** Longest backoff (CrashLoopBackOff) before a container is restarted. */
+  readonly maxContainerRestartPeriodSeconds: number;
+  /** Has no effect, but for a warning. */
+  readonly warmUp: boolean;
+  readonly logLevel: LogLevel;
+};
+
+export type SettingKey = keyof NodeConfig;
+
+export type Setting = {
+  readonly describe: string;
+  /** The default as shown in the help; the actual default comes from `fallback`. */
+  readonly shownDefault: string;
+  readonly fallback: () => unknown;
+  readonly read: (value: unknown) => unknown;
+};
+
+const PEERS_MAX = 16;
+const CNI_DIRS_MAX = 16;
+
+const nodeName = (value: unknown): string =>
+  isNodeName(text(value)) ? text(value) : expected(NODE_NAME_RULE);
+const admissionPlugin = oneOf(...ADMISSION_PLUGINS);
+const votersMax = (value: unknown): number => {
+  const number = whole(1, 5)(value);
+  return number % 2 === 1 ? number : expected('1, 3 or 5: an even number of voters gains nothing');
+};
+
+const zone = (value: unknown): string =>
+  value === '' || /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/.test(text(value))
+    ? String(value)
+    : expected('a value of a label: up to 63 letters, digits, "-", "_" and "."');
+
+/** Every setting by its YAML key; the flag is the key in kebab-case, the variable SKEIN_ and upper case. */
+export const SETTINGS = {
+  dataDir: {
+    describe: "directory for this node's identity, Raft log, snapshots and volumes",
+    shownDefault: '/var/lib/skein',
+    fallback: () => '/var/lib/skein',
+    read: path,
+  },
+  nodeName: {
+    describe: 'name of this node; fixed when it joins',
+    shownDefault: 'the host name when it joins',
+    fallback: () => hostname().toLowerCase(),
+    read: nodeName,
+  },
+  advertiseAddress: {
+    describe:
+      'address at which other nodes and clients reach this node, or an IPv4 and an IPv6 address separated by a comma; may be changed later',
+    shownDefault: "the address of the default route's interface",
+    fallback: defaultAdvertiseAddress,
+    read: reachableAddresses,
+  },
+  bindAddress: {
+    describe: 'address to listen on',
+    shownDefault: '0.0.0.0, or :: (both families) on a node that uses IPv6',
+    fallback: () => undefined,
+    read: (value) => (value === undefined ? undefined : ipAddress(value)),
+  },
+  apiPort: {
+    describe: 'TCP port of the Kubernetes API',
+    shownDefault: '6443',
+    fallback: () => 6443,
+    read: whole(1, 65_535),
+  },
+  meshPort: {
+    describe: 'TCP port of the mesh between nodes',
+    shownDefault: '7946',
+    fallback: () => 7946,
+    read: whole(1, 65_535),
+  },
+  peers: {
+    describe:
+      'further addresses at which to look for members, separated by commas; one that answers is enough. Needed when all nodes changed their addresses at once and share no local network',
+    shownDefault: 'none',
+    fallback: () => [],
+    read: list(PEERS_MAX, readPeerAddress),
+  },
+  localDiscovery: {
+    describe:
+      'fallback: look for the other members by multicast (UDP port 7946) when a majority has been unreachable for some seconds; off: never',
+    shownDefault: 'fallback',
+    fallback: () => 'fallback',
+    read: oneOf('fallback', 'off'),
+  },
+  dockerSocket: {
+    describe: "the socket of this machine's Docker daemon; DOCKER_HOST is ignored",
+    shownDefault: '/var/run/docker.sock',
+    fallback: () => '/var/run/docker.sock',
+    read: localSocket,
+  },
+  cniBinDirs: {
+    describe: 'directories of CNI plugins, separated by commas',
+    shownDefault: '/opt/cni/bin,/usr/lib/cni',
+    fallback: () => ['/opt/cni/bin', '/usr/lib/cni'],
+    read: atLeastOne(list(CNI_DIRS_MAX, path)),
+  },
+  cniConfDir: {
+    describe:
+      'directory of CNI configurations; a configuration found there replaces the built-in pod network',
+    shownDefault: '/etc/cni/net.d',
+    fallback: () => '/etc/cni/net.d',
+    read: path,
+  },
+  clusterCidr: {
+    describe:
+      'address range of pods: IPv4, IPv6, or both separated by a comma, the primary first; fixed when the cluster is created',
+    shownDefault: '10.244.0.0/16; for IPv6 fd00:10:244::/56',
+    fallback: () => '10.244.0.0/16',
+    read: cidrList('clusterCidr'),
+  },
+  serviceCidr: {
+    describe:
+      'address range of Services, in the families of --cluster-cidr; fixed when the cluster is created',
+    shownDefault: '10.96.0.0/16; for IPv6 fd00:10:96::/112',
+    fallback: () => '10.96.0.0/16',
+    read: cidrList('serviceCidr'),
+  },
+  secretsEncryption: {
+    describe:
+      'encrypt Secrets in the Raft log, snapshots and backups; read when the cluster is created, changed later with `skein secrets`',
+    shownDefault: 'true',
+    fallback: () => true,
+    read: trueOrFalse,
+  },
+  podNetwork: {
+    describe:
+      'vxlan: always tunnel pod traffic between nodes; auto: route it directly to nodes on the same link',
+    shownDefault: 'vxlan',
+    fallback: () => 'vxlan',
+    read: oneOf('vxlan', 'auto'),
+  },
+  networkPolicy: {
+    describe: 'enforce NetworkPolicies; set it to false if a CNI plugin enforces them',
+    shownDefault: 'true',
+    fallback: () => true,
+    read: trueOrFalse,
+  },
+  podNetworkEncryption: {
+    describe:
+      'required: pod traffic between nodes goes through WireGuard or is dropped; preferred: also exchange plaintext with nodes that have it off, to switch a running cluster',
+    shownDefault: 'off',
+    fallback: () => 'off',
+    read: oneOf('off', 'preferred', 'required'),
+  },
+  podNetworkKeyHours: {
+    describe: 'hours after which the WireGuard keys of all nodes are rotated',
+    shownDefault: '168',
+    fallback: () => 168,
+    read: whole(1, 87_600),
+  },
+  defaultTolerationSeconds: {
+    describe:
+      'seconds for which a pod without tolerations of its own stays on a node that is not ready or unreachable',
+    shownDefault: '300',
+    fallback: () => 300,
+    read: whole(0, 86_400),
+  },
+  cloudVolumes: {
+    describe:
+      "local: claims of a StorageClass with a cloud provisioner (kubernetes.io/aws-ebs, ebs.csi.aws.com, ...) get a volume on a node's disk; off: they wait for that provisioner. Set the same value on every node",
+    shownDefault: 'off',
+    fallback: () => 'off',
+    read: oneOf('local', 'off'),
+  },
+  enableAdmissionPlugins: {
+    describe: `admission plugins to turn on besides the default ones, separated by commas: ${ADMISSION_PLUGINS.join(', ')}`,
+    shownDefault: 'none',
+    fallback: () => [],
+    read: list(ADMISSION_PLUGINS.length, admissionPlugin),
+  },
+  disableAdmissionPlugins: {
+    describe: 'default admission plugins to turn off, separated by commas',
+    shownDefault: 'none',
+    fallback: () => [],
+    read: list(ADMISSION_PLUGINS.length, admissionPlugin),
+  },
+  votersMax: {
+    describe:
+      'maximum number of nodes that vote in Raft (1, 3 or 5); the others replicate the data without a vote',
+    shownDefault: '5',
+    fallback: () => 5,
+    read: votersMax,
+  },
+  reads: {
+    describe:
+      'quorum: the leader confirms each read with a majority; lease: it answers at once while it holds a lease, and a failed leader is replaced up to 300 ms later. Do not use lease on machines that can be paused together with their clocks',
+    shownDefault: 'quorum',
+    fallback: () => 'quorum',
+    read: oneOf('quorum', 'lease'),
+  },
+  zone: {
+    describe:
+      "rack, room or site of this node; voters are spread over zones. Stored as the Node's label topology.kubernetes.io/zone",
+    shownDefault: 'the value of that label, if any',
+    fallback: () => '',
+    read: zone,
+  },
+  historyMinutes: {
+    describe: 'minutes for which past changes are kept, so that watches can resume',
+    shownDefault: '10',
+    fallback: () => 10,
+    read: whole(1, 1440),
+  },
+  historyMib: {
+    describe: 'maximum memory for past changes, in MiB; the oldest are dropped first',
+    shownDefault: '64',
+    fallback: () => 64,
+    read: whole(1, 4096),
+  },
+  storeQuotaMib: {
+    describe:
+      'maximum size of all objects of the cluster, in MiB; above it new objects are refused until some are deleted. Set the same value on every node',
+    shownDefault: '2048',
+    fallback: () => 2048,
+    read: whole(16, 65_536),
+  },
+  diskReserveMib: {
+    describe:
+      'free disk space, in MiB, below which this node refuses new objects and avoids being the leader; 0: no limit',
+    shownDefault: '128',
+    fallback: () => 128,
+    read: whole(0, 1_048_576),
+  },
+  containerLogMaxMib: {
+    describe: "size, in MiB, at which a container's log is rotated",
+    shownDefault: '10',
+    fallback: () => 10,
+    read: whole(1, 10_240),
+  },
+  containerLogMaxFiles: {
+    describe: 'number of log files that are kept for each container',
+    shownDefault: '5',
+    fallback: () => 5,
+    read: whole(2, 100),
+  },
+  podManifestPath: {
+    describe: 'directory or file of static pods, which this node runs with or without a cluster',
+    shownDefault: 'manifests in the data directory',
+    fallback: () => '',
+    read: (value) => (value === '' ? '' : path(value)),
+  },
+  maxContainerRestartPeriodSeconds: {
+    describe:
+      'longest CrashLoopBackOff delay, in seconds; the first delay is 10 s, or this value if it is less',
+    shownDefault: '300',
+    fallback: () => 300,
+    read: whole(1, 300),
+  },
+  warmUp: {
+    describe: 'has no effect; accepted because release 0.3.0 had it',
+    shownDefault: 'false',
+    fallback: () => false,
+    read: trueOrFalse,
+  },
+  logLevel: {
+    describe: 'lowest level of the messages that are logged',
+    shownDefault: 'info',
+    fallback: () => 'info',
+    read: oneOf('debug', 'info', 'warn', 'error'),
+  },
+  ...SITE_SETTINGS,
+  ...RESOURCE_SETTINGS,
+  ...KUBELET_SETTINGS,
+  ...LOAD_BALANCER_SETTINGS,
+  ...INGRESS_SETTINGS,
+  ...PLUGIN_SETTINGS,
+  ...DNS_SETTINGS,
+  ...IMAGE_SETTINGS,
+  ...ACCESS_SETTINGS,
+  ...AUDIT_SETTINGS,
+} as const satisfies Record<SettingKey, Setting>;
+
+export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
+
+/** `--data-dir` for dataDir. */
+export const flagOf = (key: SettingKey): string =>
+  `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+
+/** `SKEIN_DATA_DIR` for dataDir. */
+export const variableOf = (key: SettingKey): string =>
+  `SKEIN_${key.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;

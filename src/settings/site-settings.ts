@@ -1,0 +1,87 @@
+/** Settings of the cluster's names, the user's kubeconfig and the manifests folder. */
+
+import { isIP } from 'node:net';
+import { cidrContains } from '../lib/ip.ts';
+import {
+  expected,
+  ipAddress,
+  isNodeName,
+  list,
+  NODE_NAME_RULE,
+  path,
+  reachableAddresses,
+  text,
+  trueOrFalse,
+} from './setting-readers.ts';
+
+/** The first three hold for the whole cluster; undefined leaves the cluster's value as it is. */
+export type SiteConfig = {
+  readonly clusterName: string | undefined;
+  readonly tlsSan: readonly string[] | undefined;
+  /** Empty: none. */
+  readonly apiAddress: string | undefined;
+  readonly writeKubeconfig: boolean;
+  readonly manifestsDir: string;
+};
+
+const NAMES_MAX = 64;
+const DNS_CHARACTERS_MAX = 253;
+
+const optional =
+  <T>(read: (value: unknown) => T) =>
+  (value: unknown): T | undefined =>
+    value === undefined ? undefined : read(value);
+
+function subjectName(value: unknown): string {
+  if (isIP(text(value)) !== 0) return ipAddress(value);
+  const name = text(value).toLowerCase().replace(/\.$/, '');
+  const labels = name.replace(/^\*\./, '').split('.');
+  const isName = name.length <= DNS_CHARACTERS_MAX && labels.every(isNodeName);
+  return isName && !/^[\d.]+$/.test(name)
+    ? name
+    : expected('DNS names or IP addresses, without scheme or port');
+}
+
+function movingAddress(value: unknown): string {
+  if (value === 'none') return '';
+  const [address = ''] = reachableAddresses([value]);
+  const isLoopback = cidrContains('127.0.0.0/8', address) || address === '::1';
+  return isLoopback ? expected('an unused address of the local network') : address;
+}
+
+export const SITE_SETTINGS = {
+  clusterName: {
+    describe:
+      'name of the cluster and of its kubeconfig context; setting it on one node sets it for all',
+    shownDefault: "the cluster's present name; skein in a new cluster",
+    fallback: () => undefined,
+    read: optional((value) => (isNodeName(text(value)) ? text(value) : expected(NODE_NAME_RULE))),
+  },
+  tlsSan: {
+    describe:
+      "further DNS names and addresses in the API's certificates, separated by commas, or none; setting it on one node sets it for all",
+    shownDefault: "the cluster's present value; none in a new cluster",
+    fallback: () => undefined,
+    read: optional((value) => (value === 'none' ? [] : list(NAMES_MAX, subjectName)(value))),
+  },
+  apiAddress: {
+    describe:
+      'virtual IP of the API, or none: an unused address of the local network that moves to a healthy node and is written to kubeconfigs. Needs keepalived; setting it on one node sets it for all',
+    shownDefault: "the cluster's present value; none in a new cluster",
+    fallback: () => undefined,
+    read: optional(movingAddress),
+  },
+  writeKubeconfig: {
+    describe:
+      "add an administrator's context to ~/.kube/config of the user who starts the node; a service without HOME never does",
+    shownDefault: 'true',
+    fallback: () => true,
+    read: trueOrFalse,
+  },
+  manifestsDir: {
+    describe: 'folder of YAML and JSON manifests that are applied to the cluster and kept applied',
+    shownDefault: '/etc/skein/manifests',
+    fallback: () => '/etc/skein/manifests',
+    read: path,
+  },
+} as const;

@@ -1,0 +1,66 @@
+import { tmpdir } from 'node:os';
+import t from 'tap';
+import { FreeSpace } from '../../src/data-directory/free-space.ts';
+import { VirtualClock } from '../../src/lib/clock.ts';
+import { silentLogger } from '../../src/lib/logger.ts';
+
+const MIB = 1024 ** 2;
+const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
+const GROWTH = { bytes: 5_000, essential: false };
+
+t.test(
+  'free space: refuses writes that grow the state below the reserve, and only then',
+  async (t) => {
+    const clock = new VirtualClock();
+    let free = 500 * MIB;
+    let told = 0;
+    const room = new FreeSpace(
+      { clock, log: silentLogger, freeBytes: async () => free },
+      { directory: '/data', reserveBytes: 128 * MIB, onShort: () => told++ },
+    );
+    t.equal(room.refuse(GROWTH), undefined, 'not before it has looked');
+    await room.start();
+    t.equal(room.refuse(GROWTH), undefined);
+    free = 100 * MIB;
+    clock.advance(2_000);
+    await settle();
+    t.match(room.refuse(GROWTH), {
+      code: 'store-full',
+      message:
+        /disk of \/data has 100 MiB left, and 128 are kept in reserve \(setting diskReserveMib\)/,
+    });
+    t.equal(room.refuse({ bytes: -5, essential: false }), undefined, 'what shrinks may pass');
+    t.equal(room.refuse({ bytes: 500, essential: true }), undefined, 'and leases');
+    t.equal(told, 1);
+    for (let n = 0; n < 31; n++) {
+      clock.advance(2_000);
+      await settle();
+    }
+    t.equal(told, 2, 'told once a minute');
+    free = 500 * MIB;
+    clock.advance(2_000);
+    await settle();
+    t.equal(room.problem(), undefined, 'it recovers by itself');
+    room.stop();
+    t.equal(clock.msToNext(), undefined);
+  },
+);
+
+t.test('free space: if free space is unknown, no write is refused', async (t) => {
+  const clock = new VirtualClock();
+  const broken = new FreeSpace(
+    { clock, log: silentLogger, freeBytes: () => Promise.reject(new Error('gone')) },
+    { directory: '/data', reserveBytes: MIB },
+  );
+  await broken.start();
+  t.equal(broken.refuse(GROWTH), undefined);
+  broken.stop();
+  const real = new FreeSpace(
+    { clock, log: silentLogger },
+    { directory: tmpdir(), reserveBytes: 0 },
+  );
+  await real.start();
+  t.ok(real.freeBytes > 0 && real.freeBytes < Number.POSITIVE_INFINITY);
+  t.equal(real.refuse(GROWTH), undefined, 'a reserve of 0 is none');
+  real.stop();
+});

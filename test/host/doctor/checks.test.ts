@@ -1,0 +1,73 @@
+/** Findings of `skein doctor` that a lab host cannot provoke. */
+
+import t from 'tap';
+import {
+  checkCgroups,
+  evaluateClock,
+  evaluateDisk,
+} from '../../../src/host/doctor/machine-checks.ts';
+import { checkNames, evaluateRoutes } from '../../../src/host/doctor/network-checks.ts';
+import { evaluateBuild } from '../../../src/host/doctor/program-checks.ts';
+
+t.test('doctor: a missing cgroup controller is an error', async (t) => {
+  const base = t.testdir({ 'cgroup.controllers': 'cpuset cpu io pids\n' });
+  t.match(await checkCgroups(base), [{ level: 'error', remedy: 'cgroup_enable=memory' }]);
+});
+
+t.test('doctor: full, slow and volatile disks', async (t) => {
+  const good = { path: '/d', freeMib: 5000, totalMib: 10_000, isMemory: false, syncMs: 1 };
+  for (const [facts, level, detail] of [
+    [{}, 'ok', '1.0 ms'],
+    [{ freeMib: 100 }, 'error', 'no new objects'],
+    [{ freeMib: 1000 }, 'warning', 'evicted'],
+    [{ isMemory: true }, 'warning', 'reboot'],
+    [{ syncMs: 40 }, 'warning', '40.0 ms'],
+  ] as const) {
+    t.match(evaluateDisk({ ...good, ...facts }, 128), [{ level, detail }]);
+  }
+});
+
+t.test('doctor: clocks, routes and names', async (t) => {
+  t.match(evaluateClock(true, [{ node: 'b', aheadMs: 300 }]), [{ level: 'ok' }]);
+  t.match(evaluateClock(false, [{ node: 'b', aheadMs: -90_000 }]), [
+    { detail: 'no time service' },
+    { detail: 'b is 90 s behind' },
+  ]);
+  const vpn = [{ cidr: '10.0.0.0/8', kind: 'route' }] as const;
+  t.match(evaluateRoutes(vpn, ['198.18.0.0/16']), [{ level: 'ok' }]);
+  t.match(evaluateRoutes(vpn, ['10.244.0.0/16']), [{ level: 'warning', remedy: '--cluster-cidr' }]);
+  const resolvConf = `${t.testdir({ conf: '# nameserver ::1' })}/conf`;
+  t.match(await checkNames({ nodeName: 'debian', advertiseAddress: ['127.0.0.1'], resolvConf }), [
+    { remedy: '--node-name' },
+    { remedy: '--advertise-address' },
+    { remedy: '--resolv-conf' },
+  ]);
+});
+
+t.test('doctor: versions and builds of HAProxy and Unbound', async (t) => {
+  const haproxy = (version: string, features = '+LUA -QUIC +OPENSSL +THREAD') =>
+    evaluateBuild(
+      'haproxy',
+      `HAProxy version ${version} 2024/01/02\nFeature list : ${features} +TPROXY\n`,
+    );
+  const unbound = (version: string, modules = 'respip iterator') =>
+    evaluateBuild('unbound', `Version ${version}\n\nLinked modules: dns64 ${modules}\n`);
+  for (const fits of [
+    haproxy('2.6.12-1+deb12u4'),
+    haproxy('3.0.11'),
+    unbound('1.13.0'),
+    unbound('1.100.0'),
+  ]) {
+    t.strictSame(fits, []);
+  }
+  for (const [findings, detail] of [
+    [haproxy('2.4.24'), 'haproxy 2.4.24 is too old for Ingresses and Gateways: 2.6 or later'],
+    [haproxy('1.8.31'), 'too old'],
+    [haproxy('3.0.1', '-LUA +OPENSSL +THREAD'), 'built without Lua, which breaks Ingresses'],
+    [unbound('1.9.4'), "unbound 1.9.4 is too old for the cluster's DNS: 1.13 or later"],
+    [unbound('1.17.1', 'iterator'), 'built without respip'],
+    [evaluateBuild('haproxy', 'libssl.so.3: cannot open'), 'does not tell its version: libssl'],
+  ] as const) {
+    t.match(findings, [{ level: 'warning', detail }]);
+  }
+});

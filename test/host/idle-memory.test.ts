@@ -1,0 +1,92 @@
+/** Memory after a busy time, and when it is released. */
+
+import t from 'tap';
+import type { LogIndex } from '../../raft/types.ts';
+import type { ConsensusStatus } from '../../src/consensus/types.ts';
+import { IdleDetector, keepIdleMemoryLow, releaseAfterStart } from '../../src/host/idle-memory.ts';
+import { VirtualClock } from '../../src/lib/clock.ts';
+import { silentLogger } from '../../src/lib/logger.ts';
+
+t.test(
+  'memory: released once after it has grown, when the node has been idle for long',
+  async (t) => {
+    const idle = new IdleDetector();
+    const releases = (samples: number, utilization: number, residentMib: number) =>
+      Array.from({ length: samples }, () => idle.isDue({ utilization, residentMib })).filter(
+        Boolean,
+      ).length;
+    t.equal(releases(100, 0.02, 200), 1, 'once after the start');
+    t.equal(releases(100, 0.02, 150), 0, 'not without growth');
+    t.equal(releases(5, 0.8, 400), 0);
+    t.equal(releases(21, 0.02, 400), 0);
+    t.equal(releases(1, 0.15, 400), 0, 'a little work restarts the wait');
+    t.equal(releases(21, 0.02, 400), 0);
+    t.equal(releases(1, 0.02, 400), 1);
+    t.equal(releases(100, 0.02, 160), 0);
+    t.equal(releases(100, 0.02, 190), 1, 'a follower grows without ever being busy');
+  },
+);
+
+/** An idle node whose log holds `entries`. */
+function idleNode(entries: number) {
+  const clock = new VirtualClock();
+  const node = { drops: 0, oldest: 1, oldestAtCollection: 0 };
+  const end = keepIdleMemoryLow(
+    {
+      clock,
+      log: silentLogger,
+      history: { dropOld: () => void node.drops++ },
+      consensus: {
+        status: () => ({ applied: entries }) as ConsensusStatus,
+        oldestStored: async () => ({ entry: node.oldest as LogIndex, snapshot: undefined }),
+        discardOld: async (upTo) => {
+          node.oldest = upTo + 1;
+        },
+      },
+      releaseHeaps: async () => {
+        node.oldestAtCollection = node.oldest;
+      },
+    },
+    () => ({ utilization: 0, residentMib: 300 }),
+  );
+  return { clock, node, end };
+}
+
+t.test('memory: old events are dropped on a node where nothing is written', async (t) => {
+  const { clock, node, end } = idleNode(10);
+  clock.advance(60_000);
+  t.equal(node.drops, 2);
+  end();
+  clock.advance(60_000);
+  t.equal(node.drops, 2);
+});
+
+t.test('memory: a long log is compacted before the collection, a short one stays', async (t) => {
+  for (const [entries, oldest] of [
+    [40_000, 40_001],
+    [300, 1],
+  ] as const) {
+    const { clock, node } = idleNode(entries);
+    clock.advance(11 * 60_000);
+    await new Promise(setImmediate);
+    t.equal(node.oldestAtCollection, oldest);
+  }
+});
+
+t.test('memory: the two releases after a start wait while the node is busy', async (t) => {
+  const clock = new VirtualClock();
+  let [releases, utilization] = [0, 0];
+  const releaseHeaps = async () => void releases++;
+  releaseAfterStart({ clock, releaseHeaps }, () => ({ utilization, residentMib: 200 }));
+  const releasesAfter = (seconds: number, used: number) => {
+    utilization = used;
+    clock.advance(seconds * 1000);
+    return releases;
+  };
+  t.equal(releasesAfter(60, 0.5), 0);
+  t.equal(releasesAfter(1, 0.1), 1);
+  t.equal(releasesAfter(30, 0.1), 1, 'bytecode has to age');
+  t.equal(releasesAfter(60, 0.5), 1);
+  t.equal(releasesAfter(1, 0.1), 2);
+  t.equal(releasesAfter(600, 0.1), 2);
+});

@@ -1,0 +1,275 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import t, { type Test } from 'tap';
+import type { ConsensusStatus } from '../../../src/consensus/types.ts';
+import {
+  type ClusterFile,
+  dataPaths,
+  type MemberRecord,
+  readClusterFile,
+} from '../../../src/data-directory/data-dir.ts';
+import { VirtualClock } from '../../../src/lib/clock.ts';
+import { SkeinError } from '../../../src/lib/errors.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import { MEMBERS_METHOD, startMembership } from '../../../src/membership/joining/membership.ts';
+import { Supersession } from '../../../src/membership/joining/superseded.ts';
+import { deleteMember, putMember, readMembers } from '../../../src/membership/members.ts';
+import { REMOVED_METHOD } from '../../../src/membership/removal.ts';
+import { addFamily } from '../../../src/membership/second-family.ts';
+import type { JoinableMesh } from '../../../src/mesh/mesh.ts';
+import type { Mesh, PeerEvent, RequestHandler } from '../../../src/mesh/types.ts';
+import { resolveConfig } from '../../../src/settings/config.ts';
+import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { until } from '../../support/until.ts';
+
+const OWN: MemberRecord = {
+  peer: 'p1',
+  node: 'node1',
+  addresses: ['/ip4/10.0.0.1/tcp/7946'],
+  api: '10.0.0.1:6443',
+};
+const OTHER: MemberRecord = { ...OWN, peer: 'p2', node: 'node2', api: '10.0.0.2:6443' };
+
+type WorldOptions = Partial<
+  Pick<ClusterFile, 'founder' | 'settled' | 'members' | 'membersRevision'>
+> & {
+  readonly records?: readonly MemberRecord[];
+};
+
+async function world(t: Test, options: WorldOptions = {}) {
+  const { founder = false, settled = true, records = [OWN, OTHER], ...known } = options;
+  const store = createLocalStore();
+  for (const record of records) await putMember(store, record);
+  const paths = dataPaths(await mkdtemp(`${tmpdir()}/skein-membership-`));
+  t.teardown(() => rm(paths.root, { recursive: true }));
+  const clock = new VirtualClock();
+  const cluster: ClusterFile = {
+    clusterId: 'c',
+    clusterCidr: '10.244.0.0/16',
+    serviceCidr: '10.96.0.0/16',
+    caCertificatePem: 'cert',
+    caKeyPem: 'key',
+    tokenKeyPem: 'token',
+    node: 'node1',
+    peer: 'p1',
+    members: [],
+    founder,
+    settled,
+    ...known,
+  };
+  const admitted: string[] = [];
+  const handlers = new Map<string, RequestHandler>();
+  const quorum = { here: true };
+  const connected = {
+    hear: (_event: PeerEvent): void => {},
+    answer: (_method: string, _body: unknown): unknown => ({}),
+  };
+  const mesh = {
+    self: 'p1',
+    addresses: () => OWN.addresses,
+    admit: (members: ReadonlyMap<string, readonly string[]>) =>
+      admitted.push([...members].map(([peer, hints]) => `${peer} at ${hints}`).join('; ')),
+    serve: (method: string, handler: RequestHandler) => handlers.set(method, handler),
+    onPeer: (listener: (event: PeerEvent) => void) => {
+      connected.hear = listener;
+      return () => {};
+    },
+    request: async (...[, method, body]: Parameters<Mesh['request']>) =>
+      connected.answer(method, body),
+  };
+  const removed: SkeinError[] = [];
+  const failed: Error[] = [];
+  const leading: { leader: string | undefined } = { leader: undefined };
+  const supersession = new Supersession();
+  const flags = { nodeName: 'node1', advertiseAddress: '10.0.0.1', peers: 'seed.example' };
+  const membership = startMembership({
+    core: {
+      nodeAddresses: ['10.0.0.1'],
+      cluster,
+      mesh: mesh as unknown as JoinableMesh,
+      store: {
+        ...store,
+        readBarrier: async () => {
+          if (!quorum.here) throw new SkeinError('no-leader', 'nobody leads');
+        },
+      },
+      consensus: { status: () => leading as ConsensusStatus },
+      supersession,
+    },
+    config: resolveConfig({ flags, environment: {} }).config,
+    paths,
+    clock,
+    random: seededRandom(1),
+    log: silentLogger,
+    onRemoved: (error) => removed.push(error),
+    onFatal: (error) => failed.push(error),
+  });
+  t.teardown(() => membership.stop());
+  const facts = { store, paths, clock, admitted, handlers, quorum, removed, failed, leading };
+  return { ...facts, cluster, connected, supersession, membership };
+}
+
+/** Waits for pending work in memory. */
+async function settle(): Promise<void> {
+  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+}
+
+t.test(
+  'membership: the mesh admits the members, with the hints of records and configuration',
+  async (t) => {
+    const { store, admitted } = await world(t);
+    t.equal(admitted.at(-1), 'p2 at /ip4/10.0.0.1/tcp/7946,/dns4/seed.example/tcp/7946');
+    await putMember(store, { ...OTHER, peer: 'p3', node: 'node3', addresses: [] });
+    t.match(admitted.at(-1), /p3 at \/dns4\/seed\.example/);
+    await deleteMember(store, 'p2');
+    t.notMatch(admitted.at(-1), /p2/, 'a removal is an order to cut');
+  },
+);
+
+t.test(
+  'membership: a member that was left behind by a recovery ends, and says how to go on',
+  async (t) => {
+    const { supersession, failed, paths, leading } = await world(t);
+    // As if the whole old majority returned: it elects a leader at once.
+    leading.leader = 'p2';
+    supersession.hear('new-cluster');
+    supersession.hear('new-cluster');
+    await until(() => failed.length > 0, 'it to fail');
+    t.match(failed, [
+      {
+        code: 'not-admitted',
+        message: /recovered elsewhere, as cluster new-cluster.*skein reset --yes --keep-pods/,
+      },
+    ]);
+    const file = await readClusterFile(paths.cluster);
+    t.equal(file?.supersededBy, 'new-cluster', 'and knows it at its next start');
+  },
+);
+
+t.test('membership: a working cluster is not stopped by a former member', async (t) => {
+  const { supersession, failed, paths, leading, clock } = await world(t);
+  leading.leader = 'p2';
+  await clock.advance(20_000);
+  supersession.hear('new-cluster');
+  await settle();
+  t.strictSame(failed, []);
+  t.equal((await readClusterFile(paths.cluster))?.supersededBy, undefined);
+  leading.leader = undefined;
+  supersession.hear('new-cluster');
+  await until(() => failed.length > 0, 'it to fail, without a leader');
+});
+
+t.test('membership: before the first record is applied, no connection is closed', async (t) => {
+  const { admitted } = await world(t, { records: [] });
+  t.strictSame(admitted, []);
+});
+
+t.test(
+  'membership: a new member that replays the log does not disconnect the current leader',
+  async (t) => {
+    const leader = { ...OTHER, peer: 'p9', node: 'node9' };
+    // The grant contains changes that its replica has not applied yet.
+    const granted = { members: [OWN, leader], membersRevision: 10, settled: false };
+    const { store, admitted } = await world(t, { ...granted, records: [] });
+    await putMember(store, OTHER);
+    t.strictSame(admitted, [], 'a list without the leader is history');
+    while (store.revision() < 10) await putMember(store, { ...OTHER, start: store.revision() });
+    await putMember(store, leader);
+    t.match(admitted.at(-1), /p9/, 'from there on it goes by its replica');
+  },
+);
+
+t.test('membership: a returning node gets the current members from any member', async (t) => {
+  const { store, admitted, connected, handlers, membership, paths } = await world(t);
+  const successor = { ...OTHER, peer: 'p3', node: 'node3' };
+  const list = { members: [OWN, OTHER, successor], membersRevision: 1_000 };
+  connected.answer = (method) => (method === MEMBERS_METHOD ? list : {});
+  connected.hear({ kind: 'connected', peer: 'p2' });
+  await until(() => /p3/.test(admitted.at(-1) ?? ''), 'the successor to be admitted');
+  await putMember(store, { ...OTHER, start: 7 });
+  t.match(admitted.at(-1), /p3/, 'our replica is behind, and does not take it back');
+
+  const { signal } = new AbortController();
+  const ask = (membersRevision: number) =>
+    handlers.get(MEMBERS_METHOD)?.({ membersRevision }, 'p2', signal);
+  t.match(await ask(3), list, 'and it tells others in turn');
+  t.strictSame(await ask(1_000), {}, 'who do not know it yet');
+  await membership.stop();
+  t.equal((await readClusterFile(paths.cluster))?.membersRevision, 1_000);
+});
+
+t.test('membership: a copy is on disk for the next start', async (t) => {
+  const { store, paths, membership } = await world(t, { settled: false });
+  await putMember(store, { ...OTHER, addresses: ['/ip4/10.0.0.9/tcp/7946'] });
+  await membership.stop();
+  const file = await readClusterFile(paths.cluster);
+  t.strictSame(file?.members, readMembers(store));
+  t.equal(file?.settled, true, 'from now on an empty log is a lost log');
+});
+
+t.test('membership: a new address is announced as soon as there is a quorum', async (t) => {
+  const { store, clock, quorum } = await world(t, {
+    records: [{ ...OWN, addresses: ['/ip4/10.9.9.9/tcp/7946'] }, OTHER],
+  });
+  quorum.here = false;
+  await settle();
+  const told = () => readMembers(store).find(({ peer }) => peer === 'p1')?.addresses;
+  quorum.here = true;
+  clock.advance(10_000);
+  await settle();
+  t.strictSame(told(), OWN.addresses);
+});
+
+t.test('membership: only the first node creates its own record', async (t) => {
+  const founder = await world(t, { founder: true, settled: false, records: [] });
+  await settle();
+  t.strictSame(readMembers(founder.store), [OWN]);
+  t.strictSame(founder.removed, []);
+});
+
+t.test(
+  'membership: a node that finds no record of itself was removed, and remembers it',
+  async (t) => {
+    for (const options of [
+      { records: [OTHER] },
+      { records: [OTHER], founder: true, settled: true },
+    ]) {
+      const { store, paths, removed } = await world(t, options);
+      await until(() => removed.length > 0, 'the node to end');
+      t.match(removed, [{ code: 'not-admitted', message: /removed from cluster c .*skein reset/ }]);
+      t.equal((await readClusterFile(paths.cluster))?.removed, true);
+      t.strictSame(readMembers(store), [OTHER], 'it does not write itself back');
+    }
+  },
+);
+
+t.test(
+  'membership: a node that is told of its removal ends once, and only by its own cluster',
+  async (t) => {
+    const { paths, handlers, removed } = await world(t);
+    const told = handlers.get(REMOVED_METHOD);
+    const { signal } = new AbortController();
+    for (const body of [undefined, {}, { clusterId: 'another' }]) await told?.(body, 'p2', signal);
+    await settle();
+    t.strictSame(removed, []);
+    await told?.({ clusterId: 'c' }, 'p2', signal);
+    await told?.({ clusterId: 'c' }, 'p2', signal);
+    await until(() => removed.length > 0, 'the node to end');
+    await settle();
+    t.equal(removed.length, 1);
+    t.equal((await readClusterFile(paths.cluster))?.removed, true);
+  },
+);
+
+t.test('membership: a second address family is saved for the next start', async (t) => {
+  const { store, paths, cluster, membership } = await world(t);
+  const consensus = { levels: () => ({ level: 3, members: new Map() }) };
+  await addFamily({ store, consensus, cluster, nodes: [] }, {});
+  await deleteMember(store, 'p2');
+  await membership.stop();
+  t.has(await readClusterFile(paths.cluster), {
+    clusterCidr: '10.244.0.0/16,fd00:10:244::/56',
+    serviceCidr: '10.96.0.0/16,fd00:10:96::/112',
+  });
+});

@@ -1,0 +1,82 @@
+import t from 'tap';
+import { emptyConfState } from '../../raft/config-change.ts';
+import type { DiskShortage } from '../../src/data-directory/free-space.ts';
+import { memberKey } from '../../src/membership/members.ts';
+import { neededForQuorum, VotersFreeSpace } from '../../src/membership/voters-free-space.ts';
+import { createLocalStore } from '../../src/store/replicated-store.ts';
+
+const SHORT = { freeMib: 40, reserveMib: 128 };
+const GROWTH = { bytes: 5_000, essential: false };
+
+/**
+ * `short('aBc-')`: a letter per voter; capitals have no free space, those after the dash are away.
+ */
+function short(text: string): string {
+  const [voters = '', away = ''] = text.split('-');
+  const rooms = [...voters].map((peer) => ({
+    peer,
+    present: !away.includes(peer),
+    shortage: peer === peer.toUpperCase() ? SHORT : undefined,
+  }));
+  return neededForQuorum(rooms)
+    .map(({ peer }) => peer)
+    .join('');
+}
+
+t.test('voters’ free space: full disks matter when no majority has free space', async (t) => {
+  t.equal(short('abc'), '');
+  t.equal(short('Abc'), '', 'one of three may fill up');
+  t.equal(short('ABc'), 'AB');
+  t.equal(short('Abc-b'), 'A', 'while another is away each one counts');
+  t.equal(short('ABc-Bc'), '', 'without a quorum that is what has to be said');
+  t.equal(short('ABcde'), '');
+  t.equal(short('ABCde'), 'ABC');
+  t.equal(short('A'), 'A');
+});
+
+/** A member of the group a, b, c with a store that has their names. */
+async function member(self: string, peers: string[]) {
+  const store = createLocalStore();
+  for (const peer of ['a', 'b', 'c']) {
+    const value = Buffer.from(JSON.stringify({ peer, node: `node-${peer}`, addresses: [] }));
+    const put = { op: 'put', key: memberKey(peer), value, revisionOffset: -1 } as const;
+    await store.transact({ checks: [], operations: [put] });
+  }
+  const disk: { shortage: DiskShortage | undefined } = { shortage: undefined };
+  const room = new VotersFreeSpace({
+    mesh: { self, peers: () => peers.map((peer) => ({ peer, connected: true, addresses: [] })) },
+    consensus: { status: () => ({ confState: { ...emptyConfState, voters: ['a', 'b', 'c'] } }) },
+    store,
+    freeSpace: { shortage: () => disk.shortage },
+  });
+  return { room, disk };
+}
+
+t.test(
+  'voters’ free space: a node with free space refuses growth when the others have none',
+  async (t) => {
+    const a = await member('a', ['b', 'c']);
+    const b = await member('b', ['a', 'c']);
+    const c = await member('c', ['a', 'b']);
+    const gossip = () => {
+      for (const [name, { room }] of Object.entries({ b, c })) a.room.hear(room.beat(), name);
+    };
+    gossip();
+    t.equal(a.room.refuse(GROWTH), undefined);
+    b.disk.shortage = SHORT;
+    gossip();
+    t.equal(a.room.refuse(GROWTH), undefined, 'a and c can go on without b');
+    c.disk.shortage = { freeMib: 7, reserveMib: 64 };
+    gossip();
+    t.match(a.room.refuse(GROWTH), {
+      code: 'store-full',
+      message:
+        /node-b has 40 MiB left of 128 in reserve, node-c has 7 MiB left of 64 in reserve .*free some room there/,
+    });
+    t.equal(a.room.refuse({ bytes: -5, essential: false }), undefined, 'what shrinks may pass');
+    t.equal(a.room.refuse({ bytes: 500, essential: true }), undefined, 'and what is essential');
+    b.disk.shortage = undefined;
+    gossip();
+    t.equal(a.room.refuse(GROWTH), undefined, 'it recovers by itself');
+  },
+);

@@ -1,0 +1,49 @@
+import type { NetworkInterfaceInfo } from 'node:os';
+import t from 'tap';
+import { VirtualClock } from '../../src/lib/clock.ts';
+import { chooseIpv4, watchAddress } from '../../src/settings/default-address.ts';
+
+/** A machine that announced `announced`, and has other addresses now. */
+function machine(announced: string, ...first: string[]) {
+  const clock = new VirtualClock();
+  const moves: string[] = [];
+  let addresses = first;
+  const interfaces = () => ({
+    eth0: addresses.map((address) => ({ address, family: 'IPv4' }) as NetworkInterfaceInfo),
+  });
+  const choose = () => chooseIpv4('', interfaces());
+  const stop = watchAddress({ clock, interfaces, choose }, announced, (to) => moves.push(to));
+  const has = (...now: string[]) => {
+    addresses = now;
+    return { for: (seconds: number) => clock.advance(seconds * 1000) };
+  };
+  return { clock, moves, has, stop };
+}
+
+t.test('address: a new one in place of the old is reported once, when it is stable', async (t) => {
+  const { clock, moves, has } = machine('10.0.0.5', '10.0.0.5');
+  has('10.0.0.5').for(60);
+  has('10.0.0.7', '10.0.0.5').for(60);
+  has().for(60);
+  has('10.0.0.5').for(60);
+  t.strictSame(moves, [], 'neither another one beside it nor a network that was away');
+  has('10.0.0.8').for(4);
+  has('10.0.0.9').for(3);
+  t.strictSame(moves, [], 'not while it changes');
+  has('10.0.0.9').for(60);
+  t.strictSame(moves, ['10.0.0.9']);
+  t.equal(clock.msToNext(), undefined, 'nothing is left to watch');
+});
+
+t.test('address: a machine that started without a network gets one', async (t) => {
+  const { clock, moves, has, stop } = machine('127.0.0.1');
+  has().for(60);
+  t.strictSame(moves, []);
+  has('10.0.0.5').for(9);
+  t.strictSame(moves, ['10.0.0.5']);
+  const other = machine('10.0.0.5', '10.0.0.5');
+  other.stop();
+  t.equal(other.clock.msToNext(), undefined);
+  stop();
+  t.equal(clock.msToNext(), undefined);
+});
