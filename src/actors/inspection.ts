@@ -1,7 +1,8 @@
 /** The figures behind `skein actors` and the metrics: message rates and dead letters. */
 
 import { inspect } from 'node:util';
-import { Gauge, type Registry } from '../lib/metrics.ts';
+import { gauge, type Metric } from '../lib/instruments.ts';
+import type { Registry } from '../lib/metrics.ts';
 import type { ActorInfo, DeadLetter } from './types.ts';
 
 export type ActorFacts = { readonly tree: ActorInfo; readonly deadLetters: number };
@@ -11,31 +12,29 @@ const MESSAGE_TEXT_MAX = 300;
 
 const BUCKETS = 10;
 
-/** Registers the metrics of one actor system; `facts` is called at every scrape. */
-export function registerActorMetrics(registry: Registry, facts: () => ActorFacts): void {
-  const gauge = (name: string, help: string, pick: (facts: ActorFacts) => number) =>
-    new Gauge({
-      name,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(pick(facts()));
-      },
-    });
-  const sum = (info: ActorInfo, pick: (info: ActorInfo) => number): number =>
-    info.children.reduce((total, child) => total + pick(child) + sum(child, pick), 0);
-  gauge('skein_actors', 'Actors that live on this node.', ({ tree }) => sum(tree, () => 1));
-  gauge('skein_actor_mailbox_depth', 'Messages that wait in all mailboxes.', ({ tree }) =>
-    sum(tree, (info) => info.depth),
-  );
-  gauge('skein_actor_restarts', 'Restarts of the actors that live now.', ({ tree }) =>
-    sum(tree, (info) => info.restarts),
-  );
-  gauge(
-    'skein_actor_dead_letters',
-    'Messages that found no taker since the start.',
+const GAUGES: readonly (readonly [Metric, (facts: ActorFacts) => number])[] = [
+  [gauge('skein_actors', 'Actors that live on this node.'), ({ tree }) => sumBelow(tree, () => 1)],
+  [
+    gauge('skein_actor_mailbox_depth', 'Messages that wait in all mailboxes.'),
+    ({ tree }) => sumBelow(tree, (info) => info.depth),
+  ],
+  [
+    gauge('skein_actor_restarts', 'Restarts of the actors that live now.'),
+    ({ tree }) => sumBelow(tree, (info) => info.restarts),
+  ],
+  [
+    gauge('skein_actor_dead_letters', 'Messages that found no taker since the start.'),
     ({ deadLetters }) => deadLetters,
-  );
+  ],
+];
+
+/** Registers the metrics of one actor system; `facts` is called at every scrape. */
+export function registerActorMetrics({ own }: Registry, facts: () => ActorFacts): void {
+  for (const [metric, read] of GAUGES) own.collect(metric, () => read(facts()));
+}
+
+function sumBelow(info: ActorInfo, pick: (info: ActorInfo) => number): number {
+  return info.children.reduce((total, child) => total + pick(child) + sumBelow(child, pick), 0);
 }
 
 /** The last undeliverable messages, for inspection. */

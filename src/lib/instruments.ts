@@ -1,7 +1,6 @@
 /**
- * The metrics of one Kubernetes component, with upstream's names. Unlike prom-client, which has the
- * process's own metrics, a series is looked up once and then costs an addition, and a page of
- * megabytes is rendered piece by piece.
+ * Metrics and their text format for Prometheus. A series is looked up once and then costs an
+ * addition, and a page of megabytes is rendered piece by piece.
  */
 
 export type Metric = {
@@ -16,6 +15,19 @@ export type Metric = {
 
 /** A value that is computed for a scrape, with its label values. */
 export type Reading = readonly [value: number, ...labelValues: string[]];
+
+/** The state of a series at a scrape. */
+export type Sample = {
+  readonly labelValues: readonly string[];
+  readonly value: number;
+  readonly counts?: readonly number[];
+};
+
+/** A metric with its samples. It can be sent to another thread. */
+export type Family = { readonly metric: Metric; readonly samples: readonly Sample[] };
+
+/** Returns the value of a metric without labels, or its series. */
+type Collector = () => number | readonly (Reading | Sample)[];
 
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
@@ -53,25 +65,22 @@ export class Series {
   }
 }
 
-type Family = {
-  readonly series: Map<string, Series>;
-  readonly collectors: Set<() => readonly Reading[]>;
-};
+type Instrument = { readonly series: Map<string, Series>; readonly collectors: Set<Collector> };
 
 /** The metrics of a page. A `Metric` is a constant of its module, and appears at its first use. */
 export class Instruments {
-  readonly #families = new Map<Metric, Family>();
+  readonly #instruments = new Map<Metric, Instrument>();
   readonly #declared = new Set<Metric>();
 
   /** Lists a metric's HELP and TYPE even while it has no series. */
   declare(metric: Metric): void {
-    this.#family(metric);
+    this.#instrument(metric);
     this.#declared.add(metric);
   }
 
   /** The series with these label values, in the order of `metric.labels`; it starts at zero. */
   of(metric: Metric, ...labelValues: string[]): Series {
-    const { series } = this.#family(metric);
+    const { series } = this.#instrument(metric);
     const known = series.get(keyOf(labelValues));
     if (known !== undefined) return known;
     const values = series.size < SERIES_MAX ? labelValues : labelValues.map(() => 'other');
@@ -82,36 +91,55 @@ export class Instruments {
 
   /** Removes a series whose object is gone. */
   remove(metric: Metric, { labelValues }: Series): void {
-    this.#family(metric).series.delete(keyOf(labelValues));
+    this.#instrument(metric).series.delete(keyOf(labelValues));
   }
 
   /** Calls `read` for each scrape, until the returned function is called. */
-  collect(metric: Metric, read: () => readonly Reading[]): () => void {
-    const { collectors } = this.#family(metric);
+  collect(metric: Metric, read: Collector): () => void {
+    const { collectors } = this.#instrument(metric);
     collectors.add(read);
     return () => void collectors.delete(read);
   }
 
-  /** The text format of Prometheus, one series at a time. Default: of all metrics. */
-  *text(includes: (metric: Metric) => boolean = () => true): Generator<string> {
-    for (const [metric, { series, collectors }] of this.#families) {
+  /** Reads one metric after the other, in the order of their first use. Default: all. */
+  *read(includes: (metric: Metric) => boolean = () => true): Generator<Family> {
+    for (const [metric, { series, collectors }] of this.#instruments) {
       if (!includes(metric)) continue;
-      const readings = [...collectors].flatMap((read) => read());
-      if (series.size + readings.length > 0 || this.#declared.has(metric)) yield headerText(metric);
-      for (const one of [...series.values()]) yield seriesText(metric, one);
-      for (const [value, ...values] of readings) {
-        yield sampleText(metric.name, labelPairs(metric, values), value);
-      }
+      const samples = [...series.values(), ...[...collectors].flatMap(samplesOf)];
+      if (samples.length > 0 || this.#declared.has(metric)) yield { metric, samples };
     }
   }
 
-  #family(metric: Metric): Family {
-    let family = this.#families.get(metric);
-    if (family === undefined) {
-      family = { series: new Map(), collectors: new Set() };
-      this.#families.set(metric, family);
+  /** The text of what `read` returns. */
+  text(includes?: (metric: Metric) => boolean): Generator<string> {
+    return familiesText(this.read(includes));
+  }
+
+  #instrument(metric: Metric): Instrument {
+    let instrument = this.#instruments.get(metric);
+    if (instrument === undefined) {
+      instrument = { series: new Map(), collectors: new Set() };
+      this.#instruments.set(metric, instrument);
     }
-    return family;
+    return instrument;
+  }
+}
+
+/** Defines a counter. */
+export function counter(name: string, help: string, labels: readonly string[] = []): Metric {
+  return { name, type: 'counter', help, labels };
+}
+
+/** Defines a gauge. */
+export function gauge(name: string, help: string, labels: readonly string[] = []): Metric {
+  return { name, type: 'gauge', help, labels };
+}
+
+/** The text format of Prometheus, one series at a time. */
+export function* familiesText(families: Iterable<Family>): Generator<string> {
+  for (const { metric, samples } of families) {
+    yield headerText(metric);
+    for (const sample of samples) yield seriesText(metric, sample);
   }
 }
 
@@ -145,6 +173,14 @@ export function sampleText(name: string, pairs: readonly string[], value: number
   return pairs.length === 0 ? `${name} ${value}\n` : `${name}{${pairs.join(',')}} ${value}\n`;
 }
 
+function samplesOf(collect: Collector): readonly Sample[] {
+  const read = collect();
+  if (typeof read === 'number') return [{ value: read, labelValues: [] }];
+  return read.map((one) =>
+    'value' in one ? one : { value: one[0], labelValues: one.slice(1) as string[] },
+  );
+}
+
 function keyOf(labelValues: readonly string[]): string {
   return labelValues.join('\0');
 }
@@ -153,10 +189,10 @@ function labelPairs({ labels = [] }: Metric, values: readonly string[]): string[
   return labels.map((label, at) => labelPair(label, values[at] ?? ''));
 }
 
-function seriesText(metric: Metric, { labelValues, counts, value }: Series): string {
+function seriesText(metric: Metric, { labelValues, counts = [], value }: Sample): string {
   const { name, buckets } = metric;
   const pairs = labelPairs(metric, labelValues);
-  if (buckets === undefined) return sampleText(name, pairs, value);
+  if (buckets === undefined) return sampleText(name, pairs, value === Infinity ? '+Inf' : value);
   const head = `${name}_bucket{${[...pairs, 'le="'].join(',')}`;
   let total = 0;
   let text = '';

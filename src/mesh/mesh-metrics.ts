@@ -3,7 +3,8 @@
  * nothing extra.
  */
 
-import { Counter, Gauge, type Registry } from '../lib/metrics.ts';
+import { counter, gauge, type Metric } from '../lib/instruments.ts';
+import type { Registry } from '../lib/metrics.ts';
 
 export type MeshFacts = {
   readonly members: number;
@@ -15,6 +16,25 @@ export type MeshFacts = {
 
 export type MeshMetrics = { readonly dialFailed: () => void; readonly peerLost: () => void };
 
+const GAUGES: readonly (readonly [Metric, keyof MeshFacts])[] = [
+  [gauge('skein_mesh_members', 'Members this node admits, without itself.'), 'members'],
+  [gauge('skein_mesh_peers_connected', 'Members with a working connection.'), 'connected'],
+  [gauge('skein_mesh_connections', 'Open connections of all kinds.'), 'connections'],
+  [gauge('skein_mesh_strangers', 'Connections of peers that want to join.'), 'nonMembers'],
+  [
+    gauge('skein_mesh_requests_outstanding', 'Requests of this node that wait for an answer.'),
+    'requestsOutstanding',
+  ],
+];
+const DIAL_FAILURES = counter(
+  'skein_mesh_dial_failures_total',
+  'Dials to members that did not end in a working connection.',
+);
+const PEER_LOSSES = counter(
+  'skein_mesh_peer_losses_total',
+  'Times a member went from connected to disconnected.',
+);
+
 /**
  * Registers the mesh's metrics; `facts` is called at every scrape. Does nothing without a registry.
  */
@@ -23,34 +43,8 @@ export function registerMeshMetrics(
   facts: () => MeshFacts,
 ): MeshMetrics {
   if (registry === undefined) return { dialFailed() {}, peerLost() {} };
-  const registers = [registry];
-  const gauge = (name: string, help: string, pick: (facts: MeshFacts) => number) =>
-    new Gauge({
-      name,
-      help,
-      registers,
-      collect() {
-        this.set(pick(facts()));
-      },
-    });
-  gauge('skein_mesh_members', 'Members this node admits, without itself.', (f) => f.members);
-  gauge('skein_mesh_peers_connected', 'Members with a working connection.', (f) => f.connected);
-  gauge('skein_mesh_connections', 'Open connections of all kinds.', (f) => f.connections);
-  gauge('skein_mesh_strangers', 'Connections of peers that want to join.', (f) => f.nonMembers);
-  gauge(
-    'skein_mesh_requests_outstanding',
-    'Requests of this node that wait for an answer.',
-    (f) => f.requestsOutstanding,
-  );
-  const dials = new Counter({
-    name: 'skein_mesh_dial_failures_total',
-    help: 'Dials to members that did not end in a working connection.',
-    registers,
-  });
-  const losses = new Counter({
-    name: 'skein_mesh_peer_losses_total',
-    help: 'Times a member went from connected to disconnected.',
-    registers,
-  });
-  return { dialFailed: () => dials.inc(), peerLost: () => losses.inc() };
+  const { own } = registry;
+  for (const [metric, fact] of GAUGES) own.collect(metric, () => facts()[fact]);
+  const [dials, losses] = [own.of(DIAL_FAILURES), own.of(PEER_LOSSES)];
+  return { dialFailed: () => dials.add(), peerLost: () => losses.add() };
 }

@@ -15,6 +15,7 @@ import { createBeatTable } from '../lib/event-loop/loop-beats.ts';
 import { ThreadCalls } from '../lib/event-loop/thread-calls.ts';
 import { threadPort } from '../lib/event-loop/thread-port.ts';
 import { startWorker } from '../lib/event-loop/worker-thread.ts';
+import type { Family } from '../lib/instruments.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
@@ -46,8 +47,8 @@ export interface ConsensusThread {
   ): Promise<StartedConsensus>;
   /** Updates the members' zones. */
   tellZones(zones: Zones): void;
-  /** Returns its metrics as Prometheus text. */
-  metrics(): Promise<string>;
+  /** Reads its metrics. */
+  metrics(): Promise<readonly Family[]>;
   /** Shrinks the heaps of both threads. Never rejects. */
   releaseHeaps(): Promise<void>;
   /** Stops the thread; consensus and mesh must be stopped, or not started. */
@@ -97,7 +98,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
       );
     },
     tellZones: (zones) => calls.tell('zones', zones),
-    metrics: async () => (await calls.call('metrics', [])) as string,
+    metrics: async () => (await calls.call('metrics', [])) as Family[],
     releaseHeaps: () => {
       calls.tell('memory.release');
       return releaseMemory({ clock, log });

@@ -136,7 +136,7 @@ calls.serve('start.consensus', async ([settings]) => {
   observeTurns(metrics, 'consensus');
 });
 calls.hear('memory.release', () => void releaseMemory({ clock, log: logger }));
-calls.serve('metrics', () => metrics.metrics());
+calls.serve('metrics', () => [...metrics.own.read()]);
 
 function tellFatal(error: unknown): void {
   const { code, retryable } = error instanceof SkeinError ? error : {};

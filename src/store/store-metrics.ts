@@ -1,6 +1,7 @@
 /** Prometheus metrics of the store, computed on scrape. */
 
-import { Gauge, type Registry } from '../lib/metrics.ts';
+import { gauge, type Metric } from '../lib/instruments.ts';
+import type { Registry } from '../lib/metrics.ts';
 import type { SpaceQuota } from './space-quota.ts';
 import type { StoreReader } from './types.ts';
 
@@ -10,31 +11,41 @@ export type StoreMetricsComponents = {
   readonly freeSpace: { readonly freeBytes: number };
 };
 
+const GAUGES: readonly (readonly [Metric, (of: StoreMetricsComponents) => number])[] = [
+  [gauge('skein_store_objects', 'Objects held.'), ({ store }) => store.usage().objects],
+  [gauge('skein_store_bytes', 'Text and keys of all objects.'), ({ store }) => store.usage().bytes],
+  [
+    gauge('skein_store_quota_bytes', 'What the objects may take together.'),
+    ({ quota }) => quota.quotaBytes,
+  ],
+  [
+    gauge('skein_store_full', '1 while nothing new is accepted.'),
+    ({ quota }) => (quota.problem() === undefined ? 0 : 1),
+  ],
+  [
+    gauge('skein_store_disk_free_bytes', 'Free space on the disk of the log.'),
+    ({ freeSpace }) => freeSpace.freeBytes,
+  ],
+  [gauge('skein_store_revision', 'Newest applied revision.'), ({ store }) => store.revision()],
+  [
+    gauge('skein_store_oldest_revision', 'Oldest revision a watch may start from.'),
+    ({ store }) => store.oldestRevision(),
+  ],
+  [
+    gauge('skein_store_history_events', 'Events in the window.'),
+    ({ store }) => store.usage().historyEvents,
+  ],
+  [
+    gauge('skein_store_history_bytes', 'Memory that only the window keeps.'),
+    ({ store }) => store.usage().historyBytes,
+  ],
+  [
+    gauge('skein_store_watches', 'Open watches, those of this process included.'),
+    ({ store }) => store.usage().watches,
+  ],
+];
+
 /** Registers the store's gauges. */
-export function registerStoreMetrics(
-  registry: Registry,
-  { store, quota, freeSpace }: StoreMetricsComponents,
-): void {
-  const gauges: readonly (readonly [name: string, help: string, read: () => number])[] = [
-    ['objects', 'Objects held.', () => store.usage().objects],
-    ['bytes', 'Text and keys of all objects.', () => store.usage().bytes],
-    ['quota_bytes', 'What the objects may take together.', () => quota.quotaBytes],
-    ['full', '1 while nothing new is accepted.', () => (quota.problem() === undefined ? 0 : 1)],
-    ['disk_free_bytes', 'Free space on the disk of the log.', () => freeSpace.freeBytes],
-    ['revision', 'Newest applied revision.', () => store.revision()],
-    ['oldest_revision', 'Oldest revision a watch may start from.', () => store.oldestRevision()],
-    ['history_events', 'Events in the window.', () => store.usage().historyEvents],
-    ['history_bytes', 'Memory that only the window keeps.', () => store.usage().historyBytes],
-    ['watches', 'Open watches, those of this process included.', () => store.usage().watches],
-  ];
-  for (const [name, help, read] of gauges) {
-    new Gauge({
-      name: `skein_store_${name}`,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(read());
-      },
-    });
-  }
+export function registerStoreMetrics({ own }: Registry, components: StoreMetricsComponents): void {
+  for (const [metric, read] of GAUGES) own.collect(metric, () => read(components));
 }

@@ -49,7 +49,7 @@ t.test('consensus: a group over real connections and files survives its leader',
   t.equal(await write(second.store, 'after', 1), 'committed');
   await third.store.readBarrier();
   t.equal(third.store.count('/test/'), 221);
-  t.match(await third.metrics.metrics(), /skein_raft_term [2-9]/);
+  t.match([...third.metrics.own.text()].join(''), /skein_raft_term [2-9]/);
 });
 
 async function start(mesh: JoinableMesh, directory: string, bootstrap: boolean) {

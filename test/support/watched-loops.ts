@@ -42,7 +42,7 @@ if (isMainThread) {
     if (line === 'consensus compute') worker.postMessage('compute');
     else if (line === 'api compute') computeForLong();
     else if (line === 'api wait') waitForLong();
-    else say({ metrics: await metrics.metrics() }, 'metrics');
+    else say({ metrics: [...metrics.own.text()].join('') }, 'metrics');
   });
 } else {
   parentPort?.on('message', computeForLong);

@@ -7,7 +7,8 @@ import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/exact-json.ts';
-import { Counter, type Registry } from '../../lib/metrics.ts';
+import { counter, type Series } from '../../lib/instruments.ts';
+import type { Registry } from '../../lib/metrics.ts';
 import { receivedBody } from '../http/body.ts';
 import { type AnswerObserver, observeAnswer } from '../http/exchange.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
@@ -54,28 +55,27 @@ export type AuditEmitter = { readonly clock: Clock; readonly emit: (event: objec
 
 const ANNOTATION_CHARS_MAX = 10_000;
 
+const EVENTS = counter(
+  'apiserver_audit_event_total',
+  'Audit events generated and sent to the audit backends.',
+);
+const LEVELS = counter(
+  'apiserver_audit_level_total',
+  'Requests by the level at which the audit policy has them noted.',
+  ['level'],
+);
+
 /** The audit log of one API server. */
 export class AuditLog {
   readonly #components: AuditLogComponents;
   readonly #policy: AuditPolicy;
-  readonly #events: Counter;
-  readonly #levels: Counter;
+  readonly #events: Series;
 
   constructor(components: AuditLogComponents, policy: AuditPolicy) {
     this.#components = components;
     this.#policy = policy;
-    const registers = [components.metrics];
-    this.#events = new Counter({
-      name: 'apiserver_audit_event_total',
-      help: 'Audit events generated and sent to the audit backends.',
-      registers,
-    });
-    this.#levels = new Counter({
-      name: 'apiserver_audit_level_total',
-      help: 'Requests by the level at which the audit policy has them noted.',
-      labelNames: ['level'],
-      registers,
-    });
+    this.#events = components.metrics.own.of(EVENTS);
+    components.metrics.own.declare(LEVELS);
   }
 
   /** Starts the audit of an HTTP request; undefined if the policy does not cover it. */
@@ -93,7 +93,7 @@ export class AuditLog {
     facts: () => Omit<RequestFacts, 'request' | 'receivedMs'>,
   ): AuditEntry | undefined {
     const recording = recordingOf(this.#policy, request);
-    this.#levels.inc({ level: recording.level });
+    this.#components.metrics.own.of(LEVELS, recording.level).add();
     if (recording.level === 'None') return undefined;
     const { clock } = this.#components;
     const known = { ...facts(), request, receivedMs: clock.nowMs() };
@@ -106,7 +106,7 @@ export class AuditLog {
   }
 
   #emit(event: object): void {
-    this.#events.inc();
+    this.#events.add();
     const line = JSON.stringify(event);
     for (const sink of this.#components.sinks) sink.take(line);
   }

@@ -104,7 +104,7 @@ export class FlowControl {
     const nowMs = this.#clock.monotonicMs();
     const offer = level.offer(flow.hand, seats, nowMs);
     if (offer.kind === 'execute') {
-      counts.waits.true.add(0);
+      counts.waits.true.observe(0);
       return this.#pass(flow, offer.ticket);
     }
     this.#borrowLater();
@@ -217,7 +217,7 @@ export class FlowControl {
       seats -= ticket.seats;
       if (isFlooded(ticket.queue, nowMs)) this.#pauseFloods(ticket.seats);
       const waiter = this.#waiters.get(ticket);
-      waiter?.flow.counts.waits.true.add((nowMs - ticket.enqueuedMs) / 1000);
+      waiter?.flow.counts.waits.true.observe((nowMs - ticket.enqueuedMs) / 1000);
       waiter?.settle();
     }
     // Without free seats, the next turn is that in which some are released.

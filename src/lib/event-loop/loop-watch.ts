@@ -8,7 +8,7 @@
  * Alternatives, measured on Node 24 with a node's code loaded: V8's CPU profiler, running all the
  * time so that it can be read after a stall, costs an idle process 0.2 to 0.9 % of a core and 5
  * MiB, and stops it for 80 to 250 ms at each start; a debugger's pause first receives every script.
- * Beats of an idle loop cost a fifth of prom-client's event loop lag metric, a sample 0.1 ms of a
+ * Beats of an idle loop cost a fifth of `monitorEventLoopDelay` at 10 ms, a sample 0.1 ms of a
  * stall. A thread only for sampling would cost 8 MiB.
  *
  * Limits: a stall is measured to within one beat; the first after an idle time may go unnoticed
@@ -17,10 +17,12 @@
  */
 
 import { threadId } from 'node:worker_threads';
+import type { Instruments, Metric } from '../instruments.ts';
 import type { Logger } from '../logger.ts';
-import { Histogram, type Registry } from '../metrics.ts';
+import type { Registry } from '../metrics.ts';
 import { resolveSourcePositions } from '../source-positions.ts';
 import { BEAT_MS, LoopBeats, type LoopName } from './loop-beats.ts';
+import { LoopLag } from './loop-lag.ts';
 import { LoopMeter, threadCpuMs } from './loop-meter.ts';
 import { LoopSampler, LoopSamples } from './loop-samples.ts';
 import {
@@ -73,7 +75,13 @@ const BUSY_SHARE = 0.1;
 const OVERDUE_MS = 10;
 /** Interval between samples: short at first, longer during a long stall. */
 const SAMPLE_MS = { first: 10, most: 250, growth: 1.05 };
-const METRIC = 'skein_event_loop_stall_seconds';
+const STALLS: Metric = {
+  name: 'skein_event_loop_stall_seconds',
+  type: 'histogram',
+  help: `How long event loops stood still, from ${STALL_MS} ms on, by loop and cause.`,
+  labels: ['loop', 'cause'],
+  buckets: [0.15, 0.25, 0.5, 1, 2.5, 5, 10, 30],
+};
 const WHY: Readonly<Record<StallCause, string>> = {
   code: 'while it ran code',
   blocked: 'in a blocking call',
@@ -89,7 +97,9 @@ export function watchLoop(components: LoopWatchComponents, options: LoopWatchOpt
 class Watch implements LoopWatch {
   readonly #log: Logger;
   readonly #name: string;
-  readonly #seconds: Histogram;
+  readonly #instruments: Instruments;
+  /** Only of the main thread: these metrics have no label for the loop. */
+  readonly #lag: LoopLag | undefined;
   readonly #beats: LoopBeats;
   readonly #samples = new LoopSamples();
   readonly #limiter: StallLimiter;
@@ -104,7 +114,9 @@ class Watch implements LoopWatch {
     this.#log = log;
     this.#name = name;
     this.#limiter = new StallLimiter(quietMs);
-    this.#seconds = stallHistogram(metrics);
+    this.#instruments = metrics.own;
+    metrics.own.declare(STALLS);
+    this.#lag = name === 'api' ? new LoopLag(metrics.own) : undefined;
     this.#beats = new LoopBeats(beats, { name, threadId });
     this.#timer = this.#beatIn(this.#beats.beat(true));
   }
@@ -112,6 +124,7 @@ class Watch implements LoopWatch {
   stop(): void {
     clearTimeout(this.#timer);
     this.#stopSampling();
+    this.#lag?.stop();
     this.#beats.stop();
     this.#samples.close();
     this.#meter.close();
@@ -126,6 +139,7 @@ class Watch implements LoopWatch {
     const gap = this.#meter.read();
     const samples = this.#samples.take();
     const intervalMs = this.#intervalMs;
+    this.#lag?.record(gap.wallMs - intervalMs);
     const busy = gap.wallMs - gap.idleMs > gap.wallMs * BUSY_SHARE;
     this.#timer = this.#beatIn(this.#beats.beat(busy));
     const limits = { intervalMs, limitMs: STALL_MS, sampled: samples.length > 0 };
@@ -161,7 +175,7 @@ class Watch implements LoopWatch {
     { cpuMs, waitedMs }: Gap,
     samples: readonly Sample[],
   ): Promise<void> {
-    this.#seconds.observe({ loop: this.#name, cause }, stallMs / 1000);
+    this.#instruments.of(STALLS, this.#name, cause).observe(stallMs / 1000);
     const unlogged = this.#limiter.admit(stallMs, performance.now());
     if (unlogged === undefined) return;
     // A thread without a processor may be at any place in the code.
@@ -179,14 +193,4 @@ class Watch implements LoopWatch {
     };
     this.#log.warn(facts, `the event loop stalled ${WHY[cause]}`);
   }
-}
-
-function stallHistogram(metrics: Registry): Histogram {
-  return new Histogram({
-    name: METRIC,
-    help: `How long event loops stood still, from ${STALL_MS} ms on, by loop and cause.`,
-    labelNames: ['loop', 'cause'],
-    buckets: [0.15, 0.25, 0.5, 1, 2.5, 5, 10, 30],
-    registers: [metrics],
-  });
 }

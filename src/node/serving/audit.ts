@@ -8,8 +8,9 @@ import { readWebhookServer } from '../../api/audit/webhook-config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readTextFile } from '../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { counter } from '../../lib/instruments.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Counter, type Registry } from '../../lib/metrics.ts';
+import type { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
 import type { AuditConfig } from '../../settings/audit-settings.ts';
 import { flagOf, type SettingKey } from '../../settings/settings.ts';
@@ -22,6 +23,11 @@ export type AuditComponents = {
 };
 
 const MIB = 1024 * 1024;
+const LOST = counter(
+  'apiserver_audit_error_total',
+  'Audit events that were lost, by the backend that had no room for them or could not deliver them.',
+  ['plugin'],
+);
 
 /** Returns the audit log; undefined if it is disabled. Rejects with config-invalid, naming the setting. */
 export async function auditLogOf(
@@ -44,15 +50,9 @@ export async function auditLogOf(
 
 async function sinksOf(components: AuditComponents, config: AuditConfig): Promise<AuditSink[]> {
   const { auditLogPath, auditWebhookConfigFile } = config;
-  const lost = new Counter({
-    name: 'apiserver_audit_error_total',
-    help: 'Audit events that were lost, by the backend that had no room for them or could not deliver them.',
-    labelNames: ['plugin'],
-    registers: [components.metrics],
-  });
   const countedAs = (plugin: string) => {
-    lost.inc({ plugin }, 0);
-    return { ...components, onLost: (events: number) => lost.inc({ plugin }, events) };
+    const lost = components.metrics.own.of(LOST, plugin);
+    return { ...components, onLost: (events: number) => lost.add(events) };
   };
   const sinks: AuditSink[] = [];
   if (auditLogPath !== '') {

@@ -84,15 +84,13 @@ async function bench(t: Test, attemptsMax = 6) {
   const sender = attach('a', storages.a);
   const send = () =>
     sender.send({ type: 'snapshot', from: 'a', to: 'b', term: asTerm(1), snapshot: SNAPSHOT });
+  const valuesOf = (name: string) =>
+    [...metrics.own.read((metric) => metric.name === name)].flatMap(({ samples }) =>
+      samples.map(({ value }) => value),
+    );
   /** Snapshot bytes sent by a. */
-  const sent = async () => {
-    const metric = metrics.getSingleMetric('skein_raft_snapshot_transfer_bytes_total');
-    return (await metric?.get())?.values[0]?.value ?? 0;
-  };
-  const percent = async () => {
-    const metric = metrics.getSingleMetric('skein_raft_snapshot_transfer_percent');
-    return (await metric?.get())?.values.map(({ value }) => value) ?? [];
-  };
+  const sent = async () => valuesOf('skein_raft_snapshot_transfer_bytes_total')[0] ?? 0;
+  const percent = async () => valuesOf('skein_raft_snapshot_transfer_percent');
   const arrived = async () => {
     const reader = await storages.b.readSnapshot();
     let bytes = 0;

@@ -15,8 +15,8 @@ t.test('loop turns: each turn counts by itself, with its CPU time', async (t) =>
     nowMs += 500;
     await nextTurn();
   }
-  const text = await metrics.metrics();
+  const text = [...metrics.own.text()].join('');
   t.match(text, 'longest_turn_cpu_seconds{loop="consensus"} 0.03\n');
-  t.match(text, 'turn_cpu_seconds_bucket{le="0.02",loop="consensus"} 3\n');
+  t.match(text, 'turn_cpu_seconds_bucket{loop="consensus",le="0.02"} 3\n');
   t.match(text, 'turn_cpu_seconds_count{loop="consensus"} 4\n');
 });
