@@ -147,6 +147,11 @@ export function forbidden(
   });
 }
 
+/** 503, for a failure to reach the server or node behind a request. */
+export function unavailable(message: string): ApiError {
+  return failure(503, 'ServiceUnavailable', message);
+}
+
 /** 400. */
 export function badRequest(message: string): ApiError {
   return failure(400, 'BadRequest', message);

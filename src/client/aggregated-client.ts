@@ -6,8 +6,7 @@
 import type { Aggregator } from '../api/aggregation/aggregator.ts';
 import { ANSWER_BYTES_MAX, type Backend } from '../api/aggregation/backend.ts';
 import { compareVersions } from '../api/discovery/catalog.ts';
-import { unavailable } from '../api/proxy/target.ts';
-import { ApiError } from '../api/status.ts';
+import { ApiError, unavailable } from '../api/status.ts';
 import type { StatusObject, UserInfo } from '../api/types.ts';
 import { withDeadline } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';

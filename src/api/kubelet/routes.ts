@@ -5,11 +5,11 @@ import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { type HealthCheck, serveHealth } from '../http/health.ts';
 import { Query } from '../http/query.ts';
-import { type NodePagesComponents, serveNodePage } from '../proxy/node-pages.ts';
 import { failure, toApiError } from '../status.ts';
 import { type StreamComponents, StreamEndpoints } from '../streams/endpoints.ts';
 import type { PodView } from '../streams/pod-target.ts';
 import type { ApiVerbs } from '../types.ts';
+import { type NodePagesComponents, serveNodePage } from './pages/node-pages.ts';
 import { authorizeKubeletRequest } from './permissions.ts';
 
 export type RouteComponents = NodePagesComponents &

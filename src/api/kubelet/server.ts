@@ -3,15 +3,15 @@
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { tooManyRequests, unauthorized } from '../http/errors.ts';
-import { Query } from '../http/query.ts';
-import { sendText } from '../http/respond.ts';
 import {
   createListener,
   type Handler,
   type Listener,
   type ListenerOptions,
   REQUEST_TIMEOUT_MS,
-} from '../server/listener.ts';
+} from '../http/listener.ts';
+import { Query } from '../http/query.ts';
+import { sendText } from '../http/respond.ts';
 import { toApiError } from '../status.ts';
 import type { RouteComponents } from './routes.ts';
 

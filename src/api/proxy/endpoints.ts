@@ -11,9 +11,9 @@ import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
+import { type NodePagesComponents, serveNodePage } from '../kubelet/pages/node-pages.ts';
 import { admitStream, type PodComponents, streamsOf } from '../streams/pod-target.ts';
 import { rewriteLinks } from './html-links.ts';
-import { type NodePagesComponents, serveNodePage } from './node-pages.ts';
 import { sandbox } from './sandbox.ts';
 import {
   objectAt,

@@ -8,7 +8,7 @@ import type { KindCatalog } from '../discovery/catalog.ts';
 import { unknownPath } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { type EndpointComponents, pickEndpoint } from '../objects/pick-endpoint.ts';
-import { type ApiError, badRequest, failure } from '../status.ts';
+import { type ApiError, badRequest, failure, unavailable } from '../status.ts';
 import type { PodView } from '../streams/pod-target.ts';
 import type { ApiVerbs } from '../types.ts';
 
@@ -84,11 +84,6 @@ export async function serviceTarget(
   }
   const pod = await objectAt<PodView>(components, exchange, 'pods', { namespace, name: podName });
   return { scheme, pod, port: number };
-}
-
-/** 503, for every failure to reach the proxied server. */
-export function unavailable(message: string): ApiError {
-  return failure(503, 'ServiceUnavailable', message);
 }
 
 function servicePortName({ metadata, spec }: Service, port: string): string {

@@ -18,6 +18,7 @@ import { versionInfo } from '../discovery/version.ts';
 import { tooManyRequests, unauthorized, wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { type HealthCheck, healthPath, serveHealth } from '../http/health.ts';
+import type { Handler } from '../http/listener.ts';
 import { Query } from '../http/query.ts';
 import { sendStatus, sendValue } from '../http/respond.ts';
 import type { RequestMetrics, RouteLabels } from '../metrics/request-metrics.ts';
@@ -56,7 +57,7 @@ type IncomingRequest = Pick<Exchange, 'request' | 'response' | 'path' | 'query'>
 type OpenPath = (asked: IncomingRequest) => void | Promise<void>;
 
 /** Handles requests and upgrades of one server. */
-export class RequestHandler {
+export class RequestHandler implements Handler {
   readonly #components: HandlerComponents;
   readonly #options: HandlerOptions;
   readonly #version: object;
@@ -74,17 +75,14 @@ export class RequestHandler {
     this.#version = versionInfo(options.skeinVersion);
   }
 
-  /** Ends watches and streams; short requests may still finish. */
   close(): void {
     this.#closing.end();
   }
 
-  /** Aborts every wait. */
   cut(): void {
     this.#cutting.end();
   }
 
-  /** Handles one request; `upgrade` is set if the client asked for one. Never rejects. */
   async handle(
     request: IncomingMessage,
     response: ServerResponse,

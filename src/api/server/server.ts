@@ -20,6 +20,12 @@ import { FlowControl } from '../flow-control/flow-control.ts';
 import { WorkEstimator } from '../flow-control/work-estimate.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { HealthCheck } from '../http/health.ts';
+import {
+  createListener,
+  type Listener,
+  type ListenerOptions,
+  REQUEST_TIMEOUT_MS,
+} from '../http/listener.ts';
 import { BodyRoom } from '../http/request-body-budget.ts';
 import { MetricsPages } from '../metrics/pages.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
@@ -31,12 +37,6 @@ import type { ApiVerbs } from '../types.ts';
 import type { DiagnosticRoutes } from './diagnostic-routes.ts';
 import { FlowGate } from './flow-gate.ts';
 import { RequestHandler } from './handler.ts';
-import {
-  createListener,
-  type Listener,
-  type ListenerOptions,
-  REQUEST_TIMEOUT_MS,
-} from './listener.ts';
 import { ResourceEndpoints } from './resources.ts';
 import { Router } from './router.ts';
 

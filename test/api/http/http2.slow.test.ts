@@ -14,7 +14,7 @@ import {
   requestHead,
 } from '../../../scripts/benchmarks/common/wire.ts';
 import { issueServing } from '../../../src/api/auth/pki.ts';
-import { Http2Connections } from '../../../src/api/server/http2.ts';
+import { Http2Connections } from '../../../src/api/http/http2.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { type Harness, startServer } from './harness.ts';
 import { type Http2Client, http2Client } from './http2-client.ts';

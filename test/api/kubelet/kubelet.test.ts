@@ -12,8 +12,8 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { startServer } from '../http/harness.ts';
-import { USAGE } from '../proxy/figures.ts';
 import { fakeContainers } from '../streams/fake-container.ts';
+import { USAGE } from './figures.ts';
 
 const RBAC = '/apis/rbac.authorization.k8s.io/v1';
 

@@ -10,9 +10,9 @@ import type {
   MemoryDetails,
   NodeDetails,
   PodDetails,
-} from '../../contracts/node-details.ts';
-import type { NodeUsage, Usage } from '../../contracts/usage.ts';
-import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
+} from '../../../contracts/node-details.ts';
+import type { NodeUsage, Usage } from '../../../contracts/usage.ts';
+import type { PersistentVolumeClaim, Pod } from '../../../resources/generated/kinds.ts';
 
 export type SummarySources = {
   readonly usage: NodeUsage;

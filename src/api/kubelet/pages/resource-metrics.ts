@@ -1,7 +1,7 @@
 /** The kubelet's metrics/resource, which metrics-server reads. Pure. */
 
-import type { NodeUsage, PodUsage, Usage } from '../../contracts/usage.ts';
-import type { Pod } from '../../resources/generated/kinds.ts';
+import type { NodeUsage, PodUsage, Usage } from '../../../contracts/usage.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
 import { type Family, type Labels, prometheusText, type Sample } from './prometheus.ts';
 
 /** CPU, memory and start times with the kubelet's metric names. */

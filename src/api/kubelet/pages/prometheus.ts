@@ -1,6 +1,6 @@
 /** The text format of Prometheus. Pure. */
 
-import { headerText, labelPair, sampleText } from '../../lib/instruments.ts';
+import { headerText, labelPair, sampleText } from '../../../lib/instruments.ts';
 
 export type Labels = Readonly<Record<string, string>>;
 export type Sample = {

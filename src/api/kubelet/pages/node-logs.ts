@@ -1,14 +1,13 @@
 /** The kubelet's logs/: the node's /var/log, streamed with backpressure. */
 
-import type { LogPart, NodeInside } from '../../contracts/node-details.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
-import { drained } from '../http/drain.ts';
-import type { Exchange } from '../http/exchange.ts';
-import { send } from '../http/respond.ts';
-import { failure } from '../status.ts';
-import { READER_PATIENCE_MS } from '../streams/log.ts';
-import { unavailable } from './target.ts';
+import type { LogPart, NodeInside } from '../../../contracts/node-details.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { drained } from '../../http/drain.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { send } from '../../http/respond.ts';
+import { failure, unavailable } from '../../status.ts';
+import { READER_PATIENCE_MS } from '../../streams/log.ts';
 
 export const LOGS_PAGE = 'logs';
 

@@ -13,7 +13,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
-import type { RequestHandler } from './handler.ts';
+import type { Exchange } from './exchange.ts';
 import { Http2Connections } from './http2.ts';
 
 export type ListenerOptions = {
@@ -36,7 +36,18 @@ export type ListenerOptions = {
 };
 
 /** Receives the requests of a listener. */
-export type Handler = Pick<RequestHandler, 'handle' | 'close' | 'cut'>;
+export type Handler = {
+  /** Handles one request; `upgrade` is set if the client asked for one. Never rejects. */
+  handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    upgrade?: Exchange['upgrade'],
+  ): Promise<void>;
+  /** Ends watches and streams; short requests may still finish. */
+  close(): void;
+  /** Aborts every wait. */
+  cut(): void;
+};
 
 type ListenerComponents = { readonly logger: Logger; readonly clock: Clock };
 

@@ -7,7 +7,7 @@ import type {
   InterfaceDetails,
   NodeDetails,
   PodDetails,
-} from '../../contracts/node-details.ts';
+} from '../../../contracts/node-details.ts';
 import { type Family, type Labels, prometheusText, type Sample } from './prometheus.ts';
 
 type Measure = readonly [

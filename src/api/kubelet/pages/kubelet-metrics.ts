@@ -3,8 +3,8 @@
  * Pure.
  */
 
-import type { NodeDetails } from '../../contracts/node-details.ts';
-import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
+import type { NodeDetails } from '../../../contracts/node-details.ts';
+import type { PersistentVolumeClaim, Pod } from '../../../resources/generated/kinds.ts';
 import { type Family, type Labels, prometheusText } from './prometheus.ts';
 import { claimedVolumes } from './stats-summary.ts';
 

@@ -4,26 +4,25 @@
  * Read only.
  */
 
-import type { NodeInside } from '../../contracts/node-details.ts';
-import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
-import { collect, runYielding } from '../../lib/event-loop/time-budget.ts';
-import { METRICS_TYPE } from '../../lib/instruments.ts';
-import type { PersistentVolumeClaim, Pod } from '../../resources/generated/kinds.ts';
-import type { StoredObject } from '../../store/types.ts';
-import type { KindCatalog } from '../discovery/catalog.ts';
-import { wrongMethod } from '../http/errors.ts';
-import { contextOf, type Exchange } from '../http/exchange.ts';
-import { send } from '../http/respond.ts';
-import { failure } from '../status.ts';
-import type { ApiVerbs } from '../types.ts';
+import type { NodeInside } from '../../../contracts/node-details.ts';
+import type { ClusterUsage, NodeUsage } from '../../../contracts/usage.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { collect, runYielding } from '../../../lib/event-loop/time-budget.ts';
+import { METRICS_TYPE } from '../../../lib/instruments.ts';
+import type { PersistentVolumeClaim, Pod } from '../../../resources/generated/kinds.ts';
+import type { StoredObject } from '../../../store/types.ts';
+import type { KindCatalog } from '../../discovery/catalog.ts';
+import { wrongMethod } from '../../http/errors.ts';
+import { contextOf, type Exchange } from '../../http/exchange.ts';
+import { send } from '../../http/respond.ts';
+import { failure, unavailable } from '../../status.ts';
+import type { ApiVerbs } from '../../types.ts';
 import { cadvisorMetrics } from './cadvisor-metrics.ts';
 import { kubeletMetrics } from './kubelet-metrics.ts';
 import { LOGS_PAGE, serveNodeLogs } from './node-logs.ts';
 import { resourceMetrics } from './resource-metrics.ts';
 import { statsSummary } from './stats-summary.ts';
-import { unavailable } from './target.ts';
 
 export type NodePagesComponents = {
   readonly verbs: Pick<ApiVerbs, 'list'>;
