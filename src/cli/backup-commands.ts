@@ -163,10 +163,10 @@ export async function verifyBackupFile(path: string, output: string): Promise<vo
   const { verifyBackup } = await import('../recovery/backup-file.ts');
   const report = await verifyBackup(path);
   if (output === 'json') return say(JSON.stringify(report, null, 2));
-  const { sealed } = report.content;
+  const { sealed: encrypted } = report.content;
   say(describeBackup(path, report));
   say(
-    `intact: every byte is as it was written${sealed > 0 ? `; ${sealed} objects are sealed` : ''}`,
+    `intact: every byte is as it was written${encrypted > 0 ? `; ${encrypted} objects are encrypted` : ''}`,
   );
 }
 

@@ -20,13 +20,13 @@ export const LEVELS: Readonly<
   2: {
     release: '0.2',
     brings:
-      'entries of the group itself (the level), snapshots that say their level, sealed values, ids of removed members',
+      'entries of the group itself (the level), snapshots that say their level, encrypted values, ids of removed members',
   },
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
 };
 
 /** The level from which on values may be encrypted in the log and in snapshots. */
-export const SEALED_LEVEL = 2;
+export const ENCRYPTION_LEVEL = 2;
 
 /** The level from which on a group records removed members. */
 export const REMEMBERING_LEVEL = 2;

@@ -4,10 +4,10 @@
  */
 
 import { chmod, mkdir, readFile } from 'node:fs/promises';
+import { ClusterKey } from '../encryption/cluster-key.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile, shareLock } from '../lib/linux/file-lock.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
-import { ClusterKey } from '../sealing/cluster-key.ts';
 
 /**
  * The cluster's CA certificate and key, the key that signs service account tokens (PEM), and the
@@ -18,7 +18,7 @@ export type ClusterKeys = {
   readonly caKeyPem: string;
   readonly tokenKeyPem: string;
   /**
-   * The cluster key as text (see src/sealing). Absent in files and grants of versions without one:
+   * The cluster key as text (see src/encryption). Absent in files and grants of versions without one:
    * then derived.
    */
   readonly secretsKey?: string;

@@ -23,7 +23,7 @@ export const ERROR_CODES = {
   'mailbox-full': 'The actor cannot take the message now.',
   'actor-stopped': 'The actor has stopped, or never existed.',
   'data-damaged': 'Stored data fails its checksum, or belongs to another node.',
-  'key-missing': 'Stored secrets are sealed under a key that this node does not have.',
+  'key-missing': 'Stored secrets are encrypted under a key that this node does not have.',
   'version-unsupported':
     'The cluster, or stored data, is of a version that this one does not understand.',
   'disk-failed': 'A durable write failed; the process must end.',

@@ -9,7 +9,7 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { temporaryOf } from '../lib/private-file.ts';
-import { type AddressRecord, isSigned, readAddresses, sealAddresses } from './address-record.ts';
+import { type AddressRecord, isSigned, readAddresses, signAddresses } from './address-record.ts';
 import type { Identity } from './identity.ts';
 import type { PeerId } from './types.ts';
 
@@ -48,7 +48,7 @@ export class AddressBook {
     const stored = await this.#read();
     const former = stored.find(({ peer }) => peer === identity.id);
     this.#stored = stored.filter(({ peer }) => peer !== identity.id);
-    const fresh = await sealAddresses(
+    const fresh = await signAddresses(
       identity,
       addresses,
       // If the clock was set back, our new record must still supersede the last one.

@@ -24,7 +24,7 @@ const ADDRESSES_MAX = 16;
 export const ENVELOPE_BYTES_MAX = 1200;
 
 /** Signs our addresses. Those beyond ADDRESSES_MAX are left out. */
-export async function sealAddresses(
+export async function signAddresses(
   identity: Identity,
   addresses: readonly string[],
   sequence: number,

@@ -9,15 +9,15 @@ import type { ConnectionEncrypter } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
 
 type Bytes = Uint8Array | Uint8ArrayList<ArrayBufferLike>;
-type Seal = (text: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array) => Bytes;
-type Open = (
-  sealed: Bytes,
+type Encrypt = (text: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array) => Bytes;
+type Decrypt = (
+  ciphertext: Bytes,
   nonce: Uint8Array,
   data: Uint8Array,
   key: Uint8Array,
   target?: Bytes,
 ) => Bytes;
-type Ciphers = { encrypt: Seal; decrypt: Open };
+type Ciphers = { encrypt: Encrypt; decrypt: Decrypt };
 
 const ALGORITHM = 'chacha20-poly1305';
 const TAG_BYTES = 16;
@@ -32,11 +32,11 @@ export function prepareKeys(encrypter: ConnectionEncrypter): void {
   crypto.encrypt = (text, nonce, data, key) =>
     text.byteLength < SHORT_BYTES
       ? encrypt(text, nonce, data, key)
-      : seal(text.subarray(), nonce, data, key);
-  crypto.decrypt = (sealed, nonce, data, key, target) =>
-    sealed.byteLength < SHORT_BYTES
-      ? decrypt(sealed, nonce, data, key, target)
-      : open(sealed.subarray(), nonce, data, key);
+      : encryptNatively(text.subarray(), nonce, data, key);
+  crypto.decrypt = (ciphertext, nonce, data, key, target) =>
+    ciphertext.byteLength < SHORT_BYTES
+      ? decrypt(ciphertext, nonce, data, key, target)
+      : decryptNatively(ciphertext.subarray(), nonce, data, key);
 }
 
 /** Keyed by noise's own byte array, which stays the same for the life of a connection. */
@@ -51,7 +51,12 @@ function keyOf(bytes: Uint8Array): KeyObject {
 }
 
 /** Encrypts `text`; `data` is authenticated with it (RFC 8439, section 2.8). */
-function seal(text: Uint8Array, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Uint8Array {
+function encryptNatively(
+  text: Uint8Array,
+  nonce: Uint8Array,
+  data: Uint8Array,
+  key: Uint8Array,
+): Uint8Array {
   const cipher = createCipheriv(ALGORITHM, keyOf(key), nonce, { authTagLength: TAG_BYTES });
   cipher.setAAD(data, { plaintextLength: text.byteLength });
   const parts = [cipher.update(text), cipher.final()];
@@ -59,17 +64,17 @@ function seal(text: Uint8Array, nonce: Uint8Array, data: Uint8Array, key: Uint8A
 }
 
 /** Decrypts; throws if the authentication fails. */
-function open(
-  sealed: Uint8Array,
+function decryptNatively(
+  ciphertext: Uint8Array,
   nonce: Uint8Array,
   data: Uint8Array,
   key: Uint8Array,
 ): Uint8Array {
-  const end = sealed.byteLength - TAG_BYTES;
+  const end = ciphertext.byteLength - TAG_BYTES;
   const decipher = createDecipheriv(ALGORITHM, keyOf(key), nonce, { authTagLength: TAG_BYTES });
   decipher.setAAD(data, { plaintextLength: end });
-  decipher.setAuthTag(sealed.subarray(end));
-  const text = decipher.update(sealed.subarray(0, end));
+  decipher.setAuthTag(ciphertext.subarray(end));
+  const text = decipher.update(ciphertext.subarray(0, end));
   const rest = decipher.final();
   return rest.byteLength === 0 ? text : Buffer.concat([text, rest]);
 }

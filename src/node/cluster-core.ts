@@ -13,6 +13,8 @@ import {
 } from '../data-directory/data-dir.ts';
 import { FreeSpace } from '../data-directory/free-space.ts';
 import { clearMachineRecord } from '../data-directory/machine-record.ts';
+import type { ClusterKey } from '../encryption/cluster-key.ts';
+import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { ofFamily } from '../lib/ip.ts';
@@ -27,8 +29,6 @@ import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
 import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
-import type { ClusterKey } from '../sealing/cluster-key.ts';
-import { DEFAULT_KINDS, encodeRecord, newRecord } from '../sealing/record.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import {
   completeAddresses,

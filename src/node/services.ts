@@ -81,7 +81,7 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const { clock, random, log, metrics } = shared;
   await begin('api');
   const secrets = new SecretsAtRest(
-    { store, sealing: core.state.sealing, clusterKey, mesh, consensus, clock, random, log },
+    { store, encryption: core.state.encryption, clusterKey, mesh, consensus, clock, random, log },
     { takeOver: config.secretsEncryption },
   );
   stops.add('secrets at rest', () => secrets.stop());

@@ -26,7 +26,7 @@ export function keysOf(cluster: ClusterKeys): BackupKeys {
   return { caCertificatePem, caKeyPem, tokenKeyPem, secretsKey };
 }
 
-export type SealKeysOptions = {
+export type EncryptKeysOptions = {
   /**
    * Each guess costs 2^this KiB of memory, and the time to fill it. Default 17: 128 MiB and about
    * half a second.
@@ -60,13 +60,13 @@ function derive(passphrase: string, salt: Uint8Array, costLog2: number): Promise
 }
 
 /**
- * Encrypts keys: `version u8 | cost u8 | salt | nonce | sealed | tag`. Throws config-invalid for a
+ * Encrypts keys: `version u8 | cost u8 | salt | nonce | encrypted | tag`. Throws config-invalid for a
  * passphrase that is too short.
  */
-export async function sealKeys(
+export async function encryptKeys(
   keys: BackupKeys,
   passphrase: string,
-  { costLog2 = COST_LOG2_DEFAULT }: SealKeysOptions = {},
+  { costLog2 = COST_LOG2_DEFAULT }: EncryptKeysOptions = {},
 ): Promise<Buffer> {
   if (passphrase.length < PASSPHRASE_LENGTH_MIN) {
     throw new SkeinError(
@@ -78,16 +78,16 @@ export async function sealKeys(
   const nonce = randomBytes(NONCE_BYTES);
   const key = await derive(passphrase, salt, costLog2);
   const cipher = createCipheriv('aes-256-gcm', key, nonce);
-  const sealed = Buffer.concat([cipher.update(JSON.stringify(keys), 'utf8'), cipher.final()]);
-  return Buffer.concat([Buffer.of(VERSION, costLog2), salt, nonce, sealed, cipher.getAuthTag()]);
+  const encrypted = Buffer.concat([cipher.update(JSON.stringify(keys), 'utf8'), cipher.final()]);
+  return Buffer.concat([Buffer.of(VERSION, costLog2), salt, nonce, encrypted, cipher.getAuthTag()]);
 }
 
 /** Decrypts keys with the first passphrase that fits. Throws config-invalid if none does. */
-export async function openKeys(
-  sealed: Buffer,
+export async function decryptKeys(
+  encrypted: Buffer,
   ...passphrases: readonly string[]
 ): Promise<BackupKeys> {
-  const [version, costLog2 = 0] = sealed;
+  const [version, costLog2 = 0] = encrypted;
   if (version !== VERSION || costLog2 > COST_LOG2_MAX) {
     const text = `keys of version ${version} and cost ${costLog2} cannot be read`;
     throw new SkeinError('data-damaged', text);
@@ -95,16 +95,16 @@ export async function openKeys(
   const nonceAt = HEAD_BYTES + SALT_BYTES;
   const bodyAt = nonceAt + NONCE_BYTES;
   for (const passphrase of passphrases) {
-    const key = await derive(passphrase, sealed.subarray(HEAD_BYTES, nonceAt), costLog2);
-    const decipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(nonceAt, bodyAt));
-    decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
+    const key = await derive(passphrase, encrypted.subarray(HEAD_BYTES, nonceAt), costLog2);
+    const decipher = createDecipheriv('aes-256-gcm', key, encrypted.subarray(nonceAt, bodyAt));
+    decipher.setAuthTag(encrypted.subarray(encrypted.length - TAG_BYTES));
     try {
-      const body = decipher.update(sealed.subarray(bodyAt, sealed.length - TAG_BYTES));
+      const body = decipher.update(encrypted.subarray(bodyAt, encrypted.length - TAG_BYTES));
       return JSON.parse(Buffer.concat([body, decipher.final()]).toString('utf8')) as BackupKeys;
     } catch {
       // The tag does not match.
     }
   }
-  const text = 'the passphrase is not the one that the keys in this backup were sealed with';
+  const text = 'the passphrase is not the one that the keys in this backup were encrypted with';
   throw new SkeinError('config-invalid', text);
 }

@@ -14,7 +14,7 @@ import { currentCidrs } from '../membership/second-family.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Store } from '../store/types.ts';
 import { BACKUP_VERSION, type BackupHeader, encodeBackup } from './backup-format.ts';
-import { keysOf, type SealKeysOptions, sealKeys } from './backup-keys.ts';
+import { type EncryptKeysOptions, encryptKeys, keysOf } from './backup-keys.ts';
 
 export type BackupComponents = {
   readonly store: Pick<Store, 'readBarrier'>;
@@ -41,10 +41,10 @@ const BACKUPS_MAX = 2;
 /** Creates backups on one node. */
 export class Backups {
   readonly #components: BackupComponents;
-  readonly #options: SealKeysOptions;
+  readonly #options: EncryptKeysOptions;
   #underWay = 0;
 
-  constructor(components: BackupComponents, options: SealKeysOptions = {}) {
+  constructor(components: BackupComponents, options: EncryptKeysOptions = {}) {
     this.#components = components;
     this.#options = options;
   }
@@ -65,7 +65,7 @@ export class Backups {
       const keys =
         passphrase === undefined
           ? undefined
-          : await sealKeys(keysOf(cluster), passphrase, this.#options);
+          : await encryptKeys(keysOf(cluster), passphrase, this.#options);
       if (!local) await store.readBarrier();
       // In one turn, so that the header matches the stream.
       const header = this.#header(!local, keys !== undefined);
@@ -100,7 +100,7 @@ export class Backups {
       members: readMembers(state).map((member) => member.node),
       linearizable,
       keys,
-      clusterKey: state.sealing.inForce?.record.key?.clusterKey ?? null,
+      clusterKey: state.encryption.inForce?.record.key?.clusterKey ?? null,
     };
   }
 }

@@ -50,7 +50,7 @@ export function edit(
       acknowledged: index,
       born: index,
     };
-    const data = encodeCommand(command, state.sealing.inForce);
+    const data = encodeCommand(command, state.encryption.inForce);
     index++;
     const term = asTerm(position.term);
     const [result] = state.apply([{ index: asIndex(index), term, data }]);

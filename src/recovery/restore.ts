@@ -25,6 +25,7 @@ import {
   writeClusterFile,
 } from '../data-directory/data-dir.ts';
 import { writeMachineRecord } from '../data-directory/machine-record.ts';
+import { ClusterKey } from '../encryption/cluster-key.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { temporaryOf } from '../lib/private-file.ts';
 import { VERSION } from '../lib/version.ts';
@@ -38,14 +39,13 @@ import {
   readMembers,
 } from '../membership/members.ts';
 import { loadIdentity } from '../mesh/identity.ts';
-import { ClusterKey } from '../sealing/cluster-key.ts';
 import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
 import { openBackup } from './backup-file.ts';
 import type { BackupHeader } from './backup-format.ts';
-import { type BackupKeys, openKeys } from './backup-keys.ts';
+import { type BackupKeys, decryptKeys } from './backup-keys.ts';
 import {
   ATTEMPT,
   attemptIn,
@@ -195,7 +195,9 @@ async function keysFor(
     );
   }
   const held =
-    keys && passphrase !== undefined ? await openKeys(keys, passphrase, ...misreadings) : undefined;
+    keys && passphrase !== undefined
+      ? await decryptKeys(keys, passphrase, ...misreadings)
+      : undefined;
   if (held && !newAuthority) return { keys: held, kept: true };
   if (keys && !newAuthority) {
     throw new SkeinError(
@@ -212,7 +214,7 @@ async function keysFor(
       : 'give that key (--secrets-key-file); `skein secrets key` printed it on a member of the old cluster';
     throw new SkeinError(
       'key-missing',
-      `Secrets in ${path} are sealed under cluster key ${header.clusterKey}, and ${which}: ${way}`,
+      `Secrets in ${path} are encrypted under cluster key ${header.clusterKey}, and ${which}: ${way}`,
     );
   }
   const [authority, tokenKeyPem] = await Promise.all([createAuthority(), createTokenKey()]);

@@ -14,11 +14,11 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import type { Sealing } from '../store/sealing.ts';
+import type { Encryption } from '../store/encryption.ts';
 
 export type PurgeComponents = {
   readonly consensus: Pick<Consensus, 'oldestStored' | 'discardOld'>;
-  readonly sealing: Pick<Sealing, 'since' | 'onChange'>;
+  readonly encryption: Pick<Encryption, 'since' | 'onChange'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -27,7 +27,7 @@ export type PurgeComponents = {
 /** Backoff while a transfer or another member needs the old data. */
 const RETRY = { initialMs: 250, maxMs: 30_000 };
 
-/** Deletes data older than the current sealing record. */
+/** Deletes data older than the current encryption record. */
 export class Purge {
   readonly #components: PurgeComponents;
   readonly #shutdown = new AbortController();
@@ -39,20 +39,20 @@ export class Purge {
   /** Starts at once. */
   constructor(components: PurgeComponents) {
     this.#components = components;
-    this.#unfollow = components.sealing.onChange(() => this.#wake());
+    this.#unfollow = components.encryption.onChange(() => this.#wake());
     this.#wake();
   }
 
   /** Returns what this disk still holds from before the current record; undefined when nothing. */
   async left(): Promise<string | undefined> {
-    const { consensus, sealing } = this.#components;
+    const { consensus, encryption } = this.#components;
     const { entry, snapshot } = await consensus.oldestStored();
     // The entry at `since` is the record itself, or one that arrived too late with the former key.
-    if (entry !== undefined && entry <= sealing.since) {
-      return `log entries from position ${entry} on, and ${sealing.since} is the last to go`;
+    if (entry !== undefined && entry <= encryption.since) {
+      return `log entries from position ${entry} on, and ${encryption.since} is the last to go`;
     }
-    if (snapshot === undefined || snapshot >= sealing.since) return undefined;
-    return `a snapshot of position ${snapshot}, before ${sealing.since}`;
+    if (snapshot === undefined || snapshot >= encryption.since) return undefined;
+    return `a snapshot of position ${snapshot}, before ${encryption.since}`;
   }
 
   async stop(): Promise<void> {
@@ -71,7 +71,7 @@ export class Purge {
   }
 
   async #run(): Promise<void> {
-    const { consensus, sealing, clock, random, log } = this.#components;
+    const { consensus, encryption, clock, random, log } = this.#components;
     const { signal } = this.#shutdown;
     try {
       for (let attempt = 0; !signal.aborted; attempt++) {
@@ -79,7 +79,7 @@ export class Purge {
         if (left === undefined) {
           if (attempt > 0) {
             log.info(
-              { position: sealing.since },
+              { position: encryption.since },
               'all data older than the current key was deleted from this disk',
             );
           }
@@ -87,7 +87,7 @@ export class Purge {
         }
         log.debug({ left, attempt }, 'deleting data older than the current key');
         if (attempt > 0) await sleep(backoffMs(attempt - 1, random, RETRY), clock, signal);
-        await consensus.discardOld(sealing.since as LogIndex);
+        await consensus.discardOld(encryption.since as LogIndex);
       }
     } catch (error) {
       if (signal.aborted) return;

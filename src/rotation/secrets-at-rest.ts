@@ -5,9 +5,17 @@
  */
 
 import type { Consensus } from '../consensus/types.ts';
-import { SEALED_LEVEL } from '../consensus/versions.ts';
+import { ENCRYPTION_LEVEL } from '../consensus/versions.ts';
 import type { SecretsNodeStatus, SecretsStatus } from '../control/types.ts';
 import type { MemberRecord } from '../data-directory/data-dir.ts';
+import type { ClusterKey } from '../encryption/cluster-key.ts';
+import {
+  checkKinds,
+  DEFAULT_KINDS,
+  type EncryptionRecord,
+  encodeRecord,
+  newRecord,
+} from '../encryption/record.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -15,15 +23,7 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import { readMembers } from '../membership/members.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { ClusterKey } from '../sealing/cluster-key.ts';
-import {
-  checkKinds,
-  DEFAULT_KINDS,
-  encodeRecord,
-  newRecord,
-  type SealingRecord,
-} from '../sealing/record.ts';
-import { SEALING_KEY, type Sealing } from '../store/sealing.ts';
+import { ENCRYPTION_RECORD_KEY, type Encryption } from '../store/encryption.ts';
 import type { Store } from '../store/types.ts';
 import { Purge } from './purge.ts';
 
@@ -32,7 +32,7 @@ export const SECRETS_METHOD = 'node.secrets';
 
 export type SecretsComponents = {
   readonly store: Store;
-  readonly sealing: Sealing;
+  readonly encryption: Encryption;
   readonly clusterKey: ClusterKey;
   readonly mesh: Pick<Mesh, 'self' | 'request' | 'serve'>;
   readonly consensus: Pick<Consensus, 'oldestStored' | 'discardOld' | 'onLeadership' | 'levels'>;
@@ -52,7 +52,7 @@ export type SecretsChange = {
   readonly kinds?: readonly string[];
 };
 
-/** `record`: the revision of the current sealing record, 0 if there is none. */
+/** `record`: the revision of the current encryption record, 0 if there is none. */
 type Progress = { readonly record: number; readonly left?: string };
 
 const ASK_DEADLINE_MS = 3_000;
@@ -80,8 +80,8 @@ export class SecretsAtRest {
 
   /** Returns the status of the whole cluster, including nodes that do not answer. */
   async status(): Promise<SecretsStatus> {
-    const { store, sealing, clusterKey } = this.#components;
-    const record = sealing.inForce?.record;
+    const { store, encryption, clusterKey } = this.#components;
+    const record = encryption.inForce?.record;
     const members = readMembers(store);
     const nodes = await Promise.all(members.map((member) => this.#nodeStatus(member)));
     return {
@@ -90,7 +90,7 @@ export class SecretsAtRest {
       ...(record?.key ? { dataKey: record.key.id } : {}),
       clusterKey: clusterKey.id,
       ...(record ? { since: record.madeAt } : {}),
-      position: sealing.since,
+      position: encryption.since,
       complete: nodes.every(({ state }) => state === 'done'),
       nodes: nodes.sort((left, right) => (left.node < right.node ? -1 : 1)),
     };
@@ -101,9 +101,9 @@ export class SecretsAtRest {
    * contradictory, or not supported by every node.
    */
   async change({ action, kinds }: SecretsChange): Promise<void> {
-    const { store, sealing, clusterKey, clock, log } = this.#components;
+    const { store, encryption, clusterKey, clock, log } = this.#components;
     await store.readBarrier();
-    const current = sealing.inForce?.record;
+    const current = encryption.inForce?.record;
     const on = (current?.key ?? null) !== null;
     if (action === 'rotate' && !on) {
       throw new SkeinError('config-invalid', 'nothing is encrypted: skein secrets enable');
@@ -127,17 +127,17 @@ export class SecretsAtRest {
   }
 
   /** Fails when another change came first: the operator has to check again. */
-  async #write(record: SealingRecord): Promise<void> {
+  async #write(record: EncryptionRecord): Promise<void> {
     const { store } = this.#components;
-    const found = store.get(SEALING_KEY);
+    const found = store.get(ENCRYPTION_RECORD_KEY);
     const result = await store.transact({
       checks: [
         found
-          ? { key: SEALING_KEY, is: 'at', revision: found.revision }
-          : { key: SEALING_KEY, is: 'absent' },
+          ? { key: ENCRYPTION_RECORD_KEY, is: 'at', revision: found.revision }
+          : { key: ENCRYPTION_RECORD_KEY, is: 'absent' },
       ],
       operations: [
-        { op: 'put', key: SEALING_KEY, value: encodeRecord(record), revisionOffset: -1 },
+        { op: 'put', key: ENCRYPTION_RECORD_KEY, value: encodeRecord(record), revisionOffset: -1 },
       ],
     });
     if (result.kind === 'committed') return;
@@ -154,7 +154,7 @@ export class SecretsAtRest {
   }
 
   #recordRevision(): number {
-    return this.#components.store.get(SEALING_KEY)?.revision ?? 0;
+    return this.#components.store.get(ENCRYPTION_RECORD_KEY)?.revision ?? 0;
   }
 
   async #nodeStatus({ node, peer }: MemberRecord): Promise<SecretsNodeStatus> {
@@ -185,11 +185,11 @@ export class SecretsAtRest {
 
   /** Refuses encryption while a member does not support it, which could not follow. */
   #requireAbleMembers(): void {
-    const { consensus, sealing, store } = this.#components;
+    const { consensus, encryption, store } = this.#components;
     const { level, members } = consensus.levels();
-    if (sealing.inForce !== undefined || level >= SEALED_LEVEL) return;
+    if (encryption.inForce !== undefined || level >= ENCRYPTION_LEVEL) return;
     const unable = readMembers(store).filter(
-      ({ peer }) => (members.get(peer)?.max ?? 0) < SEALED_LEVEL,
+      ({ peer }) => (members.get(peer)?.max ?? 0) < ENCRYPTION_LEVEL,
     );
     const names = unable.map(({ node, peer }) => {
       const product = members.get(peer)?.product;
@@ -197,14 +197,14 @@ export class SecretsAtRest {
     });
     throw new SkeinError(
       'config-invalid',
-      `encryption can begin once the cluster is at feature level ${SEALED_LEVEL}, which it reaches by itself when every node has been up for a while with a version that understands it${names.length > 0 ? ` (not yet: ${names.join(', ')})` : ''}`,
+      `encryption can begin once the cluster is at feature level ${ENCRYPTION_LEVEL}, which it reaches by itself when every node has been up for a while with a version that understands it${names.length > 0 ? ` (not yet: ${names.join(', ')})` : ''}`,
     );
   }
 
   /** Enables encryption as the leader of a cluster created by a version without it. */
   async #takeOver(attempt: number): Promise<void> {
-    const { sealing, clock, random, log } = this.#components;
-    if (!this.#leading || sealing.inForce !== undefined) return;
+    const { encryption, clock, random, log } = this.#components;
+    if (!this.#leading || encryption.inForce !== undefined) return;
     try {
       await this.change({ action: 'enable' });
     } catch (error) {

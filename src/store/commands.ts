@@ -31,7 +31,7 @@ export type Command = CommandOrigin &
          * The values of the operations `at` these positions are encrypted with the data key
          * `under`; set by decoding, never encoded.
          */
-        readonly sealed?: { readonly under: string; readonly at: readonly number[] };
+        readonly encrypted?: { readonly under: string; readonly at: readonly number[] };
       }
     | { readonly kind: 'claim'; readonly name: string; readonly term: number }
   );
@@ -52,7 +52,7 @@ export type CommandResult =
   | { readonly kind: 'invalid'; readonly reason: string };
 
 /** The operations of a transaction, with encrypted values. */
-export type SealedOperations = {
+export type EncryptedOperations = {
   readonly operations: readonly Operation[];
   /** Id of the data key. */
   readonly under: string;
@@ -60,11 +60,11 @@ export type SealedOperations = {
   readonly at: readonly number[];
 };
 
-type OperationSealer = {
-  sealOperations(
+type OperationEncryptor = {
+  encryptOperations(
     origin: CommandOrigin,
     operations: readonly Operation[],
-  ): SealedOperations | undefined;
+  ): EncryptedOperations | undefined;
 };
 
 const FORMAT_VERSION = 1;
@@ -72,7 +72,7 @@ const FORMAT_VERSION = 1;
  * Written only for commands with encrypted values, which exist only where every member can read
  * them.
  */
-const FORMAT_VERSION_SEALED = 2;
+const FORMAT_VERSION_ENCRYPTED = 2;
 const KIND_TRANSACTION = 0;
 const KIND_CLAIM = 1;
 const CHECK_ABSENT = 0;
@@ -84,18 +84,18 @@ export const TRANSACTION_ITEMS_MAX = 10_000;
 
 const packr = new Packr({ useRecords: false, mapsAsObjects: true });
 
-/** Encodes a command for the log, with values encrypted as `sealing` demands. */
-export function encodeCommand(command: Command, sealing?: OperationSealer): Buffer {
+/** Encodes a command for the log, with values encrypted as `encryption` demands. */
+export function encodeCommand(command: Command, encryption?: OperationEncryptor): Buffer {
   const { client, sequence, acknowledged, born } = command;
   const head = [client, sequence, acknowledged, born];
   if (command.kind === 'claim') {
     return packr.pack([FORMAT_VERSION, ...head, KIND_CLAIM, command.name, command.term]);
   }
   const { checks, fence } = command.transaction;
-  const sealed = sealing?.sealOperations(command, command.transaction.operations);
-  const operations = sealed?.operations ?? command.transaction.operations;
+  const encrypted = encryption?.encryptOperations(command, command.transaction.operations);
+  const operations = encrypted?.operations ?? command.transaction.operations;
   return packr.pack([
-    sealed === undefined ? FORMAT_VERSION : FORMAT_VERSION_SEALED,
+    encrypted === undefined ? FORMAT_VERSION : FORMAT_VERSION_ENCRYPTED,
     ...head,
     KIND_TRANSACTION,
     checks.flatMap((check) => [check.key, checkNumber(check)]),
@@ -105,7 +105,7 @@ export function encodeCommand(command: Command, sealing?: OperationSealer): Buff
         : [operation.key],
     ),
     fence === undefined ? null : [fence.name, fence.term],
-    ...(sealed === undefined ? [] : [sealed.under, sealed.at]),
+    ...(encrypted === undefined ? [] : [encrypted.under, encrypted.at]),
   ]);
 }
 
@@ -123,13 +123,13 @@ export function decodeCommand(data: Uint8Array): Command | string {
   }
   if (!Array.isArray(fields)) return 'not a command';
   const [version, client, sequence, acknowledged, born, kind, ...body] = fields as unknown[];
-  if (Number.isSafeInteger(version) && (version as number) > FORMAT_VERSION_SEALED) {
+  if (Number.isSafeInteger(version) && (version as number) > FORMAT_VERSION_ENCRYPTED) {
     throw laterVersion(
       `the log holds a command of format ${version}`,
-      `formats 1 to ${FORMAT_VERSION_SEALED}`,
+      `formats 1 to ${FORMAT_VERSION_ENCRYPTED}`,
     );
   }
-  if (version !== FORMAT_VERSION && version !== FORMAT_VERSION_SEALED) {
+  if (version !== FORMAT_VERSION && version !== FORMAT_VERSION_ENCRYPTED) {
     return `command format ${String(version)} is not supported`;
   }
   if (typeof client !== 'string' || client === '') return 'bad client';
@@ -146,8 +146,9 @@ export function decodeCommand(data: Uint8Array): Command | string {
   if (typeof transaction === 'string') return transaction;
   if (version === FORMAT_VERSION) return { ...origin, kind: 'transaction', transaction };
   const [under, at] = body.slice(3);
-  if (typeof under !== 'string' || !Array.isArray(at) || !at.every(isCount)) return 'bad seal';
-  return { ...origin, kind: 'transaction', transaction, sealed: { under, at } };
+  if (typeof under !== 'string' || !Array.isArray(at) || !at.every(isCount))
+    return 'bad key id or positions of encrypted values';
+  return { ...origin, kind: 'transaction', transaction, encrypted: { under, at } };
 }
 
 /** Returns why apply would refuse a transaction, or undefined if it is well-formed. */

@@ -46,9 +46,9 @@ function deletion(previous: StoredObject, revision: Revision): StoreEvent {
  * last four as checksums. Cheap to repeat: an object's checksum is computed once.
  */
 export function digestOf(image: StateImage<SortedReader<StoredObject>>): string {
-  const { revision, appliedIndex, objects, fences, changedAt, sessions, sealing } = image;
+  const { revision, appliedIndex, objects, fences, changedAt, sessions, encryption } = image;
   const parts = [objectsChecksum(objects), sum([...fences].sort(byName))];
-  parts.push(sum([...changedAt].sort(byName)), sum([sessions, sealing?.since ?? null]));
+  parts.push(sum([...changedAt].sort(byName)), sum([sessions, encryption?.since ?? null]));
   const shown = parts.map((part) => part.toString(16).padStart(8, '0'));
   return [revision, appliedIndex, objects.size, ...shown].join('-');
 }

@@ -157,7 +157,7 @@ class Writer {
 
   async write(body: CommandBody, options: TransactOptions = {}): Promise<Answer> {
     const endMs = this.#clock.monotonicMs() + (options.deadlineMs ?? this.#deadlineMs);
-    await this.#learnSealing(body, endMs, options);
+    await this.#learnEncryption(body, endMs, options);
     for (let attempt = 0; ; attempt++) {
       if (this.#outstanding.size >= IN_FLIGHT_MAX) {
         const text = `${IN_FLIGHT_MAX} writes of this node are in flight`;
@@ -187,12 +187,16 @@ class Writer {
   }
 
   /**
-   * A replica without a sealing record may lag: catch up first, so that no Secret is written to the
+   * A replica without an encryption record may lag: catch up first, so that no Secret is written to the
    * log unencrypted.
    */
-  async #learnSealing(body: CommandBody, endMs: number, options: TransactOptions): Promise<void> {
+  async #learnEncryption(
+    body: CommandBody,
+    endMs: number,
+    options: TransactOptions,
+  ): Promise<void> {
     const { state, consensus } = this.#components;
-    if (body.kind !== 'transaction' || !state.sealing.isUncertain(body.transaction)) return;
+    if (body.kind !== 'transaction' || !state.encryption.isUncertain(body.transaction)) return;
     const deadlineMs = Math.max(0, endMs - this.#clock.monotonicMs());
     await consensus.readBarrier({ ...options, deadlineMs });
   }
@@ -212,7 +216,7 @@ class Writer {
         born: state.appliedIndex,
         ...body,
       },
-      state.sealing.inForce,
+      state.encryption.inForce,
     );
   }
 

@@ -4,17 +4,17 @@
  * with the number of objects and the checksum over all frames' checksums in order, which detects
  * missing and repeated frames.
  *
- * If values are encrypted (see sealing.ts), the metadata contains the sealing record, and each
+ * If values are encrypted (see encryption.ts), the metadata contains the encryption record, and each
  * encrypted value is marked. Equal states still give equal bytes: the encryption is deterministic.
  */
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 import type { ChunkOptions, SnapshotSource } from '../consensus/types.ts';
+import type { ClusterKey } from '../encryption/cluster-key.ts';
 import { crc32c } from '../lib/crc32c.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
-import type { ClusterKey } from '../sealing/cluster-key.ts';
-import { type SealingImage, SealingInForce } from './sealing.ts';
+import { type EncryptionImage, EncryptionInForce } from './encryption.ts';
 import type { SessionsImage } from './sessions.ts';
 import { SortedMap, type SortedReader } from './sorted-map.ts';
 import { StoredVersion } from './stored-version.ts';
@@ -27,14 +27,14 @@ export type StateImage<Objects extends SortedReader<StoredObject>> = {
   readonly fences: readonly (readonly [name: string, term: number])[];
   readonly changedAt: readonly (readonly [prefix: string, revision: Revision])[];
   readonly sessions: SessionsImage;
-  readonly sealing: SealingImage | undefined;
+  readonly encryption: EncryptionImage | undefined;
   readonly objects: Objects;
 };
 
 const FORMAT = 'skein-store';
 const FORMAT_VERSION = 1;
-/** Written only with a sealing record, which exists only where every member can read it. */
-const FORMAT_VERSION_SEALED = 2;
+/** Written only with an encryption record, which exists only where every member can read it. */
+const FORMAT_VERSION_ENCRYPTED = 2;
 /** Size of the length and checksum before a frame's payload. */
 const HEAD_BYTES = 8;
 /** Object bytes per frame; one frame is encoded per turn of the event loop. */
@@ -45,7 +45,7 @@ type Bookkeeping = [
   StateImage<never>['fences'],
   StateImage<never>['changedAt'],
   SessionsImage,
-  sealing?: [record: Uint8Array, since: number],
+  encryption?: [record: Uint8Array, since: number],
 ];
 type ObjectRow = [
   key: string,
@@ -53,7 +53,7 @@ type ObjectRow = [
   createRevision: number,
   offset: number,
   value: Uint8Array,
-  sealed?: true,
+  encrypted?: true,
 ];
 type Trailer = [end: 'end', objects: number, checksum: number];
 
@@ -88,17 +88,20 @@ export async function readSnapshot(
   clusterKey?: ClusterKey,
 ): Promise<StateImage<SortedMap<StoredObject>>> {
   const objects = new SortedMap<StoredObject>();
-  let sealing: SealingImage | undefined;
+  let encryption: EncryptionImage | undefined;
   const books = await decodeStream(chunks, {
-    onBooks: ([, , , seal]) => {
-      sealing = seal && { inForce: new SealingInForce(seal[0], clusterKey), since: seal[1] };
+    onBooks: ([, , , stored]) => {
+      encryption = stored && {
+        inForce: new EncryptionInForce(stored[0], clusterKey),
+        since: stored[1],
+      };
     },
-    onRow: (row) => addRow(objects, row, sealing),
+    onRow: (row) => addRow(objects, row, encryption),
   });
   if (objects.size !== books.objects) throw damaged('it holds an object twice');
   const [fences, changedAt, sessions] = books.bookkeeping;
   const { revision, appliedIndex } = books;
-  return { revision, appliedIndex, fences, changedAt, sessions, sealing, objects };
+  return { revision, appliedIndex, fences, changedAt, sessions, encryption, objects };
 }
 
 /** The properties of a stream that are readable without a key. */
@@ -106,20 +109,20 @@ export type SnapshotSurvey = {
   readonly revision: Revision;
   readonly appliedIndex: number;
   readonly objects: number;
-  /** Number of encrypted objects, which are not decrypted here. */
+  /** Number of encrypted objects, which are not decrypted here. `skein verify` prints this key. */
   readonly sealed: number;
 };
 
 /** Verifies a whole stream like readSnapshot, without keeping or decrypting its objects. */
 export async function surveySnapshot(chunks: AsyncIterable<Uint8Array>): Promise<SnapshotSurvey> {
-  let sealed = 0;
+  let encrypted = 0;
   const onRow = (row: ObjectRow): void => {
-    if (row[5]) sealed++;
+    if (row[5]) encrypted++;
     else JSON.parse(Buffer.from(row[4]).toString('utf8'));
   };
   const decoded = await decodeStream(chunks, { onBooks: () => {}, onRow });
   const { revision, appliedIndex, objects } = decoded;
-  return { revision, appliedIndex, objects, sealed };
+  return { revision, appliedIndex, objects, sealed: encrypted };
 }
 
 type Decoded = {
@@ -139,7 +142,7 @@ async function decodeStream(
   const reader = new FrameReader(chunks);
   try {
     const [format, version, revision, appliedIndex] = decode<Header>(await reader.next());
-    if (format !== FORMAT || (version !== FORMAT_VERSION && version !== FORMAT_VERSION_SEALED)) {
+    if (format !== FORMAT || (version !== FORMAT_VERSION && version !== FORMAT_VERSION_ENCRYPTED)) {
       throw damaged(`its format is ${String(format)} ${String(version)}`);
     }
     const bookkeeping = decode<Bookkeeping>(await reader.next());
@@ -181,15 +184,15 @@ function* frames(
     checksum = crc32c(bytes.subarray(4, 8), checksum);
     return bytes;
   };
-  const { revision, appliedIndex, fences, changedAt, sessions, sealing } = image;
-  const version = sealing === undefined ? FORMAT_VERSION : FORMAT_VERSION_SEALED;
+  const { revision, appliedIndex, fences, changedAt, sessions, encryption } = image;
+  const version = encryption === undefined ? FORMAT_VERSION : FORMAT_VERSION_ENCRYPTED;
   yield frame([FORMAT, version, revision, appliedIndex] satisfies Header);
   const books: Bookkeeping = [fences, changedAt, sessions];
-  yield frame(sealing ? [...books, [sealing.inForce.bytes, sealing.since]] : books);
+  yield frame(encryption ? [...books, [encryption.inForce.bytes, encryption.since]] : books);
   let rows: ObjectRow[] = [];
   let bytes = 0;
   for (const object of image.objects.values('')) {
-    rows.push(rowOf(object, sealing?.inForce));
+    rows.push(rowOf(object, encryption?.inForce));
     bytes += object.key.length + object.bytes.length;
     if (bytes < FRAME_BYTES) continue;
     yield frame(rows);
@@ -218,22 +221,22 @@ function isTrailer(rows: Trailer | ObjectRow[]): rows is Trailer {
   return rows[0] === 'end';
 }
 
-function rowOf(object: StoredObject, sealing: SealingInForce | undefined): ObjectRow {
+function rowOf(object: StoredObject, encryption: EncryptionInForce | undefined): ObjectRow {
   const { key, revision, createRevision, revisionOffset, bytes } = object;
-  if (!sealing?.seals(key)) return [key, revision, createRevision, revisionOffset, bytes];
-  const value = sealing.sealObject(key, revision, bytes);
+  if (!encryption?.encrypts(key)) return [key, revision, createRevision, revisionOffset, bytes];
+  const value = encryption.encryptObject(key, revision, bytes);
   return [key, revision, createRevision, revisionOffset, value, true];
 }
 
 function addRow(
   objects: SortedMap<StoredObject>,
   row: ObjectRow,
-  sealing: SealingImage | undefined,
+  encryption: EncryptionImage | undefined,
 ): void {
-  const [key, rowRevision, createRevision, revisionOffset, value, sealed] = row;
+  const [key, rowRevision, createRevision, revisionOffset, value, encrypted] = row;
   const revision = rowRevision as Revision;
-  const plain = sealed ? sealing?.inForce.openObject(key, revision, value) : value;
-  if (plain === undefined) throw damaged(`the sealed value of ${key} was changed`);
+  const plain = encrypted ? encryption?.inForce.decryptObject(key, revision, value) : value;
+  if (plain === undefined) throw damaged(`the encrypted value of ${key} was changed`);
   const bytes = Buffer.allocUnsafeSlow(plain.length);
   bytes.set(plain);
   objects.set(

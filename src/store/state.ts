@@ -7,14 +7,14 @@
  */
 
 import type { CommittedEntry, SnapshotSource, StateMachine } from '../consensus/types.ts';
+import type { ClusterKey } from '../encryption/cluster-key.ts';
 import { invariant } from '../lib/invariant.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
-import type { ClusterKey } from '../sealing/cluster-key.ts';
 import { type Command, type CommandResult, decodeCommand } from './commands.ts';
 import { digestOf, stateDifference } from './compare.ts';
+import { ENCRYPTION_RECORD_KEY, Encryption } from './encryption.ts';
 import { History, type HistoryOptions, listFormer } from './history.ts';
 import { resourcePrefixOf } from './keys.ts';
-import { SEALING_KEY, Sealing } from './sealing.ts';
 import { Sessions } from './sessions.ts';
 import { readSnapshot, type StateImage, snapshotSource } from './snapshot.ts';
 import { SortedMap, type SortedReader } from './sorted-map.ts';
@@ -71,11 +71,11 @@ export class StoreState implements StateMachine, StoreReader {
   readonly #clients = new Map<string, OnResult>();
   readonly #clusterKey: ClusterKey | undefined;
   /** The current encryption of values. */
-  readonly sealing: Sealing;
+  readonly encryption: Encryption;
 
   constructor(options: StoreStateOptions = {}) {
     this.#clusterKey = options.clusterKey;
-    this.sealing = new Sealing(options.clusterKey);
+    this.encryption = new Encryption(options.clusterKey);
     this.#history = new History(options);
     this.#hub = new WatchHub(options.logger ?? silentLogger);
   }
@@ -254,9 +254,14 @@ export class StoreState implements StateMachine, StoreReader {
    */
   initialize(record: Uint8Array): void {
     invariant(this.#appliedIndex === 0 && this.#revision === 0, 'a state is founded when empty');
-    const put = { op: 'put', key: SEALING_KEY, value: record, revisionOffset: -1 } as const;
+    const put = {
+      op: 'put',
+      key: ENCRYPTION_RECORD_KEY,
+      value: record,
+      revisionOffset: -1,
+    } as const;
     this.#operate(put, 1 as Revision);
-    this.sealing.adopt(record, 0);
+    this.encryption.adopt(record, 0);
   }
 
   #applyEntry(entry: CommittedEntry): CommandResult {
@@ -277,11 +282,11 @@ export class StoreState implements StateMachine, StoreReader {
   }
 
   #open(command: Extract<Command, { readonly kind: 'transaction' }>, index: number): CommandResult {
-    const opened = this.sealing.open(command, index);
+    const opened = this.encryption.open(command, index);
     if (opened.kind !== 'opened') return opened;
     const result = this.#transact(opened.transaction);
     const { record } = opened;
-    if (record !== undefined && result.kind === 'committed') this.sealing.adopt(record, index);
+    if (record !== undefined && result.kind === 'committed') this.encryption.adopt(record, index);
     return result;
   }
 
@@ -340,7 +345,7 @@ export class StoreState implements StateMachine, StoreReader {
       fences: [...this.#fences],
       changedAt: [...this.#changedAt],
       sessions: this.#sessions.image(),
-      sealing: this.sealing.image(),
+      encryption: this.encryption.image(),
       objects: this.#objects.view(),
     };
   }
@@ -383,7 +388,7 @@ export class StoreState implements StateMachine, StoreReader {
     this.#changedAt = new Map(image.changedAt);
     this.#fences = new Map(image.fences);
     this.#sessions = Sessions.fromImage(image.sessions);
-    this.sealing.restore(image.sealing);
+    this.encryption.restore(image.encryption);
     this.#revision = image.revision;
     this.#appliedIndex = image.appliedIndex;
     if (first) this.#history.reset(image.revision);

@@ -142,7 +142,7 @@ t.test(
 );
 
 t.test(
-  'cli: a backup that 0.3.0 sealed with a misread UTF-16 file opens with the text',
+  'cli: a backup that 0.3.0 encrypted with a misread UTF-16 file opens with the text',
   async (t) => {
     const misread =
       Buffer.from('\ufeffcorrect horse\r\n', 'utf16le').toString().split('\n')[0] ?? '';

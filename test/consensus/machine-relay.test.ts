@@ -90,7 +90,7 @@ t.test(
   'machine relay: an error of restore is reported, wherever in the stream it happens',
   async (t) => {
     const { relay, state } = connect(t);
-    state.refusal = new SkeinError('key-missing', 'sealed under another key');
+    state.refusal = new SkeinError('key-missing', 'encrypted under another key');
     await t.rejects(relay.restore(of('a', 'b', 'c')), { code: 'key-missing' });
     t.strictSame(state.texts, [], 'and changes nothing');
   },

@@ -60,7 +60,7 @@ t.test(
       'src/store/deep/d.ts': "export type { C } from '../c.ts';",
       'src/mesh/e.ts': "import { tcp } from '@libp2p/tcp';",
       'src/node/f.ts': "import { tcp } from '@libp2p/tcp';",
-      'src/sealing/g.ts': "import { a } from '../lib/a.ts';",
+      'src/encryption/g.ts': "import { a } from '../lib/a.ts';",
       'raft/h.ts': "import { join } from 'node:path';",
       'src/console/i.tsx': "import { a } from '../contracts/a.ts';",
       'src/console/j.tsx': "import type { A } from '../contracts/a.ts';",
@@ -79,7 +79,7 @@ t.test(
       'src/store/c.ts',
       'src/store/deep/d.ts',
     ]);
-    t.same([found.includes('src/control'), found.includes('src/sealing')], [true, false]);
+    t.same([found.includes('src/control'), found.includes('src/encryption')], [true, false]);
   },
 );
 

@@ -7,7 +7,7 @@ import { AddressBook } from '../../src/mesh/address-book.ts';
 import {
   isSigned as isGenuine,
   readAddresses,
-  sealAddresses,
+  signAddresses,
 } from '../../src/mesh/address-record.ts';
 import { createIdentity, type Identity } from '../../src/mesh/identity.ts';
 import { LocalDiscovery, type OpenBeacon } from '../../src/mesh/local-discovery.ts';
@@ -22,7 +22,7 @@ t.test(
   'address records: a decoded record equals the signed one, and a modified one is refused',
   async (t) => {
     const identity = await createIdentity();
-    const record = await sealAddresses(identity, [`${HERE[0]}/p2p/${identity.id}`], 7);
+    const record = await signAddresses(identity, [`${HERE[0]}/p2p/${identity.id}`], 7);
     t.match(record, { peer: identity.id, addresses: HERE, sequence: 7 });
     const read = readAddresses(record.envelope);
     t.strictSame(read, record);
@@ -57,12 +57,12 @@ t.test('address book: the newest record of a member counts, whatever its source'
   const [self, peer, stranger] = await Promise.all([1, 2, 3].map(() => createIdentity()));
   if (!self || !peer || !stranger) return;
   const { book } = await bookOf(self, { members: new Set([peer.id]) });
-  const [older, newer] = [await sealAddresses(peer, HERE, 5), await sealAddresses(peer, THERE, 6)];
+  const [older, newer] = [await signAddresses(peer, HERE, 5), await signAddresses(peer, THERE, 6)];
   t.strictSame(await book.learn([newer.envelope]), [newer]);
   t.strictSame(await book.learn([older.envelope, newer.envelope]), [], 'no news');
   t.strictSame(book.addressesOf(peer.id), THERE);
-  const foreign = await sealAddresses(stranger, THERE, 9);
-  const own = await sealAddresses(self, THERE, Number.MAX_SAFE_INTEGER);
+  const foreign = await signAddresses(stranger, THERE, 9);
+  const own = await signAddresses(self, THERE, Number.MAX_SAFE_INTEGER);
   t.strictSame(await book.learn([foreign.envelope, own.envelope]), [], 'of others, and of us');
   t.strictSame(await book.follow(new Set()), []);
   t.strictSame(book.addressesOf(peer.id), [], 'who left is forgotten');
@@ -76,8 +76,8 @@ t.test('address book: records are kept across a restart, for members only', asyn
   if (!self || !peer || !former) return;
   const members = new Set([peer.id, former.id]);
   const first = await bookOf(self, { path, members });
-  await first.book.learn([(await sealAddresses(peer, THERE, 5)).envelope]);
-  await first.book.learn([(await sealAddresses(former, THERE, 5)).envelope]);
+  await first.book.learn([(await signAddresses(peer, THERE, 5)).envelope]);
+  await first.book.learn([(await signAddresses(former, THERE, 5)).envelope]);
   await first.book.close();
   const second = await bookOf(self, { path, members: new Set([peer.id]), nowMs: 500 });
   const envelopes = [first, second].map(({ book }) => Buffer.from(book.own?.envelope ?? []));
@@ -187,7 +187,7 @@ t.test('discovery: members without any address find each other on the link', asy
 /** The discovery of one node, and the beacons it sends. */
 async function caller(t: Test, members: number) {
   const identity = await createIdentity();
-  const own = await sealAddresses(identity, HERE, 1);
+  const own = await signAddresses(identity, HERE, 1);
   const clock = new VirtualClock();
   const { open, packets } = link();
   const reach = { members, connected: 0 };
@@ -239,7 +239,7 @@ t.test(
   async (t) => {
     const { clock, calls, known, socket } = await caller(t, 2);
     const member = await createIdentity();
-    const { envelope } = await sealAddresses(member, THERE, 1);
+    const { envelope } = await signAddresses(member, THERE, 1);
     const call = Buffer.concat([Buffer.from('skein-call-1\n'), envelope]);
     for (const packet of [Buffer.alloc(0), Buffer.from('skein-call-1\n'), Buffer.alloc(60_000)]) {
       socket.send(packet);

@@ -8,7 +8,7 @@ import { prepareKeys } from '../../src/mesh/noise-ciphers.ts';
 type Bytes = Uint8Array | Uint8ArrayList;
 type Ciphers = {
   encrypt(text: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Bytes;
-  decrypt(sealed: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Bytes;
+  decrypt(ciphertext: Bytes, nonce: Uint8Array, data: Uint8Array, key: Uint8Array): Bytes;
 };
 
 function ciphers(prepare: boolean): Ciphers {
@@ -32,12 +32,12 @@ t.test(
       const nonce = new Uint8Array(12).fill(number);
       const text = new Uint8Array(randomBytes(size));
       const pieces = () => new Uint8ArrayList(text.slice(0, size / 2), text.slice(size / 2));
-      const sealed = ours.encrypt(pieces(), nonce, data, key).subarray();
+      const ciphertext = ours.encrypt(pieces(), nonce, data, key).subarray();
       t.ok(
-        Buffer.from(theirs.encrypt(text, nonce, data, key).subarray()).equals(sealed),
+        Buffer.from(theirs.encrypt(text, nonce, data, key).subarray()).equals(ciphertext),
         `${size}`,
       );
-      const copies = [sealed.slice(), sealed.slice()] as const;
+      const copies = [ciphertext.slice(), ciphertext.slice()] as const;
       t.ok(Buffer.from(ours.decrypt(copies[0], nonce, data, key).subarray()).equals(text));
       t.ok(Buffer.from(theirs.decrypt(copies[1], nonce, data, key).subarray()).equals(text));
     }
@@ -48,9 +48,9 @@ t.test('noise: a modified or truncated packet is not decrypted', async (t) => {
   const { encrypt, decrypt } = ciphers(true);
   const [key, nonce, data] = [new Uint8Array(32).fill(1), new Uint8Array(12), new Uint8Array(0)];
   for (const at of [0, 700, 1009]) {
-    const sealed = Uint8Array.from(encrypt(new Uint8Array(1000), nonce, data, key).subarray());
-    sealed[at] = (sealed[at] ?? 0) ^ 1;
-    t.throws(() => decrypt(sealed, nonce, data, key), `byte ${at}`);
+    const ciphertext = Uint8Array.from(encrypt(new Uint8Array(1000), nonce, data, key).subarray());
+    ciphertext[at] = (ciphertext[at] ?? 0) ^ 1;
+    t.throws(() => decrypt(ciphertext, nonce, data, key), `byte ${at}`);
   }
   const whole = encrypt(new Uint8Array(1000), nonce, data, key).subarray();
   t.throws(() => decrypt(whole, nonce, data, new Uint8Array(32).fill(2)), 'another key');

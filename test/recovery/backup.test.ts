@@ -8,7 +8,7 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { openBackup, verifyBackup, writeBackupFile } from '../../src/recovery/backup-file.ts';
 import { BackupReader, encodeBackup } from '../../src/recovery/backup-format.ts';
-import { openKeys, sealKeys } from '../../src/recovery/backup-keys.ts';
+import { decryptKeys, encryptKeys } from '../../src/recovery/backup-keys.ts';
 import {
   backup,
   backupsOf,
@@ -164,10 +164,10 @@ t.test(
   async (t) => {
     const keys = { caCertificatePem: 'c', caKeyPem: 'k', tokenKeyPem: 't', secretsKey: 's' };
     const cheap = { costLog2: 10 };
-    const sealed = await sealKeys(keys, PASSPHRASE, cheap);
-    t.strictSame(await openKeys(sealed, PASSPHRASE), keys);
-    await t.rejects(openKeys(sealed, `${PASSPHRASE}!`), { code: 'config-invalid' });
-    await t.rejects(sealKeys(keys, 'too short'), /take at least 12/);
-    t.not(sealed.toString('hex'), (await sealKeys(keys, PASSPHRASE, cheap)).toString('hex'));
+    const encrypted = await encryptKeys(keys, PASSPHRASE, cheap);
+    t.strictSame(await decryptKeys(encrypted, PASSPHRASE), keys);
+    await t.rejects(decryptKeys(encrypted, `${PASSPHRASE}!`), { code: 'config-invalid' });
+    await t.rejects(encryptKeys(keys, 'too short'), /take at least 12/);
+    t.not(encrypted.toString('hex'), (await encryptKeys(keys, PASSPHRASE, cheap)).toString('hex'));
   },
 );

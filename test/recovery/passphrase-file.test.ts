@@ -7,9 +7,9 @@ const TEXT = 'Küche im Süden';
 /** How releases up to 0.3.0 read the file. */
 const formerly = (bytes: Buffer): string => (bytes.toString().split('\n')[0] ?? '').trim();
 
-function opens(file: Buffer, sealedWith: string): boolean {
+function opens(file: Buffer, encryptedWith: string): boolean {
   const { text, misreadings } = readPassphrase(file);
-  return [text, ...misreadings].includes(sealedWith);
+  return [text, ...misreadings].includes(encryptedWith);
 }
 
 t.test('passphrase file: every saved form has the same first line', async (t) => {
@@ -19,7 +19,7 @@ t.test('passphrase file: every saved form has the same first line', async (t) =>
   }
 });
 
-t.test('passphrase file: any file opens what an earlier release sealed with it', async (t) => {
+t.test('passphrase file: any file opens what an earlier release encrypted with it', async (t) => {
   for (const [name, bytes] of savedForms(`${TEXT}\nnote\n`)) {
     t.ok(opens(bytes, formerly(bytes)), name);
   }
@@ -30,15 +30,18 @@ t.test('passphrase file: any file opens what an earlier release sealed with it',
   );
 });
 
-t.test('passphrase file: the text typed again opens what a file of Windows sealed', async (t) => {
-  for (const end of ['', '\n', '\r\n']) {
-    const inUtf16 = () => Buffer.from(`\ufeff${TEXT}${end}`, 'utf16le');
-    for (const file of [inUtf16(), inUtf16().swap16(), Buffer.from(TEXT + end, 'latin1')]) {
-      t.ok(opens(Buffer.from(TEXT), formerly(file)));
-      t.notOk(opens(Buffer.from(`${TEXT}!`), formerly(file)));
+t.test(
+  'passphrase file: the text typed again opens what a file of Windows encrypted',
+  async (t) => {
+    for (const end of ['', '\n', '\r\n']) {
+      const inUtf16 = () => Buffer.from(`\ufeff${TEXT}${end}`, 'utf16le');
+      for (const file of [inUtf16(), inUtf16().swap16(), Buffer.from(TEXT + end, 'latin1')]) {
+        t.ok(opens(Buffer.from(TEXT), formerly(file)));
+        t.notOk(opens(Buffer.from(`${TEXT}!`), formerly(file)));
+      }
     }
-  }
-});
+  },
+);
 
 t.test('passphrase file: one that is no text is read as before, and marked', async (t) => {
   const bytes = Buffer.from(`ab\r${TEXT}\n`, 'latin1');

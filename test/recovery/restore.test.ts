@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { dataPaths, logDirectory, readClusterFile } from '../../src/data-directory/data-dir.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { readMembers } from '../../src/membership/members.ts';
 import { resetNode } from '../../src/node/reset.ts';
@@ -10,7 +11,6 @@ import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
 import { readOfflineNode } from '../../src/recovery/offline-node.ts';
 import { restoreBackup } from '../../src/recovery/restore.ts';
 import { verifyDataDir } from '../../src/recovery/verify.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
 import type { NodeConfig } from '../../src/settings/settings.ts';
 import {
   backup,

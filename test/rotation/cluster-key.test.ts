@@ -6,9 +6,9 @@ import {
   dataPaths,
   readClusterFile,
 } from '../../src/data-directory/data-dir.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { acceptJoin, parseGrant } from '../../src/membership/joining/join-grant.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
 import { createLocalStore } from '../../src/store/replicated-store.ts';
 
 const FIRST_RELEASE: ClusterFile = {

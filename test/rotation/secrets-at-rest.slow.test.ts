@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { createFileStorage } from '../../src/consensus/file-storage.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/encryption/record.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { putMember } from '../../src/membership/members.ts';
 import { SecretsAtRest } from '../../src/rotation/secrets-at-rest.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
-import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/sealing/record.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
 import { pacedClock } from '../support/paced-clock.ts';
@@ -25,7 +25,7 @@ const SECRET = '/core/secrets/default/words';
 
 type WorldOptions = {
   /** False: members of a version without encryption. Default true. */
-  readonly sealed?: boolean;
+  readonly encrypted?: boolean;
   readonly names?: readonly string[];
 };
 
@@ -42,18 +42,18 @@ class World {
     this.keys = keys;
   }
 
-  static async of(t: Test, { sealed = true, names = NAMES }: WorldOptions = {}): Promise<World> {
+  static async of(t: Test, { encrypted = true, names = NAMES }: WorldOptions = {}): Promise<World> {
     const directory = await mkdtemp(join(tmpdir(), 'skein-secrets-'));
     const clusterKey = ClusterKey.generate();
     const keys = new Map(names.map((name) => [name, clusterKey]));
     const record = encodeRecord(newRecord(clusterKey, DEFAULT_KINDS, 0));
     const cluster = await TestCluster.of(names, {
-      consensus: sealed ? NEW : OLD,
+      consensus: encrypted ? NEW : OLD,
       storage: (name) =>
         createFileStorage({ ...SMALL, directory: join(directory, name), nodeId: name }),
       state: (name, logger) => {
         const state = new StoreState({ logger, clusterKey: keys.get(name) ?? clusterKey });
-        if (sealed && name === names[0]) state.initialize(record);
+        if (encrypted && name === names[0]) state.initialize(record);
         return state;
       },
     });
@@ -76,7 +76,7 @@ class World {
     const clusterKey = this.keys.get(name) ?? ClusterKey.generate();
     const parts = { clock: pacedClock, random: seededRandom(1), log: silentLogger };
     const secrets = new SecretsAtRest(
-      { ...member, ...parts, sealing: state.sealing, clusterKey },
+      { ...member, ...parts, encryption: state.encryption, clusterKey },
       { takeOver },
     );
     this.secrets.set(name, secrets);
@@ -175,7 +175,7 @@ t.test('secrets: a rotation survives crashes, and waits for offline members', as
 t.test(
   'secrets: a cluster that wrote in plain begins to encrypt by itself, and plain text goes',
   async (t) => {
-    const world = await World.of(t, { sealed: false });
+    const world = await World.of(t, { encrypted: false });
     const leader = await world.cluster.leader();
     await write(leader, WORD);
     for (const { store } of world.cluster.members.values()) await store.readBarrier();

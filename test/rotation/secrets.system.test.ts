@@ -5,8 +5,8 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import type { SecretsStatus } from '../../src/control/types.ts';
 import { type ClusterFile, dataPaths } from '../../src/data-directory/data-dir.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
 import { startDockerd, until, WITHOUT_DAEMONS } from '../support/dockerd.ts';
 
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
@@ -114,7 +114,10 @@ t.test('secrets: a node with another key ends with an error, and keeps its data'
   await writeFile(paths.cluster, JSON.stringify(wrong));
   const refused = up();
   t.equal(await refused.ended, 1);
-  t.match(refused.said().trim().split('\n').at(-1), /^skein: secrets are sealed under cluster key/);
+  t.match(
+    refused.said().trim().split('\n').at(-1),
+    /^skein: secrets are encrypted under cluster key/,
+  );
   const { secretsKey } = file;
   const repaired = JSON.parse(await readFile(paths.cluster, 'utf8')) as ClusterFile;
   await writeFile(paths.cluster, JSON.stringify({ ...repaired, secretsKey }));

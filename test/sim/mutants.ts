@@ -454,23 +454,23 @@ export const mutants: readonly Mutant[] = [
   ),
   amidKeys(
     store('a command with a former key is accepted', [
-      'sealing.ts',
-      'if (sealed.under !== this.#key?.id) return undefined;',
+      'encryption.ts',
+      'if (encrypted.under !== this.#key?.id) return undefined;',
       '',
     ]),
   ),
   amidKeys(
     store('a snapshot contains unencrypted values', [
       'snapshot.ts',
-      'if (!sealing?.seals(key)) return',
+      'if (!encryption?.encrypts(key)) return',
       "if (key !== '') return",
     ]),
   ),
   amidKeys(
     store('a snapshot does not mark encrypted values', [
       'state.ts',
-      'sealing: this.sealing.image(),',
-      'sealing: undefined,',
+      'encryption: this.encryption.image(),',
+      'encryption: undefined,',
     ]),
   ),
   ...clusterMutants,

@@ -45,7 +45,7 @@ export const switches: Readonly<Record<string, Off>> = {
   changes: (options) => ({ ...options, changeEveryMs: Number.POSITIVE_INFINITY }),
   transfers: (options) => ({ ...options, transferEveryMs: Number.POSITIVE_INFINITY }),
   hints: (options) => ({ ...options, hintEveryMs: Number.POSITIVE_INFINITY }),
-  sealing: (options) => ({ ...options, keyChangeEveryMs: Number.POSITIVE_INFINITY }),
+  encryption: (options) => ({ ...options, keyChangeEveryMs: Number.POSITIVE_INFINITY }),
   floods: clients({ floodEveryMs: Number.POSITIVE_INFINITY }),
   watchers: clients({ watchers: 0 }),
   singleton: clients({ singletonMs: Number.POSITIVE_INFINITY }),

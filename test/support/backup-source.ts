@@ -5,6 +5,8 @@ import { asIndex, asTerm } from '../../raft/types.ts';
 import { streamControl } from '../../src/control/client.ts';
 import { serveControl } from '../../src/control/server.ts';
 import type { ClusterFile } from '../../src/data-directory/data-dir.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { DEFAULT_KINDS, encodeRecord } from '../../src/encryption/record.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { hasCode } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
@@ -14,8 +16,6 @@ import { writeBackupFile } from '../../src/recovery/backup-file.ts';
 import { putRecord } from '../../src/recovery/group-files.ts';
 import { readOfflineNode, rebuildState } from '../../src/recovery/offline-node.ts';
 import type { RestoreOptions } from '../../src/recovery/restore.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
-import { DEFAULT_KINDS, encodeRecord } from '../../src/sealing/record.ts';
 import { encodeCommand } from '../../src/store/commands.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
@@ -61,7 +61,7 @@ export function source(): Source {
       acknowledged: index - 1,
       born: index - 1,
     } as const;
-    const data = encodeCommand(command, state.sealing.inForce);
+    const data = encodeCommand(command, state.encryption.inForce);
     state.apply([{ index: asIndex(index), term: asTerm(5), data }]);
   };
   const cluster: ClusterFile = {

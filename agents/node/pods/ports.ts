@@ -361,9 +361,9 @@ export interface ServiceAccountTokens {
 
 /** Encrypts checkpoints, which contain Secrets. A ciphertext is bound to its `place`. */
 export interface Vault {
-  seal(place: string, value: Uint8Array): Uint8Array;
+  encrypt(place: string, value: Uint8Array): Uint8Array;
   /** Undefined if the ciphertext was modified or belongs to another place or key. */
-  open(place: string, sealed: Uint8Array): Uint8Array | undefined;
+  decrypt(place: string, encrypted: Uint8Array): Uint8Array | undefined;
 }
 
 /** The objects that pods reference, from the informers or from checkpoints. */

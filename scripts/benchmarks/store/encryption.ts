@@ -5,8 +5,8 @@
 
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { asIndex, asTerm } from '../../../raft/types.ts';
-import { ClusterKey } from '../../../src/sealing/cluster-key.ts';
-import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../../src/sealing/record.ts';
+import { ClusterKey } from '../../../src/encryption/cluster-key.ts';
+import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../../src/encryption/record.ts';
 import { encodeCommand } from '../../../src/store/commands.ts';
 import { StoreState } from '../../../src/store/state.ts';
 import { put } from '../../../test/support/store-values.ts';
@@ -29,15 +29,15 @@ function measure(work: (round: number) => void): number {
 }
 
 const clusterKey = ClusterKey.generate();
-const stateOf = (sealed: boolean): StoreState => {
+const stateOf = (encrypted: boolean): StoreState => {
   const state = new StoreState({ clusterKey, historyEventsMax: 100 });
-  if (sealed) state.initialize(encodeRecord(newRecord(clusterKey, DEFAULT_KINDS, 0)));
+  if (encrypted) state.initialize(encodeRecord(newRecord(clusterKey, DEFAULT_KINDS, 0)));
   return state;
 };
 
 /** A write without consensus: encode, decode, apply. */
-function writeMicros(kind: 'secrets' | 'configmaps', bytes: number, sealed: boolean): number {
-  const state = stateOf(sealed);
+function writeMicros(kind: 'secrets' | 'configmaps', bytes: number, encrypted: boolean): number {
+  const state = stateOf(encrypted);
   const text = 'x'.repeat(bytes);
   let sequence = 0;
   return measure((round) => {
@@ -48,7 +48,7 @@ function writeMicros(kind: 'secrets' | 'configmaps', bytes: number, sealed: bool
       kind: 'transaction',
       transaction: { checks: [], operations },
     } as const;
-    const data = encodeCommand(command, state.sealing.inForce);
+    const data = encodeCommand(command, state.encryption.inForce);
     state.apply([{ index: asIndex(state.appliedIndex + 1), term: asTerm(1), data }]);
   });
 }
@@ -60,7 +60,7 @@ const row = (...cells: readonly (string | number)[]): void => {
 };
 row(
   'bytes',
-  'secret, sealed',
+  'secret, encrypted',
   'secret, plain',
   'difference',
   'bare cipher',
@@ -75,15 +75,15 @@ for (const bytes of SIZES) {
     one.final();
     one.getAuthTag();
   });
-  const sealed = writeMicros('secrets', bytes, true);
+  const encrypted = writeMicros('secrets', bytes, true);
   const plain = writeMicros('secrets', bytes, false);
   const others = [true, false].map((on) => writeMicros('configmaps', bytes, on));
-  row(String(bytes), sealed, plain, sealed - plain, cipher, ...others);
+  row(String(bytes), encrypted, plain, encrypted - plain, cipher, ...others);
 }
 
 /** CPU time in milliseconds to write, and to read, a snapshot of that many Secrets of 1 kB. */
-async function snapshotMs(secrets: number, sealed: boolean): Promise<readonly number[]> {
-  const state = stateOf(sealed);
+async function snapshotMs(secrets: number, encrypted: boolean): Promise<readonly number[]> {
+  const state = stateOf(encrypted);
   for (let at = 0; at < secrets; at++) {
     const operations = [put(`/core/secrets/default/k${at}`, { text: 'x'.repeat(1000) })];
     const origin = { client: 'bench', sequence: at + 1, acknowledged: at, born: 0 };
@@ -92,7 +92,7 @@ async function snapshotMs(secrets: number, sealed: boolean): Promise<readonly nu
       kind: 'transaction',
       transaction: { checks: [], operations },
     } as const;
-    const data = encodeCommand(command, state.sealing.inForce);
+    const data = encodeCommand(command, state.encryption.inForce);
     state.apply([{ index: asIndex(at + 1), term: asTerm(1), data }]);
   }
   const chunks: Uint8Array[] = [];
@@ -111,7 +111,7 @@ async function snapshotMs(secrets: number, sealed: boolean): Promise<readonly nu
 
 const SECRETS = 10_000;
 process.stdout.write(`\nsnapshot of ${SECRETS} Secrets of 1 kB, ms: written, read\n`);
-for (const sealed of [true, false]) {
-  await snapshotMs(SECRETS, sealed);
-  row(sealed ? 'sealed' : 'plain', ...(await snapshotMs(SECRETS, sealed)));
+for (const encrypted of [true, false]) {
+  await snapshotMs(SECRETS, encrypted);
+  row(encrypted ? 'encrypted' : 'plain', ...(await snapshotMs(SECRETS, encrypted)));
 }

@@ -47,7 +47,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/recovery/': [...STORED, 'test/cli/'],
   'src/resources/': [...CLIENTS, ...labs('upgrade')],
   'src/rotation/': [...STORED, 'test/cli/'],
-  'src/sealing/': [...STORED, 'test/cli/'],
+  'src/encryption/': [...STORED, 'test/cli/'],
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
 

@@ -27,7 +27,7 @@ export type Grant = {
 export type Purpose = 'session' | 'link';
 
 /** Encodes the grant with the signing key. */
-export function sealGrant(keys: TokenKeys, purpose: Purpose, grant: Grant): Promise<string> {
+export function encryptGrant(keys: TokenKeys, purpose: Purpose, grant: Grant): Promise<string> {
   const [key] = keys();
   invariant(key !== undefined, 'there is a key to sign with', {});
   return new EncryptJWT(grant)
@@ -35,8 +35,8 @@ export function sealGrant(keys: TokenKeys, purpose: Purpose, grant: Grant): Prom
     .encrypt(secretsOf(key)[purpose]);
 }
 
-/** Decodes a grant, also an expired one; undefined unless one of the keys sealed it. */
-export async function openGrant(
+/** Decodes a grant, also an expired one; undefined unless one of the keys encrypted it. */
+export async function decryptGrant(
   keys: TokenKeys,
   purpose: Purpose,
   text: string,

@@ -9,7 +9,7 @@ import type { ConsoleSession, PortLink } from '../../contracts/console-session.t
 import { TOKEN_LENGTH_MAX } from '../auth/authenticator.ts';
 import { badRequest, failure } from '../status.ts';
 import type { UserInfo } from '../types.ts';
-import { type Grant, openGrant, type Purpose, sealGrant } from './grants.ts';
+import { decryptGrant, encryptGrant, type Grant, type Purpose } from './grants.ts';
 import { isLoggedOut, recordLogout } from './logouts.ts';
 import { type ConsoleComponents, LINKS_PATH, SESSION_TOKEN_PREFIX } from './types.ts';
 
@@ -48,7 +48,8 @@ export class Sessions {
 
   /** The session to hand to the browser. Rejects with 400 if the login's token is too long. */
   async issue({ grant, user }: Login): Promise<ConsoleSession> {
-    const token = SESSION_TOKEN_PREFIX + (await sealGrant(this.#components.keys, 'session', grant));
+    const token =
+      SESSION_TOKEN_PREFIX + (await encryptGrant(this.#components.keys, 'session', grant));
     if (token.length > TOKEN_LENGTH_MAX) {
       throw badRequest('the token is too long for a session; use one with fewer claims');
     }
@@ -65,7 +66,7 @@ export class Sessions {
   async link({ grant }: Login, path: string): Promise<PortLink> {
     const { clock, keys } = this.#components;
     const expiresAtMs = Math.min(grant.expiresAtMs, clock.nowMs() + LINK_MS);
-    const credential = await sealGrant(keys, 'link', { ...grant, expiresAtMs, path });
+    const credential = await encryptGrant(keys, 'link', { ...grant, expiresAtMs, path });
     return { path: `${LINKS_PATH}${credential}${path}/`, expiresAtMs };
   }
 
@@ -86,7 +87,7 @@ export class Sessions {
 
   async #verify(purpose: Purpose, text: string): Promise<Login | undefined> {
     const { keys, clock, authenticator } = this.#components;
-    const grant = await openGrant(keys, purpose, text);
+    const grant = await decryptGrant(keys, purpose, text);
     if (grant === undefined || grant.expiresAtMs <= clock.nowMs()) return undefined;
     const { of } = grant;
     const user = 'user' in of ? of.user : (await authenticator().authenticateToken(of.token))?.user;

@@ -23,12 +23,12 @@ import {
   readMachineRecord,
   writeMachineRecord,
 } from '../../data-directory/machine-record.ts';
+import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { requestJoin } from '../../mesh/join.ts';
 import { parseToken } from '../../mesh/join-token.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
-import { ClusterKey } from '../../sealing/cluster-key.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { refuseOtherCidrs } from '../second-family.ts';

@@ -17,9 +17,9 @@ import type {
   MemberRecord,
 } from '../../data-directory/data-dir.ts';
 import { clusterKeyOf } from '../../data-directory/data-dir.ts';
+import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { ClusterKey } from '../../sealing/cluster-key.ts';
 import { isNodeName, NODE_NAME_RULE } from '../../settings/setting-readers.ts';
 import type { Store } from '../../store/types.ts';
 import { type MemberList, putMember, readMemberList } from '../members.ts';

@@ -22,13 +22,13 @@ import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import type { NodeDetails } from '../../contracts/node-details.ts';
 import type { DataPaths } from '../../data-directory/data-dir.ts';
+import type { ClusterKey } from '../../encryption/cluster-key.ts';
 import { checkDocker } from '../../host/doctor/docker-checks.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { VERSION } from '../../lib/version.ts';
 import { ZONE_LABEL } from '../../membership/members.ts';
-import type { ClusterKey } from '../../sealing/cluster-key.ts';
 import { pairsOf } from '../../settings/kubelet-configuration.ts';
 import { kubeletDirOf } from '../../settings/plugin-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -87,7 +87,7 @@ export async function startNodePods(
       ...(config.peerImages === 'on' ? { peerImages: images.nodes } : {}),
       network,
       random,
-      vault: clusterKey.localSealer('pods on disk'),
+      vault: clusterKey.localCipher('pods on disk'),
       tokens: podTokens({ client, issuer: tokens, log: podsLog }),
       details: components.details,
       clock,

@@ -280,22 +280,25 @@ export async function secretsSuite(t: Test, cluster: TestCluster): Promise<void>
     }
   });
 
-  t.test('secrets: a node that joins afterwards reads them, and keeps them sealed', async (t) => {
-    await cluster.onHost(HOST, [SKEIN, 'remove', JOINER]);
-    const reset = await waitFor('the removed node to end', async () => {
-      const outcome = await cluster.tryOnHost(JOINER, [SKEIN, 'reset', '--yes']);
-      if (outcome.code !== 0) throw new Error(outcome.stderr);
-      return outcome;
-    });
-    t.match(reset.stdout, /is gone/);
-    await cluster.startHost(JOINER);
-    await cluster.settled();
-    t.match(await wordAt(cluster, JOINER), VALUE);
-    t.strictSame(await filesWith(cluster, JOINER, WORDS), []);
-    const status = await waitFor('the new node to count', async () => {
-      const seen = await atRest(cluster, HOST);
-      return seen.complete && seen.nodes.length === cluster.hosts.length && seen;
-    });
-    t.ok(status.nodes.some(({ node }) => node === JOINER));
-  });
+  t.test(
+    'secrets: a node that joins afterwards reads them, and keeps them encrypted',
+    async (t) => {
+      await cluster.onHost(HOST, [SKEIN, 'remove', JOINER]);
+      const reset = await waitFor('the removed node to end', async () => {
+        const outcome = await cluster.tryOnHost(JOINER, [SKEIN, 'reset', '--yes']);
+        if (outcome.code !== 0) throw new Error(outcome.stderr);
+        return outcome;
+      });
+      t.match(reset.stdout, /is gone/);
+      await cluster.startHost(JOINER);
+      await cluster.settled();
+      t.match(await wordAt(cluster, JOINER), VALUE);
+      t.strictSame(await filesWith(cluster, JOINER, WORDS), []);
+      const status = await waitFor('the new node to count', async () => {
+        const seen = await atRest(cluster, HOST);
+        return seen.complete && seen.nodes.length === cluster.hosts.length && seen;
+      });
+      t.ok(status.nodes.some(({ node }) => node === JOINER));
+    },
+  );
 }

@@ -147,7 +147,7 @@ export class SimNode {
         ...{ ...this.#shared, client: this.client, actors },
         runtime: await this.#startRuntime(client, root),
         network: this.#port(machine.addresses.port(subnet, refuse)),
-        vault: { seal: (_, value) => value, open: (_, sealed) => sealed },
+        vault: { encrypt: (_, value) => value, decrypt: (_, encrypted) => encrypted },
         tokens: { create: () => Promise.reject(refuse('no pod has a token here')) },
         details: () => Promise.reject(refuse('nothing is measured here')),
         mounter: {

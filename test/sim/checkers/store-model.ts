@@ -5,7 +5,7 @@
 
 import { type Command, type CommandResult, decodeCommand } from '../../../src/store/commands.ts';
 import type { Operation } from '../../../src/store/types.ts';
-import { SEALING_KEY, SealingModel } from './sealing-model.ts';
+import { ENCRYPTION_RECORD_KEY, EncryptionModel } from './encryption-model.ts';
 
 /** One version of a key; `text` contains its revision. */
 export type ModelObject = {
@@ -32,7 +32,7 @@ export class StoreModel {
   readonly objects = new Map<string, ModelObject & { readonly operation: Operation }>();
   readonly #fences = new Map<string, number>();
   readonly #sessions = new Map<string, Session>();
-  readonly #sealing = new SealingModel();
+  readonly #encryption = new EncryptionModel();
   revision = 0;
 
   apply(data: Uint8Array): Outcome {
@@ -65,7 +65,7 @@ export class StoreModel {
       this.#fences.set(command.name, command.term);
       return { kind: 'claimed', revision: this.revision as never };
     }
-    const operations = this.#sealing.open(command);
+    const operations = this.#encryption.open(command);
     if (operations === undefined) return { kind: 'stale-key' };
     const { checks, fence } = command.transaction;
     const newestTerm = fence === undefined ? 0 : (this.#fences.get(fence.name) ?? 0);
@@ -94,7 +94,7 @@ export class StoreModel {
       const object = { text: textOf(operation, revision), revision, createRevision };
       this.objects.set(key, { ...object, operation });
       events.push({ ...object, key, type: 'put' });
-      if (key === SEALING_KEY) this.#sealing.adopt(object.text);
+      if (key === ENCRYPTION_RECORD_KEY) this.#encryption.adopt(object.text);
     } else if (former !== undefined) {
       this.objects.delete(key);
       const text = textOf(former.operation, revision);

@@ -29,9 +29,9 @@ import type { CommandResult } from '../../../src/store/commands.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Store } from '../../../src/store/types.ts';
 import type { Checkers } from '../checkers/checkers.ts';
+import { AUTHORITY } from '../checkers/encryption-model.ts';
 import { isCommand } from '../checkers/history.ts';
 import type { Observed } from '../checkers/observed.ts';
-import { AUTHORITY } from '../checkers/sealing-model.ts';
 import { LogView } from '../world/log-view.ts';
 import { momentOf } from '../world/moments.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
@@ -43,7 +43,7 @@ import type { SimDisk } from './disk.ts';
 import { SimMesh } from './mesh.ts';
 import type { SimNetwork } from './network.ts';
 import { observedCore } from './observed-core.ts';
-import { keepSecrets, sealedObjects } from './secrets.ts';
+import { encryptedObjects, keepSecrets } from './secrets.ts';
 import type { StreamOwner } from './stream.ts';
 import { threadPorts } from './thread-ports.ts';
 
@@ -100,7 +100,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   #busyUntilMs = 0;
   #wakeDue = false;
   readonly #pending: Entry[] = [];
-  readonly #seals: boolean;
+  readonly #isEncrypted: boolean;
   #applied = 0;
   #appliedEntry = 0;
   #installing: SnapshotMeta | undefined;
@@ -114,10 +114,10 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     this.incarnation = incarnation;
     this.#components = components;
     const { StoreState, ClusterKey } = world.product;
-    this.#seals = options.keyChangeEveryMs < Number.POSITIVE_INFINITY;
+    this.#isEncrypted = options.keyChangeEveryMs < Number.POSITIVE_INFINITY;
     this.state = new StoreState({
       historyEventsMax: options.historyEvents,
-      ...(this.#seals && { clusterKey: ClusterKey.fromAuthority(AUTHORITY) }),
+      ...(this.#isEncrypted && { clusterKey: ClusterKey.fromAuthority(AUTHORITY) }),
     });
     const clock = this.#processClock();
     this.clock = clock;
@@ -329,7 +329,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
         { clientId: `${this.id}.${this.incarnation}` },
       );
       const parts = { ...{ product, consensus, store, clock, random }, log: logger };
-      const secrets = this.#seals
+      const secrets = this.#isEncrypted
         ? keepSecrets({ ...parts, mesh: this.mesh, state: this.state })
         : undefined;
       this.#services = { consensus, store, secrets };
@@ -377,7 +377,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
 
   /** The view is taken now; reading it takes no virtual time. */
   async #digest(index: number): Promise<void> {
-    const sealed = this.#seals ? sealedObjects(this.state) : [];
+    const encrypted = this.#isEncrypted ? encryptedObjects(this.state) : [];
     const source = this.state.snapshot();
     const chunks: Buffer[] = [];
     for await (const chunk of source.chunks()) chunks.push(Buffer.from(chunk));
@@ -385,10 +385,10 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     const whole = Buffer.concat(chunks);
     const { checkers } = this.#components;
     checkers.applied.digest(this.id, index, String(crc32c(whole)));
-    const shown = sealed.find(({ bytes }) => whole.includes(bytes));
+    const shown = encrypted.find(({ bytes }) => whole.includes(bytes));
     if (shown === undefined) return;
     const facts = { member: this.id, index, key: shown.key };
-    checkers.fail('snapshot', 'what is sealed leaves a process only sealed', facts);
+    checkers.fail('snapshot', 'what is encrypted leaves a process only encrypted', facts);
   }
 
   #applies(entry: Entry, result: CommandResult | undefined): void {

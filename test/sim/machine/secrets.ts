@@ -10,7 +10,11 @@ import type { Random } from '../../../src/lib/random.ts';
 import type { SecretsAtRest } from '../../../src/rotation/secrets-at-rest.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Store, StoredObject } from '../../../src/store/types.ts';
-import { AUTHORITY, SEALING_KEY, sealedPrefixes } from '../checkers/sealing-model.ts';
+import {
+  AUTHORITY,
+  ENCRYPTION_RECORD_KEY,
+  encryptedPrefixes,
+} from '../checkers/encryption-model.ts';
 import type { Product } from '../world/product.ts';
 import type { SimMesh } from './mesh.ts';
 
@@ -28,15 +32,15 @@ export type KeeperComponents = {
 /** Starts at once. */
 export function keepSecrets({ product, state, ...components }: KeeperComponents): SecretsAtRest {
   const clusterKey = product.ClusterKey.fromAuthority(AUTHORITY);
-  const { sealing } = state;
-  return new product.SecretsAtRest({ ...components, sealing, clusterKey }, { takeOver: true });
+  const { encryption } = state;
+  return new product.SecretsAtRest({ ...components, encryption, clusterKey }, { takeOver: true });
 }
 
 /** Returns the current objects in `state` that must be encrypted. */
-export function sealedObjects(state: StoreState): readonly StoredObject[] {
-  const record = state.get(SEALING_KEY)?.bytes.toString();
+export function encryptedObjects(state: StoreState): readonly StoredObject[] {
+  const record = state.get(ENCRYPTION_RECORD_KEY)?.bytes.toString();
   if (record === undefined) return [];
-  return sealedPrefixes(record).flatMap((prefix) => {
+  return encryptedPrefixes(record).flatMap((prefix) => {
     const listed = state.list(prefix);
     return listed.kind === 'listed' ? listed.items : [];
   });

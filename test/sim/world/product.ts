@@ -12,11 +12,11 @@ import type * as fileStorage from '../../../src/consensus/file-storage.ts';
 import type * as consensusRelay from '../../../src/consensus/relay/consensus-relay.ts';
 import type * as machineRelay from '../../../src/consensus/relay/machine-relay.ts';
 import type * as relayedConsensus from '../../../src/consensus/relay/relayed-consensus.ts';
+import type * as clusterKey from '../../../src/encryption/cluster-key.ts';
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
 import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
 import type * as secrets from '../../../src/rotation/secrets-at-rest.ts';
-import type * as clusterKey from '../../../src/sealing/cluster-key.ts';
 import type * as replicatedStore from '../../../src/store/replicated-store.ts';
 import type * as state from '../../../src/store/state.ts';
 
@@ -67,7 +67,7 @@ const DOORS = [
   'src/lib/event-loop/thread-calls.ts',
   'src/lib/errors.ts',
   'src/rotation/secrets-at-rest.ts',
-  'src/sealing/cluster-key.ts',
+  'src/encryption/cluster-key.ts',
   'src/store/replicated-store.ts',
   'src/store/state.ts',
 ];
@@ -81,7 +81,7 @@ const SHIMS: readonly {
   { of: 'node:fs/promises', under: 'src/lib/private-file.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:fs/promises', under: 'src/lib/linux/process-stat.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
-  { of: 'node:crypto', under: 'src/sealing/', by: '../machine/crypto-shim.ts' },
+  { of: 'node:crypto', under: 'src/encryption/', by: '../machine/crypto-shim.ts' },
   { of: 'node:crypto', under: 'src/api/', by: '../agents/shims/crypto.ts' },
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },

@@ -27,6 +27,7 @@ export type SavedPod = {
 const MODE = 0o600;
 /** Concurrent reads share libuv's threads with the write-ahead log. */
 const READS_MAX = 8;
+/** Encrypted. Nodes have stored it under this name. */
 const POD_FILE = 'pod.sealed';
 /** The unencrypted checkpoint of earlier versions. */
 const PLAIN_POD_FILE = 'pod.json';
@@ -63,7 +64,7 @@ export class Checkpoints {
     if (this.#written.get(uid) === text) return;
     this.#written.set(uid, text);
     await this.#serialize(uid, async () => {
-      const written = await this.#write(uid, POD_FILE, this.#vault.seal(uid, Buffer.from(text)));
+      const written = await this.#write(uid, POD_FILE, this.#vault.encrypt(uid, Buffer.from(text)));
       if (written) await rm(join(this.#directory(uid), PLAIN_POD_FILE), { force: true });
       else if (this.#written.get(uid) === text) this.#written.delete(uid);
     });
@@ -129,9 +130,9 @@ export class Checkpoints {
   }
 
   async #readPod(uid: string): Promise<SavedPod | undefined> {
-    const sealed = await this.#bytes(uid, POD_FILE);
-    if (sealed === undefined) return this.#parse(uid, await this.#bytes(uid, PLAIN_POD_FILE));
-    const text = this.#vault.open(uid, sealed);
+    const encrypted = await this.#bytes(uid, POD_FILE);
+    if (encrypted === undefined) return this.#parse(uid, await this.#bytes(uid, PLAIN_POD_FILE));
+    const text = this.#vault.decrypt(uid, encrypted);
     if (text === undefined) {
       const error = 'it is corrupt, or encrypted with the key of another cluster';
       this.#log.warn({ uid, error }, 'failed to read pod checkpoint');

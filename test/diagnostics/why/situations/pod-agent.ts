@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import { createPodsAgent } from '../../../../agents/node/pods/pods-agent.ts';
 import { DetailsCollector } from '../../../../agents/node/pods/usage/details.ts';
+import { ValueCipher } from '../../../../src/encryption/value-cipher.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { Sealer } from '../../../../src/sealing/sealer.ts';
 import { MemoryRuntime } from '../../../agents/node/pods/memory-runtime.ts';
 import { FakePodNetwork } from '../../../agents/node/pods/support/cluster.ts';
 import { memoryMounter } from '../../../agents/node/pods/support/volumes.ts';
@@ -45,7 +45,7 @@ export async function startPodAgent(scene: Scene, test: Test): Promise<Machine> 
       actors: system,
       random: scene.cluster.random,
       tokens: { create: async () => ({ token: 'token', expiresAtMs: clock.nowMs() + 3_600_000 }) },
-      vault: new Sealer(Buffer.alloc(32, 1), 'test'),
+      vault: new ValueCipher(Buffer.alloc(32, 1), 'test'),
       details: () => details.details(),
       clock,
       log: silentLogger,

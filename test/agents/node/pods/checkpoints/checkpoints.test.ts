@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Checkpoints } from '../../../../../agents/node/pods/checkpoints/checkpoints.ts';
 import type { Pod, Secret } from '../../../../../agents/node/pods/kinds.ts';
+import { ValueCipher } from '../../../../../src/encryption/value-cipher.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { Sealer } from '../../../../../src/sealing/sealer.ts';
 
 const WORD = Buffer.from('correct-horse-battery-staple').toString('base64');
 const pod = {
@@ -23,7 +23,7 @@ const objects = {
   persistentVolume: () => undefined,
   node: () => undefined,
 };
-const vaultOf = (byte: number) => new Sealer(Buffer.alloc(32, byte), 'pods on disk');
+const vaultOf = (byte: number) => new ValueCipher(Buffer.alloc(32, byte), 'pods on disk');
 
 async function disk(t: Test) {
   const root = await mkdtemp(join(tmpdir(), 'skein-checkpoints-'));

@@ -20,16 +20,16 @@ import { createVerbs } from '../../../../../src/api/verbs/index.ts';
 import { isNotFound } from '../../../../../src/client/errors.ts';
 import { createLocalClient, type LocalClient } from '../../../../../src/client/local-client.ts';
 import type { KindMap } from '../../../../../src/client/types.ts';
+import { ValueCipher } from '../../../../../src/encryption/value-cipher.ts';
 import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
-import { Sealer } from '../../../../../src/sealing/sealer.ts';
 import { createLocalStore } from '../../../../../src/store/replicated-store.ts';
 import { until } from '../../../../support/dockerd.ts';
 
 export const NODE = 'node-a';
-export const VAULT = new Sealer(Buffer.alloc(32, 1), 'test');
+export const VAULT = new ValueCipher(Buffer.alloc(32, 1), 'test');
 
 /** A fake pod network that allocates and tracks IPs. */
 export class FakePodNetwork implements PodNetwork {

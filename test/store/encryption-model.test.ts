@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
-import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/sealing/record.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/encryption/record.ts';
 import { type CommandResult, encodeCommand } from '../../src/store/commands.ts';
-import { SEALING_KEY } from '../../src/store/sealing.ts';
+import { ENCRYPTION_RECORD_KEY } from '../../src/store/encryption.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
 import { put } from '../support/store-values.ts';
@@ -54,11 +54,11 @@ class Group {
   readonly words = new Map<string, string>();
   #sequence = 0;
 
-  constructor(sealed: boolean) {
+  constructor(encrypted: boolean) {
     const record = encodeRecord(newRecord(clusterKey, DEFAULT_KINDS, 0));
     const state = () => {
       const made = new StoreState({ clusterKey });
-      if (sealed) made.initialize(record);
+      if (encrypted) made.initialize(record);
       return made;
     };
     this.leader = state();
@@ -90,7 +90,7 @@ class Group {
 
   /** Writes like the store's writer. */
   write(at: number, operations: readonly Operation[]): CommandResult {
-    if (this.replica(at).sealing.isUncertain({ checks: [], operations })) this.follow(at);
+    if (this.replica(at).encryption.isUncertain({ checks: [], operations })) this.follow(at);
     const result = this.#propose(this.replica(at), operations);
     if (result.kind !== 'stale-key') return result;
     this.follow(at);
@@ -101,7 +101,7 @@ class Group {
     const origin = { client: 'c', sequence: ++this.#sequence, acknowledged: 0, born: 0 };
     const transaction = { checks: [], operations };
     const command = { ...origin, kind: 'transaction', transaction } as const;
-    const data = encodeCommand(command, author.sealing.inForce);
+    const data = encodeCommand(command, author.encryption.inForce);
     this.log.push(data);
     const index = asIndex(this.log.length);
     return this.leader.apply([{ index, term: asTerm(1), data }])[0] as CommandResult;
@@ -120,7 +120,7 @@ async function run(group: Group, steps: readonly Step[]): Promise<void> {
       }
       case 'record': {
         const value = encodeRecord(newRecord(step.on ? clusterKey : undefined, DEFAULT_KINDS, 0));
-        group.write(0, [{ op: 'put', key: SEALING_KEY, value, revisionOffset: -1 }]);
+        group.write(0, [{ op: 'put', key: ENCRYPTION_RECORD_KEY, value, revisionOffset: -1 }]);
         break;
       }
       case 'follow':
@@ -136,28 +136,32 @@ async function run(group: Group, steps: readonly Step[]): Promise<void> {
 }
 
 t.test(
-  'sealing: after lags, snapshots and restarts, replicas are equal and nothing plain is left',
+  'encryption: after lags, snapshots and restarts, replicas are equal and nothing plain is left',
   async (t) => {
     await fc.assert(
-      fc.asyncProperty(fc.boolean(), fc.array(step, { maxLength: 40 }), async (sealed, steps) => {
-        const group = new Group(sealed);
-        await run(group, steps);
-        const { sealing } = group.leader;
-        const expected = await snapshotOf(group.leader);
-        for (let at = 0; at < REPLICAS; at++) {
-          group.follow(at);
-          if (!(await snapshotOf(group.replica(at))).equals(expected))
-            throw new Error('they differ');
-        }
-        for (const [key, word] of group.words) {
-          const found = group.leader.get(key)?.object as { word: string } | undefined;
-          if (found?.word !== word) throw new Error(`${key} says ${found?.word}`);
-        }
-        if ((sealing.inForce?.record.key ?? null) === null) return;
-        const left = [expected, ...group.log.slice(sealing.since)];
-        if (left.some((bytes) => bytes.includes('word-in-plain')))
-          throw new Error('plain text is left');
-      }),
+      fc.asyncProperty(
+        fc.boolean(),
+        fc.array(step, { maxLength: 40 }),
+        async (encrypted, steps) => {
+          const group = new Group(encrypted);
+          await run(group, steps);
+          const { encryption } = group.leader;
+          const expected = await snapshotOf(group.leader);
+          for (let at = 0; at < REPLICAS; at++) {
+            group.follow(at);
+            if (!(await snapshotOf(group.replica(at))).equals(expected))
+              throw new Error('they differ');
+          }
+          for (const [key, word] of group.words) {
+            const found = group.leader.get(key)?.object as { word: string } | undefined;
+            if (found?.word !== word) throw new Error(`${key} says ${found?.word}`);
+          }
+          if ((encryption.inForce?.record.key ?? null) === null) return;
+          const left = [expected, ...group.log.slice(encryption.since)];
+          if (left.some((bytes) => bytes.includes('word-in-plain')))
+            throw new Error('plain text is left');
+        },
+      ),
       { numRuns: 300 },
     );
     t.pass('300 histories');

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import t from 'tap';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 
 t.test(
   'cluster key: its text brings it back, and a mistyped one is refused without being repeated',
@@ -36,9 +36,9 @@ t.test(
   async (t) => {
     const key = ClusterKey.generate();
     const wrapped = key.makeDataKey();
-    const sealed = key.unwrap(wrapped).seal('place', Buffer.from('value'));
+    const encrypted = key.unwrap(wrapped).encrypt('place', Buffer.from('value'));
     const again = ClusterKey.fromText(key.toText()).unwrap(JSON.parse(JSON.stringify(wrapped)));
-    t.equal(again.open('place', sealed)?.toString(), 'value');
+    t.equal(again.decrypt('place', encrypted)?.toString(), 'value');
     t.throws(() => ClusterKey.generate().unwrap(wrapped), {
       code: 'key-missing',
       message: /skein secrets key/,

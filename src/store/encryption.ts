@@ -1,25 +1,25 @@
 /**
- * Encryption of values in the log and in snapshots (see src/sealing/README.md): which keys are
- * encrypted, and with which data key. The sealing record that defines both is an object of the
+ * Encryption of values in the log and in snapshots (see src/encryption/README.md): which keys are
+ * encrypted, and with which data key. The encryption record that defines both is an object of the
  * state like any other. Exactly one record is current at each index of the log: every replica
  * derives from the earlier entries with which key a command's values must be encrypted, and refuses
  * any other in the same way.
  */
 
+import type { ClusterKey } from '../encryption/cluster-key.ts';
+import type { DataKey } from '../encryption/data-key.ts';
+import { DEFAULT_KINDS, decodeRecord, type EncryptionRecord } from '../encryption/record.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
-import type { ClusterKey } from '../sealing/cluster-key.ts';
-import type { DataKey } from '../sealing/data-key.ts';
-import { DEFAULT_KINDS, decodeRecord, type SealingRecord } from '../sealing/record.ts';
-import type { Command, CommandOrigin, CommandResult, SealedOperations } from './commands.ts';
+import type { Command, CommandOrigin, CommandResult, EncryptedOperations } from './commands.ts';
 import { internalKey, resourcePrefix } from './keys.ts';
 import type { Key, Operation, Revision, Transaction } from './types.ts';
 
-/** The sealing record, and the log index since which it applies. */
-export type SealingImage = { readonly inForce: SealingInForce; readonly since: number };
+/** The encryption record, and the log index since which it applies. */
+export type EncryptionImage = { readonly inForce: EncryptionInForce; readonly since: number };
 
-/** The key of the sealing record. */
-export const SEALING_KEY = internalKey('sealing', 'record');
+/** The key of the encryption record. Clusters have stored it under this older name. */
+export const ENCRYPTION_RECORD_KEY = internalKey('sealing', 'record');
 
 /** Internal objects that contain secrets: encrypted whenever any kind is. */
 const INTERNAL_PREFIXES = ['/skein/join-tokens/'];
@@ -31,14 +31,14 @@ export type Opened =
   | {
       readonly kind: 'opened';
       readonly transaction: Transaction;
-      /** The sealing record that is current after the transaction, if it contains one. */
+      /** The encryption record that is current after the transaction, if it contains one. */
       readonly record: Uint8Array | undefined;
     }
   | Extract<CommandResult, { readonly kind: 'stale-key' | 'invalid' }>;
 
-/** One parsed sealing record. Immutable. */
-export class SealingInForce {
-  readonly record: SealingRecord;
+/** One parsed encryption record. Immutable. */
+export class EncryptionInForce {
+  readonly record: EncryptionRecord;
   /** The record's bytes as stored. */
   readonly bytes: Buffer;
   readonly #key: DataKey | undefined;
@@ -55,87 +55,90 @@ export class SealingInForce {
   }
 
   /** True if values of `key` are encrypted. */
-  seals(key: Key): boolean {
+  encrypts(key: Key): boolean {
     return startsWithAny(key, this.#prefixes);
   }
 
   /** Encrypts an object for a snapshot. The authenticated data are its key and revision. */
-  sealObject(key: Key, revision: Revision, value: Uint8Array): Buffer {
-    invariant(this.#key !== undefined, 'only what is sealed has a key');
-    return this.#key.seal(objectPlace(key, revision), value);
+  encryptObject(key: Key, revision: Revision, value: Uint8Array): Buffer {
+    invariant(this.#key !== undefined, 'only what is encrypted has a key');
+    return this.#key.encrypt(objectPlace(key, revision), value);
   }
 
   /**
    * Decrypts an object; undefined when the value was modified or belongs to another key or
    * revision.
    */
-  openObject(key: Key, revision: Revision, sealed: Uint8Array): Buffer | undefined {
-    return this.#key?.open(objectPlace(key, revision), sealed);
+  decryptObject(key: Key, revision: Revision, encrypted: Uint8Array): Buffer | undefined {
+    return this.#key?.decrypt(objectPlace(key, revision), encrypted);
   }
 
   /** Encrypts the operations that need it; undefined when none does. */
-  sealOperations(
+  encryptOperations(
     origin: CommandOrigin,
     operations: readonly Operation[],
-  ): SealedOperations | undefined {
+  ): EncryptedOperations | undefined {
     const dataKey = this.#key;
     if (dataKey === undefined) return undefined;
     const at: number[] = [];
-    const sealed = operations.map((operation, position) => {
-      if (operation.op !== 'put' || !this.seals(operation.key)) return operation;
+    const encrypted = operations.map((operation, position) => {
+      if (operation.op !== 'put' || !this.encrypts(operation.key)) return operation;
       at.push(position);
       const place = commandPlace(origin, position, operation.key);
-      const value = dataKey.seal(place, operation.value);
+      const value = dataKey.encrypt(place, operation.value);
       // A value that cannot be decrypted would stop every member that applies it: verify it here.
-      const opens = dataKey.open(place, value)?.equals(operation.value) ?? false;
-      invariant(opens, 'a sealed value opens again', { key: operation.key });
+      const decrypts = dataKey.decrypt(place, value)?.equals(operation.value) ?? false;
+      invariant(decrypts, 'an encrypted value decrypts again', { key: operation.key });
       return { ...operation, value };
     });
-    return at.length === 0 ? undefined : { operations: sealed, under: dataKey.id, at };
+    return at.length === 0 ? undefined : { operations: encrypted, under: dataKey.id, at };
   }
 
   /**
    * Decrypts the operations; undefined if they are not encrypted as this record demands. Throws
    * data-damaged if a value cannot be decrypted.
    */
-  openOperations(command: TransactionCommand): readonly Operation[] | undefined {
-    const { sealed, transaction } = command;
+  decryptOperations(command: TransactionCommand): readonly Operation[] | undefined {
+    const { encrypted, transaction } = command;
     const { operations } = transaction;
-    const mustBeSealed = ({ op, key }: Operation) => op === 'put' && this.seals(key);
-    if (sealed === undefined) return operations.some(mustBeSealed) ? undefined : operations;
-    if (sealed.under !== this.#key?.id) return undefined;
-    const at = new Set(sealed.at);
+    const mustBeEncrypted = ({ op, key }: Operation) => op === 'put' && this.encrypts(key);
+    if (encrypted === undefined) return operations.some(mustBeEncrypted) ? undefined : operations;
+    if (encrypted.under !== this.#key?.id) return undefined;
+    const at = new Set(encrypted.at);
     const plain = (operation: Operation, position: number) =>
-      mustBeSealed(operation) && !at.has(position);
+      mustBeEncrypted(operation) && !at.has(position);
     if (operations.some(plain)) return undefined;
     return operations.map((operation, position) =>
-      at.has(position) ? this.#openOperation(command, position, operation) : operation,
+      at.has(position) ? this.#decryptOperation(command, position, operation) : operation,
     );
   }
 
-  #openOperation(origin: CommandOrigin, position: number, operation: Operation): Operation {
+  #decryptOperation(origin: CommandOrigin, position: number, operation: Operation): Operation {
     if (operation.op !== 'put') return operation;
-    const value = this.#key?.open(commandPlace(origin, position, operation.key), operation.value);
+    const value = this.#key?.decrypt(
+      commandPlace(origin, position, operation.key),
+      operation.value,
+    );
     if (value !== undefined) return { ...operation, value };
     throw new SkeinError(
       'data-damaged',
-      `the value of ${operation.key} in the log cannot be opened: it was changed after it was sealed. Remove the member from the cluster, delete its data directory and join it anew`,
+      `the value of ${operation.key} in the log cannot be decrypted: it was changed after it was encrypted. Remove the member from the cluster, delete its data directory and join it anew`,
     );
   }
 }
 
-/** The current sealing record of one replica, and since when the log is encrypted by it. */
-export class Sealing {
+/** The current encryption record of one replica, and since when the log is encrypted by it. */
+export class Encryption {
   readonly #clusterKey: ClusterKey | undefined;
   readonly #listeners = new Set<() => void>();
-  #inForce: SealingInForce | undefined;
+  #inForce: EncryptionInForce | undefined;
   #since = 0;
 
   constructor(clusterKey: ClusterKey | undefined) {
     this.#clusterKey = clusterKey;
   }
 
-  get inForce(): SealingInForce | undefined {
+  get inForce(): EncryptionInForce | undefined {
     return this.#inForce;
   }
 
@@ -169,8 +172,8 @@ export class Sealing {
   /** Checks and decrypts a command at log index `index`, before any of it takes effect. */
   open(command: TransactionCommand, index: number): Opened {
     const operations = this.#inForce
-      ? this.#inForce.openOperations(command)
-      : command.sealed === undefined && command.transaction.operations;
+      ? this.#inForce.decryptOperations(command)
+      : command.encrypted === undefined && command.transaction.operations;
     if (!operations) {
       this.#moved(index);
       return { kind: 'stale-key' };
@@ -180,7 +183,7 @@ export class Sealing {
       if (operation.op === 'put' && operation.revisionOffset > operation.value.length) {
         return { kind: 'invalid', reason: 'a revision offset lies within its value' };
       }
-      if (operation.key !== SEALING_KEY) continue;
+      if (operation.key !== ENCRYPTION_RECORD_KEY) continue;
       const decoded = operation.op === 'put' ? decodeRecord(operation.value) : 'it is not deleted';
       if (typeof decoded === 'string') return { kind: 'invalid', reason: decoded };
       if (operation.op === 'put') record = operation.value;
@@ -195,17 +198,17 @@ export class Sealing {
    * key.
    */
   adopt(record: Uint8Array, index: number): void {
-    this.#inForce = new SealingInForce(record, this.#clusterKey);
+    this.#inForce = new EncryptionInForce(record, this.#clusterKey);
     this.#moved(index);
   }
 
   /** Returns the part of a snapshot; undefined if nothing was ever encrypted. */
-  image(): SealingImage | undefined {
+  image(): EncryptionImage | undefined {
     return this.#inForce && { inForce: this.#inForce, since: this.#since };
   }
 
   /** Restores the part of a snapshot. */
-  restore(image: SealingImage | undefined): void {
+  restore(image: EncryptionImage | undefined): void {
     this.#inForce = image?.inForce;
     this.#moved(image?.since ?? 0);
   }
@@ -226,11 +229,11 @@ const commandPlace = ({ client, sequence }: CommandOrigin, at: number, key: Key)
   `command ${client} ${sequence} ${at} ${key}`;
 
 function unwrapped(
-  key: NonNullable<SealingRecord['key']>,
+  key: NonNullable<EncryptionRecord['key']>,
   clusterKey: ClusterKey | undefined,
 ): DataKey {
   if (clusterKey !== undefined) return clusterKey.unwrap(key);
-  const text = `secrets are sealed under cluster key ${key.clusterKey}, and no cluster key was given`;
+  const text = `secrets are encrypted under cluster key ${key.clusterKey}, and no cluster key was given`;
   throw new SkeinError('key-missing', text);
 }
 

@@ -22,7 +22,7 @@ import { invariant } from '../lib/invariant.ts';
 /** Length of every key. */
 export const KEY_BYTES = 32;
 /** An encrypted value is longer than its plaintext by this much. */
-export const SEAL_OVERHEAD_BYTES = 28;
+export const OVERHEAD_BYTES = 28;
 
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
@@ -32,7 +32,7 @@ const ALGORITHM = 'aes-256-gcm';
  * Encrypts and decrypts with one key. The key's bytes are in no property, so no log or inspection
  * shows them.
  */
-export class Sealer {
+export class ValueCipher {
   readonly #encryption: KeyObject;
   readonly #nonces: KeyObject;
 
@@ -47,30 +47,34 @@ export class Sealer {
   }
 
   /** Returns `nonce (12) | ciphertext | tag (16)`; equal for equal input. */
-  seal(place: string, plaintext: Uint8Array): Buffer {
+  encrypt(place: string, plaintext: Uint8Array): Buffer {
     const context = Buffer.from(place);
     const nonce = this.#nonceOf(context, plaintext);
     const cipher = createCipheriv(ALGORITHM, this.#encryption, nonce).setAAD(context);
     const body = cipher.update(plaintext);
     cipher.final();
-    const sealed = Buffer.allocUnsafeSlow(plaintext.length + SEAL_OVERHEAD_BYTES);
-    sealed.set(nonce, 0);
-    sealed.set(body, NONCE_BYTES);
-    sealed.set(cipher.getAuthTag(), NONCE_BYTES + body.length);
-    return sealed;
+    const encrypted = Buffer.allocUnsafeSlow(plaintext.length + OVERHEAD_BYTES);
+    encrypted.set(nonce, 0);
+    encrypted.set(body, NONCE_BYTES);
+    encrypted.set(cipher.getAuthTag(), NONCE_BYTES + body.length);
+    return encrypted;
   }
 
   /**
    * Returns the plaintext in a buffer of its own; undefined when the value was modified, or
    * encrypted for another place or with another key.
    */
-  open(place: string, sealed: Uint8Array): Buffer | undefined {
-    if (sealed.length < SEAL_OVERHEAD_BYTES) return undefined;
-    const end = sealed.length - TAG_BYTES;
-    const decipher = createDecipheriv(ALGORITHM, this.#encryption, sealed.subarray(0, NONCE_BYTES))
+  decrypt(place: string, encrypted: Uint8Array): Buffer | undefined {
+    if (encrypted.length < OVERHEAD_BYTES) return undefined;
+    const end = encrypted.length - TAG_BYTES;
+    const decipher = createDecipheriv(
+      ALGORITHM,
+      this.#encryption,
+      encrypted.subarray(0, NONCE_BYTES),
+    )
       .setAAD(Buffer.from(place))
-      .setAuthTag(sealed.subarray(end));
-    const plaintext = decipher.update(sealed.subarray(NONCE_BYTES, end));
+      .setAuthTag(encrypted.subarray(end));
+    const plaintext = decipher.update(encrypted.subarray(NONCE_BYTES, end));
     try {
       decipher.final();
     } catch {

@@ -1,5 +1,5 @@
 /**
- * The sealing record: which resources are encrypted in this cluster, and with which data key. An
+ * The encryption record: which resources are encrypted in this cluster, and with which data key. An
  * object of the replicated state without secrets. Exactly one record is current at each index of
  * the log.
  */
@@ -7,7 +7,7 @@
 import { messageOf } from '../lib/errors.ts';
 import type { ClusterKey, WrappedKey } from './cluster-key.ts';
 
-export type SealingRecord = {
+export type EncryptionRecord = {
   /** The current data key; null when nothing is encrypted. */
   readonly key: WrappedKey | null;
   /** Encrypted resources, as `secrets` or `widgets.example.com`. */
@@ -43,16 +43,19 @@ export function newRecord(
   clusterKey: ClusterKey | undefined,
   kinds: readonly string[],
   nowMs: number,
-): SealingRecord {
+): EncryptionRecord {
   return { key: clusterKey?.makeDataKey() ?? null, kinds, madeAt: new Date(nowMs).toISOString() };
 }
 
-export function encodeRecord(record: SealingRecord): Buffer {
+export function encodeRecord(record: EncryptionRecord): Buffer {
   return Buffer.from(JSON.stringify({ version: VERSION, ...record }));
 }
 
-/** Decodes a record; returns the reason as a string if it is malformed. */
-export function decodeRecord(bytes: Uint8Array): SealingRecord | string {
+/**
+ * Decodes a record; returns the reason as a string if it is malformed. Replicas store that reason as
+ * a command's result, so its words must be the same in every release.
+ */
+export function decodeRecord(bytes: Uint8Array): EncryptionRecord | string {
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));

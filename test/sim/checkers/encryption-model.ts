@@ -1,22 +1,22 @@
 /**
- * The naive model of encryption at rest, after src/sealing/README.md: which values must be
+ * The naive model of encryption at rest, after src/encryption/README.md: which values must be
  * encrypted, and how they are decrypted.
  */
 
-import { ClusterKey, type WrappedKey } from '../../../src/sealing/cluster-key.ts';
-import type { DataKey } from '../../../src/sealing/data-key.ts';
+import { ClusterKey, type WrappedKey } from '../../../src/encryption/cluster-key.ts';
+import type { DataKey } from '../../../src/encryption/data-key.ts';
 import type { Command } from '../../../src/store/commands.ts';
 import type { Operation } from '../../../src/store/types.ts';
 
 type Transaction = Extract<Command, { readonly kind: 'transaction' }>;
 
-/** The key of the sealing record. */
-export const SEALING_KEY = '/skein/sealing//record';
+/** The key of the encryption record. */
+export const ENCRYPTION_RECORD_KEY = '/skein/sealing//record';
 /** Every member of a simulated cluster derives the cluster key from this text. */
 export const AUTHORITY = 'simulation';
 
-/** The current sealing record and its effects. */
-export class SealingModel {
+/** The current encryption record and its effects. */
+export class EncryptionModel {
   readonly #clusterKey = ClusterKey.fromAuthority(AUTHORITY);
   #key: DataKey | undefined;
   #prefixes: readonly string[] = [];
@@ -25,27 +25,35 @@ export class SealingModel {
   adopt(record: string): void {
     const { key } = JSON.parse(record) as { readonly key: WrappedKey | null };
     this.#key = key === null ? undefined : this.#clusterKey.unwrap(key);
-    this.#prefixes = sealedPrefixes(record);
+    this.#prefixes = encryptedPrefixes(record);
   }
 
   /**
    * Decrypts the operations of a transaction; undefined if it is not encrypted as the record
    * demands.
    */
-  open({ client, sequence, sealed, transaction }: Transaction): readonly Operation[] | undefined {
-    if (sealed !== undefined && sealed.under !== this.#key?.id) return undefined;
+  open({
+    client,
+    sequence,
+    encrypted,
+    transaction,
+  }: Transaction): readonly Operation[] | undefined {
+    if (encrypted !== undefined && encrypted.under !== this.#key?.id) return undefined;
     const opened: Operation[] = [];
     for (const [at, operation] of transaction.operations.entries()) {
       const { key } = operation;
-      if (operation.op === 'delete' || !sealed?.at.includes(at)) {
+      if (operation.op === 'delete' || !encrypted?.at.includes(at)) {
         const plain = operation.op === 'put' && this.#prefixes.some((one) => key.startsWith(one));
         if (plain) return undefined;
         opened.push(operation);
         continue;
       }
-      const value = this.#key?.open(`command ${client} ${sequence} ${at} ${key}`, operation.value);
+      const value = this.#key?.decrypt(
+        `command ${client} ${sequence} ${at} ${key}`,
+        operation.value,
+      );
       if (value === undefined)
-        throw new Error(`${key} was sealed under the key in force, and does not open`);
+        throw new Error(`${key} was encrypted under the key in force, and does not open`);
       opened.push({ ...operation, value });
     }
     return opened;
@@ -53,7 +61,7 @@ export class SealingModel {
 }
 
 /** Returns the prefixes of objects encrypted according to `record`. */
-export function sealedPrefixes(record: string): readonly string[] {
+export function encryptedPrefixes(record: string): readonly string[] {
   const { key, kinds } = JSON.parse(record) as {
     readonly key: WrappedKey | null;
     readonly kinds: readonly string[];

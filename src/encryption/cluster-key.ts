@@ -7,7 +7,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { SkeinError } from '../lib/errors.ts';
 import { DataKey } from './data-key.ts';
-import { derive, KEY_BYTES, Sealer } from './sealer.ts';
+import { derive, KEY_BYTES, ValueCipher } from './value-cipher.ts';
 
 const PREFIX = 'skein-key1.';
 const CHECK_BYTES = 4;
@@ -27,11 +27,11 @@ export class ClusterKey {
   /** Identifies the key without revealing it. */
   readonly id: string;
   readonly #bytes: Buffer;
-  readonly #wrapper: Sealer;
+  readonly #wrapper: ValueCipher;
 
   private constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#wrapper = new Sealer(bytes, 'cluster key');
+    this.#wrapper = new ValueCipher(bytes, 'cluster key');
     this.id = derive(bytes, 'skein cluster key: id').toString('hex').slice(0, ID_LENGTH);
   }
 
@@ -75,7 +75,7 @@ export class ClusterKey {
   /** Generates a data key. */
   makeDataKey(): WrappedKey {
     const id = randomBytes(ID_LENGTH / 2).toString('hex');
-    const wrapped = this.#wrapper.seal(placeOf(id), randomBytes(KEY_BYTES));
+    const wrapped = this.#wrapper.encrypt(placeOf(id), randomBytes(KEY_BYTES));
     return { id, wrapped: wrapped.toString('base64'), clusterKey: this.id };
   }
 
@@ -87,18 +87,18 @@ export class ClusterKey {
     if (key.clusterKey !== this.id) {
       throw new SkeinError(
         'key-missing',
-        `secrets are sealed under cluster key ${key.clusterKey}, and this node has cluster key ${this.id}; put the right one into its cluster.json as "secretsKey" (\`skein secrets key\` on a member prints it), or delete the data directory and join again`,
+        `secrets are encrypted under cluster key ${key.clusterKey}, and this node has cluster key ${this.id}; put the right one into its cluster.json as "secretsKey" (\`skein secrets key\` on a member prints it), or delete the data directory and join again`,
       );
     }
-    const bytes = this.#wrapper.open(placeOf(key.id), Buffer.from(key.wrapped, 'base64'));
+    const bytes = this.#wrapper.decrypt(placeOf(key.id), Buffer.from(key.wrapped, 'base64'));
     if (bytes !== undefined) return new DataKey(key.id, bytes);
     const text = `data key ${key.id} cannot be unwrapped: it was changed since it was made`;
     throw new SkeinError('data-damaged', text);
   }
 
-  /** Returns a Sealer for local files, such as the list of running pods. */
-  localSealer(purpose: string): Sealer {
-    return new Sealer(this.#bytes, purpose);
+  /** Returns a ValueCipher for local files, such as the list of running pods. */
+  localCipher(purpose: string): ValueCipher {
+    return new ValueCipher(this.#bytes, purpose);
   }
 }
 

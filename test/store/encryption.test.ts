@@ -1,12 +1,12 @@
 import t from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
+import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { type EncryptionRecord, encodeRecord } from '../../src/encryption/record.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { ClusterKey } from '../../src/sealing/cluster-key.ts';
-import { encodeRecord, type SealingRecord } from '../../src/sealing/record.ts';
 import { type CommandResult, encodeCommand } from '../../src/store/commands.ts';
+import { ENCRYPTION_RECORD_KEY } from '../../src/store/encryption.ts';
 import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
-import { SEALING_KEY } from '../../src/store/sealing.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
 import { put } from '../support/store-values.ts';
@@ -15,11 +15,11 @@ const WORD = 'correct-horse-battery-staple';
 const SECRET = '/core/secrets/default/words';
 const clusterKey = ClusterKey.generate();
 
-const recordOf = (fields: Partial<SealingRecord> = {}): Buffer =>
+const recordOf = (fields: Partial<EncryptionRecord> = {}): Buffer =>
   encodeRecord({ key: clusterKey.makeDataKey(), kinds: ['secrets'], madeAt: 'now', ...fields });
 const putRecord = (record: Buffer): Operation => ({
   op: 'put',
-  key: SEALING_KEY,
+  key: ENCRYPTION_RECORD_KEY,
   value: record,
   revisionOffset: -1,
 });
@@ -44,7 +44,7 @@ class Replica {
     const origin = { client: 'c', sequence: ++this.#sequence, acknowledged: 0, born: 0 };
     const transaction = { checks: [], operations };
     return this.apply(
-      encodeCommand({ ...origin, kind: 'transaction', transaction }, author.sealing.inForce),
+      encodeCommand({ ...origin, kind: 'transaction', transaction }, author.encryption.inForce),
     );
   }
 
@@ -81,7 +81,7 @@ const shows = (bytes: Uint8Array): boolean =>
 const secret = (word = WORD): Operation => put(SECRET, { data: { word } });
 
 t.test(
-  'sealing: secrets are plain in memory, and neither in the log nor in a snapshot',
+  'encryption: secrets are plain in memory, and neither in the log nor in a snapshot',
   async (t) => {
     const replica = new Replica(founded());
     const note = put('/core/configmaps/default/note', { data: { word: 'nothing-special' } });
@@ -97,28 +97,28 @@ t.test(
     t.ok(bytes.includes('nothing-special'), 'other kinds are as they were');
     const copy = await restored(bytes);
     t.strictSame(copy.get(SECRET)?.bytes, held?.bytes);
-    t.equal(copy.sealing.since, replica.state.sealing.since);
+    t.equal(copy.encryption.since, replica.state.encryption.since);
   },
 );
 
 t.test(
-  'sealing: a founder that died before its first entry returns under its first key',
+  'encryption: a founder that died before its first entry returns under its first key',
   async (t) => {
     const bytes = await snapshotOf(founded());
     const again = founded();
-    const first = again.sealing.inForce?.record.key?.id;
+    const first = again.encryption.inForce?.record.key?.id;
     await again.restore(
       (async function* () {
         yield bytes;
       })(),
     );
-    t.not(again.sealing.inForce?.record.key?.id, first);
+    t.not(again.encryption.inForce?.record.key?.id, first);
     t.ok((await snapshotOf(again)).equals(bytes));
     t.equal(again.oldestRevision(), 1, 'and nothing of the second attempt can be watched');
   },
 );
 
-t.test('sealing: equal states give equal snapshots, whatever their history', async (t) => {
+t.test('encryption: equal states give equal snapshots, whatever their history', async (t) => {
   const first = new Replica(founded());
   for (let n = 0; n < 40; n++) first.write([put(`/core/secrets/default/s${n}`, { n, WORD })]);
   const early = await restored(await snapshotOf(first.state));
@@ -129,43 +129,43 @@ t.test('sealing: equal states give equal snapshots, whatever their history', asy
 });
 
 t.test(
-  'sealing: no two values share a nonce, in the log and in snapshots, though all say the same',
+  'encryption: no two values share a nonce, in the log and in snapshots, though all say the same',
   async (t) => {
     const replica = new Replica(founded());
-    const key = replica.state.sealing.inForce;
+    const key = replica.state.encryption.inForce;
     const nonces = new Set<string>();
-    let seals = 0;
+    let values = 0;
     for (let sequence = 1; sequence <= 200; sequence++) {
       const operations = [secret(), secret(), put(`${SECRET}${sequence}`, {})];
-      const sealed = key?.sealOperations(
+      const encrypted = key?.encryptOperations(
         { client: 'c', sequence, acknowledged: 0, born: 0 },
         operations,
       );
-      for (const operation of sealed?.operations ?? []) {
+      for (const operation of encrypted?.operations ?? []) {
         if (operation.op === 'put')
           nonces.add(Buffer.from(operation.value.subarray(0, 12)).toString('hex'));
       }
       replica.write(operations);
       const object = replica.state.get(SECRET);
-      const row = object && key?.sealObject(SECRET, object.revision, object.bytes);
+      const row = object && key?.encryptObject(SECRET, object.revision, object.bytes);
       nonces.add(row?.subarray(0, 12).toString('hex') ?? '');
-      seals += 4;
+      values += 4;
     }
-    t.equal(nonces.size, seals);
+    t.equal(nonces.size, values);
   },
 );
 
 t.test(
-  'sealing: a new key comes into force at one place of the log, on every replica',
+  'encryption: a new key comes into force at one place of the log, on every replica',
   async (t) => {
     const replica = new Replica(founded());
     replica.write([secret('before')]);
     const behind = await restored(await snapshotOf(replica.state));
     let changes = 0;
-    replica.state.sealing.onChange(() => changes++);
+    replica.state.encryption.onChange(() => changes++);
     replica.write([putRecord(recordOf())]);
     t.equal(changes, 1);
-    t.equal(replica.state.sealing.since, replica.state.appliedIndex);
+    t.equal(replica.state.encryption.since, replica.state.appliedIndex);
     t.strictSame(replica.write([secret('late')], behind), { kind: 'stale-key' });
     t.match(
       replica.state.get(SECRET)?.object,
@@ -173,26 +173,29 @@ t.test(
       'nothing of it is done',
     );
     t.equal(
-      replica.state.sealing.since,
+      replica.state.encryption.since,
       replica.state.appliedIndex,
       'but its bytes are in the log',
     );
     t.strictSame(replica.write([put('/core/configmaps/default/c', {})], behind).kind, 'committed');
     t.match(replica.write([secret('after')]), { kind: 'committed' });
     const follower = new Replica(await restored(await snapshotOf(founded())));
-    t.equal(follower.state.sealing.since, 0);
+    t.equal(follower.state.encryption.since, 0);
   },
 );
 
-t.test('sealing: a retry of a command applied with an earlier key gets its result', async (t) => {
-  const replica = new Replica(founded());
-  const result = replica.write([secret()]);
-  replica.write([putRecord(recordOf())]);
-  t.strictSame(replica.apply(replica.log[0] ?? Buffer.alloc(0)), result);
-});
+t.test(
+  'encryption: a retry of a command applied with an earlier key gets its result',
+  async (t) => {
+    const replica = new Replica(founded());
+    const result = replica.write([secret()]);
+    replica.write([putRecord(recordOf())]);
+    t.strictSame(replica.apply(replica.log[0] ?? Buffer.alloc(0)), result);
+  },
+);
 
 t.test(
-  'sealing: where it is on, a secret in plain is refused; where it is off, it is plain',
+  'encryption: where it is on, a secret in plain is refused; where it is off, it is plain',
   async (t) => {
     const plain = new StoreState({ clusterKey });
     const replica = new Replica(new StoreState({ clusterKey }));
@@ -209,7 +212,7 @@ t.test(
   },
 );
 
-t.test('sealing: other kinds of any group can be encrypted as well', async (t) => {
+t.test('encryption: other kinds of any group can be encrypted as well', async (t) => {
   const replica = new Replica(founded(recordOf({ kinds: ['configmaps', 'widgets.example.com'] })));
   replica.write([put('/core/configmaps/default/c', { WORD })]);
   replica.write([put('/example.com/widgets//w', { WORD })]);
@@ -218,36 +221,39 @@ t.test('sealing: other kinds of any group can be encrypted as well', async (t) =
   t.ok(shows(replica.log.at(-1) ?? Buffer.alloc(0)), 'and no other');
 });
 
-t.test('sealing: a member without the key refuses to load the state, and keeps it', async (t) => {
-  const replica = new Replica(founded());
-  replica.write([secret()]);
-  const bytes = await snapshotOf(replica.state);
-  await t.rejects(restored(bytes, ClusterKey.generate()), {
-    code: 'key-missing',
-    message: /cluster\.json/,
-  });
-  const stranger = new StoreState();
-  const stream = (async function* () {
-    yield bytes;
-  })();
-  await t.rejects(stranger.restore(stream), { code: 'key-missing' });
-  const other = new Replica(new StoreState({ clusterKey: ClusterKey.generate() }));
-  t.throws(() => other.write([putRecord(recordOf())]), { code: 'key-missing' });
-  t.match(
-    (await restored(bytes)).get(SECRET)?.object,
-    { data: { word: WORD } },
-    'with it all is there',
-  );
-});
+t.test(
+  'encryption: a member without the key refuses to load the state, and keeps it',
+  async (t) => {
+    const replica = new Replica(founded());
+    replica.write([secret()]);
+    const bytes = await snapshotOf(replica.state);
+    await t.rejects(restored(bytes, ClusterKey.generate()), {
+      code: 'key-missing',
+      message: /cluster\.json/,
+    });
+    const stranger = new StoreState();
+    const stream = (async function* () {
+      yield bytes;
+    })();
+    await t.rejects(stranger.restore(stream), { code: 'key-missing' });
+    const other = new Replica(new StoreState({ clusterKey: ClusterKey.generate() }));
+    t.throws(() => other.write([putRecord(recordOf())]), { code: 'key-missing' });
+    t.match(
+      (await restored(bytes)).get(SECRET)?.object,
+      { data: { word: WORD } },
+      'with it all is there',
+    );
+  },
+);
 
-t.test('sealing: a modified value with a corrected checksum is detected', async (t) => {
+t.test('encryption: a modified value with a corrected checksum is detected', async (t) => {
   const state = founded();
   const replica = new Replica(state);
   const origin = { client: 'c', sequence: 1, acknowledged: 0, born: 0 };
   const transaction = { checks: [], operations: [secret()] };
   const data = encodeCommand(
     { ...origin, kind: 'transaction', transaction },
-    state.sealing.inForce,
+    state.encryption.inForce,
   );
   const at = data.indexOf(SECRET) + SECRET.length + 30;
   data[at] = (data[at] ?? 0) ^ 1;
@@ -255,10 +261,10 @@ t.test('sealing: a modified value with a corrected checksum is detected', async 
 });
 
 t.test(
-  'sealing: a record that cannot be read changes nothing, nor can it be deleted',
+  'encryption: a record that cannot be read changes nothing, nor can it be deleted',
   async (t) => {
     const replica = new Replica(founded());
-    const { inForce } = replica.state.sealing;
+    const { inForce } = replica.state.encryption;
     for (const record of [
       '',
       '{}',
@@ -267,13 +273,13 @@ t.test(
     ]) {
       t.match(replica.write([putRecord(Buffer.from(record))]), { kind: 'invalid' }, record);
     }
-    t.match(replica.write([{ op: 'delete', key: SEALING_KEY }]), { kind: 'invalid' });
-    t.equal(replica.state.sealing.inForce, inForce);
+    t.match(replica.write([{ op: 'delete', key: ENCRYPTION_RECORD_KEY }]), { kind: 'invalid' });
+    t.equal(replica.state.encryption.inForce, inForce);
   },
 );
 
 t.test(
-  'sealing: a writer whose replica is behind catches up and writes under the new key',
+  'encryption: a writer whose replica is behind catches up and writes under the new key',
   async (t) => {
     const clock = new VirtualClock();
     const leader = founded();
@@ -318,7 +324,7 @@ t.test(
 );
 
 t.test(
-  'sealing: a replica that knows of no record asks before a secret goes out in plain',
+  'encryption: a replica that knows of no record asks before a secret goes out in plain',
   async (t) => {
     const leader = new StoreState({ clusterKey });
     const lagging = new StoreState({ clusterKey });
