@@ -1,4 +1,7 @@
-/** The Debian package on fresh systems of Debian 12 and 13, from `apt install` to `apt purge`. */
+/**
+ * The Debian package on fresh systems of Debian 12 and 13, from `apt install` to `apt purge`. The
+ * first tests follow docs/start/quick-start.md, and read their commands from it.
+ */
 
 import { hash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -8,14 +11,22 @@ import t, { type Test } from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { buildDeb } from '../../scripts/lib/package/deb.ts';
 import { withStage } from '../../scripts/lib/package/stage.ts';
-import { buildImageArchive } from '../../src/lab/image-archive.ts';
+import { buildImageArchive, type ImageSpec } from '../../src/lab/image-archive.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
+import { deadLinks } from '../support/markdown.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
+import { PageCommands } from './support/page-commands.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : 'arm64';
-const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
+/** The hosts have no mirror, nobody to answer apt, and no sudo, which root does not need. */
+const PREPARE = `
+  echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' > /etc/apt/apt.conf.d/test
+  ln -s /usr/bin/env /usr/bin/sudo`;
+/** The package has its usual name only meanwhile: TRACES would find that. */
+const besidePackage = (command: string): string =>
+  `cd /srv; ln package.deb skein_1_${ARCHITECTURE}.deb; ${command}; rm skein_*.deb`;
 /** The disk is this machine's: its usage must not evict pods or delete images. */
 const FLAGS = '--eviction-hard="memory.available<100Mi" --image-gc-high-threshold-percent=100';
 /** As process 1, httpd would ignore SIGTERM. */
@@ -40,7 +51,11 @@ const [hosts, deb] = await Promise.all([
   build(),
 ]);
 const [first, second] = hosts as [DebianHost, DebianHost];
-for (const { root } of hosts) await writeFile(`${root}/srv/package.deb`, deb);
+const quickStart = new PageCommands('start/quick-start.md');
+for (const host of hosts) {
+  await writeFile(`${host.root}/srv/package.deb`, deb);
+  await host.run(PREPARE);
+}
 // As the package unattended-upgrades has it.
 await first.run(`mkdir -p /usr/lib/systemd/logind.conf.d; cd $_
   printf '[Login]\\nInhibitDelayMaxSec=30\\n' > unattended-upgrades-logind-maxdelay.conf`);
@@ -52,6 +67,11 @@ function kubectl(...args: string[]): Promise<string> {
   return runCommand('kubectl', [...own, `--server=https://${first.plan.address}:6443`, ...args]);
 }
 
+async function loadImage(host: DebianHost, image: ImageSpec): Promise<void> {
+  await writeFile(`${host.root}/srv/image.tar`, await buildImageArchive([image]));
+  await host.run('skein image load /srv/image.tar');
+}
+
 const answers = (from: string, service: string): Promise<string> =>
   waitFor(`${service} to answer ${from}`, () =>
     kubectl('exec', from, '--', 'timeout', '3', 'wget', '-qO-', `http://${service}/hostname`),
@@ -61,14 +81,17 @@ await t.test(
   'install: skein up returns when the first node is Ready',
   { timeout: 0 },
   async (t) => {
+    const install = besidePackage(quickStart.next().join('\n'));
+    const [start, ...looks] = quickStart.next();
     const up = async (): Promise<void> => {
-      await first.run(INSTALL);
+      await first.run(install);
       t.match(
-        await first.type(`skein up ${FLAGS}`),
+        await first.type(`${start} ${FLAGS}`),
         /node1 is Ready.*skein join \S{20}.*journalctl/s,
       );
+      t.match(await first.runClient(looks.join('\n')), /^node1 +Ready/m);
     };
-    await Promise.all([up(), second.run(INSTALL)]);
+    await Promise.all([up(), second.run(install)]);
     t.equal(await first.run(STATE), 'enabled\nactive', 'the node outlives the terminal');
     t.equal(await second.run(STATE), 'disabled\ninactive', 'the installation starts no node');
     for (const host of hosts) {
@@ -76,6 +99,29 @@ await t.test(
         t.equal(await host.run(STATE.replaceAll('skein', service)), 'disabled\ninactive');
       t.equal(await host.run('dpkg --verify skein'), '');
     }
+    const documents = `${first.root}/usr/share/doc/skein`;
+    t.strictSame(deadLinks(documents, 'README.md'), [], 'the manual is beside the README');
+  },
+);
+
+await t.test(
+  'quick start: its application answers through the Ingress',
+  { timeout: 0 },
+  async (t) => {
+    const commands = quickStart.next({ address: first.plan.address });
+    const [deploy, request = ''] = [commands.slice(0, -1).join('\n'), commands.at(-1)];
+    // There is no registry, so a stand-in has the name of the page's image.
+    const [, name = ''] = /--image=(\S+)/.exec(deploy) ?? [];
+    const script = `#!/bin/sh\necho Welcome > /tmp/index.html; trap exit TERM; httpd -f -h /tmp & wait`;
+    await loadImage(first, busyboxImage(name, await readBusybox(), { script }));
+    t.match(await first.runClient(deploy), 'successfully rolled out');
+    await waitFor('the page', async () => (await first.runClient(request)) === 'Welcome\n');
+    t.match(await first.run(quickStart.next().join('\n')), /https:\S+\/ui\/#code=/);
+    await first.runClient(quickStart.next().join('\n'));
+    await waitFor(
+      'the pod to end',
+      async () => (await kubectl('get', 'pods', '-o', 'name')) === '',
+    );
   },
 );
 
@@ -86,22 +132,24 @@ await t.test('join: a refused token changes nothing', { timeout: 0 }, async (t) 
 });
 
 await t.test('join: it returns when the second machine is Ready', { timeout: 0 }, async (t) => {
-  const token = await first.run('skein token create');
+  const token = await first.run(quickStart.next().join('\n'));
+  const command = quickStart.next({ token }).join('\n');
   await second.run('rm -r /var/cache/skein/*');
-  t.match(await second.run(`skein join ${token} --service ${FLAGS}`), 'node2 is Ready');
+  t.match(await second.run(`${command} --service ${FLAGS}`), 'node2 is Ready');
   t.equal(await kubectl('get', 'nodes', '-o', 'name'), 'node/node1\nnode/node2\n');
   t.equal(await second.run(`grep -rlsF -D skip ${token} /etc /run/skein* /var/log || :`), '');
+  t.match(await second.run(quickStart.next().join('\n')), /^node1 +voter/m);
+  t.strictSame(quickStart.remaining, [], 'every command of the quick start has run');
 });
 
 await t.test(
   'pods: each reaches the other by the name of its Service',
   { timeout: 0 },
   async (t) => {
-    const image = buildImageArchive([busyboxImage('web:1', await readBusybox())]);
+    const image = busyboxImage('web:1', await readBusybox());
     for (const host of hosts) {
       const { name } = host.plan;
-      await writeFile(`${host.root}/srv/image.tar`, await image);
-      await host.run('skein image load /srv/image.tar');
+      await loadImage(host, image);
       const overrides = `--overrides={"spec":{"nodeName":"${name}"}}`;
       await kubectl('run', `on-${name}`, '--image=web:1', overrides, ...SERVER);
       await kubectl('expose', 'pod', `on-${name}`, '--port=80');

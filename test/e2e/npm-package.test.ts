@@ -6,6 +6,7 @@ import { runTool } from '../../scripts/lib/package/stage.ts';
 import { parseDiskCondition } from '../../src/lab/disk-condition.ts';
 import { LabCluster, labDown } from '../../src/lab/index.ts';
 import { VERSION } from '../../src/lib/version.ts';
+import { deadLinks } from '../support/markdown.ts';
 import { claimLab } from './support/claim.ts';
 import { waitFor } from './support/cluster.ts';
 import {
@@ -32,6 +33,7 @@ await t.test(
     t.equal(await skein('--version'), `${VERSION}\n`);
     const licenses = await readFile(`${installed}/dist/THIRD-PARTY-LICENSES`, 'utf8');
     t.match(licenses, /==== pino \S+ \(MIT\)[^=]+Permission is hereby granted/);
+    t.strictSame(deadLinks(installed, 'README.md'), [], 'the manual is beside the README');
   },
 );
 

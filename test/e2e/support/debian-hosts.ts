@@ -60,6 +60,14 @@ export class DebianHost {
     return this.run(`script --quiet --return --command '${command}' /dev/null`);
   }
 
+  /** Runs a shell command in the host's network, with programs of this machine that it lacks. */
+  runClient(command: string): Promise<string> {
+    const KUBECONFIG = `${this.root}/root/.kube/config`;
+    const env = { PATH: process.env['PATH'], HOME: this.plan.dir, KUBECONFIG };
+    const args = [`--net=/run/netns/${this.plan.netns}`, 'bash', '-ec', command];
+    return runCommand('nsenter', args, { env, deadlineMs: DEADLINE_MS });
+  }
+
   /** Resolves when a shutdown has ended the host's init. */
   async whenOff(): Promise<void> {
     const { init } = this.#lab.processesOf(this.plan);
