@@ -8,13 +8,15 @@ type Identity = { readonly user: string; readonly groups: readonly string[] };
 
 /** Creates the objects that every cluster has, including the roles of all other identities. */
 export const API_SERVER = 'system:apiserver';
+/** The manifests folder has an administrator's rights: its files may grant any role. */
+export const MANIFESTS = 'system:skein:manifests';
 
 /**
  * Returns the identity of an account: a user (`system:kube-scheduler`, `system:node:<name>`), or a
  * service account of kube-system (`job-controller`).
  */
 export function identityOf(account: string): Identity {
-  if (account === API_SERVER) {
+  if (account === API_SERVER || account === MANIFESTS) {
     return { user: account, groups: ['system:masters', 'system:authenticated'] };
   }
   if (account.startsWith('system:node:')) {

@@ -8,7 +8,7 @@ import {
 } from '../../agents/cluster/gateway-definitions/definitions/index.ts';
 import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
-import { MANIFEST_DEFINITION } from '../../src/node/manifests/definition.ts';
+import { MANIFEST_DEFINITION } from '../../agents/node/manifests/definition.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { blocks, code, item, sentence, wrap } from './markdown.ts';

@@ -5,8 +5,10 @@
  */
 
 import { glob, rmdir } from 'node:fs/promises';
+import { removeAnnouncements } from '../../agents/node/announcer/announcer-agent.ts';
 import { stopDaemons } from '../../agents/node/common/daemon.ts';
 import { openNftables } from '../../agents/node/common/nftables/libnftables.ts';
+import { removeResolver } from '../../agents/node/dns/dns-agent.ts';
 import { createCniRunner } from '../../agents/node/network/cni-runner.ts';
 import { removeNetwork } from '../../agents/node/network/links.ts';
 import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
@@ -29,8 +31,6 @@ import type { Logger } from '../lib/logger.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { removeAnnouncements } from './agents/node-announcer.ts';
-import { removeNodeDns } from './agents/node-dns.ts';
 import { removeNodeEncryption } from './agents/node-encryption.ts';
 import { LOG_DIRECTORY } from './agents/node-internals.ts';
 import { removePolicyRules } from './agents/node-policy.ts';
@@ -88,7 +88,7 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
   });
   await attempt('the addresses of pods', () => pods.collect(new Set(), deadline()));
   await attempt('the addresses of load balancers', () => removeAnnouncements(log));
-  await attempt('the DNS resolver', () => removeNodeDns());
+  await attempt('the DNS resolver', () => removeResolver());
   await attempt('the daemons', () => stopDaemons());
   await attempt('the network policy rules', removePolicyRules);
   await attempt('WireGuard', () => removeNodeEncryption(dataDir));

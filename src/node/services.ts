@@ -2,6 +2,7 @@
  * Starts everything of a node above the store: API, actors, agents, joining, the control socket.
  */
 
+import type { AnnouncedAddresses } from '../../agents/node/announcer/announcer-agent.ts';
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../agents/node/index.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
@@ -26,20 +27,18 @@ import { serveContainerStreams } from '../mesh/container-server.ts';
 import { serveJoin } from '../mesh/join.ts';
 import { SecretsAtRest } from '../rotation/secrets-at-rest.ts';
 import type { NodeConfig } from '../settings/settings.ts';
+import { agentOptions } from './agents/agent-options.ts';
 import { startControllers } from './agents/controllers.ts';
 import { membersPort } from './agents/members-port.ts';
-import { type Announcer, startAnnouncer } from './agents/node-announcer.ts';
-import { startNodeDns } from './agents/node-dns.ts';
 import { startClusterImages } from './agents/node-images.ts';
-import { startNodeIngress } from './agents/node-ingress.ts';
 import { nodeDetails, serveNodeInside } from './agents/node-internals.ts';
 import { createNodeNetwork } from './agents/node-network.ts';
 import { startNodePods, withVolumeUsage } from './agents/node-pods.ts';
+import { objectApiPort } from './agents/object-api-port.ts';
 import type { ClusterCore } from './cluster-core.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
 import { reportStatus } from './control/status-report.ts';
-import { startManifests } from './manifests/start.ts';
 import { type ApiComponents, type NodeApi, openLocalApi, startApi } from './serving/api-server.ts';
 import { auditLogOf } from './serving/audit.ts';
 import { keepCertificatesFresh } from './serving/cluster-names.ts';
@@ -71,7 +70,7 @@ export type ServiceContext = {
 };
 
 /** The services that a shutdown of the machine drains. */
-export type Services = { readonly pods: PodsAgent; readonly addresses: Announcer };
+export type Services = { readonly pods: PodsAgent; readonly addresses: AnnouncedAddresses };
 
 /** Starts the services in order: each uses only earlier ones. */
 export async function startServices(context: ServiceContext): Promise<Services> {
@@ -124,21 +123,18 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   health.watchAgent('pod-network', network.problem);
   health.watchAgent('ranges', () => site.problems[0]);
   signal.throwIfAborted();
-  const announcer = startAnnouncer({ client, ruleHealth, clock, random, log, core }, config);
-  stops.add('announcer', () => announcer.stop());
-  const dns = await startNodeDns({ client, ruleHealth, cluster, clock, log, stops }, config);
-  health.watchAgent('dns', dns.problem);
-  const ingress = startNodeIngress({ ...shared, client, store, cluster, mesh, stops }, config);
-  health.watchAgent('ingress', ingress);
-  await begin('pods');
-  const agentDeps = { actors, client, clock, random, log, nodeName: config.nodeName };
-  for (const agent of createNodeAgents(
-    { ...agentDeps, members, ruleHealth },
-    { volumesDir: paths.volumes },
-  )) {
+  const objectApi = objectApiPort({ verbs: api.verbs, kinds: api.kinds, store });
+  const { nodeName } = config;
+  const { agents, problems, clusterDns, addresses } = createNodeAgents(
+    { actors, client, clock, random, log, metrics, nodeName, members, ruleHealth, objectApi },
+    agentOptions(core, config),
+  );
+  for (const [check, problem] of Object.entries(problems)) health.watchAgent(check, problem);
+  for (const agent of agents) {
     stops.add(agent.name, () => agent.stop());
     await agent.start();
   }
+  await begin('pods');
   const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);
   const podsAgent = await startNodePods(
     {
@@ -155,7 +151,7 @@ export async function startServices(context: ServiceContext): Promise<Services> 
       images,
       details,
       nodeAddresses,
-      clusterDns: dns.clusterDns,
+      clusterDns,
       network: network.pods,
     },
     { ...config, kubeletPort },
@@ -177,11 +173,10 @@ export async function startServices(context: ServiceContext): Promise<Services> 
     config.nodeName,
   );
   stops.add('heartbeats', async () => endHeartbeats());
-  stops.add('manifests', startManifests({ ...shared, ...api, store }, config));
   serveJoining(context, client);
   await serveControlSocket(context, { actors, secrets, images, client, diagnostics }, health);
   stops.add('certificate renewal', await keepCertificatesFresh({ ...shared, core, api }, config));
-  return { pods: podsAgent, addresses: announcer };
+  return { pods: podsAgent, addresses };
 }
 
 /** Opens the audit log and gathers the API's ports. `localPods` is undefined until the pod agent runs. */

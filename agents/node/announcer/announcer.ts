@@ -1,13 +1,10 @@
 /** A node's part of the load balancer: reports its free ports, and announces pool addresses. */
 
-import type { EventRecorder } from '../../../src/client/events.ts';
 import { parseKey } from '../../../src/client/keys.ts';
-import { type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
-import type { Client } from '../../../src/client/types.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
+import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
+import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import type { Random } from '../../../src/lib/random.ts';
+import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../../common/address-pools.ts';
 import { lacksPodNetwork } from '../../common/host-state.ts';
@@ -21,64 +18,146 @@ import {
   serviceKeysOf,
   slicesOf,
 } from '../../common/load-balancers.ts';
-import { type Announcement, announcementsOf } from './plan.ts';
+import type { ApiAddress, Members } from '../common/members.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import { type Announcement, announcementsOf, apiAnnouncement } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 
-export type AnnouncerDeps = {
-  readonly client: Client;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly events: Pick<EventRecorder, 'event'>;
+export type AnnouncerPorts = {
   readonly routers: Pick<VirtualRouters, 'sync'>;
   /** The ports (`portKey`) that programs use at the node's addresses. */
   readonly listeningPorts: () => Promise<ReadonlySet<string>>;
-  /** Calls the listener with the API's address, if this node may own one, and when that changes. */
-  readonly followApi?: (listener: (announcements: readonly Announcement[]) => void) => () => void;
+  /** Ties the address to the health of this node's API, until the returned function is called. */
+  readonly trackApi: (address: string) => () => void;
 };
 
-export type AnnouncerOptions = {
-  readonly nodeName: string;
-  /** False: the node withdraws its annotation and its addresses. */
+export type AnnouncerSettings = {
+  /** False: the node withdraws its annotation and the addresses of pools. */
   readonly enabled: boolean;
-  /** Stops following the cluster; the addresses stay announced. */
-  readonly signal: AbortSignal;
+  /** Where this node's API listens. */
+  readonly api: ApiAddress;
 };
+
+type AnnouncerDeps = NodeAgentContext &
+  AnnouncerPorts & {
+    readonly members: Pick<Members, 'followApiAddress'>;
+    readonly isWithdrawn: () => boolean;
+  };
 
 const PORTS = 'ports';
 const ADDRESSES = 'addresses';
 /** Listening sockets cannot be watched. The same period repairs rules and keepalived. */
-const RESYNC_MS = 30_000;
+const RESYNC = { kind: 'again', afterMs: 30_000 } as const;
+const DONE = { kind: 'done' } as const;
 /** Keeps the annotation far below the limit of 256 KiB; beyond it, the largest Services stay unchecked. */
 const PORTS_MAX = 4096;
 
-/** Reconciles from the moment at which the informers have synced until the signal fires. */
-export function runAnnouncer(deps: AnnouncerDeps, options: AnnouncerOptions): Promise<void> {
-  const { client } = deps;
-  const { nodeName, enabled, signal } = options;
-  addBalancerIndexes(client);
-  let api: readonly Announcement[] = [];
-  const reconciler = runReconciler({
-    ...deps,
-    name: 'announcer',
-    signal,
-    watches: watches(client, nodeName),
-    async reconcile(key) {
-      const node = client.informer('Node').get({ name: nodeName });
-      if (node === undefined) return { kind: 'done' };
-      const services = enabled ? managedServices(client) : [];
-      if (key === PORTS) await reportPorts(deps, node, services);
-      else await announce(deps, node, { services, api });
-      return services.length + api.length > 0
-        ? { kind: 'again', afterMs: RESYNC_MS }
-        : { kind: 'done' };
-    },
-  });
-  const unfollow = deps.followApi?.((announcements) => {
-    api = announcements;
-    reconciler.add(ADDRESSES);
-  });
-  return reconciler.stopped.finally(unfollow);
+/** Runs until the agent's signal fires; the addresses stay announced. */
+export class Announcer {
+  readonly #deps: AnnouncerDeps;
+  readonly #settings: AnnouncerSettings;
+  readonly #addresses: SyncQueue;
+  /** Until the informers have synced, keepalived may know more than they do. */
+  #isSynced = false;
+  /** The API's address, if this node may own one. */
+  #api: Announcement | undefined;
+  #tracked: { readonly address: string; stop(): void } | undefined;
+  /** The error of the last sync that failed. */
+  #failure: unknown;
+
+  constructor(deps: AnnouncerDeps, settings: AnnouncerSettings) {
+    this.#deps = deps;
+    this.#settings = settings;
+    addBalancerIndexes(deps.client);
+    this.#addresses = syncQueue(deps, { name: 'announcer-addresses', run: () => this.#announce() });
+    deps.reconcile({
+      name: 'announcer',
+      watches: watches(deps.client, deps.nodeName),
+      reconcile: (key) => this.#reconcile(key),
+    });
+    deps.defer(() => this.#track(undefined));
+    deps.defer(
+      deps.members.followApiAddress((address) => {
+        this.#api = address === null ? undefined : this.#apiAnnouncement(address);
+        this.#addresses.request();
+      }),
+    );
+  }
+
+  /** Resolves when the addresses are in place, or withdrawn; rejects if that has failed. */
+  async sync(): Promise<void> {
+    if (!(await this.#addresses.sync())) throw this.#failure;
+  }
+
+  async #reconcile(key: string): Promise<ReconcileResult> {
+    this.#isSynced = true;
+    if (key === ADDRESSES) this.#addresses.request();
+    const node = this.#node();
+    if (key === ADDRESSES || node === undefined) return DONE;
+    const services = this.#services();
+    await reportPorts(this.#deps, node, services);
+    return services.length > 0 ? RESYNC : DONE;
+  }
+
+  async #announce(): Promise<ReconcileResult> {
+    if (this.#deps.isWithdrawn()) {
+      this.#track(undefined);
+      await this.#syncRouters([]);
+      return DONE;
+    }
+    const { client } = this.#deps;
+    this.#track(this.#api?.address);
+    const node = this.#node();
+    if (!this.#isSynced || node === undefined) return DONE;
+    const [services, api] = [this.#services(), this.#api ? [this.#api] : []];
+    const view = {
+      node,
+      nodes: client.informer('Node').list(),
+      pools: listPools(client),
+      slicesOf: (service: Service) => slicesOf(client, service),
+    };
+    await this.#syncRouters([...announcementsOf(services, view), ...api]);
+    return services.length + api.length > 0 ? RESYNC : DONE;
+  }
+
+  async #syncRouters(announcements: readonly Announcement[]): Promise<void> {
+    const { routers, events, nodeName } = this.#deps;
+    const metadata = this.#node()?.metadata ?? { name: nodeName };
+    const subject = { apiVersion: 'v1', kind: 'Node', metadata };
+    const warn = (text: string) => events.event(subject, 'Warning', 'AnnouncementFailed', text);
+    try {
+      for (const problem of await routers.sync(announcements)) warn(problem);
+    } catch (error) {
+      this.#failure = error;
+      warn(messageOf(error));
+      throw error;
+    }
+  }
+
+  #apiAnnouncement(wanted: ApiAddress): Announcement | undefined {
+    const { address, port } = wanted;
+    const { address: host, port: ownPort } = this.#settings.api;
+    const listens = host === '::' || (host === '0.0.0.0' && familyOf(address) === 'IPv4');
+    if (listens && port === ownPort) return apiAnnouncement(this.#deps.nodeName, address, port);
+    const message = 'this node cannot serve --api-address: see --bind-address and --api-port';
+    this.#deps.log.warn(wanted, message);
+    return undefined;
+  }
+
+  #track(address: string | undefined): void {
+    if (address === this.#tracked?.address) return;
+    this.#tracked?.stop();
+    this.#tracked = address ? { address, stop: this.#deps.trackApi(address) } : undefined;
+  }
+
+  #services(): readonly Service[] {
+    return this.#settings.enabled ? managedServices(this.#deps.client) : [];
+  }
+
+  #node(): Node | undefined {
+    return this.#deps.client.informer('Node').get({ name: this.#deps.nodeName });
+  }
 }
 
 function watches(client: Client, nodeName: string): ReconcilerWatch[] {
@@ -123,26 +202,4 @@ async function reportPorts(
   if (text === (annotations?.[PORTS_ANNOTATION] ?? null)) return;
   const body = { metadata: { annotations: { [PORTS_ANNOTATION]: text } } };
   await deps.client.patch('Node', { name }, { type: 'merge', body });
-}
-
-async function announce(
-  { client, routers, events }: AnnouncerDeps,
-  node: Node,
-  { services, api }: { services: readonly Service[]; api: readonly Announcement[] },
-): Promise<void> {
-  const view = {
-    node,
-    nodes: client.informer('Node').list(),
-    pools: listPools(client),
-    slicesOf: (service: Service) => slicesOf(client, service),
-  };
-  const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };
-  const warn = (text: string) => events.event(subject, 'Warning', 'AnnouncementFailed', text);
-  try {
-    const problems = await routers.sync([...announcementsOf(services, view), ...api]);
-    for (const problem of problems) warn(problem);
-  } catch (error) {
-    warn(messageOf(error));
-    throw error;
-  }
 }

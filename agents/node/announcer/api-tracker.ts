@@ -11,6 +11,7 @@ import { type RunningProgram, startProgram } from '../../../src/lib/linux/progra
 import { LEAVE_CGROUP_SCRIPT } from '../common/daemon.ts';
 import { API_FAULT_FILE } from './keepalived-config.ts';
 
+/** By a timer: a reconciler would queue behind all others, and a late beat moves the address. */
 const BEAT_MS = 500;
 /** An election must not move the address. */
 const FAILED_BEATS_MAX = 4;

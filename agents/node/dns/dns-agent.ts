@@ -1,242 +1,81 @@
-/** The DNS agent: syncs this node's resolver with the cluster, its ConfigMaps and resolv.conf. */
+/** The DNS agent: runs the node's resolver, and says which name servers its pods get. */
 
-import { type FSWatcher, watch } from 'node:fs';
-import { join } from 'node:path';
-import type { EventRecorder } from '../../../src/client/events.ts';
-import type { Client } from '../../../src/client/types.ts';
-import { abortableWait, sleep } from '../../../src/lib/async.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
-import { configMapTexts, readTextFile } from '../../../src/lib/decode-text.ts';
-import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
-import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import { DNS_SERVICE, isServedByNodes } from '../../../src/resources/core/dns-service.ts';
-import type { Nftables } from '../common/nftables/port.ts';
+import { existsSync } from 'node:fs';
+import { type Clock, systemClock } from '../../../src/lib/clock.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import { findProgram } from '../common/daemon.ts';
+import { openNftables } from '../common/nftables/libnftables.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
-import { TableSyncer } from '../common/nftables/table-syncer.ts';
-import { waitForReplica } from '../common/replica.ts';
-import { ClusterRecords, RECORD_KINDS } from './cluster-records.ts';
-import { CONFIG_MAPS, type CustomConfig } from './config-reading.ts';
-import { readCustomConfig } from './custom-config.ts';
-import { RecordFiles } from './record-files.ts';
-import { isAddress } from './records.ts';
-import { DNS_TABLE, ensureAddresses, redirectRules } from './redirect.ts';
-import type { StubRelay } from './relay/stub-relay.ts';
-import { SEARCH_FILE, searchDomainsOf } from './search-domains.ts';
-import type { Unbound } from './unbound.ts';
-import { CONFIG_FILE, resolverAddresses, unboundConfig } from './unbound-config.ts';
-import { resolveForwards } from './upstreams.ts';
+import { type CallableAgent, type NodeAgentDeps, nodeAgent } from '../common/node-agent.ts';
+import { removeRedirect } from './redirect.ts';
+import { StubRelay } from './relay/stub-relay.ts';
+import { type ResolverOptions, type ResolverPorts, ResolverSyncer } from './resolver-syncer.ts';
+import { UNBOUND, Unbound } from './unbound.ts';
+import { resolverAddresses } from './unbound-config.ts';
 
-export type DnsAgentDeps = {
-  readonly client: Client;
-  readonly unbound: Unbound;
-  readonly relay: StubRelay;
-  readonly nftables: Nftables;
-  /** Learns whether the kernel takes the rules. Default: a refusal is only logged. */
-  readonly ruleHealth?: RuleHealth;
-  readonly events: Pick<EventRecorder, 'event'>;
-  readonly clock: Clock;
-  readonly log: Logger;
+export type DnsAgentDeps = NodeAgentDeps & { readonly ruleHealth: RuleHealth };
+
+export type DnsOptions = ResolverOptions & {
+  /** The pods' name servers. With other than `node`, the resolver of an earlier start is removed. */
+  readonly servers: 'node' | readonly string[];
 };
 
-export type DnsAgentOptions = {
-  readonly nodeName: string;
-  readonly domain: string;
-  readonly clusterCidrs: readonly string[];
-  /** Names the default upstreams and the host's search domains. */
-  readonly resolvConfPath: string;
-};
-
-/** From the start of one sync to the next: each starts programs, so a burst of changes is batched. */
-const SYNC_INTERVAL_MS = 200;
-const RETRY_MS = 1000;
-/** Interval of the check of rules, addresses, supervisor, and where a resolv.conf link points. */
-const VERIFY_MS = 10_000;
-const WARNINGS_SHOWN_MAX = 10;
-const WARNING_EVENTS = [
-  { kind: 'ignored', reason: 'DNSConfigIgnored', title: 'Ignored' },
-  { kind: 'differs', reason: 'DNSConfigDiffers', title: 'Unlike CoreDNS' },
-] as const;
-/** Unbound's cache expires by the wall clock; a larger step back would keep old answers too long. */
-const CLOCK_STEP_MS_MAX = 60_000;
-
-export class DnsAgent {
-  readonly #deps: DnsAgentDeps;
-  readonly #options: DnsAgentOptions;
-  readonly #records: ClusterRecords;
-  readonly #files: RecordFiles;
-  readonly #table: TableSyncer;
-  readonly #stop = new AbortController();
-  readonly #firstSync = Promise.withResolvers<void>();
-  #changed = Promise.withResolvers<void>();
-  #running: Promise<void> | undefined;
-  /** Undefined after a change of the ConfigMaps. */
-  #custom: CustomConfig | undefined;
-  #resolvConfWatcher: FSWatcher | undefined;
-  #verifyAtMs = Number.NEGATIVE_INFINITY;
-  /** The wall clock less the monotonic one, at the last sync. */
-  #clockOffsetMs = Number.NEGATIVE_INFINITY;
-  #problem: string | undefined;
-
-  constructor(deps: DnsAgentDeps, options: DnsAgentOptions) {
-    this.#deps = deps;
-    this.#options = options;
-    this.#records = new ClusterRecords(
-      {
-        client: deps.client,
-        reportTooLarge: ({ metadata }, message) => {
-          const subject = { apiVersion: 'v1', kind: 'Service', metadata };
-          deps.events.event(subject, 'Warning', 'DNSRecordsTooLarge', message);
-        },
-      },
-      options,
-    );
-    this.#files = new RecordFiles(options.domain);
-    this.#table = new TableSyncer(deps, DNS_TABLE);
-  }
-
-  /** Why the last sync failed; undefined if it succeeded. */
-  get problem(): string | undefined {
-    return this.#problem;
-  }
-
+export type Dns = {
+  /** Why the resolver is missing or outdated. */
+  problem(): string | undefined;
   /** Resolves with true if Unbound does not run, but not before the first attempt to start it. */
-  async isDown(): Promise<boolean> {
-    await this.#firstSync.promise;
-    return !this.#deps.unbound.isRunning;
-  }
+  isDown(): Promise<boolean>;
+};
 
-  /** Starts in the background. Failures are logged and retried. */
-  start(): void {
-    const ends = [...this.#records.watch(() => this.#changed.resolve()), this.#watchConfigMaps()];
-    this.#running = this.#run()
-      .catch((error: unknown) => {
-        if (!this.#stop.signal.aborted) this.#report(messageOf(error));
-      })
-      .finally(() => {
-        for (const end of ends) end();
-        this.#resolvConfWatcher?.close();
-      });
-  }
-
-  /** Finishes the current sync. The resolver keeps running. */
-  async stop(): Promise<void> {
-    this.#stop.abort();
-    await this.#running;
-  }
-
-  async #run(): Promise<never> {
-    const { clock, unbound } = this.#deps;
-    const { signal } = this.#stop;
-    const { nodeName } = this.#options;
-    // A running resolver may know more than the replica; without one, old names are better than none.
-    if (unbound.isRunning)
-      await waitForReplica(this.#deps, { kinds: RECORD_KINDS, nodeName, signal });
-    const searched = await readTextFile(join(unbound.directory, SEARCH_FILE)).catch(() => '');
-    this.#files.searchDomains.addOfHost(searched.split('\n'));
-    for (;;) {
-      this.#changed = Promise.withResolvers<void>();
-      const nextMs = clock.monotonicMs() + SYNC_INTERVAL_MS;
-      this.#report(await this.#sync().then(() => undefined, messageOf));
-      this.#firstSync.resolve();
-      const pauseMs = Math.max(0, nextMs - clock.monotonicMs());
-      await sleep(this.#problem === undefined ? pauseMs : RETRY_MS, clock, signal);
-      if (this.#problem !== undefined) continue;
-      const timer = clock.after(VERIFY_MS, this.#changed.resolve);
-      await abortableWait(this.#changed.promise, signal).finally(() => timer.cancel());
+/** Creates the agent. `openPorts` is called at each start, and defaults to the real machine. */
+export function createDnsAgent(
+  deps: DnsAgentDeps,
+  options: DnsOptions,
+  openPorts: (clock: Clock) => ResolverPorts = realPorts,
+): CallableAgent<Dns> {
+  return nodeAgent(deps, { name: 'dns' }, async (context): Promise<Dns> => {
+    const ports = openPorts(context.clock);
+    if (options.servers === 'node') {
+      return new ResolverSyncer({ ...context, ...ports, ruleHealth: deps.ruleHealth }, options);
     }
+    if (existsSync(ports.unbound.directory)) await removeResolver(ports);
+    return { problem: () => undefined, isDown: async () => false };
+  });
+}
+
+/** The DNS settings of the node's pods. */
+export function clusterDnsOf(agent: CallableAgent<Dns>, options: DnsOptions) {
+  const { servers, domain, clusterCidrs } = options;
+  if (servers !== 'node') {
+    const missing = servers.length > 0 ? undefined : 'the node runs with --cluster-dns none';
+    return { servers, domain, missing: () => missing };
   }
+  return {
+    // One server: musl would send every query to both addresses of the same resolver.
+    servers: resolverAddresses(clusterCidrs).slice(0, 1),
+    domain,
+    missing: missingProgram,
+    // No pod waits for a restart of the agent, which leaves the resolver running.
+    isDown: async () => agent.current?.isDown() ?? false,
+  };
+}
 
-  async #sync(): Promise<void> {
-    const { client, unbound, relay, clock } = this.#deps;
-    const { domain, clusterCidrs } = this.#options;
-    const addresses = resolverAddresses(clusterCidrs);
-    const service = client.informer('Service').get(DNS_SERVICE);
-    const clusterIps = service && isServedByNodes(service) ? (service.spec?.clusterIPs ?? []) : [];
-    if (clock.monotonicMs() >= this.#verifyAtMs) {
-      await ensureAddresses(addresses);
-      await this.#table.verify();
-      this.#verifyAtMs = clock.monotonicMs() + VERIFY_MS;
-    }
-    const rules = redirectRules(addresses, clusterIps.filter(isAddress));
-    const hasRules = await this.#table.apply(new Map([['dns', rules]]));
+/** Stops the resolver and removes its files, rules and addresses. Idempotent. */
+export async function removeResolver(ports: ResolverPorts = realPorts(systemClock)): Promise<void> {
+  await ports.unbound.remove();
+  await ports.relay.remove();
+  await removeRedirect(ports.nftables);
+}
 
-    this.#custom ??= this.#readConfigMaps();
-    const { cacheSeconds, ttlSeconds, records, forwards: wanted } = this.#custom;
-    const resolvConf = await this.#readResolvConf();
-    this.#files.searchDomains.addOfHost(searchDomainsOf(resolvConf));
-    const direct = resolveForwards(wanted, resolvConf, [...addresses, ...clusterIps]);
-    const { forwards, problem } = await relay
-      .sync(direct)
-      .catch((error: unknown) => ({ forwards: direct, problem: messageOf(error) }));
-    await runYielding(this.#records.flush(this.#files), clock);
-    const files = await runYielding(this.#files.render(), clock);
-    const { directory } = unbound;
-    const customNames = records.map(({ name }) => name);
-    const settings = { directory, domain, clusterCidrs, cacheSeconds, ttlSeconds };
-    files.set(CONFIG_FILE, unboundConfig({ ...settings, forwards, customNames }));
-    const offsetMs = clock.nowMs() - clock.monotonicMs();
-    if (offsetMs < this.#clockOffsetMs - CLOCK_STEP_MS_MAX) unbound.dropCache();
-    this.#clockOffsetMs = offsetMs;
-    await unbound.sync(files, addresses);
-    if (!hasRules) throw new SkeinError('network-failed', 'nftables refused the rules for port 53');
-    if (problem !== undefined) throw new SkeinError('command-failed', problem);
-  }
+function realPorts(clock: Clock): ResolverPorts {
+  return { unbound: new Unbound(clock), relay: new StubRelay(clock), nftables: openNftables() };
+}
 
-  #report(problem: string | undefined): void {
-    if (problem === this.#problem) return;
-    this.#problem = problem;
-    if (problem === undefined) this.#deps.log.info({}, 'the DNS resolver is up to date again');
-    else this.#deps.log.warn({ error: problem }, 'the DNS resolver could not be updated');
-  }
-
-  #watchConfigMaps(): () => void {
-    return this.#deps.client.informer('ConfigMap').subscribe(
-      ({ key }) => {
-        if (key.namespace !== DNS_SERVICE.namespace) return;
-        if (!CONFIG_MAPS.some((name) => name === key.name)) return;
-        this.#custom = undefined;
-        this.#changed.resolve();
-      },
-      undefined,
-      { changesOnly: true },
-    );
-  }
-
-  #readConfigMaps(): CustomConfig {
-    const { client, events, log } = this.#deps;
-    const get = (name: string) => client.informer('ConfigMap').get({ ...DNS_SERVICE, name });
-    const custom = readCustomConfig(
-      (name) => configMapTexts(get(name) ?? {}),
-      this.#options.domain,
-    );
-    this.#files.setCustom(custom);
-    for (const name of CONFIG_MAPS) {
-      const metadata = get(name)?.metadata;
-      for (const { kind, reason, title } of WARNING_EVENTS) {
-        const warnings = custom.warnings.filter(
-          (one) => one.configMap === name && one.kind === kind,
-        );
-        if (metadata === undefined || warnings.length === 0) continue;
-        const shown = warnings.slice(0, WARNINGS_SHOWN_MAX).map((one) => one.message);
-        const message = `${title}: ${shown.join('; ')}`;
-        log.warn({ configMap: name }, message);
-        events.event({ apiVersion: 'v1', kind: 'ConfigMap', metadata }, 'Warning', reason, message);
-      }
-    }
-    return custom;
-  }
-
-  /** Renews the watch each time, since the file is usually replaced and not rewritten. */
-  async #readResolvConf(): Promise<string> {
-    const { resolvConfPath } = this.#options;
-    const changed = () => this.#changed.resolve();
-    this.#resolvConfWatcher?.close();
-    try {
-      this.#resolvConfWatcher = watch(resolvConfPath, changed).on('error', changed).unref();
-    } catch {
-      // No file, or no inotify watch left: it is read again after VERIFY_MS.
-    }
-    return readTextFile(resolvConfPath).catch(() => '');
+function missingProgram(): string | undefined {
+  try {
+    findProgram(UNBOUND);
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
   }
 }

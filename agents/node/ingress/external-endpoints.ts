@@ -4,13 +4,12 @@
  */
 
 import { isIP } from 'node:net';
-import type { Client } from '../../../src/client/types.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { cidrContains, familyOf, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { localKindOf } from '../../common/routing/external-names.ts';
 import type { Backend } from '../../common/routing/model.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
 import { type LookUp, type NameAnswer, NameCache } from './name-cache.ts';
 import type { Endpoint, SyncResult } from './proxy-state.ts';
 
@@ -22,7 +21,7 @@ export type HostNetwork = {
   readonly clusterRanges: readonly string[];
 };
 
-type Components = { readonly client: Client; readonly clock: Clock; readonly host: HostNetwork };
+type Components = Pick<NodeAgentContext, 'client' | 'reconcile'> & { readonly host: HostNetwork };
 type External = NonNullable<Backend['external']>;
 
 const ADDRESSES_MAX = 16;
@@ -48,8 +47,10 @@ export class ExternalEndpoints {
   constructor(components: Components, onChange: () => void) {
     this.#components = components;
     this.#onChange = onChange;
-    this.#names = new NameCache(components.host.lookUp, components.clock, onChange);
-    this.#own = new NameCache(() => ownAnswerOf(components.host), components.clock, onChange);
+    const { reconcile, host } = components;
+    this.#names = new NameCache({ reconcile, lookUp: host.lookUp, onChange }, 'ingress-names');
+    const lookUp = () => ownAnswerOf(host);
+    this.#own = new NameCache({ reconcile, lookUp, onChange }, 'ingress-own-addresses');
   }
 
   /** Of one family. Undefined while DNS has never answered. */

@@ -1,266 +1,91 @@
-/** The ingress agent: syncs this node's proxy with the cluster's routes and endpoints. */
+/** The ingress agent. The code that feeds the proxy is loaded with the first Ingress or Gateway. */
 
-import type { EventRecorder } from '../../../src/client/events.ts';
-import { formatKey, parseKey } from '../../../src/client/keys.ts';
-import { runReconciler } from '../../../src/client/reconciler.ts';
-import type { Client, KindName, ReconcileResult } from '../../../src/client/types.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
-import { hasCode, messageOf } from '../../../src/lib/errors.ts';
-import { cidrAddress, parseCidr } from '../../../src/lib/ip.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import type { Random } from '../../../src/lib/random.ts';
-import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { existsSync } from 'node:fs';
+import type { ProcessRegistry } from '../../../src/lib/metrics.ts';
 import type { ProxyReport } from '../../common/routing/entrances.ts';
-import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
-import { PORTS_RECORD, proxyPortOf } from '../../common/routing/proxy-ports.ts';
-import type { Translation } from '../../common/routing/translation.ts';
-import { Translator } from '../../common/routing/translator.ts';
-import { waitForReplica } from '../common/replica.ts';
-import { BackendEndpoints } from './backend-endpoints.ts';
-import { deadRanges } from './dead-hosts.ts';
-import { ExternalEndpoints, type HostNetwork } from './external-endpoints.ts';
+import { untilProxyNeeded } from '../../common/routing/needed.ts';
+import { Daemon } from '../common/daemon.ts';
+import type { Members } from '../common/members.ts';
 import {
-  type IngressProxy,
-  type Listener,
-  REFUSAL_REPEAT_MS,
-  type SyncResult,
-} from './proxy-state.ts';
-import { IDLE } from './report.ts';
+  type CallableAgent,
+  type NodeAgentContext,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../common/node-agent.ts';
+import type { ProxyPorts, ProxySyncer } from './proxy-syncer.ts';
+import { IDLE, startReporter } from './report.ts';
 
-export type IngressAgentDeps = {
-  readonly client: Client;
-  readonly proxy: IngressProxy;
-  readonly events: Pick<EventRecorder, 'event'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly host: HostNetwork;
-  /** Otherwise the node passes on its clients' marks, and must not report the proxy's user. */
-  readonly enforcesPolicies: boolean;
-  /** Calls the listener with the names and addresses of unreachable nodes, at each change. */
-  readonly followReach: (listener: (outOfReach: ReadonlySet<string>) => void) => () => void;
-  /** See dead-hosts.ts. */
-  readonly resetConnections: (cidr: string) => Promise<void>;
-  /** Called whenever the proxy's ports may have changed. */
-  readonly report: (report: ProxyReport) => void;
+export type IngressAgentDeps = NodeAgentDeps & {
+  readonly members: Pick<Members, 'followOutOfReach'>;
+  readonly metrics: Pick<ProcessRegistry, 'include'>;
 };
 
-const KEY = 'proxy';
-const KINDS: readonly KindName[] = ['Ingress', 'Service', 'EndpointSlice', 'Node'];
-/** Retries a port that was in use, and restarts a supervisor that was killed. */
-const RESYNC_MS = 10_000;
-const BACKOFF = { initialMs: 100, maxMs: RESYNC_MS };
-const ZONE_LABEL = 'topology.kubernetes.io/zone';
+export type IngressOptions = {
+  /** False: the proxy is stopped, and the Node's annotation removed. */
+  readonly enabled: boolean;
+  /** The file of the access log; undefined for none. */
+  readonly accessLog: string | undefined;
+  /** The ranges of pods and of Services. */
+  readonly clusterRanges: readonly string[];
+  readonly enforcesPolicies: boolean;
+};
 
-export class IngressAgent {
-  readonly #deps: IngressAgentDeps;
-  readonly #nodeName: string;
-  readonly #endpoints: BackendEndpoints;
-  readonly #external: ExternalEndpoints;
-  /** Asks for a sync, while `run` runs. */
-  #requestSync = () => {};
-  #outOfReach: ReadonlySet<string> = new Set();
-  /** Undefined while it is outdated. */
-  #listeners: Promise<readonly Listener[] | undefined> | undefined;
-  /** When each refusal that lasts was last told. */
-  #toldAtMs: ReadonlyMap<string, number> = new Map();
-  /** The pod ranges whose connections have been reset. */
-  #dead: readonly string[] = [];
-  #problem: string | undefined;
+/** The agent's ports to its machine. */
+export type IngressMachine = {
+  readonly daemon: Pick<Daemon, 'directory' | 'stop'>;
+  open(agent: NodeAgentContext): Promise<ProxyPorts>;
+};
 
-  constructor(deps: IngressAgentDeps, nodeName: string) {
-    this.#deps = deps;
-    this.#nodeName = nodeName;
-    this.#endpoints = new BackendEndpoints(deps.client, () => ({
-      nodeName,
-      zone: this.#node()?.metadata.labels?.[ZONE_LABEL],
-      outOfReach: this.#outOfReach,
-    }));
-    this.#external = new ExternalEndpoints(deps, () => this.#requestSync());
-  }
+export type Ingress = {
+  /** Why the proxy is missing or outdated. */
+  problem(): string | undefined;
+  /** The proxy's metrics, as Prometheus text. */
+  metrics(): Promise<string>;
+};
 
-  /** Why the last sync failed; undefined if it succeeded. */
-  get problem(): string | undefined {
-    return this.#problem;
-  }
-
-  /** Syncs until the signal fires. The proxy goes on running. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { client, clock, logger } = this.#deps;
-    // A running proxy may know more than the replica.
-    await waitForReplica(
-      { client, clock, log: logger },
-      { kinds: KINDS, nodeName: this.#nodeName, signal },
-    );
-    const reconciler = runReconciler({
-      ...this.#deps,
-      name: 'ingress-agent',
-      signal,
-      backoff: BACKOFF,
-      watches: [],
-      reconcile: () => this.#reconcile(translator),
-    });
-    const sync = () => reconciler.add(KEY);
-    this.#requestSync = sync;
-    const retranslate = () => {
-      this.#listeners = undefined;
-      sync();
-    };
-    const translator = new Translator(client, clock, retranslate);
-    const ends = [
-      () => translator.close(),
-      () => this.#external.clear(),
-      this.#endpoints.watch(sync),
-      this.#watch('ConfigMap', formatKey(PORTS_RECORD), retranslate),
-      this.#watch('Node', this.#nodeName, () => {
-        this.#endpoints.clear();
-        retranslate();
-      }),
-      client
-        .informer('Node')
-        .subscribe(({ key }) => this.#outOfReach.has(key.name) && sync(), undefined, {
-          changesOnly: true,
-        }),
-      this.#deps.followReach((outOfReach) => {
-        this.#outOfReach = outOfReach;
-        this.#endpoints.clear();
-        sync();
-      }),
-    ];
-    sync();
-    await reconciler.stopped.finally(() => {
-      for (const end of ends) end();
-    });
-  }
-
-  async #reconcile(translator: Translator): Promise<ReconcileResult> {
-    const node = this.#node();
-    // The proxy listens on the addresses of the tunnel device, which only the cluster can reach.
-    const addresses = (node?.spec?.podCIDRs ?? []).filter(parseCidr).map(cidrAddress);
-    if (node === undefined || addresses.length === 0) return { kind: 'done' };
-    try {
-      this.#listeners ??= translator.translate().then((all) => this.#listenersOf(all, node));
-      const listeners = await this.#listeners;
-      if (listeners === undefined) return { kind: 'done' };
-      const isServing = await this.#sync(listeners, addresses);
-      this.#problem = undefined;
-      return isServing ? { kind: 'again', afterMs: RESYNC_MS } : { kind: 'done' };
-    } catch (error) {
-      this.#listeners = undefined;
-      if (this.#problem !== messageOf(error))
-        this.#warn(`Node/${this.#nodeName}`, 'IngressProxyFailed', messageOf(error));
-      this.#problem = messageOf(error);
-      // Clients must not be sent to a proxy that does not come back.
-      if (!this.#deps.proxy.isRunning) {
-        const failure = hasCode(error, 'prerequisite-missing') ? 'not-installed' : 'start-failed';
-        this.#deps.report({ ...IDLE, failure });
+/** Creates the agent. `machine` defaults to the real one, with HAProxy. */
+export function createIngressAgent(
+  deps: IngressAgentDeps,
+  options: IngressOptions,
+  machine: IngressMachine = realMachine(options),
+): CallableAgent<Ingress> {
+  const agent = nodeAgent(deps, { name: 'ingress' }, (context): Ingress => {
+    let syncer: ProxySyncer | undefined;
+    const serve = async (report: (report: ProxyReport | undefined) => void): Promise<void> => {
+      if (!options.enabled) {
+        report(undefined);
+        return machine.daemon.stop();
       }
-      return { kind: 'retry', reason: this.#problem };
-    }
-  }
+      if (!existsSync(machine.daemon.directory)) {
+        report(IDLE);
+        await untilProxyNeeded(context.client, context.signal);
+      }
+      if (context.signal.aborted) return;
+      const { ProxySyncer } = await import('./proxy-syncer.ts');
+      const ports = await machine.open(context);
+      syncer = new ProxySyncer({ ...context, ...ports, members: deps.members, report }, options);
+      await syncer.start();
+    };
+    context.background(serve(startReporter(context)));
+    return { problem: () => syncer?.problem, metrics: async () => syncer?.metrics() ?? '' };
+  });
+  deps.metrics.include(async () => agent.current?.metrics() ?? '');
+  return agent;
+}
 
-  async #sync(listeners: readonly Listener[], addresses: readonly string[]): Promise<boolean> {
-    const { proxy, report } = this.#deps;
-    if (listeners.length === 0) {
-      await proxy.remove();
-      this.#endpoints.clear();
-      this.#external.clear();
-      report(IDLE);
-      return false;
-    }
-    const { ports, refused } = await proxy.sync({
-      addresses,
-      listeners,
-      endpointsOf: (backend) =>
-        backend.external ? this.#external.of(backend.external) : this.#endpoints.of(backend),
-    });
-    this.#warnOfRefusals([...refused, ...this.#external.endRound()]);
-    const uid = this.#deps.enforcesPolicies ? proxy.uid : undefined;
-    report({
-      addresses,
-      ports: ports.toSorted((a, b) => a - b),
-      ...(uid !== undefined && { uid }),
-    });
-    await this.#leaveDeadHosts();
-    return true;
-  }
-
-  /** After their endpoints have gone from the proxy, so that no new connection is made there. */
-  async #leaveDeadHosts(): Promise<void> {
-    const { client, resetConnections, logger } = this.#deps;
-    const lost = [...this.#outOfReach].flatMap(
-      (name) => client.informer('Node').get({ name }) ?? [],
-    );
-    const dead = deadRanges(lost);
-    for (const cidr of dead.filter((one) => !this.#dead.includes(one))) {
-      await resetConnections(cidr).catch((error: unknown) =>
-        logger.warn({ cidr, error: messageOf(error) }, 'connections to a dead host were not reset'),
-      );
-    }
-    this.#dead = dead;
-  }
-
-  /** Undefined while the record of ports is missing: a running proxy must not stop for that. */
-  #listenersOf({ entrances, sockets }: Translation, { metadata }: Node): Listener[] | undefined {
-    const record = this.#deps.client.informer('ConfigMap').get(PORTS_RECORD);
-    if (record === undefined && sockets.some(({ protocol }) => protocol !== 'UDP'))
-      return undefined;
-    const here = entrances.filter(({ nodeSelector = {} }) =>
-      Object.entries(nodeSelector).every(([key, value]) => metadata.labels?.[key] === value),
-    );
-    const byKey = new Map(here.map((entrance) => [formatKey(entrance), entrance]));
-    return sockets.flatMap((socket) => {
-      const entrance = byKey.get(socket.entrance);
-      if (entrance === undefined || socket.protocol === 'UDP') return [];
-      const port = proxyPortOf(record, socket);
-      const {
-        proxyProtocolFrom = [],
-        forwardedHeadersFrom = [],
-        keepsUnderscores = false,
-      } = entrance;
-      return port === undefined
-        ? []
-        : [{ socket, port, proxyProtocolFrom, forwardedHeadersFrom, keepsUnderscores }];
-    });
-  }
-
-  /** By the repetition `skein why` tells a refusal that lasts from one that has ended. */
-  #warnOfRefusals(refused: SyncResult['refused']): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const toldAtMs = new Map<string, number>();
-    for (const { source, message } of refused) {
-      const id = `${source} ${this.#objectOf(source)?.metadata.resourceVersion} ${message}`;
-      const lastMs = this.#toldAtMs.get(id) ?? -Infinity;
-      const isDue = nowMs - lastMs >= REFUSAL_REPEAT_MS;
-      if (isDue) this.#warn(source, 'NotServed', message);
-      toldAtMs.set(id, isDue ? nowMs : lastMs);
-    }
-    this.#toldAtMs = toldAtMs;
-  }
-
-  #warn(source: string, reason: string, message: string): void {
-    const { events, logger } = this.#deps;
-    logger.warn({ source, reason }, message);
-    const object = this.#objectOf(source);
-    if (object) events.event(object, 'Warning', reason, `On node ${this.#nodeName}: ${message}`);
-  }
-
-  /** `source` is `<kind>/<key>`. */
-  #objectOf(source: string) {
-    const [kind = '', ...key] = source.split('/');
-    const name = (GATEWAY_KINDS as Record<string, KindName>)[kind] ?? (kind as KindName);
-    return this.#deps.client.informer(name).get(parseKey(key.join('/')));
-  }
-
-  #watch(kind: KindName, watched: string, onChange: () => void): () => void {
-    return this.#deps.client
-      .informer(kind)
-      .subscribe(({ key }) => formatKey(key) === watched && onChange(), undefined, {
-        changesOnly: true,
-      });
-  }
-
-  #node(): Node | undefined {
-    return this.#deps.client.informer('Node').get({ name: this.#nodeName });
-  }
+function realMachine({ accessLog, clusterRanges }: IngressOptions): IngressMachine {
+  const daemon = new Daemon('haproxy');
+  return {
+    daemon,
+    async open({ clock, log }) {
+      const { Haproxy } = await import('./haproxy/haproxy.ts');
+      const { resetConnections } = await import('./dead-hosts.ts');
+      const { lookUpOnNode, ownAddresses } = await import('./host-network.ts');
+      return {
+        proxy: new Haproxy({ daemon, clock, log }, { accessLog }),
+        host: { lookUp: lookUpOnNode, addresses: ownAddresses, clusterRanges },
+        resetConnections,
+      };
+    },
+  };
 }

@@ -1,7 +1,9 @@
 /** The addresses of the DNS names that backends have, kept up to date in the background. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, Timer } from '../../../src/lib/clock.ts';
+import type { Reconciler } from '../../../src/client/reconciler.ts';
+import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
 
 export type NameAnswer =
   /** Without addresses if the name does not exist. */
@@ -11,25 +13,28 @@ export type NameAnswer =
 /** Never rejects. */
 export type LookUp = (name: string) => Promise<NameAnswer>;
 
-type Entry = { answer?: NameAnswer; timer?: Timer; isUsed: boolean };
+type Components = Pick<NodeAgentContext, 'reconcile'> & {
+  readonly lookUp: LookUp;
+  /** Called when an earlier result of `get` is outdated. */
+  readonly onChange: () => void;
+};
+
+type Entry = { answer?: NameAnswer; isUsed: boolean };
 
 const REFRESH_MS_MIN = 5000;
 const REFRESH_MS_MAX = 30_000;
 const LOOKUPS_AT_ONCE_MAX = 64;
 
 export class NameCache {
-  readonly #lookUp: LookUp;
-  readonly #clock: Clock;
-  readonly #onChange: () => void;
+  readonly #components: Components;
+  readonly #reconcilerName: string;
   readonly #entries = new Map<string, Entry>();
-  readonly #due = new Set<string>();
-  #running = 0;
+  /** Started with the first name. */
+  #reconciler: Reconciler | undefined;
 
-  /** `onChange` is called when an earlier result of `get` is outdated. */
-  constructor(lookUp: LookUp, clock: Clock, onChange: () => void) {
-    this.#lookUp = lookUp;
-    this.#clock = clock;
-    this.#onChange = onChange;
+  constructor(components: Components, reconcilerName: string) {
+    this.#components = components;
+    this.#reconcilerName = reconcilerName;
   }
 
   /** Undefined until the first lookup has ended. A failure never replaces an answer. */
@@ -40,7 +45,13 @@ export class NameCache {
       return entry.answer;
     }
     this.#entries.set(name, { isUsed: true });
-    this.#enqueue(name);
+    this.#reconciler ??= this.#components.reconcile({
+      name: this.#reconcilerName,
+      watches: [],
+      concurrency: LOOKUPS_AT_ONCE_MAX,
+      reconcile: (due) => this.#refresh(due),
+    });
+    this.#reconciler.add(name);
     return undefined;
   }
 
@@ -48,48 +59,27 @@ export class NameCache {
   sweep(): void {
     for (const [name, entry] of this.#entries) {
       if (entry.isUsed) entry.isUsed = false;
-      else this.#forget(name);
+      else this.#entries.delete(name);
     }
   }
 
   clear(): void {
-    for (const name of this.#entries.keys()) this.#forget(name);
+    this.#entries.clear();
   }
 
-  #forget(name: string): void {
-    this.#entries.get(name)?.timer?.cancel();
-    this.#entries.delete(name);
-    this.#due.delete(name);
-  }
-
-  #enqueue(name: string): void {
-    this.#due.add(name);
-    this.#startDue();
-  }
-
-  #startDue(): void {
-    for (const name of this.#due) {
-      if (this.#running === LOOKUPS_AT_ONCE_MAX) return;
-      this.#due.delete(name);
-      void this.#refresh(name);
-    }
-  }
-
-  async #refresh(name: string): Promise<void> {
+  async #refresh(name: string): Promise<ReconcileResult> {
     const entry = this.#entries.get(name);
-    this.#running++;
-    const answer = await this.#lookUp(name);
-    this.#running--;
-    this.#startDue();
-    if (entry === undefined || entry !== this.#entries.get(name)) return;
-    const ttlMs = answer.kind === 'answered' ? answer.ttlMs : 0;
-    const delayMs = Math.min(Math.max(ttlMs, REFRESH_MS_MIN), REFRESH_MS_MAX);
-    entry.timer = this.#clock.after(delayMs, () => this.#enqueue(name));
+    if (entry === undefined) return { kind: 'done' };
+    const answer = await this.#components.lookUp(name);
+    if (entry !== this.#entries.get(name)) return { kind: 'done' };
     const before = entry.answer;
-    if (answer.kind === 'failed' && before !== undefined) return;
-    entry.answer = answer;
-    if (!isDeepStrictEqual(addressesOf(before), addressesOf(answer)) || before === undefined)
-      this.#onChange();
+    if (answer.kind === 'answered' || before === undefined) {
+      entry.answer = answer;
+      if (!isDeepStrictEqual(addressesOf(before), addressesOf(answer)) || before === undefined)
+        this.#components.onChange();
+    }
+    const ttlMs = answer.kind === 'answered' ? answer.ttlMs : 0;
+    return { kind: 'again', afterMs: Math.min(Math.max(ttlMs, REFRESH_MS_MIN), REFRESH_MS_MAX) };
   }
 }
 

@@ -49,6 +49,8 @@ export interface IngressProxy {
   readonly uid: number | undefined;
   /** Starts or adopts the proxy. If it rejects, the proxy serves on; the next call repairs. */
   sync(state: ProxyState): Promise<SyncResult>;
+  /** Prometheus text; empty before the first sync. May overlap with other calls. */
+  metrics(): Promise<string>;
   /** Stops the proxy and removes its files. Idempotent. */
   remove(): Promise<void>;
 }

@@ -1,20 +1,34 @@
 /** Writes a node's `ProxyReport`. */
 
-import type { Client } from '../../../src/client/types.ts';
 import { PROXY_ANNOTATION, type ProxyReport } from '../../common/routing/entrances.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
 
 /** The report of a node that would serve, but has nothing to. */
 export const IDLE: ProxyReport = { addresses: [], ports: [] };
 
-/** Sets the Node's annotation, if the Node exists and differs; `undefined` removes it. */
-export async function writeReport(
-  client: Client,
-  name: string,
-  report: ProxyReport | undefined,
-): Promise<void> {
-  const node = client.informer('Node').get({ name });
-  const text = report && JSON.stringify(report);
-  if (node === undefined || node.metadata.annotations?.[PROXY_ANNOTATION] === text) return;
-  const body = { metadata: { annotations: { [PROXY_ANNOTATION]: text ?? null } } };
-  await client.patch('Node', { name }, { type: 'merge', body });
+/**
+ * Keeps the Node's annotation at the last report that the returned function got; `undefined`
+ * removes it. It has a reconciler of its own, since routes must follow while writes wait for a quorum.
+ */
+export function startReporter(agent: NodeAgentContext): (report: ProxyReport | undefined) => void {
+  const { client, nodeName: name } = agent;
+  /** Until the first report the old annotation stands, since its proxy may still serve. */
+  let text: string | null | undefined;
+  const reconciler = agent.reconcile({
+    name: 'ingress-report',
+    watches: [{ kind: 'Node', filter: ({ key }) => key.name === name, keys: () => [name] }],
+    async reconcile() {
+      const node = client.informer('Node').get({ name });
+      const written = node?.metadata.annotations?.[PROXY_ANNOTATION] ?? null;
+      if (node !== undefined && text !== undefined && text !== written) {
+        const body = { metadata: { annotations: { [PROXY_ANNOTATION]: text } } };
+        await client.patch('Node', { name }, { type: 'merge', body });
+      }
+      return { kind: 'done' };
+    },
+  });
+  return (report) => {
+    text = report ? JSON.stringify(report) : null;
+    reconciler.add(name);
+  };
 }

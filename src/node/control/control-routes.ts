@@ -1,5 +1,6 @@
 /** The routes of the control socket. */
 
+import { manifestsOf } from '../../../agents/node/manifests/record.ts';
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
@@ -29,7 +30,6 @@ import { defaultAddress } from '../../settings/default-address.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/node-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
-import { manifestsOf } from '../manifests/record.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
 

@@ -103,7 +103,6 @@ export class Haproxy implements IngressProxy {
     await this.#components.daemon.stop();
   }
 
-  /** Prometheus text; empty before the first sync. May overlap with other calls. */
   async metrics(): Promise<string> {
     const { daemon } = this.#components;
     const slots = this.#image?.layout.slots;

@@ -6,15 +6,18 @@ import {
   ingressIps,
   portKey,
 } from '../../../../agents/common/load-balancers.ts';
-import { runAnnouncer } from '../../../../agents/node/announcer/announcer.ts';
+import { createAnnouncerAgent } from '../../../../agents/node/announcer/announcer-agent.ts';
 import type { Announcement } from '../../../../agents/node/announcer/plan.ts';
+import type { ApiAddress } from '../../../../agents/node/common/members.ts';
+import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindName } from '../../../../src/client/types.ts';
-import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import type { Service } from '../../../../src/resources/generated/kinds.ts';
+import { agentDeps } from '../../node/common/agent-deps.ts';
 import { node, TestCluster } from '../support.ts';
 // Loaded ahead: virtual time does not wait for an import.
 import '../../../../agents/cluster/load-balancer/reconcile-services.ts';
+import '../../../../agents/node/announcer/announcer.ts';
 
 type Fields = Service['spec'] & { readonly annotations?: Record<string, string> };
 
@@ -31,40 +34,55 @@ export const internal = (...ips: string[]) =>
   ips.map((address) => ({ type: 'InternalIP', address }));
 
 /** Starts nodes a and b, with the addresses A and B. */
-export async function start(t: Test) {
+export async function start(t: Test, apiAddress?: ApiAddress) {
   const cluster = await TestCluster.start({
     agents: { loadBalancer: { clusterAddresses: () => RESERVED } },
   });
-  const { client, clock, random } = cluster;
+  const { client } = cluster;
+  t.teardown(() => cluster.stop());
   const announced: Record<string, string[]> = {};
   const opened: Record<string, string[]> = {};
-  const stops = new Map<string, AbortController>();
-  const kill = (name: string) => stops.get(name)?.abort();
+  /** By node: the address that is tied to the health of its API. */
+  const tracked = new Map<string, string>();
+  /** By node: thrown once, by its next sync. */
+  const failures = new Map<string, Error>();
+  const members = {
+    count: () => 2,
+    hasLeader: () => true,
+    followApiAddress(changed: (address: ApiAddress) => void) {
+      if (apiAddress) changed(apiAddress);
+      return () => {};
+    },
+  };
+  const announcers = new Map<string, ReturnType<typeof createAnnouncerAgent>>();
+  const kill = (name: string) => void announcers.get(name)?.agent.stop();
   const run = (nodeName: string, enabled = true) => {
     kill(nodeName);
-    const stop = new AbortController();
-    stops.set(nodeName, stop);
     const sync = async (list: readonly Announcement[]) => {
+      const failure = failures.get(nodeName);
+      if (failures.delete(nodeName)) throw failure;
       announced[nodeName] = list.map(({ address }) => address);
       opened[nodeName] = list.flatMap(({ ports }) => ports.map(portKey)).sort();
       return [];
     };
     const listeningPorts = async () => new Set(nodeName === 'b' ? ['TCP/25'] : []);
-    const deps = {
-      client,
-      clock,
-      random,
-      logger,
-      events: { event() {} },
-      routers: { sync },
-      listeningPorts,
+    const trackApi = (address: string) => {
+      tracked.set(nodeName, address);
+      return () => void tracked.delete(nodeName);
     };
-    void runAnnouncer(deps, { nodeName, enabled, signal: stop.signal });
+    const deps = agentDeps(t, cluster, nodeName);
+    const announcer = createAnnouncerAgent(
+      { ...deps, members, ruleHealth: new RuleHealth(deps.clock) },
+      { enabled, api: { address: '::', port: 6443 }, nodeAddresses: [], defaultPool: [] },
+      {
+        daemon: { directory: import.meta.dirname },
+        open: async () => ({ routers: { sync }, listeningPorts, trackApi }),
+      },
+    );
+    announcers.set(nodeName, announcer);
+    void announcer.agent.start();
+    return { deps, addresses: announcer.addresses };
   };
-  t.teardown(() => {
-    for (const stop of stops.values()) stop.abort();
-    return cluster.stop();
-  });
   const settle = async (write?: Promise<unknown>) => {
     await write;
     await cluster.pass(200);
@@ -102,6 +120,8 @@ export async function start(t: Test) {
     client,
     announced,
     opened,
+    tracked,
+    failures,
     run,
     kill,
     settle,

@@ -3,9 +3,14 @@ import t, { type Test } from 'tap';
 import type { ControllersOptions } from '../../../../agents/cluster/index.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../agents/common/kinds.ts';
 import { reserveVolume } from '../../../../agents/common/writes.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { createVolumesAgent } from '../../../../agents/node/volumes/local-provisioner.ts';
 import { isConflict } from '../../../../src/client/errors.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
-import { TestCluster } from '../support.ts';
+import { interceptClient } from '../../../support/intercept-client.ts';
+import { agentDeps, restartsOf } from '../../node/common/agent-deps.ts';
+import { FakeNodes, node, TestCluster } from '../support.ts';
 import { startLocalNodes, WHILE_DELETING_MS } from './local-nodes.ts';
 import { claim, referenceTo, storageClass, volume } from './objects.ts';
 
@@ -164,6 +169,24 @@ t.test(
     t.ok(await exists(made?.spec.local?.path ?? ''));
   },
 );
+
+t.test('persistent volumes: a crash restarts the provisioner alone, which goes on', async (t) => {
+  const cluster = await start(t);
+  await new FakeNodes(cluster).register(node('n1'));
+  const bugs = [() => Promise.reject(new InvariantError('a bug', {}))];
+  const client = interceptClient(cluster.client, (verb) =>
+    verb === 'get' ? bugs.pop() : undefined,
+  );
+  const deps = agentDeps(t, { client, clock: cluster.clock }, 'n1');
+  await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
+  await createVolumesAgent(deps, t.testdir()).start();
+  await cluster.client.create('StorageClass', storageClass('now'));
+  await cluster.client.create('PersistentVolumeClaim', claim('a', { storageClassName: 'now' }));
+  await cluster.until('it is bound', () => look(cluster).isBound('a'));
+  t.strictSame(restartsOf(deps), { bystander: 0, 'local-volumes': 1 });
+  const paths = cluster.list('PersistentVolume').map(({ spec }) => spec.local?.path ?? '');
+  t.strictSame(await Promise.all(paths.map(exists)), [true]);
+});
 
 t.test('persistent volumes: a cloud provisioner gets a local directory if allowed', async (t) => {
   const cluster = await start(t, { persistentVolumes: { cloudVolumes: 'local' } });

@@ -8,12 +8,15 @@ import { createServer } from 'node:net';
 import t, { type Test } from 'tap';
 import { parse } from 'yaml';
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { RESOLVER_ADDRESSES } from '../../../../agents/node/common/resolver-address.ts';
 import { queryDns } from '../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { dnsService } from '../../../../src/resources/core/dns-service.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import { restartsOf } from '../common/agent-deps.ts';
 import { externalName, SUFFIX, service, slice } from './objects.ts';
 import { ResolverRig, startUpstream } from './resolver-rig.ts';
 import { KNOWN, OBJECTS, QUESTIONS, RECORDING } from './upstream/cases.ts';
@@ -152,7 +155,7 @@ test('dns: a Corefile gives the answers of CoreDNS, or a warning', async (t, rig
   t.teardown(await startServers());
   for (const [index, [name, scenario]] of Object.entries(COREFILES).entries()) {
     const { questions, warned = {}, known = {}, warning } = scenario;
-    rig.events.length = 0;
+    rig.informers.events.length = 0;
     // The TTL is part of unbound.conf, so it shows that this configuration has been loaded.
     const marker = `cluster.local {\n kubernetes {\n pods verified\n ttl ${100 + index}\n }\n}`;
     rig.configure('coredns', { Corefile: `${corefileOf(scenario)}\n${marker}` });
@@ -193,7 +196,10 @@ test('dns: stub domains are asked directly while the relay cannot listen', async
   const socket = createSocket('udp4');
   await once(socket.bind(10_253, '127.53.0.1'), 'listening');
   rig.configure('kube-dns', { stubDomains: '{"corp.example": ["127.0.0.1:5302"]}' });
-  t.match(await waitUntil('the problem', async () => rig.agent?.problem), 'relay for stub domains');
+  t.match(
+    await waitUntil('the problem', async () => rig.agent?.current?.problem()),
+    'relay for stub domains',
+  );
   t.equal(await rig.ask('www.corp.example A'), 'NOERROR, A 10.0.0.1');
   socket.close();
   await rig.expect('git.corp.example A', 'NOERROR, A 10.0.0.7');
@@ -285,7 +291,7 @@ test('dns: records change while files cannot be written, and torn files are repl
   mkdirSync(`${directory}/new`); // The path of the temporary file.
   rig.put(service('late', ['10.96.0.8']));
   await rig.expect(`late.${SUFFIX} A`, 'NOERROR, A 10.96.0.8');
-  t.match(await waitUntil('the problem', async () => rig.agent?.problem), 'EISDIR');
+  t.match(await waitUntil('the problem', async () => rig.agent?.current?.problem()), 'EISDIR');
   rmdirSync(`${directory}/new`);
   await rig.agent?.stop();
   await new Daemon('dns', runDirectory).stop();
@@ -295,8 +301,25 @@ test('dns: records change while files cannot be written, and torn files are repl
   await rig.expect(`late.${SUFFIX} A`, 'NOERROR, A 10.96.0.8');
 });
 
+test('dns: a crash restarts the agent alone, which adopts Unbound', async (t, rig) => {
+  await nodeAgent(rig.deps, { name: 'bystander' }, () => {}).start();
+  const daemon = new Daemon('dns', rig.paths.runDirectory);
+  const pid = daemon.pid();
+  rig.failure = new InvariantError('a bug', {});
+  rig.put(service('late', ['10.96.0.8']));
+  await rig.expect(`late.${SUFFIX} A`, 'NOERROR, A 10.96.0.8');
+  t.strictSame(restartsOf(rig.deps), { dns: 1, bystander: 0 });
+  t.strictSame([daemon.pid(), await rig.ask(WEB_ANSWER[0])], [pid, WEB_ANSWER[1]]);
+});
+
+test('dns: with other name servers the agent stays, and removes the resolver', async (t, rig) => {
+  await rig.start({ servers: ['192.0.2.53'] });
+  t.strictSame(restartsOf(rig.deps), { dns: 0 });
+  t.equal(new Daemon('dns', rig.paths.runDirectory).pid(), undefined);
+});
+
 test('dns: the agent knows that Unbound does not start while its port is taken', async (t, rig) => {
-  t.equal(await rig.agent?.isDown(), false);
+  t.equal(await rig.agent?.current?.isDown(), false);
   await rig.agent?.stop();
   await new Daemon('dns', rig.paths.runDirectory).stop();
   const socket = createSocket('udp4');
@@ -304,7 +327,12 @@ test('dns: the agent knows that Unbound does not start while its port is taken',
   await once(socket.bind(10_253, RESOLVER_ADDRESSES.IPv4), 'listening');
   await rig.start();
   // Each attempt of the supervisor runs for a moment.
-  t.ok(await waitUntil('Unbound to be down', async () => (await rig.agent?.isDown()) || undefined));
+  t.ok(
+    await waitUntil(
+      'Unbound to be down',
+      async () => (await rig.agent?.current?.isDown()) || undefined,
+    ),
+  );
 });
 
 test('dns: an ExternalName that keeps changing is delayed, and other records are not', async (t, rig) => {

@@ -7,26 +7,33 @@ import { tmpdir } from 'node:os';
 import packet from 'dns-packet';
 import type { Test } from 'tap';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
+import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
+import type { CallableAgent } from '../../../../agents/node/common/node-agent.ts';
 import { RESOLVER_ADDRESSES } from '../../../../agents/node/common/resolver-address.ts';
-import { DnsAgent, type DnsAgentOptions } from '../../../../agents/node/dns/dns-agent.ts';
-import { removeRedirect } from '../../../../agents/node/dns/redirect.ts';
+import {
+  createDnsAgent,
+  type Dns,
+  type DnsOptions,
+  removeResolver,
+} from '../../../../agents/node/dns/dns-agent.ts';
 import { StubRelay } from '../../../../agents/node/dns/relay/stub-relay.ts';
 import { Unbound } from '../../../../agents/node/dns/unbound.ts';
 import { type QueryOptions, queryDns } from '../../../../scripts/lib/dns-client.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
-import { silentLogger as log } from '../../../../src/lib/logger.ts';
+import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { agentDeps, type TestAgentDeps } from '../common/agent-deps.ts';
 import { summary } from './upstream/cases.ts';
 
 export class ResolverRig {
   readonly informers = new FakeInformers();
   readonly root = mkdtempSync(`${tmpdir()}/skein-dns-`);
   readonly paths = { directory: `${this.root}/unbound`, runDirectory: `${this.root}/run` };
-  /** As `reason: message`. */
-  readonly events: string[] = [];
-  agent: DnsAgent | undefined;
+  readonly deps: TestAgentDeps;
+  agent: CallableAgent<Dns> | undefined;
+  /** Thrown once, by the next sync of Unbound. */
+  failure: Error | undefined;
   /** Added to the agent's wall clock. */
   clockOffsetMs = 0;
   readonly #t: Test;
@@ -39,32 +46,45 @@ export class ResolverRig {
     t.teardown(async () => {
       await this.agent?.stop();
       clearInterval(keepAlive);
-      await new Unbound(systemClock, this.paths).remove();
-      await new StubRelay(systemClock, this.paths.runDirectory).remove();
-      await removeRedirect(openNftables());
+      await removeResolver(this.#openPorts(systemClock));
       rmSync(this.root, { recursive: true });
     });
+    const clock = { ...systemClock, nowMs: () => Date.now() + this.clockOffsetMs };
+    this.deps = agentDeps(t, { client: this.informers.client, clock }, 'node1');
+  }
+
+  /** As `reason: message`. */
+  get events(): string[] {
+    return this.informers.events.map(({ reason, message }) => `${reason}: ${message}`);
   }
 
   /** Replaces the agent, as a restart of the node's process does. Dual stack by default. */
-  async start(options: Partial<DnsAgentOptions> = {}): Promise<void> {
+  async start(options: Partial<DnsOptions> = {}): Promise<void> {
     await this.agent?.stop();
-    const clock = { ...systemClock, nowMs: () => Date.now() + this.clockOffsetMs };
-    const relay = new StubRelay(clock, this.paths.runDirectory);
-    const event = (...[, , reason, message]: unknown[]) =>
-      void this.events.push(`${reason}: ${message}`);
-    const [{ client }, unbound] = [this.informers, new Unbound(clock, this.paths)];
-    this.agent = new DnsAgent(
-      { client, unbound, relay, nftables: openNftables(), events: { event }, clock, log },
+    this.agent = createDnsAgent(
+      { ...this.deps, ruleHealth: new RuleHealth(systemClock) },
       {
-        nodeName: 'node1',
+        servers: 'node',
         domain: 'cluster.local',
         clusterCidrs: ['10.244.0.0/16', 'fd00:10:244::/56'],
         resolvConfPath: `${this.root}/resolv.conf`,
         ...options,
       },
+      (clock) => this.#openPorts(clock),
     );
-    this.agent.start();
+    await this.agent.start();
+  }
+
+  #openPorts(clock: Clock) {
+    const unbound = new Unbound(clock, this.paths);
+    const sync = unbound.sync.bind(unbound);
+    unbound.sync = (...args) => {
+      const { failure } = this;
+      this.failure = undefined;
+      return failure ? Promise.reject(failure) : sync(...args);
+    };
+    const relay = new StubRelay(clock, this.paths.runDirectory);
+    return { unbound, relay, nftables: openNftables() };
   }
 
   put(...objects: readonly KubeObject[]): void {
@@ -74,7 +94,8 @@ export class ResolverRig {
   configure(name: string, data: Record<string, string>): void {
     this.put({
       kind: 'ConfigMap',
-      metadata: { namespace: 'kube-system', name },
+      // The rate of events is limited for each object.
+      metadata: { namespace: 'kube-system', name, uid: crypto.randomUUID() },
       data,
     } as KubeObject);
   }
@@ -100,7 +121,8 @@ export class ResolverRig {
   ): Promise<void> {
     const probe = async () => {
       const answer = await this.ask(question, options).catch(String);
-      if (answer !== expected) throw new Error(`${answer}; problem: ${this.agent?.problem}`);
+      if (answer !== expected)
+        throw new Error(`${answer}; problem: ${this.agent?.current?.problem()}`);
       return true;
     };
     await waitUntil(`${question}: ${expected}`, probe, { deadlineMs: 20_000 });

@@ -1,9 +1,10 @@
 import t, { type Test } from 'tap';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
-import type { ProxyReport } from '../../../../agents/common/routing/entrances.ts';
+import { PROXY_ANNOTATION, type ProxyReport } from '../../../../agents/common/routing/entrances.ts';
 import { untilProxyNeeded } from '../../../../agents/common/routing/needed.ts';
 import { PORTS_RECORD } from '../../../../agents/common/routing/proxy-ports.ts';
-import { IngressAgent } from '../../../../agents/node/ingress/ingress-agent.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { createIngressAgent } from '../../../../agents/node/ingress/ingress-agent.ts';
 import type { NameAnswer } from '../../../../agents/node/ingress/name-cache.ts';
 import type {
   IngressProxy,
@@ -11,10 +12,12 @@ import type {
   SyncResult,
 } from '../../../../agents/node/ingress/proxy-state.ts';
 import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
-import type { EventRecorder } from '../../../../src/client/events.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { node, TestCluster } from '../../cluster/support.ts';
+import { agentDeps, restartsOf } from '../common/agent-deps.ts';
+// Loaded ahead: virtual time does not wait for an import.
+import '../../../../agents/node/ingress/proxy-syncer.ts';
 
 const web = { namespace: 'default', name: 'web' };
 const INGRESS = {
@@ -50,6 +53,10 @@ class MemoryProxy implements IngressProxy {
     return { ports: state.listeners.map(({ port }) => port), refused: this.refused };
   }
 
+  async metrics(): Promise<string> {
+    return 'the metrics';
+  }
+
   async remove(): Promise<void> {
     this.state = undefined;
   }
@@ -68,7 +75,7 @@ const slice = (...readiness: boolean[]) => ({
 
 async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true) {
   const cluster = await TestCluster.start({ namespaces: ['default', 'kube-system'] });
-  const { client, clock, random } = cluster;
+  const { client } = cluster;
   await client.create('Node', { ...node('node1'), spec: { podCIDRs: ['10.244.1.0/24'] } });
   await client.create('IngressClass', {
     metadata: { name: 'skein' },
@@ -82,54 +89,59 @@ async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true
     data: { 'kube-system.skein-ingress.80': '28000' },
   });
   const seen = {
-    events: [] as string[],
+    /** A repeated event each time. */
+    get events(): string[] {
+      return cluster
+        .list('Event')
+        .flatMap(({ involvedObject, reason, message, count }) =>
+          Array(count).fill(`${involvedObject.kind} ${reason} ${message}`),
+        );
+    },
     resets: [] as string[],
-    report: undefined as ProxyReport | undefined,
+    get report(): ProxyReport | undefined {
+      const text = client.informer('Node').get({ name: 'node1' })?.metadata.annotations?.[
+        PROXY_ANNOTATION
+      ];
+      return text && JSON.parse(text);
+    },
+    metricsSources: [] as (() => Promise<unknown>)[],
     reach: (_: Set<string>) => {},
     answer: { kind: 'failed', reason: 'ETIMEOUT' } as NameAnswer,
     lookups: 0,
   };
-  const event: EventRecorder['event'] = ({ kind }, _type, reason, message) =>
-    void seen.events.push(`${kind} ${reason} ${message}`);
-  const agent = new IngressAgent(
-    {
-      client,
-      clock,
-      random,
-      proxy,
-      enforcesPolicies,
-      logger: silentLogger,
-      events: { event },
-      host: {
-        async lookUp() {
-          seen.lookups++;
-          return seen.answer;
-        },
-        addresses: async () => ['172.17.0.1'],
-        clusterRanges: ['10.244.0.0/16', '10.96.0.0/12'],
-      },
-      resetConnections: async (cidr) => void seen.resets.push(cidr),
-      followReach(listener) {
-        seen.reach = listener;
-        return () => {};
-      },
-      report(report) {
-        seen.report = report;
-      },
+  const clusterRanges = ['10.244.0.0/16', '10.96.0.0/12'];
+  const host = {
+    async lookUp() {
+      seen.lookups++;
+      return seen.answer;
     },
-    'node1',
+    addresses: async () => ['172.17.0.1'],
+    clusterRanges,
+  };
+  const resetConnections = async (cidr: string) => void seen.resets.push(cidr);
+  const followOutOfReach = (listener: typeof seen.reach) => {
+    seen.reach = listener;
+    return () => {};
+  };
+  t.teardown(() => cluster.stop());
+  const deps = agentDeps(t, cluster, 'node1');
+  const agent = createIngressAgent(
+    {
+      ...deps,
+      members: { followOutOfReach },
+      metrics: { include: (source) => void seen.metricsSources.push(source) },
+    },
+    { enabled: true, accessLog: undefined, clusterRanges, enforcesPolicies },
+    {
+      daemon: { directory: t.testdir(), stop: () => proxy.remove() },
+      open: async () => ({ proxy, host, resetConnections }),
+    },
   );
-  const stop = new AbortController();
-  const running = agent.run(stop.signal);
-  t.teardown(async () => {
-    stop.abort();
-    await running;
-    await cluster.stop();
-  });
+  await agent.start();
   // Far below the period of the resync, which would hide a missing watch.
   const until = (what: string, condition: () => boolean) => cluster.until(what, condition, 1000);
-  await until('the first sync', () => seen.report !== undefined || agent.problem !== undefined);
-  return { cluster, client, proxy, agent, seen, until };
+  await until('the first sync', () => seen.report !== undefined);
+  return { cluster, client, deps, proxy, agent, seen, until };
 }
 
 t.test(
@@ -142,6 +154,7 @@ t.test(
     await until('the second port', () => seen.report?.ports.length === 2);
     await client.delete('Ingress', web);
     await until('the proxy to stop', () => proxy.state === undefined);
+    await until('the report', () => seen.report?.ports.length !== 2);
     t.same(seen.report, { addresses: [], ports: [] });
   },
 );
@@ -173,11 +186,11 @@ t.test('ingress agent: failures and refusals are told once, and retried', async 
   const { cluster, agent, seen } = await setUp(t, failing);
   await cluster.pass(1000);
   t.same(
-    [agent.problem, seen.report],
+    [agent.current?.problem(), seen.report],
     ['no haproxy', { addresses: [], ports: [], failure: 'not-installed' }],
   );
   failing.failure = undefined;
-  await cluster.until('the retry', () => agent.problem === undefined);
+  await cluster.until('the retry', () => agent.current?.problem() === undefined);
   seen.reach(new Set());
   await cluster.pass(100);
   t.same(seen.events, [
@@ -206,8 +219,28 @@ t.test('ingress agent: reports a proxy that fails to start, until it runs', asyn
   const { cluster, agent, seen } = await setUp(t, failing);
   t.strictSame(seen.report, { addresses: [], ports: [], failure: 'start-failed' });
   failing.failure = undefined;
-  await cluster.until('the retry', () => agent.problem === undefined);
+  await cluster.until('the retry', () => agent.current?.problem() === undefined);
+  await cluster.pass(100);
   t.strictSame(Object.keys(seen.report ?? {}), ['addresses', 'ports', 'uid']);
+});
+
+t.test('ingress agent: a crash restarts it alone, and the proxy serves throughout', async (t) => {
+  const { cluster, client, deps, proxy, agent, seen, until } = await setUp(t);
+  await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
+  const { report } = seen;
+  proxy.failure = new InvariantError('a bug', {});
+  await client.update('EndpointSlice', slice(true, false));
+  await until('the crash', () => agent.failure !== undefined);
+  proxy.failure = undefined;
+  let hadGap = false;
+  await cluster.until('the change', () => {
+    hadGap ||= !proxy.isRunning || seen.report?.ports.length !== 1;
+    return proxy.endpoints === '10.244.1.5:8080';
+  });
+  t.notOk(hadGap);
+  t.strictSame(restartsOf(deps), { ingress: 1, bystander: 0 });
+  t.strictSame([seen.report, seen.events, agent.failure], [report, [], undefined]);
+  t.strictSame(await Promise.all(seen.metricsSources.map((source) => source())), ['the metrics']);
 });
 
 t.test('ingress agent: a deleted record of ports stops no proxy', async (t) => {

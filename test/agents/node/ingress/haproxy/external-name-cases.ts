@@ -5,7 +5,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import packet from 'dns-packet';
 import type { Test } from 'tap';
-import { ExternalEndpoints } from '../../../../../agents/node/ingress/external-endpoints.ts';
+import { nodeAgent } from '../../../../../agents/node/common/node-agent.ts';
+import {
+  ExternalEndpoints,
+  type HostNetwork,
+} from '../../../../../agents/node/ingress/external-endpoints.ts';
 import type { Haproxy } from '../../../../../agents/node/ingress/haproxy/haproxy.ts';
 import { lookUp, ownAddresses } from '../../../../../agents/node/ingress/host-network.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
@@ -13,6 +17,7 @@ import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { ask } from '../../../../e2e/ingress/clients.ts';
 import { TestCluster } from '../../../cluster/support.ts';
+import { agentDeps } from '../../common/agent-deps.ts';
 import { createProxy, echoAs } from './harness.ts';
 import { hostTo, httpAt, LOOPBACK, stateOf, targetAt } from './models.ts';
 
@@ -31,9 +36,7 @@ export function externalNameCases(t: Test): void {
     const cluster = await TestCluster.start();
     t.teardown(() => cluster.stop());
     const host = { lookUp, addresses: ownAddresses, clusterRanges: ['10.244.0.0/16'] };
-    const components = { client: cluster.client, clock: systemClock, host };
-    const endpoints = new ExternalEndpoints(components, () => {});
-    t.teardown(() => endpoints.clear());
+    const endpoints = await startEndpoints(t, { client: cluster.client, clock: systemClock }, host);
     const found = () => endpoints.of({ name, port: PORT, source: 'Service/shop/near' });
     await waitUntil('the check', async () => {
       await cluster.pass(1);
@@ -57,7 +60,7 @@ export function externalNameCases(t: Test): void {
     const listeners = [httpAt(HTTP, [hostTo('', targetAt(80, { external }))])];
 
     /** The function that waits until a process of Skein shows this answer and problem. */
-    const processOf = (haproxy: Haproxy) => {
+    const processOf = async (haproxy: Haproxy) => {
       const host = {
         lookUp: (name: string) => lookUp(name, dns.server),
         addresses: async () => [],
@@ -68,8 +71,7 @@ export function externalNameCases(t: Test): void {
         ...systemClock,
         after: (ms: number, action: () => void) => systemClock.after(ms / 100, action),
       };
-      const endpoints = new ExternalEndpoints({ client: cluster.client, clock, host }, () => {});
-      t.teardown(() => endpoints.clear());
+      const endpoints = await startEndpoints(t, { client: cluster.client, clock }, host);
       const state = stateOf(listeners, {
         endpointsOf: () => endpoints.of(external),
       });
@@ -82,7 +84,7 @@ export function externalNameCases(t: Test): void {
           return (echo?.backend ?? status) === expected && problem.test(problems.join());
         });
     };
-    const until = processOf(proxy);
+    const until = await processOf(proxy);
     dns.answer = ONE;
     await until(ONE);
     const before = await reloads();
@@ -95,7 +97,7 @@ export function externalNameCases(t: Test): void {
     t.equal(await reloads(), before);
     dns.answer = 'SERVFAIL';
     await t.resolves(
-      processOf(successor())(TWO, /no answer from DNS \(ESERVFAIL\)/),
+      (await processOf(successor()))(TWO, /no answer from DNS \(ESERVFAIL\)/),
       'also after a restart',
     );
   });
@@ -120,4 +122,14 @@ async function startDns(t: Test): Promise<{ server: string; answer: string }> {
     );
   });
   return dns;
+}
+
+async function startEndpoints(t: Test, given: Parameters<typeof agentDeps>[1], host: HostNetwork) {
+  const agent = nodeAgent(
+    agentDeps(t, given, 'node1'),
+    { name: 'ingress' },
+    (context) => new ExternalEndpoints({ ...context, host }, () => {}),
+  );
+  await agent.start();
+  return agent.ask(async (endpoints) => endpoints);
 }

@@ -1,15 +1,18 @@
 /** The objects in the text of a manifest file. */
 
 import t from 'tap';
-import { systemClock } from '../../../src/lib/clock.ts';
-import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
-import { parseManifest } from '../../../src/node/manifests/documents.ts';
-import { manifestName } from '../../../src/node/manifests/record.ts';
+import { parseManifest } from '../../../../agents/node/manifests/documents.ts';
+import { manifestName } from '../../../../agents/node/manifests/record.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
+import { decodeDocument as decode } from '../../../../src/node/agents/object-api-port.ts';
 
 const yaml = (name: string, kind = 'ConfigMap') =>
   `apiVersion: v1\nkind: ${kind}\nmetadata: {name: ${name}}\n`;
 const namesIn = async (text: string | Buffer) =>
-  (await parseManifest(Buffer.from(text), new TimeBudget(systemClock))).map(({ name }) => name);
+  (await parseManifest(Buffer.from(text), { decode }, new TimeBudget(systemClock))).map(
+    ({ name }) => name,
+  );
 
 t.test(
   'manifest files: the forms that editors and tools write have the same objects',

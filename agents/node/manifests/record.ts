@@ -1,9 +1,9 @@
 /** The Manifest object of a file, and the choice among the nodes' copies. */
 
 import { hash } from 'node:crypto';
-import type { Client, Informer, KindName } from '../../client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../contracts/manifests.ts';
-import type { KubeObject } from '../../resources/types.ts';
+import type { Client, Informer, KindName } from '../../../src/client/types.ts';
+import type { ManifestCopy, ManifestStatus } from '../../../src/contracts/manifests.ts';
+import type { KubeObject } from '../../../src/resources/types.ts';
 
 export type Manifest = Pick<KubeObject, 'metadata'> & { readonly status: ManifestStatus };
 

@@ -2,14 +2,20 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { LiveKinds } from '../../../src/api/custom/live-kinds.ts';
-import { createVerbs } from '../../../src/api/verbs/index.ts';
-import { silentLogger as logger } from '../../../src/lib/logger.ts';
-import { Deployer } from '../../../src/node/manifests/deployer.ts';
-import type { FolderFile } from '../../../src/node/manifests/folder.ts';
-import { manifestsOf } from '../../../src/node/manifests/record.ts';
-import { allKinds } from '../../../src/resources/registry.ts';
-import { FakeNodes, node, TestCluster } from '../../agents/cluster/support.ts';
+import { MANIFESTS } from '../../../../agents/common/identity.ts';
+import { type CallableAgent, nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { Deployer } from '../../../../agents/node/manifests/deployer.ts';
+import type { FolderFile } from '../../../../agents/node/manifests/folder.ts';
+import { createManifestsAgent } from '../../../../agents/node/manifests/manifests-agent.ts';
+import { manifestsOf } from '../../../../agents/node/manifests/record.ts';
+import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
+import { createVerbs } from '../../../../src/api/verbs/index.ts';
+import { invariant } from '../../../../src/lib/invariant.ts';
+import { silentLogger as logger } from '../../../../src/lib/logger.ts';
+import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
+import { allKinds } from '../../../../src/resources/registry.ts';
+import { FakeNodes, node, TestCluster } from '../../cluster/support.ts';
+import { agentDeps, restartsOf } from '../common/agent-deps.ts';
 
 const map = (name: string, value = 'one') =>
   `---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ${name}}, data: {key: ${value}}}\n`;
@@ -33,17 +39,11 @@ async function setUp(t: Test) {
   await new FakeNodes(cluster).register(node('n1'), node('n2'));
   const verbs = createVerbs({ store, kinds: allKinds, clock, random, logger }, {});
   const kinds = new LiveKinds({ store, builtIn: allKinds, logger });
-  const components = {
-    client,
-    verbs,
-    kinds,
-    store,
-    clock,
-    random,
-    log: logger,
-    isMember: () => true,
+  const ports = {
+    objectApi: objectApiPort({ verbs, kinds, store }),
+    members: { get: (peer: string) => ({ peer, apiPort: undefined }) },
   };
-  const deployers = new Map<string, Deployer>();
+  const deployers = new Map<string, CallableAgent<Deployer>>();
   const stop = async (name: string) => {
     await deployers.get(name)?.stop();
     deployers.delete(name);
@@ -56,7 +56,7 @@ async function setUp(t: Test) {
     }
   };
   return {
-    ...{ client, store, pass, stop },
+    ...{ cluster, client, store, ports, pass, stop },
     /** Replaces the folder of a node, and starts its deployer if necessary. */
     async put(texts: Record<string, string>, on = 'n1', facts: Partial<FolderFile> = {}) {
       const modified = new Date(clock.nowMs()).toISOString();
@@ -64,8 +64,16 @@ async function setUp(t: Test) {
         ...{ path, modified, checksum: text, content: Buffer.from(text), skipped: false },
         ...facts,
       }));
-      if (deployers.has(on)) deployers.get(on)?.setFiles(files);
-      else deployers.set(on, new Deployer(components, on, files));
+      if (deployers.has(on)) deployers.get(on)?.current?.setFiles(files);
+      else {
+        const agent = nodeAgent(
+          agentDeps(t, cluster, on),
+          { name: 'manifests', account: MANIFESTS },
+          (context) => new Deployer({ ...context, ...ports }, files),
+        );
+        deployers.set(on, agent);
+        await agent.start();
+      }
       await pass(2000);
     },
     status: (name: string) => manifestsOf(client).get({ name })?.status,
@@ -188,3 +196,29 @@ rules: []`;
     t.same((await client.get('ClusterRole', { name: 'all' })).rules, rules);
   },
 );
+
+t.test('manifests: a crash restarts the agent alone, which undoes drift again', async (t) => {
+  const { cluster, client, ports, stored, status } = await setUp(t);
+  const deps = agentDeps(t, cluster, 'n1');
+  let hasBug = false;
+  const { readBarrier } = ports.objectApi;
+  ports.objectApi.readBarrier = (signal) => {
+    const isHit = hasBug;
+    hasBug = false;
+    invariant(!isHit, 'a bug');
+    return readBarrier(signal);
+  };
+  await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
+  await createManifestsAgent({ ...deps, ...ports }, t.testdir({ 'a.yaml': map('a') })).start();
+  // Long in virtual time, as the folder and the parser take real time.
+  const until = (what: string, holds: () => unknown) =>
+    cluster.until(what, () => !!holds(), 900_000);
+  await until('the file is applied', () => status('a.yaml')?.state === 'Applied');
+  for (const crashes of [true, false]) {
+    hasBug = crashes;
+    await client.delete('ConfigMap', { namespace: 'default', name: 'a' });
+    await until('the object is back', () => stored('a'));
+    await cluster.pass(2000);
+    t.strictSame(restartsOf(deps), { bystander: 0, manifests: 1 });
+  }
+});

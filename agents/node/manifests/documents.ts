@@ -1,18 +1,14 @@
 /** Splits a manifest file into its objects. */
 
-import { decodePatch } from '../../api/http/decode-patch.ts';
-import { isRecord } from '../../api/objects/json.ts';
-import { isTransient } from '../../client/errors.ts';
-import { decodeText, refuseUndecoded } from '../../lib/decode-text.ts';
-import { messageOf } from '../../lib/errors.ts';
-import type { TimeBudget } from '../../lib/event-loop/time-budget.ts';
-import { splitDocuments } from '../../lib/yaml-documents.ts';
+import { isTransient } from '../../../src/client/errors.ts';
+import { decodeText, refuseUndecoded } from '../../../src/lib/decode-text.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import type { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
+import { splitDocuments } from '../../../src/lib/yaml-documents.ts';
+import { jsonType } from '../../../src/resources/common/decode.ts';
+import type { ObjectApi, ObjectName } from './object-api.ts';
 
-export type ManifestObject = {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly namespace: string;
-  readonly name: string;
+export type ManifestObject = ObjectName & {
   /** The whole object, which takes less memory as a text. */
   readonly json: string;
 };
@@ -28,6 +24,7 @@ const FIRST = ['Namespace', 'CustomResourceDefinition', 'ServiceAccount'];
  */
 export async function parseManifest(
   bytes: Buffer,
+  api: Pick<ObjectApi, 'decode'>,
   timeBudget: TimeBudget,
 ): Promise<ManifestObject[]> {
   const text = decodeText(bytes);
@@ -40,7 +37,9 @@ export async function parseManifest(
   for (const { text: document, line } of splitDocuments(text)) {
     if (timeBudget.isSpent) await timeBudget.yieldNow();
     try {
-      for (const object of await parseDocument(document)) objects.push(object);
+      const value = await api.decode(document);
+      if (Object.keys(value as object).length === 0) continue;
+      for (const object of objectsIn(value)) objects.push(object);
     } catch (error) {
       if (isTransient(error)) throw error;
       const why = messageOf(error).replace(/^.*?yaml: (unmarshal errors:\s*)?/s, '');
@@ -57,24 +56,15 @@ export async function parseManifest(
   return objects.sort((one, other) => rank(one) - rank(other));
 }
 
-async function parseDocument(text: string): Promise<ManifestObject[]> {
-  const value = await decodePatch(Buffer.from(text), 'apply', {
-    fieldValidation: 'Strict',
-    warnings: [],
-    duplicates: [],
-  });
-  return Object.keys(value as object).length === 0 ? [] : objectsIn(value);
-}
-
 function objectsIn(value: unknown, listType: object = {}): ManifestObject[] {
-  const object: Record<string, unknown> = { ...listType, ...(isRecord(value) ? value : {}) };
+  const object: Record<string, unknown> = { ...listType, ...fieldsOf(value) };
   const apiVersion = required(object['apiVersion'], 'apiVersion');
   const kind = required(object['kind'], 'kind');
   const { items, metadata } = object;
   if (kind.endsWith('List') && Array.isArray(items)) {
     return items.flatMap((item) => objectsIn(item, { apiVersion, kind: kind.slice(0, -4) }));
   }
-  const { name, namespace } = isRecord(metadata) ? metadata : { name: '', namespace: '' };
+  const { name, namespace } = fieldsOf(metadata);
   return [
     {
       apiVersion,
@@ -88,6 +78,9 @@ function objectsIn(value: unknown, listType: object = {}): ManifestObject[] {
     },
   ];
 }
+
+const fieldsOf = (value: unknown) =>
+  (jsonType(value) === 'object' ? value : {}) as Record<string, unknown>;
 
 function required(value: unknown, field: string): string {
   if (typeof value === 'string' && value !== '') return value;

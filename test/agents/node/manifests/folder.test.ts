@@ -2,10 +2,12 @@
 
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { waitUntil } from '../../../src/lab/wait.ts';
-import { systemClock as clock } from '../../../src/lib/clock.ts';
-import { silentLogger as log } from '../../../src/lib/logger.ts';
-import { ManifestFolder } from '../../../src/node/manifests/folder.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { type FolderFile, ManifestFolder } from '../../../../agents/node/manifests/folder.ts';
+import { waitUntil } from '../../../../src/lab/wait.ts';
+import { systemClock as clock } from '../../../../src/lib/clock.ts';
+import { FakeInformers } from '../../../support/fake-informers.ts';
+import { agentDeps } from '../common/agent-deps.ts';
 
 t.test(
   'manifests folder: follows its creation, links, .skip files and its replacement',
@@ -17,12 +19,17 @@ t.test(
     });
     const root = `${top}/etc/manifests`;
     let seen: string | undefined;
-    const folder = new ManifestFolder({ clock, log }, root, (files) => {
+    const listener = (files: readonly FolderFile[]) => {
       seen = files
         .map((file) => `${file.path}=${file.skipped ? 'skipped' : file.content}`)
         .join(' ');
-    });
-    t.teardown(() => folder.stop());
+    };
+    const deps = agentDeps(t, { client: new FakeInformers().client, clock }, 'n1');
+    await nodeAgent(
+      deps,
+      { name: 'manifests' },
+      (agent) => new ManifestFolder(agent, root, listener),
+    ).start();
     const sees = (text: string) =>
       t.resolves(waitUntil(text, async () => seen === text, { deadlineMs: 10_000 }));
     await sees('');

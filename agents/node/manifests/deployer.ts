@@ -1,29 +1,20 @@
 /** Reconciles each file of the folder with its Manifest and its objects. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { KindCatalog, type KindSource } from '../../api/discovery/catalog.ts';
-import type { ApiVerbs } from '../../api/types.ts';
-import { isAlreadyExists, isTransient } from '../../client/errors.ts';
-import {
-  type Reconciler,
-  type ReconcilerWatch,
-  runReconciler,
-  type WatchOf,
-} from '../../client/reconciler.ts';
-import type { Client, KindMap, KindName, ReconcileResult } from '../../client/types.ts';
-import type { ManifestCopy, ManifestStatus } from '../../contracts/manifests.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
-import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { Random } from '../../lib/random.ts';
-import type { Node } from '../../resources/generated/kinds.ts';
-import { resourcePrefixOf } from '../../store/keys.ts';
-import type { Key, Store, StoreWatch } from '../../store/types.ts';
-import { Applier, type ApplierComponents, MANIFESTS_USER } from './applier.ts';
+import { isAlreadyExists, isTransient } from '../../../src/client/errors.ts';
+import type { Reconciler, ReconcilerWatch, WatchOf } from '../../../src/client/reconciler.ts';
+import type { Client, KindMap, KindName, ReconcileResult } from '../../../src/client/types.ts';
+import type { ManifestCopy, ManifestStatus } from '../../../src/contracts/manifests.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import type { Members } from '../common/members.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+import { Applier, type ApplierComponents } from './applier.ts';
 import { MANIFEST_DEFINITION } from './definition.ts';
 import { parseManifest } from './documents.ts';
 import type { FolderFile } from './folder.ts';
+import type { ObjectApi } from './object-api.ts';
 import {
   chooseCopy,
   inactiveStatus,
@@ -33,15 +24,9 @@ import {
   manifestsOf,
 } from './record.ts';
 
-export type DeployerComponents = {
-  readonly client: Client;
-  readonly verbs: ApiVerbs;
-  readonly kinds: KindSource;
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly isMember: (node: string) => boolean;
+export type DeployerPorts = {
+  readonly objectApi: ObjectApi;
+  readonly members: Pick<Members, 'get'>;
 };
 
 /** A file that this node applies: parsed, or with the reason why it cannot be. */
@@ -66,32 +51,26 @@ const MESSAGE_CHARACTERS_MAX = 2000;
 const DONE = { kind: 'done' } as const;
 const PENDING = { state: 'Pending', message: '', node: '', checksum: '' } as const;
 
-/** The keys of its queue are the names of Manifests. */
+/** Runs until the agent's signal fires. The keys of its queue are the names of Manifests. */
 export class Deployer {
-  readonly #components: DeployerComponents & ApplierComponents;
+  readonly #components: NodeAgentContext & DeployerPorts & ApplierComponents;
   readonly #nodeName: string;
-  readonly #stopping = new AbortController();
   readonly #reconciler: Reconciler;
   readonly #loaded = new Map<string, Loaded>();
-  /** By resource prefix. */
-  readonly #watches = new Map<string, StoreWatch>();
+  /** The prefixes of the kinds whose changes are watched. */
+  readonly #watched = new Set<string>();
   #files = new Map<string, FolderFile>();
 
-  constructor(components: DeployerComponents, nodeName: string, files: readonly FolderFile[]) {
-    const { clock, random, log } = components;
-    const client = components.client.as(MANIFESTS_USER.name, MANIFESTS_USER.groups);
-    const manifests = manifestsOf(client);
-    this.#nodeName = nodeName;
+  constructor(components: NodeAgentContext & DeployerPorts, files: readonly FolderFile[]) {
+    const { client, clock } = components;
+    this.#nodeName = components.nodeName;
     this.#components = {
       ...components,
-      client,
-      manifests,
-      catalog: new KindCatalog(components.kinds),
+      manifests: manifestsOf(client),
       timeBudget: new TimeBudget(clock),
       watch: (key) => this.#watchDrift(key),
     };
-    this.#reconciler = runReconciler({
-      ...{ client, clock, random, logger: log, signal: this.#stopping.signal },
+    this.#reconciler = components.reconcile({
       name: 'manifests',
       concurrency: 1,
       backoff: BACKOFF,
@@ -107,15 +86,9 @@ export class Deployer {
     for (const name of [...before.keys(), ...this.#files.keys()]) this.#reconciler.add(name);
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#reconciler.stopped;
-    for (const watch of this.#watches.values()) watch.close();
-  }
-
   async #reconcile(name: string, signal: AbortSignal): Promise<ReconcileResult> {
-    const { store, manifests, client, log } = this.#components;
-    await store.readBarrier({ signal });
+    const { objectApi, manifests, client, log } = this.#components;
+    await objectApi.readBarrier(signal);
     const file = this.#files.get(name);
     const manifest = manifests.get({ name }) ?? (file && (await this.#create(name, file)));
     const copies = this.#withOwnCopy(manifest?.status.copies ?? [], file);
@@ -142,7 +115,8 @@ export class Deployer {
   /** Sorted by node, so that all nodes choose alike. */
   #withOwnCopy(copies: readonly ManifestCopy[], file: FolderFile | undefined): ManifestCopy[] {
     const node = this.#nodeName;
-    const all = copies.filter((copy) => copy.node !== node && this.#components.isMember(copy.node));
+    const { members } = this.#components;
+    const all = copies.filter((copy) => copy.node !== node && members.get(copy.node));
     if (file)
       all.push({ node, checksum: file.checksum, modified: file.modified, skipped: file.skipped });
     return all.sort((one, other) => (one.node < other.node ? -1 : 1));
@@ -174,11 +148,12 @@ export class Deployer {
   async #load(name: string, { content, checksum }: FolderFile): Promise<Loaded> {
     const known = this.#loaded.get(name);
     if (known?.checksum === checksum) return known;
-    const { timeBudget, clock } = this.#components;
+    const { objectApi, timeBudget, clock } = this.#components;
     let applier: Loaded['applier'];
     try {
       if (content instanceof Error) throw content;
-      applier = new Applier(this.#components, name, await parseManifest(content, timeBudget));
+      const objects = await parseManifest(content, objectApi, timeBudget);
+      applier = new Applier(this.#components, name, objects);
     } catch (error) {
       if (isTransient(error)) throw error;
       applier = messageOf(error);
@@ -188,17 +163,18 @@ export class Deployer {
     return loaded;
   }
 
-  #watchDrift(key: Key): void {
-    const prefix = resourcePrefixOf(key);
-    if (this.#watches.has(prefix)) return;
-    const started = this.#components.store.watch(prefix, undefined, (events) => {
+  #watchDrift(key: string): void {
+    const { objectApi, defer } = this.#components;
+    const prefix = objectApi.prefixOf(key);
+    if (this.#watched.has(prefix)) return;
+    this.#watched.add(prefix);
+    const unwatch = objectApi.watch(prefix, (keys) => {
       for (const [name, { applier }] of this.#loaded) {
-        if (typeof applier === 'string') continue;
-        const isConcerned = events.some(({ object }) => applier.has(object.key));
+        const isConcerned = typeof applier !== 'string' && keys.some((one) => applier.has(one));
         if (isConcerned) this.#reconciler.addAfter(name, DRIFT_DELAY_MS);
       }
     });
-    if (started.kind === 'watching') this.#watches.set(prefix, started.watch);
+    defer(unwatch);
   }
 
   async #create(name: string, file: FolderFile): Promise<Manifest> {

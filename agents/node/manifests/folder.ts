@@ -4,9 +4,11 @@ import { subtle } from 'node:crypto';
 import { existsSync, type FSWatcher, type Stats, watch } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { Clock, Timer } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
+import type { ReconcileResult } from '../../../src/client/types.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
+import type { Logger } from '../../../src/lib/logger.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 
 export type FolderFile = {
   /** Relative to the folder. */
@@ -31,43 +33,30 @@ const RETRY_MS = 15_000;
 
 /** Reports all files at the start and after each change. A missing folder is an empty one. */
 export class ManifestFolder {
-  readonly #components: { readonly clock: Clock; readonly log: Logger };
+  readonly #log: Logger;
   readonly #root: string;
   readonly #listener: (files: readonly FolderFile[]) => void;
+  readonly #queue: SyncQueue;
   #watchers: FSWatcher[] = [];
-  #timer: Timer | undefined;
-  #retry: Timer | undefined;
-  #scanning: Promise<void>;
-  #isStopped = false;
 
   constructor(
-    components: { readonly clock: Clock; readonly log: Logger },
+    agent: NodeAgentContext,
     root: string,
     listener: (files: readonly FolderFile[]) => void,
   ) {
-    this.#components = components;
+    this.#log = agent.log;
     this.#root = resolve(root);
     this.#listener = listener;
-    this.#scanning = this.#scan();
-  }
-
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    await this.#scanning;
-    this.#timer?.cancel();
-    this.#unwatch();
+    this.#queue = syncQueue(agent, { name: 'manifests-folder', run: () => this.#scan() });
+    agent.defer(() => this.#unwatch());
   }
 
   #changed(): void {
-    this.#timer ??= this.#components.clock.after(SETTLE_MS, () => {
-      this.#scanning = this.#scanning.then(() => this.#scan());
-    });
+    this.#queue.request(SETTLE_MS);
   }
 
   /** Each path is watched before it is read, so that no change is missed. */
-  async #scan(): Promise<void> {
-    if (this.#isStopped) return;
-    this.#timer = undefined;
+  async #scan(): Promise<ReconcileResult> {
     this.#unwatch();
     try {
       // The folder may appear later, or be replaced.
@@ -78,9 +67,10 @@ export class ManifestFolder {
       this.#listener(existsSync(this.#root) ? await this.#read() : []);
     } catch (error) {
       const facts = { folder: this.#root, error: messageOf(error) };
-      this.#components.log.warn(facts, 'the manifests folder cannot be read');
+      this.#log.warn(facts, 'the manifests folder cannot be read');
       this.#retryLater();
     }
+    return { kind: 'done' };
   }
 
   async #read(): Promise<FolderFile[]> {
@@ -122,13 +112,11 @@ export class ManifestFolder {
   }
 
   #retryLater(): undefined {
-    this.#retry ??= this.#components.clock.after(RETRY_MS, () => this.#changed());
+    this.#queue.request(RETRY_MS);
   }
 
   #unwatch(): void {
     for (const watcher of this.#watchers.splice(0)) watcher.close();
-    this.#retry?.cancel();
-    this.#retry = undefined;
   }
 }
 

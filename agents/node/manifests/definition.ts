@@ -1,6 +1,6 @@
 /** The CustomResourceDefinition of Manifest; the type is ManifestStatus in src/contracts. */
 
-import type { KindMap } from '../../client/types.ts';
+import type { KindMap } from '../../../src/client/types.ts';
 import { MANIFEST_KIND } from './record.ts';
 
 const text = (description: string) => ({ type: 'string', description });

@@ -1,0 +1,44 @@
+/**
+ * The port through which manifests reach objects of any kind, as the user `MANIFESTS`. The client
+ * has neither server-side apply nor the API's warnings. A key is `/group/resource/namespace/name`.
+ */
+
+export type ObjectName = {
+  readonly apiVersion: string;
+  readonly kind: string;
+  /** Ignored for a kind without namespaces. */
+  readonly namespace: string;
+  readonly name: string;
+};
+
+/** An object of a kind that the API serves; it may not exist yet. Writes reject with ApiError. */
+export interface ApiObject {
+  readonly key: string;
+  readonly kind: string;
+  /** A forced server-side apply with strict validation. */
+  apply(
+    body: object,
+    signal: AbortSignal,
+  ): Promise<{ readonly revision: number | undefined; readonly warnings: readonly string[] }>;
+  /** Deletes it if it has this uid, and its dependents in the background. */
+  delete(uid: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface ObjectApi {
+  /** Parses one YAML or JSON document as the API does. Rejects with ApiError 400, or 429 if busy. */
+  decode(document: string): Promise<unknown>;
+  /** Resolves when the local replica has all earlier writes. Rejects without a quorum. */
+  readBarrier(signal: AbortSignal): Promise<void>;
+  /** If defined, await it before a lookup of a kind, which would otherwise hold the event loop. */
+  readonly pending: Promise<void> | undefined;
+  hasGroup(group: string): boolean;
+  /** Undefined if the API does not serve the kind. */
+  find(name: ObjectName): ApiObject | undefined;
+  findByKey(key: string): ApiObject | undefined;
+  /** The object in the local replica, parsed on access. */
+  stored(key: string): { readonly revision: number; readonly object: unknown } | undefined;
+  /** The part of a key that all objects of its kind share. */
+  prefixOf(key: string): string;
+  /** Calls `changed` with the keys of the objects written below a prefix. Returns its stop function. */
+  watch(prefix: string, changed: (keys: readonly string[]) => void): () => void;
+}

@@ -1,0 +1,56 @@
+/** The announcer's crash, and its withdrawal at a shutdown of the machine. */
+
+import t, { type Test } from 'tap';
+import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { start } from '../../cluster/load-balancer/two-nodes.ts';
+import { restartsOf } from '../common/agent-deps.ts';
+
+const [FIRST, SECOND, API] = ['192.0.2.10', '192.0.2.11', '192.0.2.50'];
+
+/** Node a announces the address of one Service, and the API's. */
+async function setUp(t: Test) {
+  const world = await start(t, { address: API, port: 6443 });
+  const { client, announced, tracked, settle, add } = world;
+  world.kill('a');
+  await settle();
+  const a = world.run('a');
+  await settle(writeDefaultPool(client, [`${FIRST}-${SECOND}`]));
+  await add('web', 80);
+  const held = () => ({ announced: announced['a']?.toSorted(), tracked: tracked.get('a') });
+  t.strictSame(held(), { announced: [FIRST, API], tracked: API });
+  return { ...world, ...a, held };
+}
+
+t.test('announcer: a crash restarts it alone, and no change is lost', async (t) => {
+  const { cluster, deps, failures, add, held } = await setUp(t);
+  await nodeAgent(deps, { name: 'bystander' }, () => {}).start();
+  failures.set('a', new InvariantError('a bug', {}));
+  await add('shop', 81);
+  await cluster.pass(2000);
+  t.strictSame(restartsOf(deps), { announcer: 1, bystander: 0 });
+  t.strictSame(held(), { announced: [FIRST, SECOND, API], tracked: API });
+});
+
+t.test('announcer: withdrawn addresses stay withdrawn through a crash, until resume', async (t) => {
+  const { cluster, deps, addresses, failures, add, held } = await setUp(t);
+  failures.set('a', new InvariantError('a bug', {}));
+  const withdrawn = addresses.withdraw().then(held);
+  await cluster.pass(2000);
+  t.strictSame(await withdrawn, { announced: [], tracked: undefined });
+  await add('shop', 81);
+  t.strictSame([held(), restartsOf(deps)], [await withdrawn, { announcer: 1 }]);
+  addresses.resume();
+  await cluster.pass(100);
+  t.strictSame(held(), { announced: [FIRST, SECOND, API], tracked: API });
+});
+
+t.test('announcer: a withdrawal that fails says why, and is retried', async (t) => {
+  const { cluster, addresses, failures, held } = await setUp(t);
+  failures.set('a', new Error('no such device'));
+  const refused = t.rejects(addresses.withdraw(), { message: 'no such device' });
+  await cluster.pass(2000);
+  await refused;
+  t.strictSame(held(), { announced: [], tracked: undefined });
+});
