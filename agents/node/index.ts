@@ -1,6 +1,6 @@
 /** The registry of node agents. Each runs on every node. Only this file connects them. */
 
-import type { ProcessRegistry } from '../../src/lib/metrics.ts';
+import type { Registry } from '../../src/lib/metrics.ts';
 import {
   type AnnouncedAddresses,
   type AnnouncerOptions,
@@ -19,7 +19,7 @@ import { createVolumesAgent } from './volumes/local-provisioner.ts';
 export type NodeAgentsDeps = NodeAgentDeps & {
   readonly members: Members;
   readonly ruleHealth: RuleHealth;
-  readonly metrics: Pick<ProcessRegistry, 'include'>;
+  readonly metrics: Pick<Registry, 'include'>;
   readonly objectApi: ObjectApi;
 };
 

@@ -58,8 +58,6 @@ export class Registry {
   }
 }
 
-export type ProcessRegistry = Registry;
-
 /** A registry with `process_*` and `nodejs_*`. One per node. */
 export function createMetrics(): Registry {
   const registry = new Registry();

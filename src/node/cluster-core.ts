@@ -19,7 +19,7 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { ofFamily } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { ProcessRegistry } from '../lib/metrics.ts';
+import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
 import { type PlaceOptions, resolveMembership } from '../membership/joining/cluster-bootstrap.ts';
 import { refusedError } from '../membership/joining/own-identity.ts';
@@ -48,7 +48,7 @@ export type ClusterCoreComponents = {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  readonly metrics: ProcessRegistry;
+  readonly metrics: Registry;
   readonly signal: AbortSignal;
   readonly thread: ConsensusThread;
   /** Called when the node must stop: a failed disk, a violated invariant. */

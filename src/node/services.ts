@@ -13,7 +13,7 @@ import type { DataPaths } from '../data-directory/data-dir.ts';
 import type { Diagnostics } from '../diagnostics/index.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { ProcessRegistry } from '../lib/metrics.ts';
+import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
 import { VERSION } from '../lib/version.ts';
 import { startHeartbeats } from '../membership/heartbeats.ts';
@@ -51,7 +51,7 @@ export type Shared = {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  readonly metrics: ProcessRegistry;
+  readonly metrics: Registry;
   /** Warning about the node's own priority; see raiseOwnPriority. */
   readonly priorityProblem: string | undefined;
 };

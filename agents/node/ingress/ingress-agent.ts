@@ -1,7 +1,7 @@
 /** The ingress agent. The code that feeds the proxy is loaded with the first Ingress or Gateway. */
 
 import { existsSync } from 'node:fs';
-import type { ProcessRegistry } from '../../../src/lib/metrics.ts';
+import type { Registry } from '../../../src/lib/metrics.ts';
 import type { ProxyReport } from '../../common/routing/entrances.ts';
 import { untilProxyNeeded } from '../../common/routing/needed.ts';
 import { Daemon } from '../common/daemon.ts';
@@ -17,7 +17,7 @@ import { IDLE, startReporter } from './report.ts';
 
 export type IngressAgentDeps = NodeAgentDeps & {
   readonly members: Pick<Members, 'followOutOfReach'>;
-  readonly metrics: Pick<ProcessRegistry, 'include'>;
+  readonly metrics: Pick<Registry, 'include'>;
 };
 
 export type IngressOptions = {

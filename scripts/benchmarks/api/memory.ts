@@ -111,8 +111,8 @@ export async function loopStallMs(target: LoadTarget): Promise<number> {
 }
 
 /**
- * Longest delay of the event loop during a snapshot: the node takes one when it gets a new key for its disk. The clock that
- * measures it ticks every 10 ms, so that less is never shown.
+ * Longest delay of the event loop during a snapshot: the node takes one when it gets a new key for
+ * its disk.
  */
 async function snapshotStallMs(lab: BenchLab, target: LoadTarget): Promise<number> {
   await loopStallMs(target);
