@@ -8,4 +8,4 @@
 import { writeFileSync } from 'node:fs';
 import { referencePages } from './reference-generator/pages.ts';
 
-for (const { path, text } of referencePages()) writeFileSync(path, text);
+for (const { path, text } of await referencePages()) writeFileSync(path, text);

@@ -13,17 +13,23 @@ const MESSAGE_TEXT_MAX = 300;
 const BUCKETS = 10;
 
 const GAUGES: readonly (readonly [Metric, (facts: ActorFacts) => number])[] = [
-  [gauge('skein_actors', 'Actors that live on this node.'), ({ tree }) => sumBelow(tree, () => 1)],
+  [
+    gauge('skein_actors', 'Actors (controllers and node agents) that run on this node.'),
+    ({ tree }) => sumBelow(tree, () => 1),
+  ],
   [
     gauge('skein_actor_mailbox_depth', 'Messages that wait in all mailboxes.'),
     ({ tree }) => sumBelow(tree, (info) => info.depth),
   ],
   [
-    gauge('skein_actor_restarts', 'Restarts of the actors that live now.'),
+    gauge('skein_actor_restarts', 'Restarts of the running actors (controllers and node agents).'),
     ({ tree }) => sumBelow(tree, (info) => info.restarts),
   ],
   [
-    gauge('skein_actor_dead_letters', 'Messages that found no taker since the start.'),
+    gauge(
+      'skein_actor_dead_letters',
+      'Messages that could not be delivered to an actor since the start.',
+    ),
     ({ deadLetters }) => deadLetters,
   ],
 ];

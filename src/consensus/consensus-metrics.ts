@@ -10,7 +10,7 @@ type Read = (status: RaftStatus, pending: number) => number;
 const COMMIT_SECONDS: Metric = {
   name: 'skein_wal_commit_seconds',
   type: 'histogram',
-  help: 'Time of a write and sync of the log.',
+  help: 'Time of one write and sync of the Raft log.',
   buckets: [0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 2],
 };
 const COMMIT_BATCHES: Metric = {
@@ -24,11 +24,17 @@ const PROPOSALS = counter(
   'Proposals this node appended to the log as leader.',
 );
 const GAUGES: readonly (readonly [Metric, Read])[] = [
-  [gauge('skein_raft_term', 'The current term.'), ({ term }) => term],
-  [gauge('skein_raft_leads', '1 if this node leads.'), ({ role }) => (role === 'leader' ? 1 : 0)],
-  [gauge('skein_raft_commit_index', 'The commit index.'), ({ commit }) => commit],
+  [gauge('skein_raft_term', 'The current Raft term; it grows with each election.'), ({ term }) => term],
   [
-    gauge('skein_raft_apply_lag', 'Entries committed and not applied here.'),
+    gauge('skein_raft_leads', '1 if this node is the Raft leader.'),
+    ({ role }) => (role === 'leader' ? 1 : 0),
+  ],
+  [gauge('skein_raft_commit_index', 'The Raft commit index.'), ({ commit }) => commit],
+  [
+    gauge(
+      'skein_raft_apply_lag',
+      'Raft entries that are committed, but not yet applied on this node.',
+    ),
     ({ commit, applied }) => commit - applied,
   ],
   [

@@ -17,7 +17,7 @@ export type MeshFacts = {
 export type MeshMetrics = { readonly dialFailed: () => void; readonly peerLost: () => void };
 
 const GAUGES: readonly (readonly [Metric, keyof MeshFacts])[] = [
-  [gauge('skein_mesh_members', 'Members this node admits, without itself.'), 'members'],
+  [gauge('skein_mesh_members', 'Other members of the cluster that this node knows.'), 'members'],
   [gauge('skein_mesh_peers_connected', 'Members with a working connection.'), 'connected'],
   [gauge('skein_mesh_connections', 'Open connections of all kinds.'), 'connections'],
   [gauge('skein_mesh_strangers', 'Connections of peers that want to join.'), 'nonMembers'],

@@ -12,14 +12,17 @@ export type StoreMetricsComponents = {
 };
 
 const GAUGES: readonly (readonly [Metric, (of: StoreMetricsComponents) => number])[] = [
-  [gauge('skein_store_objects', 'Objects held.'), ({ store }) => store.usage().objects],
-  [gauge('skein_store_bytes', 'Text and keys of all objects.'), ({ store }) => store.usage().bytes],
+  [gauge('skein_store_objects', 'Stored objects.'), ({ store }) => store.usage().objects],
   [
-    gauge('skein_store_quota_bytes', 'What the objects may take together.'),
+    gauge('skein_store_bytes', 'Size of all stored objects and their keys.'),
+    ({ store }) => store.usage().bytes,
+  ],
+  [
+    gauge('skein_store_quota_bytes', 'The limit of skein_store_bytes.'),
     ({ quota }) => quota.quotaBytes,
   ],
   [
-    gauge('skein_store_full', '1 while nothing new is accepted.'),
+    gauge('skein_store_full', '1 while the store is over its quota, and new objects are refused.'),
     ({ quota }) => (quota.problem() === undefined ? 0 : 1),
   ],
   [
@@ -32,11 +35,11 @@ const GAUGES: readonly (readonly [Metric, (of: StoreMetricsComponents) => number
     ({ store }) => store.oldestRevision(),
   ],
   [
-    gauge('skein_store_history_events', 'Events in the window.'),
+    gauge('skein_store_history_events', 'Past changes that are kept for watches.'),
     ({ store }) => store.usage().historyEvents,
   ],
   [
-    gauge('skein_store_history_bytes', 'Memory that only the window keeps.'),
+    gauge('skein_store_history_bytes', 'Memory of the past changes that are kept for watches.'),
     ({ store }) => store.usage().historyBytes,
   ],
   [

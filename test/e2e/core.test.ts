@@ -3,6 +3,7 @@
  * run of `scripts/test` has this file, so it stays short, and works with Debian 12's kubectl 1.20.
  */
 
+import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { isPodReady } from '../../agents/cluster/common/pods.ts';
 import { ApiClient } from '../../src/chaos/api-client.ts';
@@ -199,6 +200,24 @@ t.test('core: logs and exec reach a pod of another node, which has its volumes',
   t.equal(await kubectl(`${cat} /settings/release`), 'one');
   t.equal(await kubectl(`${cat} /keys/password`), 'open-sesame');
   await t.rejects(kubectl(`${cat} /nothing`), /exit 1: .*No such file/);
+});
+
+t.test('core: docs/reference/metrics.md lists every metric that the leader serves', async (t) => {
+  const page = await readFile(new URL('../../docs/reference/metrics.md', import.meta.url), 'utf8');
+  const leader = await cluster.leader();
+  const kubelet = `/api/v1/nodes/${leader}/proxy/metrics`;
+  for (const path of [
+    ...['apiserver', 'controller-manager', 'scheduler', 'proxy'].map(
+      (component) => `/metrics?component=${component}`,
+    ),
+    ...['', '/cadvisor', '/resource', '/probes'].map((below) => kubelet + below),
+    '/state-metrics?labels=*',
+  ]) {
+    const names = (await api.call(leader, path)).text.match(/(?<=^# TYPE )\w+/gm) ?? [];
+    t.ok(names.length > 0, `${path} has ${names.length} metrics`);
+    const missing = names.filter((name) => !page.includes(`\`${name}\``));
+    t.strictSame(missing, [], 'all are listed; see scripts/reference-generator/metrics.ts');
+  }
 });
 
 t.test('core: a Job runs to its end', async (t) => {

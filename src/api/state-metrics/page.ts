@@ -13,7 +13,8 @@ import { PODS } from './pods.ts';
 import { STORAGE } from './storage.ts';
 import { WORKLOADS } from './workloads.ts';
 
-const RESOURCES: readonly StateResource[] = [
+/** The resources that have metrics. */
+export const RESOURCES: readonly StateResource[] = [
   ...CLUSTER,
   PODS,
   ...WORKLOADS,
@@ -46,6 +47,11 @@ export function stateMetrics(store: Pick<StoreReader, 'view'>, query: Query): It
   return joinPieces(pages);
 }
 
+/** `kube_pod_info` for pod and info. */
+export function familyName(resource: string, suffix: string): string {
+  return suffix === '' ? `kube_${resource}` : `kube_${resource}_${suffix}`;
+}
+
 function chooseResources(plurals: readonly string[] | undefined): readonly StateResource[] {
   if (plurals === undefined) return RESOURCES;
   const known = RESOURCES.map(({ plural }) => plural);
@@ -56,7 +62,7 @@ function chooseResources(plurals: readonly string[] | undefined): readonly State
 
 function* resourceText(resource: StateResource, view: StoreView): Generator<string> {
   const families = Object.entries(resource.families).map(([suffix, read]) => {
-    const name = suffix === '' ? `kube_${resource.name}` : `kube_${resource.name}_${suffix}`;
+    const name = familyName(resource.name, suffix);
     const type = suffix.endsWith('_total') ? 'counter' : 'gauge';
     const help = `The ${suffix.replaceAll('_', ' ') || 'amounts'} of each ${resource.name}.`;
     return { name, read, header: headerText({ name, type, help }), held: '' };

@@ -12,7 +12,7 @@ export type Direction = 'sending' | 'receiving';
 const LOG_EVERY_MS = 5_000;
 const PERCENT = gauge(
   'skein_raft_snapshot_transfer_percent',
-  'How much of a snapshot on its way has passed; gone when none is.',
+  'Progress of a snapshot transfer; absent while there is none.',
   ['direction', 'peer'],
 );
 const BYTES = counter(
