@@ -33,7 +33,9 @@ const DESCRIBE_DEADLINE_MS = 5_000;
 
 /** Creates the agent. Nothing happens before `start`. */
 export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions): PodsAgent {
-  const metrics = new KubeletMetrics(deps.client.instruments, deps.clock);
+  // A client's user decides on which component's page its metrics are served.
+  const { instruments } = deps.client.as(`system:node:${options.nodeName}`, []);
+  const metrics = new KubeletMetrics(instruments, deps.clock);
   const runtime = metrics.runtime(deps.runtime);
   const log = deps.log.child({ agent: 'pods' });
   const agent = nodeAgent({ ...deps, nodeName: options.nodeName }, AGENT, async (context) => {
