@@ -4,14 +4,14 @@
  */
 
 import { metricsText as ingressText } from '../../agents/node/ingress/haproxy/statistics.ts';
-import { cadvisorMetrics } from '../../src/api/proxy/cadvisor-metrics.ts';
-import { kubeletMetrics } from '../../src/api/proxy/kubelet-metrics.ts';
-import { resourceMetrics } from '../../src/api/proxy/resource-metrics.ts';
+import { cadvisorMetrics } from '../../src/api/kubelet/pages/cadvisor-metrics.ts';
+import { kubeletMetrics } from '../../src/api/kubelet/pages/kubelet-metrics.ts';
+import { resourceMetrics } from '../../src/api/kubelet/pages/resource-metrics.ts';
 import { familyName, RESOURCES } from '../../src/api/state-metrics/page.ts';
 import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
 import type { Metric } from '../../src/lib/instruments.ts';
 import type { PersistentVolumeClaim, Pod } from '../../src/resources/generated/kinds.ts';
-import { detailsOf, USAGE } from '../../test/api/proxy/figures.ts';
+import { detailsOf, USAGE } from '../../test/api/kubelet/figures.ts';
 import { blocks, code, item, sentence } from './markdown.ts';
 import { definedMetrics } from './metric-constants.ts';
 

@@ -24,7 +24,10 @@ const PROPOSALS = counter(
   'Proposals this node appended to the log as leader.',
 );
 const GAUGES: readonly (readonly [Metric, Read])[] = [
-  [gauge('skein_raft_term', 'The current Raft term; it grows with each election.'), ({ term }) => term],
+  [
+    gauge('skein_raft_term', 'The current Raft term; it grows with each election.'),
+    ({ term }) => term,
+  ],
   [
     gauge('skein_raft_leads', '1 if this node is the Raft leader.'),
     ({ role }) => (role === 'leader' ? 1 : 0),

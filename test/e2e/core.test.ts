@@ -206,15 +206,20 @@ t.test('core: docs/reference/metrics.md lists every metric that the leader serve
   const page = await readFile(new URL('../../docs/reference/metrics.md', import.meta.url), 'utf8');
   const leader = await cluster.leader();
   const kubelet = `/api/v1/nodes/${leader}/proxy/metrics`;
-  for (const path of [
-    ...['apiserver', 'controller-manager', 'scheduler', 'proxy'].map(
-      (component) => `/metrics?component=${component}`,
-    ),
-    ...['', '/cadvisor', '/resource', '/probes'].map((below) => kubelet + below),
-    '/state-metrics?labels=*',
-  ]) {
-    const names = (await api.call(leader, path)).text.match(/(?<=^# TYPE )\w+/gm) ?? [];
-    t.ok(names.length > 0, `${path} has ${names.length} metrics`);
+  const samples = {
+    '/metrics': 'skein_raft_term',
+    '/metrics?component=controller-manager': 'workqueue_adds_total',
+    '/metrics?component=scheduler': 'scheduler_schedule_attempts_total',
+    '/metrics?component=proxy': 'kubeproxy_sync_proxy_rules_duration_seconds',
+    '/state-metrics?labels=*': 'kube_pod_labels',
+    [kubelet]: 'kubelet_runtime_operations_total',
+    [`${kubelet}/cadvisor`]: 'container_memory_rss',
+    [`${kubelet}/resource`]: 'pod_cpu_usage_seconds_total',
+    [`${kubelet}/probes`]: 'prober_probe_total',
+  };
+  for (const [path, sample] of Object.entries(samples)) {
+    const names: string[] = (await api.call(leader, path)).text.match(/(?<=^# TYPE )\w+/gm) ?? [];
+    t.ok(names.includes(sample), `${path} has ${sample}`);
     const missing = names.filter((name) => !page.includes(`\`${name}\``));
     t.strictSame(missing, [], 'all are listed; see scripts/reference-generator/metrics.ts');
   }
