@@ -4,6 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import t from 'tap';
 import { referencePages } from '../../scripts/reference-generator/pages.ts';
+import { SETTINGS, type Setting } from '../../src/settings/settings.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
@@ -13,6 +14,14 @@ t.test('docs: the generated reference is up to date', async (t) => {
   for (const { path, text } of await referencePages()) {
     const remedy = 'if not, run: node scripts/generate-reference.ts';
     t.ok(readFileSync(path, 'utf8') === text, `${basename(path)} is up to date; ${remedy}`);
+  }
+});
+
+t.test("docs: a setting's default that is shown as a value is the one in use", async (t) => {
+  const values = Object.entries<Setting>(SETTINGS).filter(([, one]) => !/ /.test(one.shownDefault));
+  t.ok(values.length > 60, `${values.length} settings`);
+  for (const [key, { shownDefault, fallback }] of values) {
+    t.equal(String(fallback()) || 'none', shownDefault, key);
   }
 });
 
