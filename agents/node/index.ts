@@ -6,14 +6,23 @@ import {
   type AnnouncerOptions,
   createAnnouncerAgent,
 } from './announcer/announcer-agent.ts';
+import { kernelConntrack } from './common/conntrack.ts';
 import type { Members } from './common/members.ts';
+import { openNftables } from './common/nftables/libnftables.ts';
 import type { RuleHealth } from './common/nftables/rule-health.ts';
 import type { NodeAgent, NodeAgentDeps } from './common/node-agent.ts';
 import { clusterDnsOf, createDnsAgent, type DnsOptions } from './dns/dns-agent.ts';
 import { createIngressAgent, type IngressOptions } from './ingress/ingress-agent.ts';
 import { createManifestsAgent } from './manifests/manifests-agent.ts';
 import type { ObjectApi } from './manifests/object-api.ts';
+import { sandboxOf } from './network/attachments.ts';
+import { VXLAN_PORT } from './network/links.ts';
+import { createNetworkAgent, type NetworkOptions, type Site } from './network/network.ts';
+import type { PodNetworkAgent } from './network/pod-network.ts';
 import type { ClusterDns } from './pods/common/settings.ts';
+import { createPolicyAgent, type PolicyAgentOptions } from './policy/agent.ts';
+import { openProxyKernel } from './proxy/kernel.ts';
+import { createProxyAgent } from './proxy/proxy.ts';
 import { createVolumesAgent } from './volumes/local-provisioner.ts';
 
 export type NodeAgentsDeps = NodeAgentDeps & {
@@ -21,9 +30,12 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly ruleHealth: RuleHealth;
   readonly metrics: Pick<Registry, 'include'>;
   readonly objectApi: ObjectApi;
+  readonly site: Site;
 };
 
 export type NodeAgentsOptions = {
+  readonly network: NetworkOptions;
+  readonly policy: Omit<PolicyAgentOptions, 'tunnelPort'>;
   readonly announcer: AnnouncerOptions;
   readonly dns: DnsOptions;
   readonly ingress: IngressOptions;
@@ -37,24 +49,63 @@ export type NodeAgents = {
   readonly agents: readonly NodeAgent[];
   /** By the name of a health check: why an agent's work is missing or outdated. */
   readonly problems: Readonly<Record<string, () => string | undefined>>;
+  readonly podNetwork: PodNetworkAgent;
   readonly clusterDns: ClusterDns;
   readonly addresses: AnnouncedAddresses;
 };
 
 /** Creates all node agents, and starts none. */
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
+  const proxy = createProxyAgent({ ...deps, kernel: openProxyKernel(deps) }, options.network);
+  const network = createNetworkAgent(
+    { ...deps, publish: proxy.setHostPorts, siteChanged: proxy.addressesChanged, warn: proxy.warn },
+    options.network,
+  );
+  const { policy, podNetwork } = policyAround(network.pods, deps, options.policy);
   const { agent: announcer, addresses } = createAnnouncerAgent(deps, options.announcer);
   const dns = createDnsAgent(deps, options.dns);
   const ingress = createIngressAgent(deps, options.ingress);
   const volumes = createVolumesAgent(deps, options.volumesDir);
   const manifests = createManifestsAgent(deps, options.manifestsDir);
   return {
-    agents: [announcer, dns, ingress, volumes, manifests],
+    // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
+    agents: [network, policy, proxy, announcer, dns, ingress, volumes, manifests],
     problems: {
+      'pod-network': network.problem,
+      ranges: () => deps.site.problems[0],
       dns: () => dns.failure ?? dns.current?.problem(),
       ingress: () => ingress.failure ?? ingress.current?.problem(),
     },
+    podNetwork,
     clusterDns: clusterDnsOf(dns, options.dns),
     addresses,
   };
+}
+
+/** Creates the policy agent, and a pod network whose `attach` resolves once the pod's policies hold. */
+export function policyAround(
+  pods: PodNetworkAgent,
+  deps: NodeAgentDeps & Pick<NodeAgentsDeps, 'ruleHealth'>,
+  options: NodeAgentsOptions['policy'],
+) {
+  const flows = kernelConntrack(deps.log.child({ agent: 'policy' }), deps.clock);
+  const sandboxes = async () =>
+    new Map([...(await pods.attached())].map(([id, one]) => [id, sandboxOf(one)]));
+  const policy = createPolicyAgent(
+    { ...deps, nftables: openNftables(), flows, sandboxes },
+    { ...options, tunnelPort: VXLAN_PORT },
+  );
+  const removed = () => policy.current?.sandboxesRemoved();
+  const podNetwork: PodNetworkAgent = {
+    async attach(target, signal) {
+      const attachment = await pods.attach(target, signal);
+      await policy.ask((policies) => policies.admit(attachment.ips), signal);
+      return attachment;
+    },
+    detach: (target, signal) => pods.detach(target, signal).finally(removed),
+    collect: (alive, signal) => pods.collect(alive, signal).finally(removed),
+    restore: () => pods.restore(),
+    attached: () => pods.attached(),
+  };
+  return { policy, podNetwork };
 }

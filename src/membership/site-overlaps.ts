@@ -1,6 +1,6 @@
 /** The site's networks against the cluster's ranges: a new cluster avoids them, a running one follows those that overlap. */
 
-import { readConfig } from '../../agents/node/network/cni.ts';
+import { hasOwnCni } from '../../agents/node/network/cni.ts';
 import {
   concernsRanges,
   describeOverlaps,
@@ -26,11 +26,6 @@ export type SiteOverlapsComponents = {
 const BATCH_MS = 100;
 /** A change of name servers causes no message of the kernel. */
 const REREAD_MS = 300_000;
-
-/** True if a configuration in `directory`, valid or not, replaces the built-in pod network. */
-export function hasOwnCni(directory: string): Promise<boolean> {
-  return readConfig(directory).then(Boolean, () => true);
-}
 
 /**
  * The ranges that a cluster made on this host gets. Another CNI plugin's configuration may name the
@@ -98,6 +93,7 @@ export class SiteOverlaps {
     return () => {
       this.#changed = undefined;
       this.#next?.timer.cancel();
+      this.#next = undefined;
     };
   }
 

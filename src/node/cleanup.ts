@@ -13,6 +13,7 @@ import { createCniRunner } from '../../agents/node/network/cni-runner.ts';
 import { removeNetwork } from '../../agents/node/network/links.ts';
 import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
 import { removeServiceRoutes } from '../../agents/node/network/service-routes.ts';
+import { removeEncryption } from '../../agents/node/network/wireguard/open.ts';
 import { removeControlGroups } from '../../agents/node/pods/cgroups/groups.ts';
 import { nodeFilter, ownedBy } from '../../agents/node/pods/common/labels.ts';
 import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
@@ -21,6 +22,7 @@ import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
 import type { ContainerRuntime } from '../../agents/node/pods/ports.ts';
 import { createDockerImages } from '../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../agents/node/pods/runtime/docker-runtime.ts';
+import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
 import { dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
@@ -31,9 +33,7 @@ import type { Logger } from '../lib/logger.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { removeNodeEncryption } from './agents/node-encryption.ts';
 import { LOG_DIRECTORY } from './agents/node-internals.ts';
-import { removePolicyRules } from './agents/node-policy.ts';
 
 const CALL_DEADLINE_MS = 30_000;
 /** Time between SIGTERM and SIGKILL. */
@@ -90,8 +90,8 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
   await attempt('the addresses of load balancers', () => removeAnnouncements(log));
   await attempt('the DNS resolver', () => removeResolver());
   await attempt('the daemons', () => stopDaemons());
-  await attempt('the network policy rules', removePolicyRules);
-  await attempt('WireGuard', () => removeNodeEncryption(dataDir));
+  await attempt('the network policy rules', () => removePolicyRules(openNftables()));
+  await attempt('WireGuard', () => removeEncryption(dataPaths(dataDir).network));
   await attempt('the control groups of the service', removeServiceGroups);
   await attempt('routes and tunnel', () => removeNetwork());
   await attempt('the rule for the route to Services', removeServiceRoutes);

@@ -32,7 +32,6 @@ import { startControllers } from './agents/controllers.ts';
 import { membersPort } from './agents/members-port.ts';
 import { startClusterImages } from './agents/node-images.ts';
 import { nodeDetails, serveNodeInside } from './agents/node-internals.ts';
-import { createNodeNetwork } from './agents/node-network.ts';
 import { startNodePods, withVolumeUsage } from './agents/node-pods.ts';
 import { objectApiPort } from './agents/object-api-port.ts';
 import type { ClusterCore } from './cluster-core.ts';
@@ -75,7 +74,7 @@ export type Services = { readonly pods: PodsAgent; readonly addresses: Announced
 /** Starts the services in order: each uses only earlier ones. */
 export async function startServices(context: ServiceContext): Promise<Services> {
   const { core, config, paths, shared, stops, signal, begin } = context;
-  const { mesh, store, consensus, cluster, clusterKey, votersFreeSpace, nodeAddresses } = core;
+  const { mesh, store, consensus, clusterKey, votersFreeSpace, nodeAddresses } = core;
   const { site } = core;
   const { clock, random, log, metrics } = shared;
   await begin('api');
@@ -113,26 +112,17 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   const ruleHealth = new RuleHealth(clock);
   health.watchRules(ruleHealth);
   const members = membersPort({ core, client, clock }, config);
-  const network = createNodeNetwork(
-    { client, ruleHealth, store, mesh, clock, log, nodeAddresses, site, stateDir: paths.network },
-    config,
-    cluster,
-  );
-  stops.add('network', async () => network.stop());
-  await network.start();
-  health.watchAgent('pod-network', network.problem);
-  health.watchAgent('ranges', () => site.problems[0]);
-  signal.throwIfAborted();
   const objectApi = objectApiPort({ verbs: api.verbs, kinds: api.kinds, store });
   const { nodeName } = config;
-  const { agents, problems, clusterDns, addresses } = createNodeAgents(
-    { actors, client, clock, random, log, metrics, nodeName, members, ruleHealth, objectApi },
+  const { agents, problems, podNetwork, clusterDns, addresses } = createNodeAgents(
+    { actors, client, clock, random, log, metrics, nodeName, members, ruleHealth, objectApi, site },
     agentOptions(core, config),
   );
   for (const [check, problem] of Object.entries(problems)) health.watchAgent(check, problem);
   for (const agent of agents) {
     stops.add(agent.name, () => agent.stop());
     await agent.start();
+    signal.throwIfAborted();
   }
   await begin('pods');
   const images = startClusterImages({ mesh, store, clock, random, log, paths, stops }, config);
@@ -152,7 +142,7 @@ export async function startServices(context: ServiceContext): Promise<Services> 
       details,
       nodeAddresses,
       clusterDns,
-      network: network.pods,
+      network: podNetwork,
     },
     { ...config, kubeletPort },
   );

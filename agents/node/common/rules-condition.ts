@@ -4,15 +4,11 @@
  * affected; a node that is not Ready would lose them all.
  */
 
-import type { Client } from '../../../src/client/types.ts';
+import type { ReconcileResult } from '../../../src/client/types.ts';
 import type { Node, NodeCondition } from '../../../src/resources/generated/kinds.ts';
 import type { Refusal, RuleHealth } from './nftables/rule-health.ts';
-import { type ConditionState, type ConditionWriter, writeCondition } from './node-condition.ts';
-
-export type RulesConditionComponents = ConditionWriter & {
-  readonly client: Pick<Client, 'informer'>;
-  readonly ruleHealth: RuleHealth;
-};
+import type { NodeAgentContext } from './node-agent.ts';
+import { type ConditionState, writeCondition } from './node-condition.ts';
 
 /** The reason while policies are not enforced; it goes before all others. */
 export const POLICY_NOT_ENFORCED = 'NetworkPolicyNotEnforced';
@@ -78,47 +74,35 @@ export function describeRefusals(
   };
 }
 
-/** Keeps the condition up to date until the result is called. A healthy node gets none. */
+/** Keeps the condition up to date until the agent ends. A healthy node gets none. */
 export function startRulesCondition(
-  components: RulesConditionComponents,
-  nodeName: string,
-): () => void {
-  const { client, ruleHealth, clock } = components;
+  agent: NodeAgentContext & { readonly ruleHealth: RuleHealth },
+): void {
+  const { client, ruleHealth, clock, nodeName } = agent;
   const triedMs = clock.monotonicMs() + FIRST_ATTEMPTS_MS;
   let hasReported = false;
-  let timer = clock.after(FIRST_ATTEMPTS_MS, check);
 
-  function check(): void {
-    timer.cancel();
+  async function reconcile(): Promise<ReconcileResult> {
     const node = client.informer('Node').get({ name: nodeName });
     const present = refusedRulesOf(node);
     const problem = describeRefusals(ruleHealth.refusals());
-    const isHealthy = node !== undefined && present === undefined && problem === undefined;
-    if (isHealthy && !hasReported) return;
-    // A write fails without a quorum or lands late, and others write the conditions too.
-    timer = clock.after(RECHECK_MS, check);
-    if (node === undefined || isHealthy) return;
-    if (problem === undefined) {
+    if (node !== undefined && problem !== undefined) {
+      hasReported = true;
+      if (present?.message !== problem.message) await write(node, { status: 'True', ...problem });
+    } else if (node !== undefined && present !== undefined) {
       const isKnown = hasReported || clock.monotonicMs() >= triedMs;
-      if (isKnown && !ruleHealth.isFailing) write(node, LOADED);
-      return;
-    }
-    hasReported = true;
-    if (present?.message === problem.message) return;
-    write(node, { status: 'True', ...problem });
+      if (isKnown && !ruleHealth.isFailing) await write(node, LOADED);
+    } else if (node !== undefined && !hasReported) return { kind: 'done' };
+    // A write fails without a quorum or lands late, and others write the conditions too.
+    return { kind: 'again', afterMs: RECHECK_MS };
   }
 
-  function write(node: Node, next: ConditionState): void {
+  function write(node: Node, next: ConditionState): Promise<boolean> {
     const condition = { type: TYPE, ...next };
-    void writeCondition(components, node, { condition, isWarning: next !== LOADED });
+    return writeCondition(agent, node, { condition, isWarning: next !== LOADED });
   }
 
-  const unsubscribe = ruleHealth.subscribe(() => {
-    timer.cancel();
-    timer = clock.after(0, check);
-  });
-  return () => {
-    unsubscribe();
-    timer.cancel();
-  };
+  const checks = agent.reconcile({ name: 'rules-condition', watches: [], reconcile });
+  checks.addAfter(nodeName, ruleHealth.refusals().length > 0 ? 0 : FIRST_ATTEMPTS_MS);
+  agent.defer(ruleHealth.subscribe(() => checks.add(nodeName)));
 }

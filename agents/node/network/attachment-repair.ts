@@ -3,15 +3,15 @@
  * reservations, which power failures corrupt. Driven by events, not by polling.
  */
 
-import { type FSWatcher, watch } from 'node:fs';
+import { watch } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import type { Clock, Timer } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
 import type { Attachment } from './attachments.ts';
 import type { CniConfig } from './cni.ts';
 import { type HostState, repairLines, wantedOnHost } from './host-side.ts';
+import { LOSS_BATCH_MS } from './link-monitor.ts';
 import { repairReservations, reservationsOf } from './reservations.ts';
 
 /** The links and routes of this machine. */
@@ -21,82 +21,50 @@ export interface HostLinks {
   change(lines: readonly string[]): Promise<void>;
 }
 
-export type AttachmentRepairDeps = {
+export type AttachmentRepairDeps = Pick<NodeAgentContext, 'reconcile' | 'defer' | 'log'> & {
   /** Attachments by container id; without IPs during ADD and DEL. */
   readonly attached: () => Promise<ReadonlyMap<string, Attachment>>;
   /** The current configuration; rejects while there is none. */
   readonly config: () => Promise<CniConfig>;
   readonly links: HostLinks;
-  readonly clock: Clock;
-  readonly log: Logger;
 };
 
 /** Changes of reservations within this time are handled together. */
 const BATCH_MS = 250;
 
 /**
- * Repairs now, on each call of `repairLinks`, and when the reservations in `directory` (the
- * built-in configuration's) change.
+ * Repairs now, and when the reservations in `directory` (the built-in configuration's) change.
+ * Resolves with the function to call when links or routes were lost.
  */
-export function startAttachmentRepair(
+export async function startAttachmentRepair(
   deps: AttachmentRepairDeps,
   directory: string,
-): { readonly repairLinks: () => void; readonly stop: () => void } {
-  const { clock } = deps;
+): Promise<() => void> {
   const seen = new Map<string, string>();
-  const links = coalesced(() => repairLinks(deps, seen), deps.log);
-  const reservations = coalesced(() => repairAllReservations(deps, directory), deps.log);
-  let timer: Timer | undefined;
-  let watcher: FSWatcher | undefined;
-  let stopped = false;
-  const onChange = (_: unknown, name: string | null): void => {
-    if (name !== null && isIP(name) === 0) return; // The plugin's other files, and its lock.
-    timer ??= clock.after(BATCH_MS, () => {
-      timer = undefined;
-      reservations();
-    });
-  };
-  const begin = async (): Promise<void> => {
+  const repairs = deps.reconcile({
+    name: 'attachment-repair',
+    watches: [],
+    timeoutMs: 'none',
+    async reconcile(key) {
+      await (key === 'links' ? repairLinks(deps, seen) : repairAllReservations(deps, directory));
+      return { kind: 'done' };
+    },
+  });
+  try {
     // The directory must exist to be watched.
     await mkdir(directory, { recursive: true });
-    if (stopped) return;
-    watcher = watch(directory, { persistent: false }, onChange);
-    watcher.on('error', () => watcher?.close());
-  };
-  begin()
-    .catch((error: unknown) => {
-      deps.log.warn({ error: messageOf(error) }, 'reservations of pod addresses are not watched');
-    })
-    .finally(reservations);
-  links();
-  return {
-    repairLinks: links,
-    stop() {
-      stopped = true;
-      timer?.cancel();
-      watcher?.close();
-    },
-  };
-}
-
-/** Serializes `work`; calls during a run cause one more run. Logs its errors. */
-function coalesced(work: () => Promise<void>, log: Logger): () => void {
-  let running = false;
-  let again = false;
-  const run = async (): Promise<void> => {
-    running = true;
-    while (again) {
-      again = false;
-      await work().catch((error: unknown) => {
-        log.warn({ error: messageOf(error) }, 'repairing CNI attachments failed');
-      });
-    }
-    running = false;
-  };
-  return () => {
-    again = true;
-    if (!running) void run();
-  };
+    const watcher = watch(directory, { persistent: false }, (_, name) => {
+      // Not the plugin's other files, or its lock.
+      if (name === null || isIP(name) !== 0) repairs.addAfter('reservations', BATCH_MS);
+    });
+    watcher.on('error', () => watcher.close());
+    deps.defer(() => watcher.close());
+  } catch (error) {
+    deps.log.warn({ error: messageOf(error) }, 'reservations of pod addresses are not watched');
+  }
+  repairs.add('links');
+  repairs.add('reservations');
+  return () => repairs.addAfter('links', LOSS_BATCH_MS);
 }
 
 /**

@@ -27,6 +27,8 @@ export type Attachment = {
 };
 
 const SUFFIX = '.json';
+/** The name comes from a CNI plugin and ends up in commands. */
+const LINK_NAME = /^[a-z][\w.-]{0,14}$/i;
 
 const UNREADABLE: Attachment = {
   config: { cniVersion: '', name: '', plugins: [] },
@@ -91,4 +93,18 @@ export class AttachmentFiles {
   #path(containerId: string): string {
     return `${this.#directory}/${containerId}${SUFFIX}`;
   }
+}
+
+/** The pod of an attachment, its IPs, and the host's end of its link if the plugin names one. */
+export function sandboxOf({ args, ips, result }: Attachment) {
+  // `ptp` and `bridge` list the host's end of the pair right before the pod's.
+  const interfaces = result?.interfaces ?? [];
+  const link = interfaces[interfaces.findIndex(({ sandbox }) => sandbox) - 1]?.name ?? '';
+  return {
+    namespace: args['K8S_POD_NAMESPACE'] ?? '',
+    name: args['K8S_POD_NAME'] ?? '',
+    podUid: args['K8S_POD_UID'] ?? '',
+    ips,
+    link: LINK_NAME.test(link) ? link : undefined,
+  };
 }

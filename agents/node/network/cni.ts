@@ -113,3 +113,8 @@ export function parseConfig(value: unknown): CniConfig {
   }
   return { name, cniVersion, plugins: list as CniPlugin[] };
 }
+
+/** True if a configuration in `directory`, valid or not, replaces the built-in pod network. */
+export function hasOwnCni(directory: string): Promise<boolean> {
+  return readConfig(directory).then(Boolean, () => true);
+}

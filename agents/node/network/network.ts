@@ -1,216 +1,154 @@
 /**
- * The network agent: reconciles routes and tunnel devices with the Nodes, and provides the CNI
- * configuration once this node has a podCIDR.
+ * The network agent: routes and tunnels to other nodes, their repair and their probes, the pods'
+ * links, and the Node's condition for refused rules.
  */
 
-import type { Client, Informer } from '../../../src/client/types.ts';
-import { sleep } from '../../../src/lib/async.ts';
-import type { Clock } from '../../../src/lib/clock.ts';
-import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
-import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
+import { familyOf } from '../../../src/lib/ip.ts';
+import type { Members } from '../common/members.ts';
+import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import {
-  type Encryption,
-  KEYS_ANNOTATION,
-  type NetworkView,
-  ROTATE_ANNOTATION,
-} from './encryption.ts';
-import {
-  applyNetwork,
-  DEVICE_PREFIX,
-  linkCidrsOf,
-  ROUTE_PROTOCOL,
-  readInterfaces,
-  uplinkOf,
-} from './links.ts';
-import {
-  type NodeNetwork,
-  nodeNetwork,
-  type PodNetworkMode,
-  planNetwork,
-  vxlanMtu,
-} from './plan.ts';
-import { applyServiceRoutes } from './service-routes.ts';
+  type NodeAgent,
+  type NodeAgentContext,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../common/node-agent.ts';
+import { startRulesCondition } from '../common/rules-condition.ts';
+import { startAttachmentRepair } from './attachment-repair.ts';
+import { hasOwnCni } from './cni.ts';
+import { createCniRunner } from './cni-runner.ts';
+import { monitorLinks } from './link-monitor.ts';
+import { hostLinks } from './links.ts';
+import { createPodNetwork, type PodNetworkAgent, type PodNetworkDeps } from './pod-network.ts';
+import { hostNetwork } from './probes/checks.ts';
+import { Prober } from './probes/prober.ts';
+import type { PeerView } from './probes/verdict.ts';
+import { builtInReservations } from './reservations.ts';
+import { NodeRoutes, type RoutesOptions } from './routes.ts';
 import { enableForwarding } from './sysctls.ts';
+import { type EncryptionOptions, openEncryption } from './wireguard/open.ts';
 
-/** Our routes, our device, our settings, or a link that may have had routes of ours. */
-const OURS_LOST = new RegExp(
-  `proto ${ROUTE_PROTOCOL}|${DEVICE_PREFIX}|state DOWN|forwarding|rp_filter`,
-);
-
-/** The kernel turns IPv6 off on a link with a smaller MTU (RFC 8200). */
-const IPV6_MTU_MIN = 1280;
-const ETHERNET_MTU = 1500;
-
-export type NetworkDeps = {
-  readonly client: Client;
-  readonly clock: Clock;
-  readonly log: Logger;
-  /** Called by `start`. Default: no encryption. */
-  readonly openEncryption?: () => Promise<Encryption | undefined>;
-};
-
-export type NetworkOptions = {
-  readonly nodeName: string;
-  /** One per family; tunnels start at the first. */
-  readonly nodeAddresses: readonly string[];
-  /** One per family, primary first. podCIDRs of another family are ignored. */
-  readonly clusterCidrs: readonly string[];
-  readonly serviceCidrs: readonly string[];
-  readonly mode: PodNetworkMode;
-  /** Administrator's CNI configurations. Default /etc/cni/net.d. */
-  readonly confDir: string;
-  readonly stateDir: string;
-  /** Wait before failed changes are tried again, and between repairs of a healthy network. Default 1 s and 60 s. */
-  readonly retryMs?: number;
-  readonly repairMs?: number;
-};
-
-export interface NetworkAgent {
-  start(): Promise<void>;
-  stop(): void;
-  /** Reconciles at once. */
-  requeue(): void;
-  /**
-   * Reconciles at once if `lines` of `ip monitor` concern our routes or device, or are empty
-   * (anything may be lost).
-   */
-  linksLost(lines: readonly string[]): void;
-  /** The current configuration. Rejects with network-failed, retryable, while there is none. */
-  cniConfig(): Promise<CniConfig>;
+/** The host's networks that overlap the cluster's ranges. */
+export interface Site {
+  /** `cause; remedy` for each range that is overlapped. */
+  readonly problems: readonly string[];
+  /** Keeps up with the host, and calls `changed` after each change, until the result is called. */
+  follow(changed: () => void): () => void;
+  /** Takes a line of `ip monitor`, or undefined if some were missed. */
+  see(line: string | undefined): void;
 }
 
-/** The network agent of this node. */
+export type NetworkDeps = NodeAgentDeps & {
+  readonly members: Pick<Members, 'get' | 'follow' | 'serve' | 'request' | 'identity'>;
+  readonly ruleHealth: RuleHealth;
+  readonly site: Site;
+  readonly siteChanged: () => void;
+  readonly publish: PodNetworkDeps['publish'];
+  /** Records a Warning event of this Node. */
+  readonly warn: (reason: string, message: string) => void;
+};
+
+export type NetworkOptions = RoutesOptions &
+  EncryptionOptions & { readonly cniBinDirs: readonly string[] };
+
+export interface NetworkAgent extends NodeAgent {
+  /** Outlives a failure of the agent: an attach waits for the next start. */
+  readonly pods: PodNetworkAgent;
+  /** Why pods of this node do not reach those of others, with the remedy. */
+  problem(): string | undefined;
+}
+
+type Running = NetworkDeps & NodeAgentContext;
+
+const AGENT = { name: 'network', manager: 'skein' };
+const PROBE_BACK = 'pod-network/probe-back';
+/** The peer's probes take up to 3.5 s. */
+const PROBE_BACK_DEADLINE_MS = 10_000;
+
+/** The network agent of this node. Its start publishes the host ports of the pods that it finds. */
 export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): NetworkAgent {
-  return new NodeRoutes(deps, options);
+  const pods: PodNetworkAgent = createPodNetwork({
+    cni: createCniRunner(options.cniBinDirs),
+    config: () => agent.ask(({ routes }) => routes.cniConfig()),
+    publish: deps.publish,
+    stateDir: options.stateDir,
+    log: deps.log.child({ agent: 'pod-network' }),
+  });
+  const agent = nodeAgent(deps, AGENT, async (context) => {
+    const running = { ...deps, ...context };
+    await enableForwarding(options.clusterCidrs.map(familyOf));
+    const routes = new NodeRoutes(context, options, await openEncryption(running, options));
+    context.defer(deps.members.follow(() => routes.requeue()));
+    followSite(running);
+    const repairLinks = await startAttachmentRepair(
+      {
+        ...context,
+        attached: () => pods.attached(),
+        config: () => routes.cniConfig(),
+        links: hostLinks,
+      },
+      builtInReservations(options.stateDir),
+    );
+    const lost = (line: string | undefined): void => {
+      routes.linkLost(line);
+      repairLinks();
+    };
+    monitorLinks(context, { lost, seen: (line) => deps.site.see(line) });
+    startRulesCondition(running);
+    return { routes, prober: startProber(running, options) };
+  });
+  return {
+    name: agent.name,
+    pods,
+    async start() {
+      await agent.start();
+      await pods.restore();
+    },
+    stop: () => agent.stop(),
+    problem: () => agent.failure ?? agent.current?.prober.problem,
+  };
 }
 
-class NodeRoutes implements NetworkAgent {
-  readonly #deps: NetworkDeps;
-  readonly #options: NetworkOptions;
-  readonly #families: readonly IpFamily[];
-  readonly #nodes: Informer<Node>;
-  readonly #stop = new AbortController();
-  /** Aborted by a change since the last reconcile began. */
-  #unchanged = new AbortController();
-  #encryption: Encryption | undefined;
-  /** The MTU for new pods; undefined until they may send. */
-  #mtu: number | undefined;
+/** Warns once of each overlap. */
+function followSite({ site, siteChanged, warn, client, nodeName, defer }: Running): void {
+  const nodes = client.informer('Node');
+  let warned: readonly string[] = [];
+  const warnOfOverlaps = (): void => {
+    if (nodes.get({ name: nodeName }) === undefined) return;
+    for (const text of site.problems) if (!warned.includes(text)) warn('NetworkOverlap', text);
+    warned = site.problems;
+  };
+  const changed = (): void => {
+    siteChanged();
+    warnOfOverlaps();
+  };
+  defer(site.follow(changed));
+  // A node that has just joined has no Node yet.
+  defer(
+    nodes.subscribe(
+      ({ type, key }) => type === 'added' && key.name === nodeName && warnOfOverlaps(),
+    ),
+  );
+  // A read that was under way when the agent failed has told nobody.
+  siteChanged();
+}
 
-  constructor(deps: NetworkDeps, options: NetworkOptions) {
-    this.#deps = deps;
-    this.#options = options;
-    this.#families = options.clusterCidrs.map(familyOf);
-    this.#nodes = deps.client.informer('Node');
-  }
-
-  async start(): Promise<void> {
-    const { signal } = this.#stop;
-    await enableForwarding(this.#families);
-    this.#encryption = await this.#deps.openEncryption?.();
-    const unsubscribe = this.#nodes.subscribe((event) => {
-      const isSame =
-        event.type === 'modified' && this.#inputOf(event.object) === this.#inputOf(event.previous);
-      if (!isSame) this.requeue();
-    });
-    signal.addEventListener('abort', unsubscribe, { once: true });
-    // Rejects when the agent stops.
-    this.#nodes.whenSynced(signal).then(
-      () => this.requeue(),
-      () => {},
-    );
-    void this.#loop();
-  }
-
-  stop(): void {
-    this.#stop.abort();
-    this.requeue();
-  }
-
-  requeue(): void {
-    this.#unchanged.abort();
-  }
-
-  linksLost(lines: readonly string[]): void {
-    if (lines.length === 0 || lines.some((line) => OURS_LOST.test(line))) this.requeue();
-  }
-
-  async cniConfig(): Promise<CniConfig> {
-    const given = await readConfig(this.#options.confDir);
-    if (given && !this.#encryption) return given;
-    const self = this.#self();
-    if (self.podCidrs.length === 0) {
-      const text = `node ${self.name} has no pod subnet yet`;
-      throw new SkeinError('network-failed', text, { retryable: true });
-    }
-    const mtu = this.#mtu ?? (await this.#prepareForPods(await this.#observe(self)));
-    if (mtu < IPV6_MTU_MIN && ofFamily(self.podCidrs, 'IPv6')) {
-      const text = `the tunnel leaves pods an MTU of ${mtu}, and IPv6 needs ${IPV6_MTU_MIN}: raise the MTU of the node's link`;
-      throw new SkeinError('network-failed', text);
-    }
-    return given ?? defaultConfig(self.podCidrs, mtu, this.#options.stateDir);
-  }
-
-  async #loop(): Promise<void> {
-    const { clock, log } = this.#deps;
-    const { retryMs = 1000, repairMs = 60_000 } = this.#options;
-    while (!this.#stop.signal.aborted) {
-      this.#unchanged = new AbortController();
-      let waitMs = repairMs;
-      try {
-        await this.#reconcile();
-      } catch (error) {
-        log.warn({ error: messageOf(error) }, 'pod routes could not be set up; trying again');
-        waitMs = retryMs;
-      }
-      await sleep(waitMs, clock, this.#unchanged.signal).catch(() => {});
-    }
-  }
-
-  async #reconcile(): Promise<void> {
-    await enableForwarding(this.#families);
-    const self = this.#self();
-    if (self.podCidrs.length === 0) return;
-    const view = await this.#observe(self);
-    await this.#prepareForPods(view);
-    const { nodes, interfaces, uplinkMtu, synced } = view;
-    const { mode } = this.#options;
-    const plan = planNetwork(self, nodes, { mode, linkCidrs: linkCidrsOf(interfaces), uplinkMtu });
-    try {
-      if (this.#encryption) await this.#encryption.apply(view, plan);
-      // Keep the previous process's routes until the informer has synced.
-      else await applyNetwork(plan, interfaces, { keepUnknown: !synced });
-    } finally {
-      await applyServiceRoutes(this.#options.serviceCidrs);
-    }
-  }
-
-  /** Blocks plaintext, if required, before a pod's first packet. Returns the MTU for pods. */
-  async #prepareForPods(view: NetworkView): Promise<number> {
-    await this.#encryption?.guard(view);
-    this.#mtu = this.#encryption?.mtu(view) ?? vxlanMtu(view.self, view.uplinkMtu);
-    return this.#mtu;
-  }
-
-  #self(): NodeNetwork {
-    const { nodeName: name, nodeAddresses: addresses } = this.#options;
-    const node = this.#nodes.get({ name });
-    return { name, addresses, podCidrs: node ? nodeNetwork(node, this.#families).podCidrs : [] };
-  }
-
-  async #observe(self: NodeNetwork): Promise<NetworkView> {
-    const interfaces = await readInterfaces();
-    const uplinkMtu = uplinkOf(interfaces, self.addresses[0] ?? '')?.mtu ?? ETHERNET_MTU;
-    const nodes = this.#nodes.list().map((node) => nodeNetwork(node, this.#families));
-    return { self, nodes, synced: this.#nodes.synced, interfaces, uplinkMtu };
-  }
-
-  /** The fields that a reconcile reads: Nodes report their status often. */
-  #inputOf(node: Node): string {
-    const { annotations = {} } = node.metadata;
-    const keys = [annotations[KEYS_ANNOTATION], annotations[ROTATE_ANNOTATION]];
-    return JSON.stringify([nodeNetwork(node, this.#families), keys]);
-  }
+/** Starts probing, and answering other nodes. */
+function startProber(running: Running, options: NetworkOptions): Prober {
+  const { members } = running;
+  const prober = new Prober(
+    {
+      ...running,
+      network: hostNetwork,
+      hasOwnCni: () => hasOwnCni(options.confDir),
+      apiPortOf: (node) => members.get(node)?.apiPort,
+      ask: (node, signal) =>
+        members.request(node, PROBE_BACK, {
+          deadlineMs: PROBE_BACK_DEADLINE_MS,
+          signal,
+        }) as Promise<PeerView>,
+    },
+    { ...options, families: options.clusterCidrs.map(familyOf) },
+  );
+  members.serve(PROBE_BACK, (from, signal) => prober.answer(from, signal));
+  return prober;
 }

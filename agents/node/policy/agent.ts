@@ -3,35 +3,56 @@
  * a new pod wait for its rules. The table of a previous process stays until it is replaced.
  */
 
-import { abortableWait } from '../../../src/lib/async.ts';
-import { backoffMs } from '../../../src/lib/backoff.ts';
-import type { Timer } from '../../../src/lib/clock.ts';
+import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
-import { entropyRandom } from '../../../src/lib/random.ts';
+import { InvariantError } from '../../../src/lib/invariant.ts';
+import type { Conntrack } from '../common/conntrack.ts';
+import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import type { NftTable } from '../common/nftables/table.ts';
+import { removeTables, TableSyncer } from '../common/nftables/table-syncer.ts';
 import {
-  removeTables,
-  TableSyncer,
-  type TableSyncerDeps,
-} from '../common/nftables/table-syncer.ts';
+  type CallableAgent,
+  type NodeAgentContext,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
-import type { DesiredPolicies, DesiredPoliciesDeps, PolicyOptions, Sandbox } from './desired.ts';
-import { Quarantine } from './quarantine.ts';
+import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import type { DesiredPolicies, PolicyOptions, Sandbox } from './desired.ts';
+import { QUARANTINE_TABLES, Quarantine } from './quarantine.ts';
 
-export type PolicyAgentDeps = TableSyncerDeps &
-  DesiredPoliciesDeps & {
-    /** Decides when a refusal of the table has lasted long enough for a quarantine. */
-    readonly ruleHealth: RuleHealth;
-    /** The sandboxes of this node by container id. */
-    readonly sandboxes: () => Promise<ReadonlyMap<string, Sandbox>>;
-    /** Deletes the UDP conntrack entries of these addresses. Never rejects. */
-    readonly deleteFlows: (ips: readonly string[]) => Promise<unknown>;
-  };
+export type PolicyAgentDeps = NodeAgentDeps & {
+  readonly nftables: Nftables;
+  readonly flows: Conntrack;
+  /** Decides when a refusal of the table has lasted long enough for a quarantine. */
+  readonly ruleHealth: RuleHealth;
+  /** The sandboxes of this node by container id. */
+  readonly sandboxes: () => Promise<ReadonlyMap<string, Sandbox>>;
+};
+
+export type PolicyAgentOptions = Omit<PolicyOptions, 'nodeName'> & {
+  /** False leaves policies to a CNI plugin, and removes our tables. */
+  readonly networkPolicy: boolean;
+};
+
+export interface Policies {
+  /**
+   * Resolves when the rules of a sandbox that was just attached with `ips` are in the kernel, or
+   * it needs none during a quarantine. Rejects with network-failed otherwise: its containers
+   * must not start.
+   */
+  admit(ips: readonly string[]): Promise<void>;
+  /** Call after sandboxes were detached. */
+  sandboxesRemoved(): void;
+  /** Resolves with true when all changes before the call are in the kernel. */
+  sync(): Promise<boolean>;
+}
 
 export const POLICY_TABLE: NftTable = { family: 'inet', name: 'skein-policy' };
 
+const AGENT = { name: 'policy', manager: 'skein' };
 const VERIFY_MS = 10_000;
 const RETRY = { initialMs: 200, maxMs: VERIFY_MS };
 
@@ -42,100 +63,113 @@ type Enforcing = {
   readonly unsubscribe: () => void;
 };
 
-/** `unknown`: the kernel may hold a table that this process does not maintain. */
+/** `unknown`: the kernel may hold a table that this start does not maintain. */
 type Phase = { readonly kind: 'unknown' | 'no-policy' } | Enforcing;
 
-/** The agent of this node. `start` it once, before the first pod is attached. */
-export class PolicyAgent {
-  readonly #deps: PolicyAgentDeps;
-  readonly #options: PolicyOptions;
-  readonly #stop = new AbortController();
-  readonly #random = entropyRandom();
-  readonly #quarantine: Quarantine;
-  #phase: Phase = { kind: 'unknown' };
-  /** The last sync, and the one that waits behind it: changes during a sync share the next. */
-  #last: Promise<unknown> = Promise.resolve();
-  #next: Promise<boolean> | undefined;
-  #timer: Timer | undefined;
-  #failures = 0;
-  /** The checks that the next sync makes. */
-  readonly #due = new Set<'policies' | 'sandboxes' | 'table'>(['policies']);
+type Check = 'policies' | 'sandboxes' | 'table';
 
-  constructor(deps: PolicyAgentDeps, options: PolicyOptions) {
+/** The agent of this node. Its start does not wait for the first sync, which needs the cluster. */
+export function createPolicyAgent(
+  deps: PolicyAgentDeps,
+  options: PolicyAgentOptions,
+): CallableAgent<Policies> {
+  return nodeAgent(deps, AGENT, (context) =>
+    options.networkPolicy
+      ? new Enforcer({ ...deps, ...context }, { ...options, nodeName: deps.nodeName })
+      : withoutPolicies(context, deps.nftables),
+  );
+}
+
+/** Removes the tables of policies and quarantine, if there are any. */
+export function removePolicyRules(nftables: Nftables): Promise<void> {
+  return removeTables(nftables, [POLICY_TABLE, ...Object.values(QUARANTINE_TABLES)]);
+}
+
+function withoutPolicies(context: NodeAgentContext, nftables: Nftables): Policies {
+  const { sync } = syncQueue(context, {
+    name: 'policy',
+    run: () => removePolicyRules(nftables).then(() => ({ kind: 'done' })),
+  });
+  return { admit: async () => {}, sandboxesRemoved() {}, sync };
+}
+
+class Enforcer implements Policies {
+  readonly #deps: PolicyAgentDeps & NodeAgentContext;
+  readonly #options: PolicyOptions;
+  readonly #quarantine: Quarantine;
+  readonly #rules: SyncQueue;
+  readonly #verifier: SyncQueue;
+  /** The checks that the next sync makes. */
+  readonly #due = new Set<Check>(['policies']);
+  #phase: Phase = { kind: 'unknown' };
+
+  constructor(deps: PolicyAgentDeps & NodeAgentContext, options: PolicyOptions) {
+    const { client, nodeName, signal, defer } = deps;
     this.#deps = deps;
     this.#options = options;
     this.#quarantine = new Quarantine(deps, options.clusterCidrs);
+    const after = waitForReplica(deps, { kinds: ['NetworkPolicy'], nodeName, signal });
+    this.#rules = syncQueue(deps, {
+      name: 'policy',
+      after,
+      backoff: RETRY,
+      run: () => this.#run(),
+    });
+    // A reload of the firewall removes the table.
+    this.#verifier = syncQueue(deps, {
+      name: 'policy-checks',
+      run: async () => {
+        this.#request('table');
+        return { kind: 'done' };
+      },
+    });
+    const changed = (): void => this.#request('policies');
+    defer(client.informer('NetworkPolicy').subscribe(changed, undefined, { changesOnly: true }));
+    defer(() => this.#forgetTable());
   }
 
-  /** Returns at once: the first sync waits for the cluster, which may be unreachable. */
-  start(): void {
-    const { signal } = this.#stop;
-    const { nodeName } = this.#options;
-    // Rejects only when the agent stops.
-    this.#last = waitForReplica(this.#deps, { kinds: ['NetworkPolicy'], nodeName, signal }).catch(
-      () => {},
-    );
-    const informer = this.#deps.client.informer('NetworkPolicy');
-    const listener = (): void => {
-      this.#due.add('policies');
-      void this.sync();
-    };
-    signal.addEventListener(
-      'abort',
-      informer.subscribe(listener, undefined, { changesOnly: true }),
-    );
-    void this.sync();
-  }
-
-  /** Stops watching; the rules stay. */
-  stop(): void {
-    this.#stop.abort();
-    this.#timer?.cancel();
-    if (this.#phase.kind === 'enforcing') this.#phase.unsubscribe();
-  }
-
-  /**
-   * Resolves when the rules of a sandbox that was just attached with `ips` are in the kernel, or
-   * it needs none during a quarantine. Rejects with network-failed otherwise: its containers
-   * must not start.
-   */
-  async admit(ips: readonly string[], signal: AbortSignal): Promise<void> {
+  async admit(ips: readonly string[]): Promise<void> {
+    const { ruleHealth, flows } = this.#deps;
     this.#due.add('sandboxes').add('table');
-    if (!(await abortableWait(this.sync(), signal)) && !this.#quarantine.spares(ips)) {
-      const cause = this.#deps.ruleHealth.causeOf(POLICY_TABLE);
+    if (!(await this.sync()) && !this.#quarantine.spares(ips)) {
+      const cause = ruleHealth.causeOf(POLICY_TABLE);
       const advice = cause ? ` (${cause}); run "skein doctor" on the node` : "; see the node's log";
       const text = `the pod's network policies could not be programmed${advice}`;
       throw new SkeinError('network-failed', text, { retryable: true });
     }
+    if (this.#phase.kind !== 'enforcing') return;
     // Flows of the pod that had these IPs before would pass as established.
-    if (this.#phase.kind === 'enforcing') await this.#deps.deleteFlows(ips);
+    await flows.deleteStaleUdp(
+      ({ from, replyFrom }) => ips.includes(from.ip) || ips.includes(replyFrom.ip),
+    );
   }
 
-  /** Call after sandboxes were detached. */
   sandboxesRemoved(): void {
-    this.#due.add('sandboxes');
-    void this.sync();
+    this.#request('sandboxes');
   }
 
-  /** Resolves with true when all changes before the call are in the kernel. Never rejects. */
   sync(): Promise<boolean> {
+    return this.#rules.sync();
+  }
+
+  #request(check: Check): void {
+    this.#due.add(check);
+    this.#rules.request();
+  }
+
+  async #run(): Promise<ReconcileResult> {
     const { clock, log, ruleHealth } = this.#deps;
-    this.#next ??= this.#last.then(async () => {
-      // Never in the turn in which the store applies a write.
-      await new Promise<void>((resolve) => clock.soon(resolve));
-      this.#next = undefined;
-      if (this.#stop.signal.aborted) return false;
-      const isApplied = await this.#apply().catch((error: unknown) => {
-        log.error({ error: messageOf(error) }, 'syncing network policies failed');
-        ruleHealth.refused(POLICY_TABLE, messageOf(error));
-        this.#forgetTable();
-        return false;
-      });
-      this.#scheduleCheck(isApplied);
-      return isApplied;
+    // Never in the turn in which the store applies a write.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    const isApplied = await this.#apply().catch((error: unknown) => {
+      ruleHealth.refused(POLICY_TABLE, messageOf(error));
+      if (error instanceof InvariantError) throw error;
+      log.error({ error: messageOf(error) }, 'syncing network policies failed');
+      this.#forgetTable();
+      return false;
     });
-    this.#last = this.#next;
-    return this.#next;
+    if (this.#phase.kind === 'enforcing') this.#verifier.request(VERIFY_MS);
+    return isApplied ? { kind: 'done' } : { kind: 'retry', reason: 'the rules are not in place' };
   }
 
   async #apply(): Promise<boolean> {
@@ -163,9 +197,8 @@ export class PolicyAgent {
       this.#phase = { kind: 'no-policy' };
     } else if (this.#phase.kind !== 'enforcing') {
       const { DesiredPolicies } = await import('./desired.ts');
-      this.#stop.signal.throwIfAborted();
       const desired = new DesiredPolicies(this.#deps, this.#options);
-      const unsubscribe = desired.subscribe(() => void this.sync());
+      const unsubscribe = desired.subscribe(() => this.#rules.request());
       const table = new TableSyncer(this.#deps, POLICY_TABLE);
       this.#phase = { kind: 'enforcing', desired, table, unsubscribe };
       this.#due.add('sandboxes');
@@ -175,19 +208,5 @@ export class PolicyAgent {
   #forgetTable(): void {
     if (this.#phase.kind === 'enforcing') this.#phase.unsubscribe();
     this.#phase = { kind: 'unknown' };
-  }
-
-  /** Retries after a failure; otherwise verifies, as a reload of the firewall removes the table. */
-  #scheduleCheck(isApplied: boolean): void {
-    if (isApplied) this.#failures = 0;
-    if (this.#stop.signal.aborted) return;
-    if (isApplied && (this.#timer || this.#phase.kind === 'no-policy')) return;
-    this.#timer?.cancel();
-    const delayMs = isApplied ? VERIFY_MS : backoffMs(this.#failures++, this.#random, RETRY);
-    this.#timer = this.#deps.clock.after(delayMs, () => {
-      this.#timer = undefined;
-      this.#due.add('table');
-      void this.sync();
-    });
   }
 }

@@ -1,10 +1,34 @@
-/** Settings and features of the kernel that the proxy depends on. */
+/** This machine's kernel, as the proxy uses it. */
 
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { release } from 'node:os';
+import { networkInterfaces, release } from 'node:os';
+import type { Clock } from '../../../src/lib/clock.ts';
+import type { Logger } from '../../../src/lib/logger.ts';
+import { kernelConntrack } from '../common/conntrack.ts';
+import { openNftables } from '../common/nftables/libnftables.ts';
+import { legacyFirewall } from './legacy-firewall.ts';
+import type { ProxyKernel } from './ports.ts';
 
 const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
+
+/** Throws prerequisite-missing without libnftables. */
+export function openProxyKernel({
+  log,
+  clock,
+}: {
+  readonly log: Logger;
+  readonly clock: Clock;
+}): ProxyKernel {
+  return {
+    nftables: openNftables(),
+    flows: kernelConntrack(log.child({ agent: 'proxy' }), clock),
+    legacy: legacyFirewall,
+    localAddresses,
+    hasSctp: kernelHasSctp,
+    routeLocalhost: () => routeLocalhost(true),
+  };
+}
 
 /**
  * Sets route_localnet, which host ports at 127.0.0.1 need. Enable it only while the chain
@@ -18,6 +42,11 @@ export async function routeLocalhost(allowed: boolean): Promise<void> {
  * True if SCTP is built in, loaded or installed as a module. Opening a socket to find out would load
  * the module, which breaks SCTP stacks in user space.
  */
-export function kernelHasSctp(): boolean {
+function kernelHasSctp(): boolean {
   return existsSync('/proc/net/sctp') || existsSync(`/lib/modules/${release()}/kernel/net/sctp`);
+}
+
+function localAddresses(): ReadonlySet<string> {
+  const interfaces = Object.values(networkInterfaces());
+  return new Set(interfaces.flatMap((all = []) => all.map(({ address }) => address)));
 }

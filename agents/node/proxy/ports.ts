@@ -1,5 +1,20 @@
 /** The proxy's interfaces to the kernel. */
 
+import type { IpFamily } from '../../../src/lib/ip.ts';
+import type { Conntrack } from '../common/conntrack.ts';
+import type { Nftables } from '../common/nftables/port.ts';
+
+export type ProxyKernel = {
+  readonly nftables: Nftables;
+  readonly flows: Conntrack;
+  /** Default: the machine has none. */
+  readonly legacy?: (family: IpFamily) => LegacyFirewall;
+  readonly localAddresses: () => ReadonlySet<string>;
+  readonly hasSctp: () => boolean;
+  /** Enables route_localnet for host ports; called once the rules are in place. */
+  readonly routeLocalhost: () => Promise<void>;
+};
+
 /** The kernel's older packet filter (iptables-legacy). */
 export interface LegacyFirewall {
   /** The state of its FORWARD chain; undefined if it is not in use. */

@@ -4,201 +4,256 @@
  * informers have synced; a partitioned node uses its local replica.
  */
 
-import { networkInterfaces } from 'node:os';
-import type { Client, ObjectKey } from '../../../src/client/types.ts';
-import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
-import { backoffMs } from '../../../src/lib/backoff.ts';
-import type { Clock, Timer } from '../../../src/lib/clock.ts';
+import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
-import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
-import type { Logger } from '../../../src/lib/logger.ts';
-import { entropyRandom, type Random } from '../../../src/lib/random.ts';
+import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
-import type { Conntrack } from '../common/conntrack.ts';
-import type { Nftables } from '../common/nftables/port.ts';
+import { identityOf } from '../../common/identity.ts';
+import type { Members } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
+import {
+  type NodeAgent,
+  type NodeAgentContext,
+  type NodeAgentDeps,
+  nodeAgent,
+} from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
-import { DesiredRules, type HostPortOwner, type ReportFinding } from './desired.ts';
+import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import {
+  type DesiredDeps,
+  DesiredRules,
+  type HostPortOwner,
+  type ReportFinding,
+} from './desired.ts';
 import type { Finding } from './exposure.ts';
 import { type ForwardAdmission, forwardAdmission } from './foreign-rules.ts';
 import { HealthCheckServers } from './health-checks.ts';
 import type { HostPortRule } from './host-ports.ts';
 import { ProxyMetrics } from './metrics.ts';
-import type { LegacyFirewall } from './ports.ts';
+import type { ProxyKernel } from './ports.ts';
 import type { ClusterRanges } from './ruleset.ts';
 import { ProxyTables } from './tables.ts';
 
-export type ProxyDeps = {
-  readonly client: Client;
-  readonly nftables: Nftables;
-  /** Learns whether the kernel takes the rules. Default: a refusal is only logged. */
-  readonly ruleHealth?: RuleHealth;
-  readonly flows: Conntrack;
-  /** This machine's addresses. Default: those of its interfaces. */
-  readonly localAddresses?: () => ReadonlySet<string>;
-  readonly clock: Clock;
-  readonly log: Logger;
-  /** Default: seeded from the system's entropy. */
-  readonly random?: Random;
-  /** Default: the machine has none. */
-  readonly legacy?: (family: IpFamily) => LegacyFirewall;
-  /** Whether the kernel has SCTP. Default: it has. */
-  readonly hasSctp?: () => boolean;
-  /** Enables route_localnet for host ports; called once the rules are in place. Default: none. */
-  readonly routeLocalhost?: () => Promise<void>;
-  /**
-   * Reserved addresses and ports; the same object until they change. Default: the pod and Service
-   * CIDRs.
-   */
-  readonly cluster?: () => ClusterAddresses;
-  /** Names and addresses of the nodes that this one cannot reach; the same set until they change. Default: it reaches all. */
-  readonly outOfReach?: () => ReadonlySet<string>;
-  /**
-   * Looks up a pod, whose age decides port conflicts; an unknown pod counts as new. Passed in
-   * because the proxy's role may not read pods. Default: none is known.
-   */
-  readonly findPod?: (key: ObjectKey) => Pod | undefined;
-  /** Records a finding as an event of its Service or pod. Default: only logged. */
-  readonly recordEvent?: (
-    kind: 'Service' | 'Pod',
-    object: Service | Pod,
-    finding: Pick<Finding, 'reason' | 'text'>,
-  ) => void;
-  /** Reports other firewalls that block pod traffic. Default: only logged. */
-  readonly report?: (message: string) => void;
+export type ProxyDeps = NodeAgentDeps & {
+  readonly kernel: ProxyKernel;
+  readonly members: Pick<Members, 'addresses' | 'follow' | 'followOutOfReach'>;
+  readonly ruleHealth: RuleHealth;
 };
 
 export type ProxyOptions = ClusterRanges & {
-  readonly nodeName: string;
-  /** Changes within this time go into one transaction. Default 1 ms. */
-  readonly batchMs?: number;
   /** The table is read back and repaired this often. Default 30 s. */
   readonly verifyMs?: number;
-  /** Longest wait before a refused transaction is tried again, as a rebuild. Default 30 s, beginning with 1 s. */
+  /** Longest wait before a refused transaction is tried again. Default 30 s, beginning with 1 s. */
   readonly retryMaxMs?: number;
 };
 
-export interface ServiceProxy {
-  /** Resolves when the first complete ruleset is in place. */
-  start(): Promise<void>;
-  /** Stops watching and closes the health check ports; the rules stay. */
-  stop(): void;
-  /** Publishes a pod's host ports, or withdraws them (no ports). */
+/** Its start does not wait for the first ruleset, which needs the cluster. */
+export interface ProxyAgent extends NodeAgent {
+  /**
+   * Publishes a pod's host ports, or withdraws them (no ports). Resolves after their transaction,
+   * or at once while the first ruleset still waits for the cluster.
+   */
   setHostPorts(
     owner: HostPortOwner,
     podIps: readonly string[],
     ports: readonly HostPortRule[],
   ): Promise<void>;
-  /** Call when a node has joined, or its addresses or reachability have changed. */
-  nodesChanged(): void;
+  /** Call when `members.addresses()` has changed without a change of the members. */
+  addressesChanged(): void;
+  /** Records a Warning event of this Node. */
+  warn(reason: string, message: string): void;
+  /** Resolves after the next check of the tables and of other firewalls, which it brings forward. */
+  verify(): Promise<unknown>;
 }
 
-const DEFAULTS = { batchMs: 1, verifyMs: 30_000, retryMaxMs: 30_000 } as const;
+/** What outlives a failure of the agent. */
+type Kept = {
+  /** By container id. */
+  readonly hostPorts: Map<string, Parameters<ProxyAgent['setHostPorts']>>;
+  readonly findPod: DesiredDeps['findPod'];
+  /** False until the first sync begins. */
+  hasReplica: boolean;
+};
 
-const REACHES_ALL: ReadonlySet<string> = new Set();
-
-/** Longest delay of a batch. */
+const AGENT = { name: 'proxy', manager: 'skein-network', account: 'system:kube-proxy' };
+/** Changes within this time go into one transaction, and the longest delay of one. */
+const BATCH_MS = 1;
 const BATCH_MS_MAX = 200;
 /** Health checks fail after this many refused transactions in a row: the rebuild failed too. */
 const FAILURES_UNHEALTHY = 2;
 
-/** The proxy of this node. `start` it once. */
-export function createProxy(deps: ProxyDeps, options: ProxyOptions): ServiceProxy {
-  return new NodeProxy(deps, options);
+/** The proxy of this node. Its stop closes the health check ports. */
+export function createProxyAgent(deps: ProxyDeps, options: ProxyOptions): ProxyAgent {
+  // The age of a pod decides conflicts of ports, and the proxy's role may not read pods.
+  const { user, groups } = identityOf(`system:node:${deps.nodeName}`);
+  const asNode = deps.client.as(user, groups);
+  const findPod: Kept['findPod'] = (key) => asNode.informer('Pod').get(key);
+  const kept: Kept = { hostPorts: new Map(), findPod, hasReplica: false };
+  const agent = nodeAgent(deps, AGENT, (context) => {
+    return new ServiceProxy({ ...deps, ...context }, options, kept);
+  });
+  return {
+    name: agent.name,
+    start: () => agent.start(),
+    stop: () => agent.stop(),
+    async setHostPorts(owner, podIps, ports) {
+      if (ports.length > 0) kept.hostPorts.set(owner.containerId, [owner, podIps, ports]);
+      else kept.hostPorts.delete(owner.containerId);
+      agent.current?.desired.setHostPorts(owner, podIps, ports);
+      if (kept.hasReplica) await agent.ask(({ rules }) => rules.sync());
+    },
+    addressesChanged: () => agent.current?.nodesChanged(),
+    warn(reason, message) {
+      // Rejects only when the agent has stopped.
+      agent.ask(async (proxy) => proxy.warn(reason, message)).catch(() => {});
+    },
+    verify: () => agent.ask(({ checks }) => checks.sync()),
+  };
 }
 
-class NodeProxy implements ServiceProxy {
-  readonly #deps: ProxyDeps;
-  readonly #options: Required<ProxyOptions>;
-  readonly #random: Random;
+/** One start of the agent. */
+class ServiceProxy {
+  readonly desired: DesiredRules;
+  readonly rules: SyncQueue;
+  readonly checks: SyncQueue;
+  readonly #deps: ProxyDeps & NodeAgentContext;
+  readonly #options: ProxyOptions;
   readonly #admissions: readonly ForwardAdmission[];
   readonly #tables: ProxyTables;
   readonly #healthChecks: HealthCheckServers;
-  readonly #cluster: () => ClusterAddresses;
-  readonly #stop = new AbortController();
-  readonly #desired: DesiredRules;
   readonly #metrics: ProxyMetrics;
-  #work: Promise<void> = Promise.resolve();
-  #flushTimer: Timer | undefined;
-  #retryTimer: Timer | undefined;
-  #ready = false;
+  #outOfReach: ReadonlySet<string> = new Set();
+  #isReady = false;
+  #hasChecked = false;
+  #isVerifyDue = false;
   #failures = 0;
   /** After a transaction, the next batch waits as long as it took. */
   #restUntilMs = 0;
 
-  constructor(deps: ProxyDeps, options: ProxyOptions) {
+  constructor(deps: ProxyDeps & NodeAgentContext, options: ProxyOptions, kept: Kept) {
+    const { client, clock, log, kernel, members, nodeName, signal } = deps;
+    const { nftables, hasSctp } = kernel;
     this.#deps = deps;
-    this.#options = { ...DEFAULTS, ...options };
-    this.#random = deps.random ?? entropyRandom();
-    this.#admissions = options.clusterCidrs.map((cidr) =>
-      forwardAdmission({ ...deps, legacy: deps.legacy?.(familyOf(cidr)) }, cidr),
-    );
-    const tables = new ProxyTables(deps, options);
-    const { client, clock, cluster = rangesOnly(options), findPod = () => undefined } = deps;
-    const { outOfReach = () => REACHES_ALL, hasSctp = () => true } = deps;
+    this.#options = options;
+    this.#admissions = options.clusterCidrs.map((cidr) => {
+      const report = (message: string) => this.warn('ForeignFirewall', message);
+      return forwardAdmission(
+        { nftables, legacy: kernel.legacy?.(familyOf(cidr)), log, report },
+        cidr,
+      );
+    });
+    const tables = new ProxyTables({ ...deps, nftables }, options);
     const report: ReportFinding = (...finding) => this.#report(...finding);
+    const cluster = () => members.addresses();
+    const outOfReach = () => this.#outOfReach;
     this.#tables = tables;
     this.#metrics = new ProxyMetrics(deps, tables.families);
-    this.#cluster = cluster;
-    this.#desired = new DesiredRules(
-      { client, clock, cluster, outOfReach, findPod, hasSctp, tables, report },
-      options.nodeName,
+    this.desired = new DesiredRules(
+      { client, clock, cluster, outOfReach, findPod: kept.findPod, hasSctp, tables, report },
+      nodeName,
     );
+    for (const hostPorts of kept.hostPorts.values()) this.desired.setHostPorts(...hostPorts);
     this.#healthChecks = new HealthCheckServers({
       isProxyHealthy: () => this.#failures < FAILURES_UNHEALTHY,
       onListenError: ({ service, port }, message) =>
         report('Service', service, {
           reason: 'FailedToStartServiceHealthcheck',
-          text: `healthCheckNodePort ${port} cannot be opened on ${options.nodeName} (${message}); stop the program that uses it`,
+          text: `healthCheckNodePort ${port} cannot be opened on ${nodeName} (${message}); stop the program that uses it`,
           everywhere: false,
         }),
     });
-  }
-
-  async start(): Promise<void> {
-    const { nodeName } = this.#options;
-    const { signal } = this.#stop;
-    const protecting = this.#tables.protect(this.#cluster(), nodeName);
-    const unsubscribe = this.#desired.subscribe(() => this.#scheduleFlush());
-    signal.addEventListener('abort', unsubscribe);
-    this.#metrics.watch(signal);
-    const kinds = ['Service', 'EndpointSlice'] as const;
-    await Promise.all([protecting, waitForReplica(this.#deps, { kinds, nodeName, signal })]);
-    this.#ready = true;
-    await this.#flush();
-    await this.#openLocalhost();
-    for (const admission of this.#admissions) await admission.check();
-    this.#scheduleVerify();
-  }
-
-  stop(): void {
-    this.#flushTimer?.cancel();
-    this.#retryTimer?.cancel();
-    this.#stop.abort();
-    this.#work = this.#work.then(() => this.#healthChecks.sync([]));
-  }
-
-  async setHostPorts(
-    owner: HostPortOwner,
-    podIps: readonly string[],
-    ports: readonly HostPortRule[],
-  ): Promise<void> {
-    this.#desired.setHostPorts(owner, podIps, ports);
-    if (this.#ready) await this.#flush();
+    const protecting = tables.protect(cluster(), nodeName);
+    const replica = waitForReplica(deps, { kinds: ['Service', 'EndpointSlice'], nodeName, signal });
+    const after = Promise.all([protecting, replica]).then(() => {
+      this.#isReady = true;
+      kept.hasReplica = true;
+    });
+    const backoff = { initialMs: 1000, maxMs: options.retryMaxMs ?? 30_000 };
+    this.rules = syncQueue(deps, { name: 'proxy', after, backoff, run: () => this.#sync() });
+    const firstSync = this.rules.sync();
+    this.checks = syncQueue(deps, {
+      name: 'proxy-checks',
+      after: firstSync,
+      run: () => this.#check(),
+    });
+    deps.defer(() => this.#healthChecks.sync([]));
+    this.#watch();
   }
 
   nodesChanged(): void {
-    if (this.#desired.refreshNodes()) this.#scheduleFlush();
+    if (this.desired.refreshNodes()) this.#queueBatch();
+  }
+
+  warn(reason: string, message: string): void {
+    const { client, events, nodeName } = this.#deps;
+    const node = client.informer('Node').get({ name: nodeName });
+    if (node) events.event({ ...node, apiVersion: 'v1', kind: 'Node' }, 'Warning', reason, message);
+  }
+
+  #watch(): void {
+    const { members, log, defer, signal } = this.#deps;
+    const reachChanged = (places: ReadonlySet<string>): void => {
+      this.#outOfReach = places;
+      log.info({ nodes: [...places] }, 'other nodes are out of reach, or back');
+      this.nodesChanged();
+    };
+    this.#metrics.watch(signal);
+    defer(this.desired.subscribe(() => this.#queueBatch()));
+    defer(members.follow(() => this.nodesChanged()));
+    defer(members.followOutOfReach(reachChanged, { withAddresses: true }));
+  }
+
+  /** Batches changes into one transaction; the slower transactions are, the longer it waits. */
+  #queueBatch(): void {
+    if (!this.#isReady) return;
+    this.#metrics.onQueued();
+    this.rules.request(Math.max(BATCH_MS, this.#restUntilMs - this.#deps.clock.monotonicMs()));
+  }
+
+  async #sync(): Promise<ReconcileResult> {
+    const { clock } = this.#deps;
+    if (this.#isVerifyDue) {
+      this.#isVerifyDue = false;
+      await this.#tables.verify();
+    }
+    const endSync = this.#metrics.beginSync();
+    await this.desired.stageChanges();
+    const beganMs = clock.monotonicMs();
+    const isRebuilt = !this.#tables.inPlace;
+    const isApplied = await this.#tables.apply();
+    endSync({ isApplied, isRebuilt });
+    const endedMs = clock.monotonicMs();
+    this.#restUntilMs = endedMs + Math.min(endedMs - beganMs, BATCH_MS_MAX);
+    this.#failures = isApplied ? 0 : this.#failures + 1;
+    if (!isApplied) return { kind: 'retry', reason: 'nftables refused the rules' };
+    await this.#healthChecks.sync(this.desired.healthChecks);
+    // After the rules are applied, so that new conntrack entries follow them. After a rebuild any
+    // entry may be stale.
+    await this.#deleteStaleFlows(isRebuilt);
+    return { kind: 'done' };
+  }
+
+  /** Others may have flushed the rules, or a reload of the firewall may have. */
+  async #check(): Promise<ReconcileResult> {
+    // The first check follows the first sync, which has rebuilt the tables.
+    if (this.#hasChecked) {
+      this.desired.requeueUnknownPods();
+      this.#isVerifyDue = true;
+      await this.rules.sync();
+    }
+    this.#hasChecked = true;
+    await this.#openLocalhost();
+    for (const admission of this.#admissions) await admission.check();
+    return { kind: 'again', afterMs: this.#options.verifyMs ?? 30_000 };
   }
 
   /** Only after `localhost_guard` is in place: see ruleset.ts. */
   async #openLocalhost(): Promise<void> {
-    const { routeLocalhost, log } = this.#deps;
-    if (routeLocalhost === undefined || !this.#tables.inPlace) return;
-    if (!this.#tables.families.includes('IPv4')) return;
+    const { kernel, log } = this.#deps;
+    if (!this.#tables.inPlace || !this.#tables.families.includes('IPv4')) return;
     try {
-      await routeLocalhost();
+      await kernel.routeLocalhost();
     } catch (error) {
       log.warn(
         { error: messageOf(error) },
@@ -207,60 +262,12 @@ class NodeProxy implements ServiceProxy {
     }
   }
 
-  /** Batches changes into one transaction; the slower transactions are, the longer it waits. */
-  #scheduleFlush(): void {
-    if (!this.#ready || this.#flushTimer) return;
-    this.#metrics.onQueued();
-    const { batchMs } = this.#options;
-    const { clock } = this.#deps;
-    const delayMs = Math.max(batchMs, this.#restUntilMs - clock.monotonicMs());
-    this.#flushTimer = clock.after(delayMs, () => void this.#flush());
-  }
-
-  /** Brings the table up to date; transactions run one after the other. Never rejects. */
-  #flush(): Promise<void> {
-    this.#work = this.#work
-      .then(() => this.#apply())
-      .catch((error: unknown) => {
-        this.#deps.log.error({ error }, 'syncing service rules failed');
-      });
-    return this.#work;
-  }
-
-  async #apply(): Promise<void> {
-    if (this.#stop.signal.aborted) return;
-    const { clock } = this.#deps;
-    // Cleared only now, so that at most one batch waits behind a long transaction.
-    this.#flushTimer?.cancel();
-    this.#flushTimer = undefined;
-    this.#retryTimer?.cancel();
-    const endSync = this.#metrics.beginSync();
-    await this.#desired.stageChanges();
-    const beganMs = clock.monotonicMs();
-    const isRebuilt = !this.#tables.inPlace;
-    const isApplied = await this.#tables.apply();
-    endSync({ isApplied, isRebuilt });
-    const endedMs = clock.monotonicMs();
-    this.#restUntilMs = endedMs + Math.min(endedMs - beganMs, BATCH_MS_MAX);
-    if (!isApplied) {
-      const { retryMaxMs: maxMs } = this.#options;
-      const delayMs = backoffMs(this.#failures++, this.#random, { initialMs: 1000, maxMs });
-      this.#retryTimer = clock.after(delayMs, () => void this.#flush());
-      return;
-    }
-    this.#failures = 0;
-    await this.#healthChecks.sync(this.#desired.healthChecks);
-    // After the rules are applied, so that new conntrack entries follow them. After a rebuild any
-    // entry may be stale.
-    await this.#deleteStaleFlows(isRebuilt);
-  }
-
   async #deleteStaleFlows(force: boolean): Promise<void> {
-    const { flows, clock, log, localAddresses = ownAddresses } = this.#deps;
-    const options = () => ({ ...this.#options, localAddresses: localAddresses() });
-    const routes = await runYielding(this.#desired.takeUdpRoutes(options, force), clock);
+    const { kernel, clock, log } = this.#deps;
+    const options = () => ({ ...this.#options, localAddresses: kernel.localAddresses() });
+    const routes = await runYielding(this.desired.takeUdpRoutes(options, force), clock);
     if (routes === undefined) return;
-    const deleted = await flows.deleteStaleUdp((flow) => routes.isStale(flow));
+    const deleted = await kernel.flows.deleteStaleUdp((flow) => routes.isStale(flow));
     if (deleted > 0) log.info({ flows: deleted }, 'deleted stale UDP conntrack entries');
   }
 
@@ -269,50 +276,15 @@ class NodeProxy implements ServiceProxy {
    * ready ones.
    */
   #report(kind: 'Service' | 'Pod', object: Service | Pod, finding: Finding): void {
-    const { client, log, recordEvent } = this.#deps;
+    const { client, log, events, nodeName } = this.#deps;
     const { namespace, name } = object.metadata;
     const { reason, text, everywhere } = finding;
     log.warn({ kind, namespace, name }, text);
     const others = everywhere ? client.informer('Node').list().filter(isReady) : [];
-    if (others.some(({ metadata }) => metadata.name < this.#options.nodeName)) return;
-    recordEvent?.(kind, object, { reason, text });
-  }
-
-  #scheduleVerify(): void {
-    const { clock } = this.#deps;
-    const timer = clock.after(this.#options.verifyMs, () => {
-      this.#stop.signal.removeEventListener('abort', cancel);
-      void this.#verify().then(() => this.#scheduleVerify());
-    });
-    const cancel = () => timer.cancel();
-    this.#stop.signal.addEventListener('abort', cancel, { once: true });
-    if (this.#stop.signal.aborted) timer.cancel();
-  }
-
-  /** Others may have flushed the rules, or a reload of the firewall may have. */
-  async #verify(): Promise<void> {
-    if (this.#stop.signal.aborted) return;
-    this.#desired.requeueUnknownPods();
-    this.#work = this.#work.then(() => this.#tables.verify());
-    await this.#flush();
-    await this.#openLocalhost();
-    for (const admission of this.#admissions) await admission.check();
+    if (others.some(({ metadata }) => metadata.name < nodeName)) return;
+    events.event({ ...object, apiVersion: 'v1', kind }, 'Warning', reason, text);
   }
 }
-
-const ownAddresses = (): ReadonlySet<string> =>
-  new Set(
-    Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)),
-  );
-
-const rangesOnly = ({ clusterCidrs, serviceCidrs }: ClusterRanges): (() => ClusterAddresses) => {
-  const ranges = [
-    ...serviceCidrs.map((cidr) => ({ cidr, of: 'Services' })),
-    ...clusterCidrs.map((cidr) => ({ cidr, of: 'pods' })),
-  ];
-  const cluster = { nodes: [], ranges };
-  return () => cluster;
-};
 
 const isReady = ({ status }: Node): boolean =>
   status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ??

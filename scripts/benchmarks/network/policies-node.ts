@@ -7,13 +7,14 @@
 import { kernelConntrack } from '../../../agents/node/common/conntrack.ts';
 import { openNftables } from '../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
-import { PolicyAgent } from '../../../agents/node/policy/agent.ts';
+import { createPolicyAgent } from '../../../agents/node/policy/agent.ts';
 import type { Sandbox } from '../../../agents/node/policy/desired.ts';
-import { createProxy } from '../../../agents/node/proxy/proxy.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { nthAddress } from '../../../src/lib/ip.ts';
 import type { NetworkPolicy } from '../../../src/resources/generated/kinds.ts';
+import { processAgentDeps } from '../../../test/agents/node/common/agent-deps.ts';
+import { testProxy } from '../../../test/agents/node/proxy/test-proxy.ts';
 import { setUp } from '../../../test/client/harness.ts';
 import type { Row } from '../common/report.ts';
 import { serviceOf, sliceOf } from './service-scale.ts';
@@ -66,21 +67,13 @@ for (let index = 0; index < services; index++) {
   await client.create('EndpointSlice', sliceOf(index));
 }
 
-const node = { nodeName: 'node-0', clusterCidrs: [CLUSTER_CIDR], serviceCidrs: ['10.96.0.0/16'] };
-const flows = kernelConntrack(log, systemClock);
-const proxy = createProxy({ client, nftables, flows, clock: systemClock, log }, node);
-const agent = new PolicyAgent(
-  {
-    client,
-    nftables,
-    clock: systemClock,
-    log,
-    ruleHealth: new RuleHealth(systemClock),
-    events: { event() {} },
-    sandboxes: async () => sandboxes,
-    deleteFlows: async () => {},
-  },
-  { ...node, tunnelPort: 4789 },
+const ranges = { clusterCidrs: [CLUSTER_CIDR], serviceCidrs: ['10.96.0.0/16'] };
+const deps = processAgentDeps({ client, clock: systemClock, log }, 'node-0');
+const kernel = { nftables, flows: kernelConntrack(log, systemClock) };
+const proxy = testProxy(deps, { kernel }, ranges);
+const agent = createPolicyAgent(
+  { ...deps, ...kernel, ruleHealth: new RuleHealth(systemClock), sandboxes: async () => sandboxes },
+  { ...ranges, tunnelPort: 4789, networkPolicy: true },
 );
 
 type Sample = { readonly ms: number; readonly cpuMs: number };
@@ -90,7 +83,7 @@ async function measure(write: () => unknown): Promise<Sample> {
   const generation = await nftables.generation?.();
   await write();
   const [beganMs, cpu] = [performance.now(), process.cpuUsage()];
-  const isApplied = await agent.sync();
+  const isApplied = await agent.ask((policies) => policies.sync());
   const [ms, { user, system }] = [performance.now() - beganMs, process.cpuUsage(cpu)];
   invariant(
     isApplied && generation !== (await nftables.generation?.()),
@@ -150,6 +143,5 @@ const rows: Row[] = [
     goal,
   },
 ];
-agent.stop();
-proxy.stop();
+await deps.actors.shutdown();
 console.log(JSON.stringify(rows));

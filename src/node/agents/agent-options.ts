@@ -8,6 +8,8 @@ import { listenAddress } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 
+const HOUR_MS = 3_600_000;
+
 /** Returns the options of `createNodeAgents`. Pure. */
 export function agentOptions(
   { cluster, nodeAddresses }: Pick<ClusterCore, 'cluster' | 'nodeAddresses'>,
@@ -16,6 +18,18 @@ export function agentOptions(
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
   const accessLog = config.ingressAccessLog || join(config.dataDir, 'ingress-access.log');
   return {
+    network: {
+      mode: config.podNetwork,
+      encryption: config.podNetworkEncryption,
+      keyAgeMsMax: config.podNetworkKeyHours * HOUR_MS,
+      confDir: config.cniConfDir,
+      cniBinDirs: config.cniBinDirs,
+      stateDir: dataPaths(config.dataDir).network,
+      nodeAddresses,
+      clusterCidrs,
+      serviceCidrs,
+    },
+    policy: { networkPolicy: config.networkPolicy, clusterCidrs, serviceCidrs },
     announcer: {
       enabled: config.loadBalancer === 'on',
       defaultPool: config.loadBalancerAddresses,

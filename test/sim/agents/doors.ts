@@ -3,7 +3,6 @@
 import type * as controllers from '../../../agents/cluster/index.ts';
 import type * as fencing from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import type * as podsAgent from '../../../agents/node/pods/pods-agent.ts';
-import type * as proxy from '../../../agents/node/proxy/proxy.ts';
 import type * as singleton from '../../../src/actors/singleton.ts';
 import type * as actors from '../../../src/actors/system.ts';
 import type * as modes from '../../../src/api/auth/authorization-modes.ts';
@@ -16,6 +15,7 @@ import type * as members from '../../../src/membership/members.ts';
 import type * as registry from '../../../src/resources/registry.ts';
 import type * as memoryNftables from '../../agents/node/common/nftables/memory-nftables.ts';
 import type * as memoryRuntime from '../../agents/node/pods/memory-runtime.ts';
+import type * as proxy from '../../agents/node/proxy/test-proxy.ts';
 import type { Product } from '../world/product.ts';
 
 export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER_FENCE'> &
@@ -23,7 +23,7 @@ export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER
   Pick<typeof memoryRuntime, 'MemoryRuntime'> &
   Pick<typeof memoryNftables, 'MemoryNftables'> &
   Pick<typeof fencing, 'startFencing'> &
-  Pick<typeof proxy, 'createProxy'> &
+  Pick<typeof proxy, 'testProxy'> &
   Pick<typeof singleton, 'createSingletonHost'> &
   Pick<typeof actors, 'createActorSystem'> &
   Pick<typeof modes, 'createPermissions'> &
@@ -41,7 +41,7 @@ const DOORS = [
   'test/agents/node/pods/memory-runtime.ts',
   'test/agents/node/common/nftables/memory-nftables.ts',
   'agents/node/pods/fencing/fenced-runtime.ts',
-  'agents/node/proxy/proxy.ts',
+  'test/agents/node/proxy/test-proxy.ts',
   'src/actors/singleton.ts',
   'src/actors/system.ts',
   'src/api/auth/authorization-modes.ts',

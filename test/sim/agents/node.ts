@@ -3,13 +3,14 @@
  * singletons, the pod agent and the service proxy, heartbeats. It ends with the process.
  */
 
-import type { ServiceProxy } from '../../../agents/node/proxy/proxy.ts';
+import type { ActorSystem } from '../../../src/actors/types.ts';
 import type { LocalClient } from '../../../src/client/local-client.ts';
 import type { Client, KindName } from '../../../src/client/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MemoryNftables } from '../../agents/node/common/nftables/memory-nftables.ts';
+import type { TestProxy } from '../../agents/node/proxy/test-proxy.ts';
 import { type Process, traceLogger } from '../machine/process.ts';
 import type { World } from '../world/world.ts';
 import type { AgentDoors } from './doors.ts';
@@ -77,7 +78,8 @@ export class SimNode {
     const mesh = process.mesh;
     const actors = doors.createActorSystem({ clock, random, logger, remote: mesh });
     void this.#announce();
-    this.#startProxy();
+    // Rejects only when it is stopped, which does not happen here.
+    void this.#proxy(actors, this.#port(machine.nftables)).start();
     await this.#startPods(actors);
     const host = doors.createSingletonHost({
       ...{ system: actors, clock, random, logger, fence: doors.CLUSTER_FENCE },
@@ -110,23 +112,17 @@ export class SimNode {
    * Creates a second proxy with a packet filter of its own, whose rules follow only from this
    * node's current state.
    */
-  secondProxy(nftables: MemoryNftables): ServiceProxy {
-    return this.#proxy(nftables);
-  }
-
-  #startProxy(): void {
-    const { machine } = this.#components;
-    const proxy = this.#proxy(this.#port(machine.nftables));
-    // Rejects only when it is stopped, which does not happen here.
-    void proxy.start();
-  }
-
-  #proxy(nftables: Pick<MemoryNftables, 'run' | 'list'>): ServiceProxy {
+  secondProxy(nftables: MemoryNftables): TestProxy {
     const { doors, machine } = this.#components;
-    return doors.createProxy(
-      { ...this.#shared, client: this.client, nftables, flows: { deleteStaleUdp: async () => 0 } },
+    return this.#proxy(doors.createActorSystem(this.#shared, { node: machine.node }), nftables);
+  }
+
+  #proxy(actors: ActorSystem, nftables: Pick<MemoryNftables, 'run' | 'list'>): TestProxy {
+    const { doors, machine } = this.#components;
+    return doors.testProxy(
+      { ...this.#shared, actors, client: this.client, nodeName: machine.node },
+      { kernel: { nftables } },
       {
-        nodeName: machine.node,
         clusterCidrs: [CLUSTER_CIDR],
         serviceCidrs: [SERVICE_CIDR],
         verifyMs: 5_000,

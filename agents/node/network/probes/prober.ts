@@ -1,12 +1,12 @@
 /** Runs the rounds of probes, and keeps this node's condition NetworkUnavailable up to date. */
 
-import type { Client, Informer } from '../../../../src/client/types.ts';
-import { abortableWait, sleep } from '../../../../src/lib/async.ts';
+import type { Informer, ReconcileResult } from '../../../../src/client/types.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { IpFamily } from '../../../../src/lib/ip.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
-import { type ConditionWriter, writeCondition } from '../../common/node-condition.ts';
+import type { NodeAgentContext } from '../../common/node-agent.ts';
+import { writeCondition } from '../../common/node-condition.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
 import {
@@ -19,14 +19,12 @@ import {
 } from './verdict.ts';
 
 export type ProberDeps = CheckDeps &
-  ConditionWriter & {
-    readonly client: Pick<Client, 'informer'>;
+  NodeAgentContext & {
     /** True while another CNI configuration replaces the built-in one. */
     readonly hasOwnCni: () => Promise<boolean>;
   };
 
 export type ProberOptions = TunnelSettings & {
-  readonly nodeName: string;
   /** The cluster's, the primary one first. */
   readonly families: readonly IpFamily[];
 };
@@ -37,6 +35,7 @@ const FIRST_ROUND_DELAY_MS = 1000;
 /** Before the round that confirms a failure, so that a short outage does not span both. */
 const CONFIRMATION_DELAY_MS = 5000;
 
+/** Probes until the agent ends. */
 export class Prober {
   readonly #deps: ProberDeps;
   readonly #options: ProberOptions;
@@ -44,33 +43,34 @@ export class Prober {
   readonly #verdicts: Verdicts;
   #rounds = 0;
   #likely: string | undefined;
+  /** True while no round is scheduled, because there is no peer. */
+  #isAlone = false;
 
   constructor(deps: ProberDeps, options: ProberOptions) {
     this.#deps = deps;
     this.#options = options;
     this.#nodes = deps.client.informer('Node');
     this.#verdicts = new Verdicts(options);
+    const rounds = deps.reconcile({
+      name: 'pod-network-probes',
+      watches: [],
+      reconcile: (_, signal) => this.#reconcile(signal),
+    });
+    const begin = (): void => {
+      this.#isAlone = false;
+      rounds.addAfter('round', FIRST_ROUND_DELAY_MS);
+    };
+    deps.background(this.#nodes.whenSynced(deps.signal).then(begin));
+    deps.defer(
+      this.#nodes.subscribe((event) => {
+        if (this.#isAlone && ringOf([event.object], deps.nodeName).length > 0) begin();
+      }),
+    );
   }
 
   /** `cause; remedy` while probes fail. */
   get problem(): string | undefined {
     return this.#verdicts.problem;
-  }
-
-  /** Probes until the signal fires, and then rejects with aborted. */
-  async run(signal: AbortSignal): Promise<never> {
-    await this.#nodes.whenSynced(signal);
-    let waitMs = FIRST_ROUND_DELAY_MS;
-    for (;;) {
-      await sleep(waitMs, this.#deps.clock, signal);
-      await this.#round(signal);
-      signal.throwIfAborted();
-      const isWritten = await this.#publish();
-      waitMs = this.#verdicts.isPending ? CONFIRMATION_DELAY_MS : ROUND_INTERVAL_MS;
-      if (!isWritten || this.#verdicts.verdict !== WORKS || this.#ring().length > 0) continue;
-      await this.#untilPeerAppears(signal);
-      waitMs = FIRST_ROUND_DELAY_MS;
-    }
   }
 
   /** Serves the node `name`, which does not reach this one. Rejects with network-failed if it is unknown. */
@@ -82,8 +82,18 @@ export class Prober {
     return probeBack(this.#deps, { asker, others: this.#choose(ring) }, signal);
   }
 
+  async #reconcile(signal: AbortSignal): Promise<ReconcileResult> {
+    await this.#round(signal);
+    signal.throwIfAborted();
+    const isWritten = await this.#publish();
+    const { verdict, isPending } = this.#verdicts;
+    this.#isAlone = isWritten && verdict === WORKS && this.#ring().length === 0;
+    if (this.#isAlone) return { kind: 'done' };
+    return { kind: 'again', afterMs: isPending ? CONFIRMATION_DELAY_MS : ROUND_INTERVAL_MS };
+  }
+
   async #round(signal: AbortSignal): Promise<void> {
-    const self = this.#peer(this.#options.nodeName);
+    const self = this.#peer(this.#deps.nodeName);
     if (self === undefined) return;
     const ring = (await this.#deps.hasOwnCni()) ? [] : this.#ring();
     const peers = this.#choose(ring);
@@ -96,7 +106,7 @@ export class Prober {
   /** Resolves with false if a write has failed; the next round repeats it. */
   async #publish(): Promise<boolean> {
     const { verdict } = this.#verdicts;
-    const node = this.#nodes.get({ name: this.#options.nodeName });
+    const node = this.#nodes.get({ name: this.#deps.nodeName });
     if (node === undefined || verdict === undefined) return true;
     const present = node.status?.conditions?.find(({ type }) => type === NETWORK_UNAVAILABLE);
     const { status, reason = '', message } = present ?? WORKS;
@@ -107,16 +117,8 @@ export class Prober {
     return writeCondition(this.#deps, node, { condition, isWarning: verdict !== WORKS });
   }
 
-  async #untilPeerAppears(signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const look = ({ object }: { object: Node }) =>
-      ringOf([object], this.#options.nodeName).length > 0 && resolve();
-    const unsubscribe = this.#nodes.subscribe(look);
-    await abortableWait(promise, signal).finally(unsubscribe);
-  }
-
   #ring(): Node[] {
-    return ringOf(this.#nodes.list(), this.#options.nodeName);
+    return ringOf(this.#nodes.list(), this.#deps.nodeName);
   }
 
   #choose(ring: readonly Node[]): Peer[] {

@@ -2,6 +2,7 @@
 
 import { rm } from 'node:fs/promises';
 import type { Client } from '../../../../src/client/types.ts';
+import { abortableWait } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { formatRange, ofFamily, parseRange } from '../../../../src/lib/ip.ts';
@@ -51,6 +52,8 @@ export type WireguardDeps = {
   readonly ruleHealth?: RuleHealth;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Ends the wait for a write, which may lack a quorum. */
+  readonly signal: AbortSignal;
   /** Records a warning event on the Node. */
   readonly warn: (reason: string, message: string) => void;
 };
@@ -136,7 +139,7 @@ class Wireguard implements Encryption {
       else await this.#encrypt(view, plaintext);
       this.#report('WireGuardFailed', false);
     } catch (error) {
-      this.#report('WireGuardFailed', messageOf(error), 0);
+      if (!this.#deps.signal.aborted) this.#report('WireGuardFailed', messageOf(error), 0);
       throw error;
     }
   }
@@ -245,11 +248,9 @@ class Wireguard implements Encryption {
   async #publish(text: string | undefined): Promise<void> {
     if (this.#annotation(KEYS_ANNOTATION) === text) return;
     const body = { metadata: { annotations: { [KEYS_ANNOTATION]: text ?? null } } };
-    await this.#deps.client.patch(
-      'Node',
-      { name: this.#options.nodeName },
-      { type: 'merge', body },
-    );
+    const { client, signal } = this.#deps;
+    const key = { name: this.#options.nodeName };
+    await abortableWait(client.patch('Node', key, { type: 'merge', body }), signal);
   }
 
   #reportUnencrypted({ self, nodes }: NetworkView, routes: readonly RoutePlan[]): void {

@@ -1,7 +1,7 @@
 /** The dependencies of a node's agents in tests. */
 
 import type { Test } from 'tap';
-import type { NodeAgentDeps } from '../../../../agents/node/common/node-agent.ts';
+import { type NodeAgentDeps, nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { createActorSystem } from '../../../../src/actors/system.ts';
 import type { ActorSystem } from '../../../../src/actors/types.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -32,4 +32,9 @@ export function restartsOf({ actors }: TestAgentDeps): Record<string, number> {
   return Object.fromEntries(
     children.map(({ path, restarts }) => [path.split('/').pop(), restarts]),
   );
+}
+
+/** Starts an agent that does nothing, to show that another's failure leaves it alone. */
+export function startBystander(deps: NodeAgentDeps): Promise<void> {
+  return nodeAgent(deps, { name: 'bystander' }, () => {}).start();
 }

@@ -2,10 +2,12 @@
 
 import t, { type Test } from 'tap';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { startRulesCondition } from '../../../../agents/node/common/rules-condition.ts';
 import { DNS_TABLE } from '../../../../agents/node/dns/redirect.ts';
 import { POLICY_TABLE } from '../../../../agents/node/policy/agent.ts';
 import { type ClientHarness, settle, setUp } from '../../../client/harness.ts';
+import { agentDeps } from './agent-deps.ts';
 
 const REFUSAL = `nftables refused a transaction: Error: Could not process rule: No such file or directory
 add rule inet skein-policy source_check fib saddr . iif oif missing drop
@@ -24,14 +26,16 @@ async function cluster(): Promise<ClientHarness> {
 }
 
 /** Starts what one process of the node has. */
-function start(t: Test, { client, clock, logger: log }: ClientHarness) {
+function start(t: Test, harness: ClientHarness) {
+  const { client, clock } = harness;
   const ruleHealth = new RuleHealth(clock);
   const said: string[] = [];
-  const events = {
-    event: (_: unknown, type: string, reason: string) => said.push(`${type} ${reason}`),
-  };
-  const stop = startRulesCondition({ client, events, ruleHealth, clock, log }, 'a');
-  t.teardown(stop);
+  const event = (_: unknown, type: string, reason: string) => said.push(`${type} ${reason}`);
+  const agent = nodeAgent(agentDeps(t, harness, 'a'), { name: 'network' }, (context) =>
+    startRulesCondition({ ...context, client, events: { ...context.events, event }, ruleHealth }),
+  );
+  void agent.start();
+  const stop = () => agent.stop();
   /** Lets time pass, in which the kernel refuses each of `tables` every second. */
   const pass = async (seconds: number, ...tables: (typeof POLICY_TABLE)[]): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
@@ -89,13 +93,13 @@ t.test('rules condition: it outlasts a restart for as long as the refusal does',
   const harness = await cluster();
   const first = start(t, harness);
   await first.pass(15, POLICY_TABLE);
-  first.stop();
+  await first.stop();
   const second = start(t, harness);
   await second.pass(25);
   await second.pass(30, POLICY_TABLE);
   t.match(second.ours(), { status: 'True' });
   t.strictSame(second.said, []);
-  second.stop();
+  await second.stop();
   const mended = start(t, harness);
   await mended.pass(31);
   t.match(mended.ours(), { status: 'False' });

@@ -94,3 +94,18 @@ t.test('network: IPv6 alone', async (t) => {
   await hosts.routesOver('eth0', NAMES);
   t.ok(await hosts.reaches('client', ips), 'mode auto needs no tunnel');
 });
+
+t.test('network: after a crash the agent restarts alone, and goes on repairing', async (t) => {
+  const hosts = await create(t, ['IPv4', 'IPv6']);
+  await Promise.all(NAMES.map((name) => hosts.start(name)));
+  const old = await hosts.addPod('n2', 'old');
+  await hosts.routesOver('skein.vxlan', NAMES);
+  await hosts.crash('n2');
+  const ips = [...old, ...(await hosts.addPod('n2', 'new'))];
+  t.ok(await hosts.reaches('n1', ips), 'a pod that was attached meanwhile has its network');
+  await hosts.ip('n2', 'link del skein.vxlan', `route del ${old[0]}`);
+  t.ok(await hosts.reaches('n1', ips), 'the tunnel and the route to a pod are restored');
+  t.strictSame(await hosts.restarts('n2'), { bystander: 0, network: 1 });
+  const monitors = await hosts.shell('n2', "grep -lsa '^ip.monitor' /proc/[0-9]*/cmdline || true");
+  t.match(monitors, /^\S+\n?$/, 'one `ip monitor` runs');
+});

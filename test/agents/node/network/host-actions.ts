@@ -4,18 +4,17 @@
  */
 
 import { createInterface } from 'node:readline';
-import { kernelConntrack } from '../../../../agents/node/common/conntrack.ts';
-import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
+import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { startAttachmentRepair } from '../../../../agents/node/network/attachment-repair.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
 import { monitorLinks } from '../../../../agents/node/network/link-monitor.ts';
 import { applyNetwork, hostLinks, readInterfaces } from '../../../../agents/node/network/links.ts';
-import { createNetworkAgent } from '../../../../agents/node/network/network.ts';
 import type { NodeNetwork, PodNetworkMode } from '../../../../agents/node/network/plan.ts';
 import { planNetwork } from '../../../../agents/node/network/plan.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
 import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
+import { NodeRoutes } from '../../../../agents/node/network/routes.ts';
 import {
   applyServiceRoutes,
   removeServiceRoutes,
@@ -23,8 +22,7 @@ import {
 import { overlapping, readSiteNetworks } from '../../../../agents/node/network/site-networks.ts';
 import { enableForwarding } from '../../../../agents/node/network/sysctls.ts';
 import type { HostPortRule } from '../../../../agents/node/proxy/host-ports.ts';
-import { routeLocalhost } from '../../../../agents/node/proxy/kernel.ts';
-import { createProxy, type ServiceProxy } from '../../../../agents/node/proxy/proxy.ts';
+import { openProxyKernel } from '../../../../agents/node/proxy/kernel.ts';
 import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
@@ -34,6 +32,8 @@ import { rangesOfNewCluster } from '../../../../src/membership/site-overlaps.ts'
 import type { EndpointSlice, Service } from '../../../../src/resources/generated/kinds.ts';
 import { completeCidrs } from '../../../../src/settings/cluster-cidrs.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { processAgentDeps } from '../common/agent-deps.ts';
+import { type TestProxy, testProxy } from '../proxy/test-proxy.ts';
 
 export type HostAction =
   | {
@@ -84,7 +84,9 @@ const serviceCidrs = ['10.96.0.0/16', 'fd00:10:96::/112'].filter(isOfHost);
 const informers = new FakeInformers();
 let outOfReach: ReadonlySet<string> = new Set();
 let cluster: ClusterAddresses = { nodes: [], ranges: [] };
-let proxy: ServiceProxy | undefined;
+let proxy: TestProxy | undefined;
+const depsOf = (nodeName: string) =>
+  processAgentDeps({ client: informers.client, clock: systemClock }, nodeName);
 const pods = createPodNetwork({
   cni: createCniRunner(['/opt/cni/bin', '/usr/lib/cni']),
   config: async () => defaultConfig(podCidrs, 1430, stateDir),
@@ -92,6 +94,33 @@ const pods = createPodNetwork({
   stateDir,
   log: silentLogger,
 });
+
+/** The repairs of the network agent, for the pods and podCIDRs of this file. */
+function startUpkeep(): Promise<void> {
+  const upkeep = nodeAgent(depsOf('a'), { name: 'network' }, async (agent) => {
+    const config = async () => defaultConfig(podCidrs, 1430, stateDir);
+    const repairLinks = await startAttachmentRepair(
+      { ...agent, attached: () => pods.attached(), config, links: hostLinks },
+      builtInReservations(stateDir),
+    );
+    await enableForwarding(podCidrs.map(familyOf));
+    const ranges = { clusterCidrs: podCidrs, serviceCidrs };
+    const routes = new NodeRoutes(agent, {
+      ...ranges,
+      nodeAddresses: [],
+      mode: 'vxlan',
+      confDir: '',
+      stateDir,
+    });
+    monitorLinks(agent, {
+      lost(line) {
+        routes.linkLost(line);
+        repairLinks();
+      },
+    });
+  });
+  return upkeep.start();
+}
 
 async function perform(action: HostAction): Promise<unknown> {
   const { signal } = new AbortController();
@@ -124,55 +153,29 @@ async function perform(action: HostAction): Promise<unknown> {
       };
       return action.do === 'attach' ? pods.attach(target, signal) : pods.detach(target, signal);
     }
-    case 'upkeep': {
-      const deps = {
-        attached: () => pods.attached(),
-        config: async () => defaultConfig(podCidrs, 1430, stateDir),
-        links: hostLinks,
-        clock: systemClock,
-        log: silentLogger,
-      };
-      const { repairLinks } = startAttachmentRepair(deps, builtInReservations(stateDir));
-      const options = {
-        nodeName: 'a',
-        nodeAddresses: [],
-        clusterCidrs: podCidrs,
-        serviceCidrs,
-        mode: 'vxlan',
-        confDir: '',
-        stateDir,
-      } as const;
-      const agent = createNetworkAgent({ ...deps, client: informers.client }, options);
-      await agent.start();
-      monitorLinks(deps, (lines) => {
-        agent.linksLost(lines);
-        repairLinks();
-      });
-      return;
-    }
+    case 'upkeep':
+      return startUpkeep();
     case 'collect':
       return pods.collect(new Set(action.alive), signal);
     case 'proxy': {
       cluster = { nodes: action.nodes ?? [], ranges: [] };
-      proxy = createProxy(
+      const deps = depsOf(action.nodeName);
+      const { nftables, flows, localAddresses, routeLocalhost } = openProxyKernel(deps);
+      proxy = testProxy(
+        deps,
         {
-          client: informers.client,
-          nftables: openNftables(),
-          flows: kernelConntrack(silentLogger, systemClock),
-          routeLocalhost: () => routeLocalhost(true),
+          kernel: { nftables, flows, localAddresses, routeLocalhost },
           cluster: () => cluster,
           outOfReach: () => outOfReach,
-          clock: systemClock,
-          log: silentLogger,
         },
         {
-          nodeName: action.nodeName,
           clusterCidrs: ['10.244.0.0/16', 'fd00:10:244::/56'].filter(isOfHost),
           serviceCidrs,
           verifyMs: action.verifyMs ?? 30_000,
         },
       );
-      return proxy.start();
+      await proxy.start();
+      return;
     }
     case 'new ranges': {
       const defaults = completeCidrs({}, 'IPv4');

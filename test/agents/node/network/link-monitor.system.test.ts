@@ -8,8 +8,12 @@ const ROOT = new URL('../../../../', import.meta.url).pathname;
 const PROGRAM = `
 import { monitorLinks } from '${ROOT}agents/node/network/link-monitor.ts';
 import { systemClock } from '${ROOT}src/lib/clock.ts';
-import { silentLogger } from '${ROOT}src/lib/logger.ts';
-monitorLinks({ clock: systemClock, log: silentLogger }, () => console.log('started'));
+import { nodeAgent } from '${ROOT}agents/node/common/node-agent.ts';
+import { processAgentDeps } from '${ROOT}test/agents/node/common/agent-deps.ts';
+import { FakeInformers } from '${ROOT}test/support/fake-informers.ts';
+const deps = processAgentDeps({ client: new FakeInformers().client, clock: systemClock }, 'a');
+const lost = () => console.log('started');
+await nodeAgent(deps, { name: 'network' }, (agent) => monitorLinks(agent, { lost })).start();
 process.stdin.resume();`;
 
 t.test('link-monitor: a node that is killed leaves no program behind', async (t) => {
@@ -19,7 +23,9 @@ t.test('link-monitor: a node that is killed leaves no program behind', async (t)
   await once(node.stdout, 'data');
   const children = await readFile(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8');
   const [monitor = ''] = children.trim().split(' ');
-  t.match(await readFile(`/proc/${monitor}/cmdline`, 'utf8'), /^ip\0monitor/);
+  const command = () => readFile(`/proc/${monitor}/cmdline`, 'utf8');
+  await until('setpriv has run it', 30_000, async () => (await command()).startsWith('ip'));
+  t.match(await command(), /^ip\0monitor/);
   node.kill('SIGKILL');
   await until('it is gone', 30_000, () =>
     access(`/proc/${monitor}`).then(

@@ -132,6 +132,15 @@ export class OverlayHosts {
     await once(agent, 'exit');
   }
 
+  /** Makes a host's agent fail; its process goes on. */
+  async crash(name: string): Promise<void> {
+    await this.#call(name, { do: 'crash' });
+  }
+
+  restarts(name: string): Promise<unknown> {
+    return this.#call(name, { do: 'count restarts' });
+  }
+
   assignPodCidrs(name: string, families: readonly IpFamily[]): void {
     const cidrs = { IPv4: `10.244.${name.slice(1)}.0/24`, IPv6: `fd00:0:0:${name.slice(1)}::/64` };
     this.#host(name).podCidrs = families.map((family) => cidrs[family]);

@@ -1,29 +1,24 @@
 /** The network agent of one host of overlay-hosts.ts, whose process stands in for the API. */
 
-import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
-import { startAttachmentRepair } from '../../../../agents/node/network/attachment-repair.ts';
-import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
-import type { EncryptionMode } from '../../../../agents/node/network/encryption.ts';
-import { monitorLinks } from '../../../../agents/node/network/link-monitor.ts';
-import { hostLinks } from '../../../../agents/node/network/links.ts';
+import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import {
   createNetworkAgent,
+  type NetworkDeps,
   type NetworkOptions,
 } from '../../../../agents/node/network/network.ts';
-import {
-  createPodNetwork,
-  type NetworkTarget,
-} from '../../../../agents/node/network/pod-network.ts';
-import { builtInReservations } from '../../../../agents/node/network/reservations.ts';
-import type { Client } from '../../../../src/client/types.ts';
+import type { NetworkTarget } from '../../../../agents/node/network/pod-network.ts';
+import type { RoutesOptions } from '../../../../agents/node/network/routes.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { silentLogger as log } from '../../../../src/lib/logger.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { processAgentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 
-export type ProcessOptions = NetworkOptions & {
-  readonly encryption?: EncryptionMode;
+export type ProcessOptions = RoutesOptions & {
+  readonly nodeName: string;
+  /** Default off. */
+  readonly encryption?: NetworkOptions['encryption'];
   /** Default true. */
   readonly synced?: boolean;
 };
@@ -31,7 +26,7 @@ export type ProcessOptions = NetworkOptions & {
 export type Request =
   | { readonly do: 'observe'; readonly nodes: Node[]; readonly members: Record<string, string> }
   | { readonly do: 'attach' | 'detach'; readonly target: NetworkTarget }
-  | { readonly do: 'start' | 'die' };
+  | { readonly do: 'start' | 'die' | 'crash' | 'count restarts' };
 
 export type Report = {
   readonly annotations?: Record<string, string | null>;
@@ -40,61 +35,80 @@ export type Report = {
 };
 
 const options = JSON.parse(process.argv[2] ?? '') as ProcessOptions;
-const { stateDir, encryption: mode } = options;
 const informers = new FakeInformers(options);
 const report = (message: Report) => void process.send?.(message);
-const client = {
-  ...informers.client,
-  patch: async (_kind: string, _key: object, { body }: { body: { metadata: Report } }) =>
-    report(body.metadata),
-} as unknown as Client;
-let members: Record<string, string> = {};
+const client = informers.clientWith({
+  patch: async (_kind: string, _key: object, { body }: { body: { metadata?: Report } }) =>
+    report(body.metadata ?? {}),
+});
+let peers: Record<string, string> = {};
+let membersChanged = (): void => {};
+const members: NetworkDeps['members'] = {
+  get: (name) => (peers[name] ? { peer: peers[name], apiPort: undefined } : undefined),
+  follow(changed) {
+    membersChanged = changed;
+    return () => {};
+  },
+  serve() {},
+  request: () => Promise.reject(new Error('there is no mesh')),
+  async identity() {
+    const { loadIdentity } = await import('../../../../src/mesh/identity.ts');
+    const { signText, verifyText } = await import('../../../../src/mesh/signatures.ts');
+    const identity = await loadIdentity(`${options.stateDir}/identity`);
+    return { secret: identity.bytes, sign: (text) => signText(identity, text), verify: verifyText };
+  },
+};
+const deps = processAgentDeps({ client, clock }, options.nodeName);
+const agent = createNetworkAgent(
+  {
+    ...deps,
+    members,
+    ruleHealth: new RuleHealth(clock),
+    site: { problems: [], follow: () => () => {}, see() {} },
+    siteChanged() {},
+    publish: async () => {},
+    warn: (reason, text) => report({ warning: `${reason}: ${text}` }),
+  },
+  {
+    encryption: 'off',
+    keyAgeMsMax: 3_600_000,
+    cniBinDirs: ['/opt/cni/bin', '/usr/lib/cni'],
+    ...options,
+  },
+);
 
-async function openEncryption() {
-  if (mode === undefined) return undefined;
-  const { openWireguard } = await import('../../../../agents/node/network/wireguard/wireguard.ts');
-  const { loadIdentity } = await import('../../../../src/mesh/identity.ts');
-  const { signText, verifyText } = await import('../../../../src/mesh/signatures.ts');
-  const identity = await loadIdentity(`${stateDir}/identity`);
-  const identities = {
-    secret: identity.bytes,
-    sign: (text: string) => signText(identity, text),
-    peerOf: (name: string) => members[name],
-    verify: verifyText,
-  };
-  const warn = (reason: string, text: string) => report({ warning: `${reason}: ${text}` });
-  return openWireguard(
-    { client, identities, nftables: openNftables(), clock, log, warn },
-    { ...options, mode, keyAgeMsMax: 3_600_000 },
-  );
+/** Violates an invariant in the agent's next look at the Nodes, and resolves then. */
+function crash(): Promise<void> {
+  const nodes = client.informer('Node');
+  const { list } = nodes;
+  membersChanged();
+  return new Promise((resolve) => {
+    nodes.list = () => {
+      nodes.list = list;
+      resolve();
+      throw new InvariantError('on purpose', {});
+    };
+  });
 }
 
-const agent = createNetworkAgent({ client, clock, log, openEncryption }, options);
-const config = () => agent.cniConfig();
-const cni = createCniRunner(['/opt/cni/bin', '/usr/lib/cni']);
-const pods = createPodNetwork({ cni, config, publish: async () => {}, stateDir, log });
-
-async function start(): Promise<void> {
-  await agent.start();
-  const deps = { attached: () => pods.attached(), config, links: hostLinks, clock, log };
-  const { repairLinks } = startAttachmentRepair(deps, builtInReservations(stateDir));
-  monitorLinks(deps, (lines) => {
-    agent.linksLost(lines);
-    repairLinks();
-  });
+async function perform(request: Request): Promise<unknown> {
+  const { signal } = new AbortController();
+  if ('target' in request) return agent.pods[request.do](request.target, signal);
+  if (request.do === 'crash') return crash();
+  if (request.do === 'count restarts') return restartsOf(deps);
+  await startBystander(deps);
+  return agent.start();
 }
 
 process.on('message', (request: Request) => {
   if (request.do === 'die') process.kill(process.pid, 'SIGKILL');
   if (request.do === 'observe') {
     for (const node of request.nodes) informers.put('Node', node);
-    if (JSON.stringify(members) !== JSON.stringify(request.members)) agent.requeue();
-    members = request.members;
+    if (JSON.stringify(peers) !== JSON.stringify(request.members)) membersChanged();
+    peers = request.members;
     return;
   }
-  const { signal } = new AbortController();
-  const work = 'target' in request ? pods[request.do](request.target, signal) : start();
-  work.then(
+  perform(request).then(
     (value) => report({ answer: { value } }),
     (error: unknown) => report({ answer: { error: messageOf(error) } }),
   );

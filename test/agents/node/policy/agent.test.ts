@@ -2,11 +2,13 @@
 
 import t, { type Test } from 'tap';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
-import { POLICY_TABLE, PolicyAgent } from '../../../../agents/node/policy/agent.ts';
+import { createPolicyAgent, POLICY_TABLE } from '../../../../agents/node/policy/agent.ts';
 import type { Sandbox } from '../../../../agents/node/policy/desired.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { settle } from '../../../client/harness.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { agentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
 import { CLUSTER_CIDRS, ipsOf, loadWorld, policy, worldOf } from './world.ts';
 
@@ -16,21 +18,24 @@ function start(t: Test, informers: FakeInformers, nftables = new MemoryNftables(
   const clock = new VirtualClock();
   const sandboxes = new Map<string, Sandbox>();
   const ruleHealth = new RuleHealth(clock);
-  const agent = new PolicyAgent(
+  const deps = agentDeps(t, { client: informers.client, clock }, 'a');
+  const faults = { crashes: 0 };
+  const readSandboxes = async () => {
+    if (faults.crashes-- > 0) throw new InvariantError('on purpose', {});
+    return sandboxes;
+  };
+  const policies = createPolicyAgent(
     {
-      client: informers.client,
+      ...deps,
       nftables,
       ruleHealth,
-      clock,
-      log: silentLogger,
-      events: { event() {} },
-      sandboxes: async () => sandboxes,
-      deleteFlows: async () => {},
+      sandboxes: readSandboxes,
+      flows: { deleteStaleUdp: async () => 0 },
     },
-    { nodeName: 'a', clusterCidrs: CLUSTER_CIDRS, serviceCidrs: [], tunnelPort: 4789 },
+    { networkPolicy: true, clusterCidrs: CLUSTER_CIDRS, serviceCidrs: [], tunnelPort: 4789 },
   );
-  agent.start();
-  t.teardown(() => agent.stop());
+  void policies.start();
+  const agent = { sync: () => policies.ask((one) => one.sync()), stop: () => policies.stop() };
   const attach = (name: string) => {
     sandboxes.set(name, {
       namespace: 'x',
@@ -39,7 +44,7 @@ function start(t: Test, informers: FakeInformers, nftables = new MemoryNftables(
       ips: ipsOf(name),
       link: name,
     });
-    return agent.admit(ipsOf(name), new AbortController().signal);
+    return policies.ask((one) => one.admit(ipsOf(name)));
   };
   const isolates = (name: string) =>
     JSON.stringify(nftables.dump()).includes(`"${ipsOf(name)[0]}","goto isolated`);
@@ -54,7 +59,7 @@ function start(t: Test, informers: FakeInformers, nftables = new MemoryNftables(
       await agent.sync();
     }
   };
-  return { ruleHealth, cutsOff, pass, agent, nftables, clock, attach, isolates };
+  return { deps, faults, ruleHealth, cutsOff, pass, agent, nftables, clock, attach, isolates };
 }
 
 /** Makes the kernel refuse scripts with `word`, until the result is called. */
@@ -118,9 +123,10 @@ t.test(
   async (t) => {
     const old = start(t, denying());
     await old.attach('xa');
-    old.agent.stop();
+    await old.agent.stop();
     const { clock, attach, isolates } = start(t, denying(false), old.nftables);
     const admitted = attach('xc');
+    await settle();
     clock.advance(2900);
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
     t.strictSame([isolates('xa'), isolates('xc')], [true, false]);
@@ -168,7 +174,7 @@ t.test('policy: the quarantine ends with the last policy, also after a restart',
   await t.rejects(old.attach('xa'));
   await old.pass(12);
   t.ok(old.cutsOff('xa'));
-  old.agent.stop();
+  await old.agent.stop();
   await start(t, new FakeInformers(), old.nftables).agent.sync();
   t.strictSame(old.nftables.dump(), []);
 });
@@ -177,5 +183,21 @@ t.test('policy: without a policy, pods start on a kernel without the family inet
   const { nftables, ruleHealth, attach } = start(t, new FakeInformers());
   lacking(nftables, 'inet');
   await t.resolves(attach('xa'));
+  t.notOk(ruleHealth.isFailing);
+});
+
+t.test('policy: a crash opens no pod, and the next start admits the one that waits', async (t) => {
+  const { deps, faults, ruleHealth, nftables, clock, attach, isolates } = start(t, denying());
+  await startBystander(deps);
+  await attach('xa');
+  const { transactions } = nftables;
+  faults.crashes = 1;
+  const admitted = attach('xc').then(() => [isolates('xa'), isolates('xc')]);
+  await settle();
+  t.strictSame([isolates('xa'), isolates('xc')], [true, false]);
+  clock.advance(1000);
+  t.strictSame(await admitted, [true, true]);
+  t.equal(nftables.transactions, transactions + 1, 'one transaction replaces the table');
+  t.strictSame(restartsOf(deps), { bystander: 0, policy: 1 });
   t.notOk(ruleHealth.isFailing);
 });

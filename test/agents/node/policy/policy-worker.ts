@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline';
 import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
+import { policyAround } from '../../../../agents/node/index.ts';
 import { defaultConfig } from '../../../../agents/node/network/cni.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
 import {
@@ -12,9 +13,9 @@ import {
 } from '../../../../agents/node/network/pod-network.ts';
 import { systemClock, VirtualClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { createNodePolicy } from '../../../../src/node/agents/node-policy.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { type HostName, networkOf } from '../../../support/two-hosts.ts';
+import { processAgentDeps } from '../common/agent-deps.ts';
 import { CLUSTER_CIDRS, loadWorld, PROXY_UID, type World } from './world.ts';
 
 export type WorkerRequest =
@@ -55,16 +56,17 @@ function withoutFib() {
   return { ruleHealth: new RuleHealth(clock), log: silentLogger };
 }
 const kernel = mode === 'no-fib' ? withoutFib() : { ruleHealth: new RuleHealth(systemClock), log };
-const { pods, agent } = createNodePolicy(
-  { client: informers.client, pods: network, clock: systemClock, ...kernel },
+const deps = processAgentDeps({ client: informers.client, clock: systemClock }, nodeName);
+const { podNetwork: pods, policy: agent } = policyAround(
+  network,
+  { ...deps, ...kernel },
   {
-    nodeName,
     networkPolicy: mode !== 'off',
     clusterCidrs: CLUSTER_CIDRS,
     serviceCidrs: ['10.96.0.0/16'],
   },
 );
-agent.start();
+await agent.start();
 
 function perform(request: WorkerRequest): Promise<unknown> {
   const { signal } = new AbortController();
@@ -72,7 +74,7 @@ function perform(request: WorkerRequest): Promise<unknown> {
   if ('detach' in request) return pods.detach(request.detach, signal);
   loadWorld(informers, request.world);
   informers.sync();
-  return agent.sync();
+  return agent.ask((policies) => policies.sync());
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -1,12 +1,12 @@
 /** Services beyond the proxy's limits: their first ports are routed, without a stall. */
 
 import t from 'tap';
-import { createProxy } from '../../../../agents/node/proxy/proxy.ts';
 import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import { nthAddress } from '../../../../src/lib/ip.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { measureTurns } from '../../../support/longest-turn.ts';
+import { agentDeps } from '../common/agent-deps.ts';
+import { testProxy } from './test-proxy.ts';
 
 const CASES = [
   { ports: 10, addresses: 300, endpoints: 1000, routed: 1 },
@@ -35,25 +35,21 @@ function informersOf(size: (typeof CASES)[number]): FakeInformers {
 for (const size of CASES) {
   t.test(`proxy: a Service of ${JSON.stringify(size)}`, async (t) => {
     const scripts: string[] = [];
-    const events: string[] = [];
-    const proxy = createProxy(
-      {
-        client: informersOf(size).client,
-        nftables: {
-          run: async (script) => void scripts.push(script),
-          list: async () => ({ nftables: [] }),
-        },
-        flows: { deleteStaleUdp: async () => 0 },
-        clock: systemClock,
-        log: silentLogger,
-        recordEvent: (_kind, _object, { reason, text }) => events.push(`${reason}: ${text}`),
-      },
-      { nodeName: 'node1', clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
+    const informers = informersOf(size);
+    const nftables = {
+      run: async (script: string) => void scripts.push(script),
+      list: async () => ({ nftables: [] }),
+    };
+    const proxy = testProxy(
+      agentDeps(t, { client: informers.client, clock: systemClock }, 'node1'),
+      { kernel: { nftables } },
+      { clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
     );
     t.teardown(() => proxy.stop());
     const what = `proxy rules of ${size.ports} ports, ${size.addresses} addresses, ${size.endpoints} endpoints`;
     await measureTurns(t, { what }, () => proxy.start());
     t.equal(scripts.join('').match(/10\.96\.0\.9 \. tcp \. \d+ : goto/g)?.length ?? 0, size.routed);
+    const events = informers.events.map(({ reason, message }) => `${reason}: ${message}`);
     t.match(events, [`ServiceTooLarge: only the first ${size.routed} of ${size.ports} spec.ports`]);
   });
 }
@@ -83,15 +79,10 @@ t.test(
       if (script.includes('10.96.0.9')) changesLeft ??= addresses.length;
       if (script.includes('10.244.1.200')) lastApplied.resolve();
     };
-    const proxy = createProxy(
-      {
-        client: informers.client,
-        nftables: { run, list: async () => ({ nftables: [] }) },
-        flows: { deleteStaleUdp: async () => 0 },
-        clock,
-        log: silentLogger,
-      },
-      { nodeName: 'node1', clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
+    const proxy = testProxy(
+      agentDeps(t, { client: informers.client, clock }, 'node1'),
+      { kernel: { nftables: { run, list: async () => ({ nftables: [] }) } } },
+      { clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
     );
     // Timers of the clock do not keep the process alive.
     const alive = setInterval(() => {}, 1_000);

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { createProxy } from '../../../../agents/node/proxy/proxy.ts';
 import { createPermissions } from '../../../../src/api/auth/authorization-modes.ts';
 import { createLocalClient } from '../../../../src/client/local-client.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
@@ -8,7 +7,9 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import { memberAuthorizer } from '../../../../src/membership/member-permissions.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { setUp } from '../../../api/verbs/harness.ts';
+import { agentDeps } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
+import { testProxy } from './test-proxy.ts';
 
 t.test('proxy: publishes host ports with the permissions of its user', async (t) => {
   const { store, verbs } = await setUp();
@@ -19,12 +20,13 @@ t.test('proxy: publishes host ports with the permissions of its user', async (t)
     { user: 'system:kube-proxy', groups: ['system:authenticated'] },
   );
   const nftables = new MemoryNftables();
-  const proxy = createProxy(
-    { client, nftables, flows: { deleteStaleUdp: async () => 0 }, clock, log: logger },
-    { nodeName: 'n', clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
+  const proxy = testProxy(
+    agentDeps(t, { client, clock }, 'n'),
+    { kernel: { nftables } },
+    { clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'] },
   );
-  t.teardown(() => {
-    proxy.stop();
+  t.teardown(async () => {
+    await proxy.stop();
     client.stop();
   });
   await proxy.start();

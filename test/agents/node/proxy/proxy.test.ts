@@ -2,13 +2,12 @@ import t, { type Test } from 'tap';
 import type { Conntrack, Flow, FlowEnd } from '../../../../agents/node/common/conntrack.ts';
 import { observeTable } from '../../../../agents/node/common/nftables/observed.ts';
 import type { NftListing } from '../../../../agents/node/common/nftables/port.ts';
-import { createProxy, type ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
+import type { ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
 import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
-import { silentLogger } from '../../../../src/lib/logger.ts';
-import { seededRandom } from '../../../../src/lib/random.ts';
+import { InvariantError } from '../../../../src/lib/invariant.ts';
 import type {
   EndpointSlice,
   Node,
@@ -16,7 +15,9 @@ import type {
   Service,
 } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { agentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
+import { testProxy } from './test-proxy.ts';
 
 /** The sandbox of a pod. */
 const POD = { containerId: 'c1', namespace: 'default', name: 'web' };
@@ -84,7 +85,6 @@ const THIS_NODE = { name: 'node1', addresses: ['10.0.0.1'], ports: [MESH] };
 
 function world(t: Test, options: { synced?: boolean } & Partial<ProxyOptions> = {}) {
   const { synced = true, ...proxyOptions } = options;
-  const told: string[] = [];
   const around = {
     cluster: { nodes: [THIS_NODE], ranges: [] } as ClusterAddresses,
     outOfReach: new Set<string>() as ReadonlySet<string>,
@@ -93,30 +93,24 @@ function world(t: Test, options: { synced?: boolean } & Partial<ProxyOptions> = 
   const nftables = new FaultyNftables();
   const clock = new VirtualClock();
   const flows = new FlowsInMemory();
-  const proxy = createProxy(
+  const deps = agentDeps(t, { client: informers.client, clock }, 'node1');
+  const localAddresses = () => new Set(THIS_NODE.addresses);
+  const proxy = testProxy(
+    deps,
     {
-      client: informers.client,
-      nftables,
-      flows,
-      localAddresses: () => new Set(THIS_NODE.addresses),
-      clock,
-      log: silentLogger,
-      hasSctp: () => false,
-      random: seededRandom(1),
+      kernel: { nftables, flows, localAddresses, hasSctp: () => false },
       cluster: () => around.cluster,
       outOfReach: () => around.outOfReach,
-      findPod: (key) => informers.client.informer('Pod').get(key),
-      recordEvent: (kind, { metadata }, { reason }) =>
-        told.push(`${kind} ${metadata.name} ${reason}`),
     },
-    {
-      nodeName: 'node1',
-      clusterCidrs: ['10.244.0.0/16'],
-      serviceCidrs: ['10.96.0.0/16'],
-      ...proxyOptions,
-    },
+    { clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'], ...proxyOptions },
   );
   t.teardown(() => proxy.stop());
+  const told = async () => {
+    await settle();
+    return informers.events.map(
+      ({ involvedObject: { kind, name }, reason }) => `${kind} ${name} ${reason}`,
+    );
+  };
   /** Lets time pass and what it triggers come to its end. */
   const pass = async (ms: number) => {
     clock.advance(ms);
@@ -127,7 +121,7 @@ function world(t: Test, options: { synced?: boolean } & Partial<ProxyOptions> = 
       (listing) => [...atOnce(observeTable(listing)).elements.keys()],
       () => undefined,
     );
-  return { informers, nftables, clock, flows, told, around, proxy, pass, elements };
+  return { deps, informers, nftables, clock, flows, told, around, proxy, pass, elements };
 }
 
 async function settle(): Promise<void> {
@@ -228,7 +222,7 @@ t.test('proxy: stopped before the cluster was found, it ends quietly', async (t)
     (error: unknown) => (hasCode(error, 'aborted') ? 'aborted' : error),
   );
   await pass(3000);
-  proxy.stop();
+  await proxy.stop();
   t.equal(await ended, 'aborted');
   t.equal(await elements(), undefined);
 });
@@ -333,7 +327,7 @@ t.test('proxy: rules stay when it stops', async (t) => {
   informers.put('Service', service('web', '10.96.0.10'));
   informers.put('EndpointSlice', slice('web', ['10.244.1.2']));
   await proxy.start();
-  proxy.stop();
+  await proxy.stop();
   informers.remove(service('web', '10.96.0.10'));
   await pass(60_000);
   t.ok((await elements())?.includes(WEB));
@@ -421,10 +415,10 @@ t.test('proxy: what is not to be had is left out, and told once', async (t) => {
   const external = 'service_ips 10.0.0.2 . tcp . 80';
   t.strictSame(await found(), [WEB, external, 'host_ports_any tcp . 8080']);
   const first = ['Service greedy AddressIgnored', 'Pod web HostPortIgnored'];
-  t.strictSame(told, first);
+  t.strictSame(await told(), first);
   informers.put('Service', { ...greedy });
   await pass(5);
-  t.strictSame(told, first, 'not again');
+  t.strictSame(await told(), first, 'not again');
 
   // A node joins that listens where the Service is.
   const ports = [{ ...MESH, port: 80 }];
@@ -433,7 +427,7 @@ t.test('proxy: what is not to be had is left out, and told once', async (t) => {
   proxy.nodesChanged();
   await pass(5);
   t.strictSame(await found(), [WEB, 'host_ports_any tcp . 8080']);
-  t.equal(told.at(-1), 'Service greedy AddressIgnored');
+  t.equal((await told()).at(-1), 'Service greedy AddressIgnored');
 });
 
 t.test('proxy: a port goes to the next when whoever had it first is gone', async (t) => {
@@ -454,7 +448,7 @@ t.test('proxy: a port goes to the next when whoever had it first is gone', async
   );
   const hostPort = 'host_ports_any tcp . 30080';
   t.notOk((await elements())?.includes(hostPort));
-  t.strictSame(told, ['Pod web HostPortIgnored']);
+  t.strictSame(await told(), ['Pod web HostPortIgnored']);
   informers.remove(web);
   await pass(5);
   t.ok((await elements())?.includes(hostPort));
@@ -475,7 +469,7 @@ t.test("proxy: an older Service's externalIPs yield to a load balancer", async (
     status: { loadBalancer: { ingress: [{ ip: '203.0.113.1' }] } },
   });
   await proxy.start();
-  t.strictSame(told, ['Service older AddressIgnored']);
+  t.strictSame(await told(), ['Service older AddressIgnored']);
 });
 
 t.test('proxy: a pod that is written down later is told then', async (t) => {
@@ -486,10 +480,10 @@ t.test('proxy: a pod that is written down later is told then', async (t) => {
     ['10.244.1.9'],
     [{ protocol: 'TCP', hostPort: 7946, containerPort: 80 }],
   );
-  t.strictSame(told, []);
+  t.strictSame(await told(), []);
   informers.put('Pod', podOf(POD));
   await pass(30_000);
-  t.strictSame(told, ['Pod web HostPortIgnored']);
+  t.strictSame(await told(), ['Pod web HostPortIgnored']);
 });
 
 t.test('proxy: the cost of one more Service does not depend on their number', async (t) => {
@@ -536,7 +530,7 @@ t.test('proxy: SCTP is routed, with an event on a kernel without SCTP sockets', 
   informers.put('EndpointSlice', slice('web', ['10.244.1.2'], 'SCTP'));
   await proxy.start();
   t.ok((await elements())?.includes('service_ips 10.96.0.10 . sctp . 80'));
-  t.strictSame(told, ['Service web SCTPUnsupported']);
+  t.strictSame(await told(), ['Service web SCTPUnsupported']);
 });
 
 t.test("proxy: the backends follow a change of the node's zone", async (t) => {
@@ -571,3 +565,36 @@ t.test('proxy: changes during refusals add no retries', async (t) => {
   await pass(60_000);
   t.equal(nftables.refused, 11);
 });
+
+t.test(
+  'proxy: after a crash it restarts alone, with the host ports that it was told',
+  async (t) => {
+    const { deps, informers, nftables, flows, proxy, pass, elements } = world(t);
+    const publish = (containerId: string, hostPort?: number) =>
+      proxy.setHostPorts(
+        { ...POD, containerId },
+        ['10.244.1.9'],
+        hostPort ? [{ protocol: 'UDP', hostPort, containerPort: 80 }] : [],
+      );
+    const ours = async () =>
+      (await elements())?.filter((id) => /^(service_ips |host_ports)/.test(id)).sort();
+    await Promise.all([startBystander(deps), proxy.start()]);
+    await Promise.all([publish('stays', 1), publish('goes', 2)]);
+    const { deleteStaleUdp } = flows;
+    flows.deleteStaleUdp = () => {
+      flows.deleteStaleUdp = deleteStaleUdp;
+      throw new InvariantError('on purpose', {});
+    };
+    const crashing = publish('crashes', 3);
+    await pass(0);
+    const before = nftables.transactions;
+    informers.put('Service', service('web', '10.96.0.10'));
+    informers.put('EndpointSlice', slice('web', ['10.244.1.2']));
+    const answered = Promise.all([crashing, publish('goes'), publish('comes', 4)]).then(ours);
+    await pass(5);
+    t.equal(nftables.transactions, before, 'the rules stay meanwhile');
+    await pass(1000);
+    t.strictSame(await answered, [...[1, 3, 4].map((port) => `host_ports_any udp . ${port}`), WEB]);
+    t.strictSame(restartsOf(deps), { bystander: 0, proxy: 1 });
+  },
+);

@@ -1,14 +1,15 @@
 /** Probers on virtual time, with a network whose faults the test sets. Node 1 is `n1` at 10.0.0.1. */
 
 import type { Test } from 'tap';
+import { type CallableAgent, nodeAgent } from '../../../../../agents/node/common/node-agent.ts';
 import { Prober, type ProberDeps } from '../../../../../agents/node/network/probes/prober.ts';
 import type { TunnelSettings } from '../../../../../agents/node/network/probes/verdict.ts';
 import { sleep } from '../../../../../src/lib/async.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
-import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import type { Node, NodeCondition } from '../../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { agentDeps } from '../../common/agent-deps.ts';
 
 type Fault = (from: number, to: number) => boolean;
 
@@ -25,10 +26,11 @@ export class SimulatedSite {
   meshDrops = never;
   refusesWrites = false;
   readonly #informers = new FakeInformers();
-  readonly #running = new Map<number, { prober: Prober; stop: AbortController }>();
+  readonly #running = new Map<number, CallableAgent<Prober>>();
+  readonly #t: Test;
 
   constructor(t: Test, size: number, settings: Partial<TunnelSettings> = {}) {
-    t.teardown(() => [...this.#running.keys()].forEach((number) => void this.stop(number)));
+    this.#t = t;
     for (let number = 1; number <= size; number++) this.join(number, settings);
   }
 
@@ -46,16 +48,20 @@ export class SimulatedSite {
   start(number: number, settings: Partial<TunnelSettings> = {}): void {
     this.stop(number);
     const options = { mode: 'vxlan', encryption: 'off', families: ['IPv4'], ...settings } as const;
-    const prober = new Prober(this.#depsOf(number), { ...options, nodeName: `n${number}` });
-    const stop = new AbortController();
-    this.#running.set(number, { prober, stop });
-    prober.run(stop.signal).catch((error: unknown) => {
-      if (!stop.signal.aborted) throw error;
+    const given = { client: this.#clientOf(number), clock: this.clock };
+    const deps = agentDeps(this.#t, given, `n${number}`);
+    const agent = nodeAgent(deps, { name: 'network' }, (context) => {
+      return new Prober(
+        { ...context, events: { ...context.events, event() {} }, ...this.#portsOf(number) },
+        options,
+      );
     });
+    this.#running.set(number, agent);
+    void agent.start();
   }
 
   stop(number: number): void {
-    this.#running.get(number)?.stop.abort();
+    void this.#running.get(number)?.stop();
     this.#running.delete(number);
   }
 
@@ -83,7 +89,7 @@ export class SimulatedSite {
   }
 
   problemOf(number: number): string | undefined {
-    return this.#running.get(number)?.prober.problem;
+    return this.#running.get(number)?.current?.problem;
   }
 
   /** Lets time pass, and returns the writes meanwhile, sorted. */
@@ -99,21 +105,21 @@ export class SimulatedSite {
     return this.#informers.client.informer('Node').get({ name: `n${number}` }) as Node;
   }
 
-  #depsOf(self: number): ProberDeps {
-    const { clock } = this;
-    const addressOf = (number: number) => this.#node(number).status?.addresses?.[0]?.address;
-    const isRight = (number: number) => addressOf(number) === `10.0.0.${number}`;
+  #clientOf(self: number) {
     const patch = async (_: string, __: object, { body }: { body: Node }) => {
       if (this.refusesWrites) throw new Error('no quorum');
       const condition = body.status?.conditions?.[0] as NodeCondition;
       this.writes.push(`n${self} ${condition.status} ${condition.reason}`);
       this.report(self, condition);
     };
+    return this.#informers.clientWith({ patch });
+  }
+
+  #portsOf(self: number): Pick<ProberDeps, 'hasOwnCni' | 'apiPortOf' | 'network' | 'ask'> {
+    const { clock } = this;
+    const addressOf = (number: number) => this.#node(number).status?.addresses?.[0]?.address;
+    const isRight = (number: number) => addressOf(number) === `10.0.0.${number}`;
     return {
-      client: { ...this.#informers.client, patch } as unknown as ProberDeps['client'],
-      events: { event() {} },
-      clock,
-      log,
       hasOwnCni: async () => false,
       apiPortOf: () => 6443,
       network: {
@@ -131,10 +137,10 @@ export class SimulatedSite {
       },
       ask: async (name, signal) => {
         const number = Number(name.slice(1));
-        const peer = this.#running.get(number);
+        const peer = this.#running.get(number)?.current;
         if (this.older.has(number)) throw new SkeinError('remote-failed', 'not served');
         if (!peer || this.meshDrops(self, number)) throw new SkeinError('peer-unreachable', name);
-        return peer.prober.answer(`n${self}`, signal);
+        return peer.answer(`n${self}`, signal);
       },
     };
   }

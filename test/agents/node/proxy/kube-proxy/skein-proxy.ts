@@ -1,25 +1,17 @@
 /** Skein's proxy on the rig's node. */
 
-import { kernelConntrack } from '../../../../../agents/node/common/conntrack.ts';
-import { openNftables } from '../../../../../agents/node/common/nftables/libnftables.ts';
-import { createProxy } from '../../../../../agents/node/proxy/proxy.ts';
+import { openProxyKernel } from '../../../../../agents/node/proxy/kernel.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
-import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { processAgentDeps } from '../../common/agent-deps.ts';
+import { testProxy } from '../test-proxy.ts';
 import { NODE, type Objects, RANGES } from './objects.ts';
 
 const informers = new FakeInformers();
-const proxy = createProxy(
-  {
-    client: informers.client,
-    nftables: openNftables(),
-    flows: kernelConntrack(log, clock),
-    clock,
-    log,
-  },
-  { nodeName: NODE.metadata.name, ...RANGES },
-);
-let started: Promise<void> | undefined;
+const deps = processAgentDeps({ client: informers.client, clock }, NODE.metadata.name);
+const { nftables, flows, localAddresses } = openProxyKernel(deps);
+const proxy = testProxy(deps, { kernel: { nftables, flows, localAddresses } }, RANGES);
+let started: Promise<unknown> | undefined;
 
 /** Creates or replaces objects, and resolves when their rules are in place. */
 export async function applyObjects({ services, slices }: Objects): Promise<void> {

@@ -1,0 +1,164 @@
+/**
+ * Reconciles routes and tunnel devices with the Nodes, and provides the CNI configuration once this
+ * node has a podCIDR.
+ */
+
+import type { Informer } from '../../../src/client/types.ts';
+import { SkeinError } from '../../../src/lib/errors.ts';
+import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
+import {
+  type Encryption,
+  KEYS_ANNOTATION,
+  type NetworkView,
+  ROTATE_ANNOTATION,
+} from './encryption.ts';
+import { LOSS_BATCH_MS } from './link-monitor.ts';
+import {
+  applyNetwork,
+  DEVICE_PREFIX,
+  linkCidrsOf,
+  ROUTE_PROTOCOL,
+  readInterfaces,
+  uplinkOf,
+} from './links.ts';
+import {
+  type NodeNetwork,
+  nodeNetwork,
+  type PodNetworkMode,
+  planNetwork,
+  vxlanMtu,
+} from './plan.ts';
+import { applyServiceRoutes } from './service-routes.ts';
+import { enableForwarding } from './sysctls.ts';
+
+/** Our routes, our device, our settings, or a link that may have had routes of ours. */
+const OURS_LOST = new RegExp(
+  `proto ${ROUTE_PROTOCOL}|${DEVICE_PREFIX}|state DOWN|forwarding|rp_filter`,
+);
+
+/** The kernel turns IPv6 off on a link with a smaller MTU (RFC 8200). */
+const IPV6_MTU_MIN = 1280;
+const ETHERNET_MTU = 1500;
+/** The wait after a failure, and between repairs of a healthy network. */
+const RETRY = { initialMs: 1000, maxMs: 1000 };
+const REPAIR_MS = 60_000;
+
+export type RoutesOptions = {
+  /** One per family; tunnels start at the first. */
+  readonly nodeAddresses: readonly string[];
+  /** One per family, primary first. podCIDRs of another family are ignored. */
+  readonly clusterCidrs: readonly string[];
+  readonly serviceCidrs: readonly string[];
+  readonly mode: PodNetworkMode;
+  /** Administrator's CNI configurations. Default /etc/cni/net.d. */
+  readonly confDir: string;
+  readonly stateDir: string;
+};
+
+/** Reconciles until the agent ends. */
+export class NodeRoutes {
+  readonly #nodeName: string;
+  readonly #options: RoutesOptions;
+  readonly #families: readonly IpFamily[];
+  readonly #nodes: Informer<Node>;
+  readonly #encryption: Encryption | undefined;
+  readonly #queue: SyncQueue;
+  /** The MTU for new pods; undefined until they may send. */
+  #mtu: number | undefined;
+
+  constructor(agent: NodeAgentContext, options: RoutesOptions, encryption?: Encryption) {
+    this.#nodeName = agent.nodeName;
+    this.#options = options;
+    this.#families = options.clusterCidrs.map(familyOf);
+    this.#nodes = agent.client.informer('Node');
+    this.#encryption = encryption;
+    this.#queue = syncQueue(agent, {
+      name: 'pod-routes',
+      backoff: RETRY,
+      run: () => this.#reconcile().then(() => ({ kind: 'again', afterMs: REPAIR_MS })),
+    });
+    const unsubscribe = this.#nodes.subscribe((event) => {
+      const isSame =
+        event.type === 'modified' && this.#inputOf(event.object) === this.#inputOf(event.previous);
+      if (!isSame) this.requeue();
+    });
+    agent.defer(unsubscribe);
+    agent.background(this.#nodes.whenSynced(agent.signal).then(() => this.requeue()));
+  }
+
+  /** Reconciles at once. */
+  requeue(): void {
+    this.#queue.request();
+  }
+
+  /** Reconciles soon if this line of `ip monitor` concerns us, or anything may be lost. */
+  linkLost(line: string | undefined): void {
+    if (line === undefined || OURS_LOST.test(line)) this.#queue.request(LOSS_BATCH_MS);
+  }
+
+  /** The current configuration. Rejects with network-failed, retryable, while there is none. */
+  async cniConfig(): Promise<CniConfig> {
+    const given = await readConfig(this.#options.confDir);
+    if (given && !this.#encryption) return given;
+    const self = this.#self();
+    if (self.podCidrs.length === 0) {
+      const text = `node ${self.name} has no pod subnet yet`;
+      throw new SkeinError('network-failed', text, { retryable: true });
+    }
+    const mtu = this.#mtu ?? (await this.#prepareForPods(await this.#observe(self)));
+    if (mtu < IPV6_MTU_MIN && ofFamily(self.podCidrs, 'IPv6')) {
+      const text = `the tunnel leaves pods an MTU of ${mtu}, and IPv6 needs ${IPV6_MTU_MIN}: raise the MTU of the node's link`;
+      throw new SkeinError('network-failed', text);
+    }
+    return given ?? defaultConfig(self.podCidrs, mtu, this.#options.stateDir);
+  }
+
+  async #reconcile(): Promise<void> {
+    await enableForwarding(this.#families);
+    const self = this.#self();
+    if (self.podCidrs.length === 0) return;
+    const view = await this.#observe(self);
+    await this.#prepareForPods(view);
+    const { nodes, interfaces, uplinkMtu, synced } = view;
+    const { mode } = this.#options;
+    const plan = planNetwork(self, nodes, { mode, linkCidrs: linkCidrsOf(interfaces), uplinkMtu });
+    try {
+      if (this.#encryption) await this.#encryption.apply(view, plan);
+      // Keep the previous process's routes until the informer has synced.
+      else await applyNetwork(plan, interfaces, { keepUnknown: !synced });
+    } finally {
+      await applyServiceRoutes(this.#options.serviceCidrs);
+    }
+  }
+
+  /** Blocks plaintext, if required, before a pod's first packet. Returns the MTU for pods. */
+  async #prepareForPods(view: NetworkView): Promise<number> {
+    await this.#encryption?.guard(view);
+    this.#mtu = this.#encryption?.mtu(view) ?? vxlanMtu(view.self, view.uplinkMtu);
+    return this.#mtu;
+  }
+
+  #self(): NodeNetwork {
+    const [name, addresses] = [this.#nodeName, this.#options.nodeAddresses];
+    const node = this.#nodes.get({ name });
+    return { name, addresses, podCidrs: node ? nodeNetwork(node, this.#families).podCidrs : [] };
+  }
+
+  async #observe(self: NodeNetwork): Promise<NetworkView> {
+    const interfaces = await readInterfaces();
+    const uplinkMtu = uplinkOf(interfaces, self.addresses[0] ?? '')?.mtu ?? ETHERNET_MTU;
+    const nodes = this.#nodes.list().map((node) => nodeNetwork(node, this.#families));
+    return { self, nodes, synced: this.#nodes.synced, interfaces, uplinkMtu };
+  }
+
+  /** The fields that a reconcile reads: Nodes report their status often. */
+  #inputOf(node: Node): string {
+    const { annotations = {} } = node.metadata;
+    const keys = [annotations[KEYS_ANNOTATION], annotations[ROTATE_ANNOTATION]];
+    return JSON.stringify([nodeNetwork(node, this.#families), keys]);
+  }
+}

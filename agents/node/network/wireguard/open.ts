@@ -1,0 +1,59 @@
+/** Loads WireGuard's code on the nodes that need it. */
+
+import { existsSync } from 'node:fs';
+import { systemClock } from '../../../../src/lib/clock.ts';
+import { SkeinError } from '../../../../src/lib/errors.ts';
+import { cidrContains } from '../../../../src/lib/ip.ts';
+import type { Members } from '../../common/members.ts';
+import { openNftables } from '../../common/nftables/libnftables.ts';
+import { type Encryption, type EncryptionMode, keyFileOf } from '../encryption.ts';
+import type { WireguardDeps, WireguardOptions } from './wireguard.ts';
+
+export type EncryptionDeps = Omit<WireguardDeps, 'identities' | 'nftables'> & {
+  readonly nodeName: string;
+  readonly members: Pick<Members, 'get' | 'identity'>;
+};
+
+export type EncryptionOptions = Omit<WireguardOptions, 'nodeName' | 'mode'> & {
+  readonly encryption: EncryptionMode;
+  readonly nodeAddresses: readonly string[];
+};
+
+/**
+ * Undefined if encryption is off and an earlier process has left nothing to remove. Rejects with
+ * config-invalid if it would cut this machine off.
+ */
+export async function openEncryption(
+  deps: EncryptionDeps,
+  options: EncryptionOptions,
+): Promise<Encryption | undefined> {
+  const { members, nodeName } = deps;
+  const { encryption: mode, stateDir } = options;
+  if (mode === 'off' && !existsSync(keyFileOf(stateDir))) return undefined;
+  if (mode === 'required') refuseOwnAddress(options);
+  const { openWireguard } = await import('./wireguard.ts');
+  const peerOf = (node: string) => members.get(node)?.peer;
+  const identities = { ...(await members.identity()), peerOf };
+  return openWireguard(
+    { ...deps, identities, nftables: openNftables() },
+    { ...options, nodeName, mode },
+  );
+}
+
+/** Removes the WireGuard devices, rules and keys of this machine. */
+export async function removeEncryption(stateDir: string): Promise<void> {
+  const { removeWireguard } = await import('./wireguard.ts');
+  await removeWireguard({ nftables: openNftables(), clock: systemClock }, stateDir);
+}
+
+/** The guard rules would drop every packet to such an address, also after the process has ended. */
+function refuseOwnAddress({ nodeAddresses, clusterCidrs }: EncryptionOptions): void {
+  for (const address of nodeAddresses) {
+    const cidr = clusterCidrs.find((one) => cidrContains(one, address));
+    if (cidr === undefined) continue;
+    throw new SkeinError(
+      'config-invalid',
+      `--pod-network-encryption: required would cut this machine off, since its address ${address} lies in the pod range ${cidr}; use preferred, or an address outside that range`,
+    );
+  }
+}
