@@ -33,7 +33,7 @@ export class AddressExchange {
   }
 
   /** Sends all records to a peer that has just connected. */
-  greet(peer: PeerId): void {
+  sendAllRecords(peer: PeerId): void {
     this.#sendRecords(peer, this.#options.book.records);
   }
 

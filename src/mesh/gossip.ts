@@ -2,7 +2,7 @@
  * Publish and subscribe by gossipsub. Messages may be lost, duplicated or late, so they carry hints
  * with a revision, never facts. The author signs them, so a member cannot forge another's.
  *
- * Gossipsub learns of peers from this class instead of identify: a peer is added when its greeting
+ * Gossipsub learns of peers from this class instead of identify: a peer is added when its handshake
  * is complete, on the one link in use, and removed when that link goes down. So gossipsub does not
  * see surplus connections, whose end would leave a peer without an outgoing gossip stream.
  */
@@ -32,8 +32,8 @@ type Neighbour = {
   missing: number;
 };
 
-/** Satisfies libp2p's dependency check for identify: our greeting replaces it. */
-export const greetingCapability = () => ({ [serviceCapabilities]: ['@libp2p/identify'] });
+/** Satisfies libp2p's dependency check for identify: our handshake replaces it. */
+export const identifyCapability = () => ({ [serviceCapabilities]: ['@libp2p/identify'] });
 
 /** Most topics one node may be subscribed to. */
 const TOPICS_MAX = 256;

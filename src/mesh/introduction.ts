@@ -1,15 +1,15 @@
 /**
  * Detects copies of a member's data directory. A key identifies a member for ever, but its data
  * directory can be copied, or restored from an old copy: then a process has the right key without
- * the promises that the member made, or two processes run with it at once. So each greeting carries
- * the member's number of starts and an id of this start (its incarnation), and the greeted member
+ * the promises that the member made, or two processes run with it at once. So each hello message carries
+ * the member's number of starts and an id of this start (its incarnation), and the receiving member
  * checks them before the connection counts.
  */
 
 import { encode } from '../lib/codec.ts';
 import type { PeerId } from './types.ts';
 
-/** The start that a greeting claims. */
+/** The start that a hello message claims. */
 export type Claim = {
   /** Number of the member's starts, including this one; 0 from members that do not count them. */
   readonly start: number;
@@ -25,7 +25,7 @@ export type Claim = {
 export type RefusalKind = (typeof REFUSAL_KINDS)[number];
 const REFUSAL_KINDS = ['older-copy', 'in-use', 'superseded'] as const;
 
-/** Why a greeting was refused; sent to the refused peer. */
+/** Why a hello message was refused; sent to the refused peer. */
 export type Refusal = { readonly kind: RefusalKind; readonly detail: string };
 
 /** Our own start, and the checks of other members' starts. */

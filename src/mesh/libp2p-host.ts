@@ -1,6 +1,6 @@
 /**
  * Configures the libp2p node: TCP, noise, yamux and nothing else. No peer discovery, relay,
- * identify or ping: members and addresses come from the replicated state, the greeting on each
+ * identify or ping: members and addresses come from the replicated state, the hello message on each
  * connection replaces identify, and our own heartbeat detects a dead peer sooner.
  */
 
@@ -20,7 +20,7 @@ import type { Uint8ArrayList } from 'uint8arraylist';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
 import { mergeFrames } from './frame-merger.ts';
-import { type Gossip, greetingCapability } from './gossip.ts';
+import { type Gossip, identifyCapability } from './gossip.ts';
 import type { Identity } from './identity.ts';
 import type { MeshLimits } from './limits.ts';
 import { prepareKeys } from './noise-ciphers.ts';
@@ -85,7 +85,7 @@ export function createHost(options: HostOptions): Promise<Libp2p> {
     },
     connectionMonitor: { enabled: false },
     services: {
-      greeting: greetingCapability,
+      identifyCapability,
       gossip: (components) => options.gossip.service(components),
     },
   });

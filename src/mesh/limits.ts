@@ -38,8 +38,8 @@ export type MeshLimits = {
   readonly heartbeatMs: number;
   /** A peer is dead after this long without traffic, counted in heartbeats. Default 1500 ms. */
   readonly silenceMs: number;
-  /** Deadline of the greeting on a new connection. Default 3 s. */
-  readonly greetingMs: number;
+  /** Deadline of the exchange of hello messages on a new connection. Default 3 s. */
+  readonly helloMs: number;
   /** How long the process on an older connection has to prove that it is alive. Default 500 ms. */
   readonly contestMs: number;
   /** Deadline of one dial to all addresses of a peer. Default 5 s, and 2 s for each address. */
@@ -74,7 +74,7 @@ export const MESH_LIMITS: MeshLimits = {
   connectionsPerSecond: 100,
   heartbeatMs: 500,
   silenceMs: 1500,
-  greetingMs: 3000,
+  helloMs: 3000,
   contestMs: 500,
   dialMs: 5000,
   dialAddressMs: 2000,

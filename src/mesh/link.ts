@@ -1,12 +1,12 @@
 /**
- * One connection with a member. It counts only after both sides exchanged greetings on the control
+ * One connection with a member. It counts only after both sides exchanged hello messages on the control
  * stream: each admits the other and knows which start (incarnation) of it this is. Then the control
  * stream carries heartbeats, because TCP does not report a machine that dies silently.
  *
- *   greeting --hello both ways--> up --close, silence, abort--> down
+ *   handshake --hello both ways--> up --close, silence, abort--> down
  *       \---------- deadline, refusal, close ------------------^
  *
- * The dialled side checks the greeting before it answers, the dialling side when the answer
+ * The dialled side checks the hello message before it answers, the dialling side when the answer
  * arrives. A refusal is sent before the connection is closed: it means that the peer's data
  * directory is a copy.
  *
@@ -25,13 +25,13 @@ import type { MeshLimits } from './limits.ts';
 import { RpcClient } from './rpc-client.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
-/** Carries greetings and heartbeats; opened by the dialling side. */
+/** Carries hello messages and heartbeats; opened by the dialling side. */
 export const CONTROL_PROTOCOL = '/skein/control/1';
 /** Carries requests; each side opens a stream for its own. */
 export const RPC_PROTOCOL = '/skein/rpc/1';
 
 /** The first message of each side. */
-export type Greeting = {
+export type Hello = {
   /** Identifies a start of the process: after a restart a peer's old links are invalid. */
   readonly incarnation: string;
   /** Number of the sender's starts; 0 if it does not count them. */
@@ -45,10 +45,10 @@ export type Greeting = {
 export type LinkOptions = {
   readonly clock: Clock;
   readonly limits: MeshLimits;
-  readonly greeting: Greeting;
-  /** Checks the peer's greeting; undefined accepts it. */
-  readonly check: (link: Link, remote: Greeting) => Promise<Refusal | undefined>;
-  /** The peer refused our greeting. */
+  readonly hello: Hello;
+  /** Checks the peer's hello message; undefined accepts it. */
+  readonly check: (link: Link, remote: Hello) => Promise<Refusal | undefined>;
+  /** The peer refused our hello message. */
   readonly onRefused: (refusal: Refusal) => void;
   readonly onUp: (link: Link) => void;
   readonly onDown: (link: Link, reason: string) => void;
@@ -56,7 +56,7 @@ export type LinkOptions = {
 
 type Phase =
   | {
-      readonly kind: 'greeting';
+      readonly kind: 'handshake';
       readonly deadline: Timer;
       readonly ready: PromiseWithResolvers<void>;
       /** Undefined until the dialling side has opened it. */
@@ -65,14 +65,14 @@ type Phase =
   | {
       readonly kind: 'up';
       readonly control: FramedStream;
-      readonly remote: Greeting;
+      readonly remote: Hello;
       /** Probes that wait for the peer's `alive`. */
       readonly probes: ((alive: boolean) => void)[];
       /** The sides that have sent `leave`. */
       readonly left: Set<'us' | 'peer'>;
     }
   /** `remote` outlives the link: the peer table compares it with the successor's incarnation. */
-  | { readonly kind: 'down'; readonly remote: Greeting | undefined };
+  | { readonly kind: 'down'; readonly remote: Hello | undefined };
 
 /** Our request stream, which the first request opens. */
 type Rpc =
@@ -100,7 +100,7 @@ export class Link {
   readonly peer: PeerId;
   readonly connection: Connection;
   readonly dialledByUs: boolean;
-  /** Resolves when the greeting is complete; rejects with peer-unreachable. */
+  /** Resolves when the handshake is complete; rejects with peer-unreachable. */
   readonly ready: Promise<void>;
   /** True once bytes arrived from the peer, on any stream, since this was last set to false. */
   heard = true;
@@ -123,10 +123,10 @@ export class Link {
     const ready = Promise.withResolvers<void>();
     ready.promise.catch(() => {});
     this.ready = ready.promise;
-    const deadline = options.clock.after(options.limits.greetingMs, () =>
-      this.close('the greeting took too long'),
+    const deadline = options.clock.after(options.limits.helloMs, () =>
+      this.close('the handshake took too long'),
     );
-    this.#phase = { kind: 'greeting', deadline, ready, control: undefined };
+    this.#phase = { kind: 'handshake', deadline, ready, control: undefined };
     connection.addEventListener('close', () => this.#down('the connection closed'));
     if (connection.status !== 'open') this.#down('the connection closed');
     else if (this.dialledByUs) void this.#openControl();
@@ -146,13 +146,13 @@ export class Link {
     return this.#phase.kind === 'up' && this.#phase.left.size === 2;
   }
 
-  get remote(): Greeting | undefined {
-    return this.#phase.kind === 'greeting' ? undefined : this.#phase.remote;
+  get remote(): Hello | undefined {
+    return this.#phase.kind === 'handshake' ? undefined : this.#phase.remote;
   }
 
   /** The link's sequence number, equal on both sides: the dialling side counts its dials. */
   get sequence(): number {
-    return (this.dialledByUs ? this.#options.greeting : this.remote)?.sequence ?? 0;
+    return (this.dialledByUs ? this.#options.hello : this.remote)?.sequence ?? 0;
   }
 
   /** Our pending requests on this link. */
@@ -161,9 +161,9 @@ export class Link {
     return this.#rpc.kind === 'opening' ? 1 : 0;
   }
 
-  /** Handles the control stream that the peer opened: answers its greeting. */
+  /** Handles the control stream that the peer opened: answers its hello message. */
   acceptControl(stream: Stream): void {
-    if (this.dialledByUs || this.#phase.kind !== 'greeting' || this.#phase.control !== undefined) {
+    if (this.dialledByUs || this.#phase.kind !== 'handshake' || this.#phase.control !== undefined) {
       stream.abort(new SkeinError('stream-closed', 'this connection has its control stream'));
       return;
     }
@@ -251,7 +251,7 @@ export class Link {
 
   async #openControl(): Promise<void> {
     try {
-      const signal = AbortSignal.timeout(this.#options.limits.greetingMs);
+      const signal = AbortSignal.timeout(this.#options.limits.helloMs);
       this.#useControl(await this.open(CONTROL_PROTOCOL, CONTROL_FRAME_BYTES_MAX, signal));
     } catch (error) {
       this.close(`the peer refused the control stream: ${error}`);
@@ -259,8 +259,8 @@ export class Link {
   }
 
   #useControl(control: FramedStream): void {
-    if (this.#phase.kind === 'greeting') this.#phase.control = control;
-    if (this.dialledByUs) this.#greet(control);
+    if (this.#phase.kind === 'handshake') this.#phase.control = control;
+    if (this.dialledByUs) this.#sendHello(control);
     void this.#readControl(control);
   }
 
@@ -272,7 +272,7 @@ export class Link {
         const refusal = parseRefusal(value);
         if (refusal !== undefined) return this.#refusedByPeer(refusal);
         const phase = this.#phase;
-        if (phase.kind === 'greeting') await this.#greeted(control, value);
+        if (phase.kind === 'handshake') await this.#receiveHello(control, value);
         else if (value === 'probe') control.send(ALIVE).catch(() => {});
         else if (phase.kind === 'up') {
           if (value === 'leave') phase.left.add('peer');
@@ -285,19 +285,19 @@ export class Link {
     }
   }
 
-  #greet(control: FramedStream): void {
-    control.send(encode(this.#options.greeting)).catch(() => {});
+  #sendHello(control: FramedStream): void {
+    control.send(encode(this.#options.hello)).catch(() => {});
   }
 
-  async #greeted(control: FramedStream, value: unknown): Promise<void> {
-    const remote = parseGreeting(value);
+  async #receiveHello(control: FramedStream, value: unknown): Promise<void> {
+    const remote = parseHello(value);
     if (remote === undefined) {
-      this.close('the peer sent an unknown greeting');
+      this.close('the peer sent an unknown hello message');
       return;
     }
     const refusal = await this.#options.check(this, remote);
     const phase = this.#phase;
-    if (phase.kind !== 'greeting') return;
+    if (phase.kind !== 'handshake') return;
     if (refusal !== undefined) {
       const { detail } = refusal;
       await control.send(refusalFrame(refusal)).catch(() => {});
@@ -309,7 +309,7 @@ export class Link {
       );
       return;
     }
-    if (!this.dialledByUs) this.#greet(control);
+    if (!this.dialledByUs) this.#sendHello(control);
     this.#phase = { kind: 'up', control, remote, probes: [], left: new Set() };
     phase.deadline.cancel();
     this.#options.onUp(this);
@@ -346,7 +346,7 @@ export class Link {
     const error = new SkeinError('peer-unreachable', `${this.peer}: ${reason}`, {
       retryable: true,
     });
-    if (phase.kind === 'greeting') {
+    if (phase.kind === 'handshake') {
       phase.deadline.cancel();
       phase.ready.reject(error);
     } else {
@@ -359,10 +359,10 @@ export class Link {
   }
 }
 
-function parseGreeting(value: unknown): Greeting | undefined {
+function parseHello(value: unknown): Hello | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { incarnation, sequence, addresses, start } = value as Partial<
-    Record<keyof Greeting, unknown>
+    Record<keyof Hello, unknown>
   >;
   if (typeof incarnation !== 'string' || typeof sequence !== 'number') return undefined;
   if (!Array.isArray(addresses)) return undefined;

@@ -57,7 +57,7 @@ export type MeshOptions = PeerAddressesOptions & {
 
 /** The mesh with the methods that joining needs; see join.ts. */
 export interface JoinableMesh extends Mesh {
-  /** Identifies this start of the process; part of every greeting. */
+  /** Identifies this start of the process; part of every hello message. */
   readonly incarnation: string;
   /** Lets non-members open `protocol`, and nothing else. Returns the function that stops it. */
   serveNonMembers(protocol: string, handler: StreamHandler): () => Promise<void>;
@@ -72,7 +72,7 @@ export interface JoinableMesh extends Mesh {
 
 /** A mesh node, used from its own thread. */
 export interface MeshNode extends JoinableMesh {
-  /** Sets the contents of our greetings and the check of others'. Must be called before `admit`. */
+  /** Sets the contents of our hello messages and the check of others'. Must be called before `admit`. */
   introduce(introduction: Introduction): void;
 }
 
@@ -171,7 +171,7 @@ class Libp2pMesh implements MeshNode {
       });
     });
     table.onPeer(({ kind, peer }) => {
-      if (kind === 'connected') this.#peerAddresses.greet(peer);
+      if (kind === 'connected') this.#peerAddresses.sendAllRecords(peer);
     });
     await this.#peerAddresses.start(this.addresses());
   }
@@ -312,7 +312,7 @@ class Libp2pMesh implements MeshNode {
       });
       framed.closed.addEventListener('abort', () => {
         release();
-        // The connection was for joining only. As a member we connect again, with a greeting.
+        // The connection was for joining only. As a member we connect again, with a hello message.
         if (this.#started?.table.linkOf(connection) === undefined) connection.abort(stopped());
       });
       return framed;
@@ -352,7 +352,7 @@ class Libp2pMesh implements MeshNode {
     const { host, table } = this.#running();
     const guarded = (stream: Stream, connection: Connection) => {
       const link = table.linkOf(connection);
-      // Before the greeting is accepted only the control protocol is allowed.
+      // Before the hello message is accepted only the control protocol is allowed.
       const early = link?.up === false && protocol !== CONTROL_PROTOCOL;
       if (!link && protocol === CONTROL_PROTOCOL && this.#answerNonMember(stream, connection))
         return;
@@ -365,7 +365,7 @@ class Libp2pMesh implements MeshNode {
     });
   }
 
-  /** Answers a non-member's greeting with the reason of its removal, if we know one. */
+  /** Answers a non-member's hello message with the reason of its removal, if we know one. */
   #answerNonMember(stream: Stream, connection: Connection): boolean {
     const peer = connection.remotePeer.toString();
     const refusal = this.#introduction.nonMemberRefusal?.(peer);
@@ -373,7 +373,7 @@ class Libp2pMesh implements MeshNode {
     const limits = this.#limits;
     const frameBytesMax = limits.nonMemberFrameBytesMax;
     const options = { peer, protocol: CONTROL_PROTOCOL, frameBytesMax, limits };
-    void refuseGreeting(new FramedStream(stream, options), refusal);
+    void refuseHandshake(new FramedStream(stream, options), refusal);
     return true;
   }
 
@@ -435,10 +435,10 @@ class Libp2pMesh implements MeshNode {
 /**
  * The connection closes after the non-member's time; an error of its stream meanwhile is expected.
  */
-async function refuseGreeting(control: FramedStream, refusal: Refusal): Promise<void> {
+async function refuseHandshake(control: FramedStream, refusal: Refusal): Promise<void> {
   try {
-    // Read the greeting first: a response before it may arrive while the peer does not read yet.
-    for await (const _greeting of control.frames) break;
+    // Read the hello message first: a response before it may arrive while the peer does not read yet.
+    for await (const _hello of control.frames) break;
     await control.send(refusalFrame(refusal));
     await control.closeWrite();
   } catch {

@@ -74,8 +74,8 @@ export class PeerAddresses {
   }
 
   /** Sends all records to a member that has just connected. */
-  greet(peer: PeerId): void {
-    this.#exchange.greet(peer);
+  sendAllRecords(peer: PeerId): void {
+    this.#exchange.sendAllRecords(peer);
   }
 
   /** Handles `ADDRESSES_METHOD`. */

@@ -13,7 +13,7 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { Introduction, Refusal } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
-import { chooseLink, type Greeting, Link } from './link.ts';
+import { chooseLink, type Hello, Link } from './link.ts';
 import type { MeshMetrics } from './mesh-metrics.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 
@@ -37,7 +37,7 @@ type Entry = {
   readonly peer: PeerId;
   /** Addresses from the replicated state. */
   hints: readonly string[];
-  /** Addresses from the peer's last greeting. */
+  /** Addresses from the peer's last hello message. */
   learned: readonly string[];
   /** Addresses from the peer's newest signed record. */
   signed: readonly string[];
@@ -101,8 +101,8 @@ export class PeerTable {
     const link = new Link(connection, {
       clock,
       limits,
-      greeting: this.#greeting(connection.direction === 'outbound' ? ++this.#dials : 0),
-      check: (_link, remote) => this.#checkGreeting(entry, remote),
+      hello: this.#hello(connection.direction === 'outbound' ? ++this.#dials : 0),
+      check: (_link, remote) => this.#checkHello(entry, remote),
       onRefused: (refusal) => this.#options.introduction().onRefused(entry.peer, refusal),
       onUp: () => this.#onUp(entry, link),
       onDown: (_link, reason) => this.#onDown(entry, link, reason),
@@ -207,17 +207,20 @@ export class PeerTable {
     return this.#options.self < peer ? 0 : this.#options.limits.dialDeferMs;
   }
 
-  #greeting(sequence: number): Greeting {
+  #hello(sequence: number): Hello {
     const addresses = this.#options.host.getMultiaddrs().map(String);
     const { start } = this.#options.introduction();
     return { incarnation: this.#options.incarnation, start, sequence, addresses };
   }
 
   /** A process is a copy if another incarnation of the same peer still answers. */
-  async #checkGreeting(entry: Entry, remote: Greeting): Promise<Refusal | undefined> {
+  async #checkHello(entry: Entry, remote: Hello): Promise<Refusal | undefined> {
     const refusal = this.#options.introduction().check(entry.peer, remote);
     if (refusal !== undefined) {
-      this.#options.log.warn({ peer: entry.peer, ...refusal }, 'refused the greeting of a copy');
+      this.#options.log.warn(
+        { peer: entry.peer, ...refusal },
+        'refused the hello message of a copy',
+      );
       return refusal;
     }
     const others = [...entry.links].filter(

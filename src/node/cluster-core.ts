@@ -123,7 +123,7 @@ export async function openCluster(
   // Only after the state is restored, which would be a change per object.
   const unfollow = followKnowledge(
     { state, clock },
-    { greetings: introduce, zones: (zones) => thread.tellZones(zones) },
+    { facts: introduce, zones: (zones) => thread.tellZones(zones) },
   );
   const gated = await openStore(components, config, { mesh, consensus, state, directory });
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
@@ -181,7 +181,7 @@ async function transferFromFullDisk(consensus: Consensus, log: Logger): Promise<
   }
 }
 
-/** Returns the handler for a member that refuses this one's greeting. */
+/** Returns the handler for a member that refuses this one's hello message. */
 function refusalHandler(
   supersession: Supersession,
   { onFatal }: ClusterCoreComponents,

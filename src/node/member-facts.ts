@@ -17,7 +17,7 @@ import type { Zones } from './consensus-worker.ts';
 const ZONES_PAUSE_MS = 500;
 
 /**
- * Returns the facts by which greetings are checked. Before the state is restored the copy in
+ * Returns the facts by which hello messages are checked. Before the state is restored the copy in
  * `cluster` is used.
  */
 export function memberKnowledge(state: StoreReader, cluster: ClusterFile): MemberKnowledge {
@@ -41,12 +41,12 @@ export function memberKnowledge(state: StoreReader, cluster: ClusterFile): Membe
 }
 
 /**
- * Calls `tell.greetings` and `tell.zones` now and after each change. Returns the function that
+ * Calls `tell.facts` and `tell.zones` now and after each change. Returns the function that
  * stops it.
  */
 export function followKnowledge(
   { state, clock }: { readonly state: StoreReader; readonly clock: Clock },
-  tell: { readonly greetings: () => void; readonly zones: (zones: Zones) => void },
+  tell: { readonly facts: () => void; readonly zones: (zones: Zones) => void },
 ): () => void {
   let told = '';
   let pause: Timer | undefined;
@@ -61,12 +61,12 @@ export function followKnowledge(
     pause ??= clock.after(ZONES_PAUSE_MS, tellZones);
   };
   const onMembers = () => {
-    tell.greetings();
+    tell.facts();
     tellZones();
   };
   const watches = [
     state.watch(MEMBERS_PREFIX, undefined, onMembers),
-    state.watch(SUPERSEDED_PREFIX, undefined, tell.greetings),
+    state.watch(SUPERSEDED_PREFIX, undefined, tell.facts),
     state.watch(resourcePrefix('', 'nodes'), undefined, tellZonesSoon),
   ];
   onMembers();

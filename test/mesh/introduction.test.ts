@@ -10,7 +10,7 @@ const claim = (start: number, incarnation = 'x'): Claim => ({ start, incarnation
 t.test('introduction: a start newer than all known ones is accepted', (t) => {
   t.equal(checkClaim(claim(1), undefined), undefined);
   t.equal(checkClaim(claim(4), claim(3)), undefined);
-  t.equal(checkClaim(claim(3), claim(3)), undefined, 'the known one greets again');
+  t.equal(checkClaim(claim(3), claim(3)), undefined, 'the known one connects again');
   t.equal(checkClaim(claim(0), undefined), undefined, 'a member of the first release');
   t.equal(checkClaim(claim(0), claim(3)), undefined, 'or one that was rolled back to it');
   t.end();

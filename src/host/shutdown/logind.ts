@@ -87,7 +87,7 @@ function startLock(): RunningProgram {
   return startHelper('systemd-inhibit', [...lock, 'cat']);
 }
 
-/** Its greeting counts as news too: a shutdown may have begun before it listened. */
+/** Its first line counts as news too: a shutdown may have begun before it listened. */
 function startMonitor(
   { clock, log, onPreparing }: InhibitorComponents,
   signal: AbortSignal,

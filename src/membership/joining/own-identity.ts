@@ -61,7 +61,7 @@ export function identityFault(facts: IdentityFacts): SkeinError | undefined {
   return undefined;
 }
 
-/** Returns the error of a node whose greeting was refused by a member. */
+/** Returns the error of a node whose hello message was refused by a member. */
 export function refusedError(root: string, by: string, refusal: Refusal): SkeinError {
   const { kind, detail } = refusal;
   if (kind === 'older-copy') return olderCopy(root, `${by} refused it: ${detail}`);

@@ -12,7 +12,7 @@ import type { MeshStream, PeerId } from '../types.ts';
 import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
 
 /**
- * The facts by which greetings are checked. Plain data, since the thread that knows them may be
+ * The facts by which hello messages are checked. Plain data, since the thread that knows them may be
  * busy when a peer connects.
  */
 export type MemberKnowledge = {
