@@ -148,7 +148,7 @@ export type LogPart =
  * Reads a node's own metrics, settings and logs from anywhere in the cluster. Every call rejects if
  * the node does not answer in time.
  */
-export interface NodeInside {
+export interface NodeInternals {
   details(node: string): Promise<NodeDetails>;
   /** The metrics of the node's process and pod agent, or of its probes, as Prometheus text. */
   metrics(node: string, page?: 'probes'): Promise<string>;

@@ -21,7 +21,10 @@ import { ofFamily } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
-import { type PlaceOptions, resolveMembership } from '../membership/joining/cluster-bootstrap.ts';
+import {
+  type BootstrapOptions,
+  resolveMembership,
+} from '../membership/joining/cluster-bootstrap.ts';
 import { refusedError } from '../membership/joining/own-identity.ts';
 import { Supersession } from '../membership/joining/superseded.ts';
 import { admissionOf } from '../membership/members.ts';
@@ -42,7 +45,7 @@ import { StoreState } from '../store/state.ts';
 import { registerStoreMetrics } from '../store/store-metrics.ts';
 import type { Store } from '../store/types.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
-import { followKnowledge, memberKnowledge } from './member-facts.ts';
+import { followMemberFacts, memberFacts } from './member-facts.ts';
 
 export type ClusterCoreComponents = {
   readonly clock: Clock;
@@ -75,7 +78,7 @@ export type ClusterCore = OwnAddresses & {
 /** Starts mesh, consensus and store; creates or joins a cluster at first start. */
 export async function openCluster(
   components: ClusterCoreComponents,
-  options: PlaceOptions,
+  options: BootstrapOptions,
 ): Promise<ClusterCore> {
   const { clock, log, metrics, thread, onFatal } = components;
   const { config, paths } = options;
@@ -108,7 +111,7 @@ export async function openCluster(
   }
   const supersession = new Supersession();
   const onRefused = refusalHandler(supersession, components, paths);
-  const introduce = () => mesh.introduce(memberKnowledge(state, cluster), onRefused);
+  const introduce = () => mesh.introduce(memberFacts(state, cluster), onRefused);
   introduce();
   mesh.admit(admissionOf(cluster.members, mesh.self, config.peers));
   const consensus = await thread.startConsensus(mesh, state, {
@@ -121,7 +124,7 @@ export async function openCluster(
     votersMax: config.votersMax,
   });
   // Only after the state is restored, which would be a change per object.
-  const unfollow = followKnowledge(
+  const unfollow = followMemberFacts(
     { state, clock },
     { facts: introduce, zones: (zones) => thread.tellZones(zones) },
   );
@@ -147,7 +150,7 @@ type Replica = Pick<ClusterCore, 'mesh' | 'consensus' | 'state'> & { readonly di
 /** Creates the store with the gates that refuse growth: its quota, and free disk space. */
 async function openStore(
   { clock, random, log, metrics }: ClusterCoreComponents,
-  config: PlaceOptions['config'],
+  config: BootstrapOptions['config'],
   { mesh, consensus, state, directory }: Replica,
 ): Promise<Pick<ClusterCore, 'store' | 'quota' | 'freeSpace' | 'votersFreeSpace'>> {
   const quota = new SpaceQuota(state, { quotaBytes: config.storeQuotaMib * 1024 ** 2 });

@@ -8,7 +8,7 @@ import type { ClusterFile } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
 import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
-import type { MemberKnowledge } from '../mesh/relay/mesh-relay.ts';
+import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { Zones } from './consensus-worker.ts';
@@ -20,7 +20,7 @@ const ZONES_PAUSE_MS = 500;
  * Returns the facts by which hello messages are checked. Before the state is restored the copy in
  * `cluster` is used.
  */
-export function memberKnowledge(state: StoreReader, cluster: ClusterFile): MemberKnowledge {
+export function memberFacts(state: StoreReader, cluster: ClusterFile): MemberFacts {
   const members = new Map(
     [...cluster.members, ...readMembers(state)].map(({ peer, start, incarnation }) => [
       peer,
@@ -44,7 +44,7 @@ export function memberKnowledge(state: StoreReader, cluster: ClusterFile): Membe
  * Calls `tell.facts` and `tell.zones` now and after each change. Returns the function that
  * stops it.
  */
-export function followKnowledge(
+export function followMemberFacts(
   { state, clock }: { readonly state: StoreReader; readonly clock: Clock },
   tell: { readonly facts: () => void; readonly zones: (zones: Zones) => void },
 ): () => void {

@@ -193,7 +193,7 @@ async function start(config: NodeConfig, starting: Starting): Promise<Started> {
     },
     { config, given, paths, token, version: VERSION },
   );
-  stops.add('knowledge of members', async () => core.unfollow());
+  stops.add('member facts', async () => core.unfollow());
   stops.add('mesh', () => core.mesh.stop());
   stops.add('consensus', () => core.consensus.stop());
   stops.add('disk space', async () => core.freeSpace.stop());

@@ -31,7 +31,7 @@ import { agentOptions } from './agents/agent-options.ts';
 import { startControllers } from './agents/controllers.ts';
 import { membersPort } from './agents/members-port.ts';
 import { startClusterImages } from './agents/node-images.ts';
-import { nodeDetails, serveNodeInside } from './agents/node-internals.ts';
+import { nodeDetails, serveNodeInternals } from './agents/node-internals.ts';
 import { startNodePods, withVolumeUsage } from './agents/node-pods.ts';
 import { objectApiPort } from './agents/object-api-port.ts';
 import type { ClusterCore } from './cluster-core.ts';
@@ -87,11 +87,11 @@ export async function startServices(context: ServiceContext): Promise<Services> 
   let pods: PodsAgent | undefined;
   const usage = serveUsage({ mesh, store, clock, random }, config);
   const details = withVolumeUsage(nodeDetails({ clock, random, paths }, config), () => pods);
-  const inside = serveNodeInside({ mesh, store, details, metrics }, config);
+  const internals = serveNodeInternals({ mesh, store, details, metrics }, config);
   const status = () => reportStatus(core, config, { version: VERSION, health: health.report() });
   const journal = startNodeJournal(context);
   const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
-  const sources = { health: health.checks, usage, inside, journal };
+  const sources = { health: health.checks, usage, internals, journal };
   const ofApi = await apiComponents(context, sources, () => pods);
   const local = await openLocalApi(ofApi, config);
   const { client } = local;
@@ -172,7 +172,7 @@ export async function startServices(context: ServiceContext): Promise<Services> 
 /** Opens the audit log and gathers the API's ports. `localPods` is undefined until the pod agent runs. */
 async function apiComponents(
   { core, config, shared, stops }: ServiceContext,
-  sources: Pick<ApiComponents, 'health' | 'usage' | 'inside' | 'journal'>,
+  sources: Pick<ApiComponents, 'health' | 'usage' | 'internals' | 'journal'>,
   localPods: () => PodsAgent | undefined,
 ): Promise<ApiComponents> {
   const { mesh, store, cluster, nodeAddresses, site } = core;

@@ -15,7 +15,7 @@ const SMALL_BYTES = 64 * 1024;
 type LargeBody = { bytes: number; readonly refuse: () => void };
 
 /** One per server. */
-export class BodyRoom {
+export class RequestBodyBudget {
   readonly #bytesMax: number;
   /** Bodies that are still arriving, the oldest first. */
   readonly #arriving = new Set<LargeBody>();

@@ -22,7 +22,7 @@ import { notAcceptable, unknownPath, wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { bodyFormatOf, discoveryForm, discoveryType, negotiate } from '../http/negotiate.ts';
 import { type ApiPath, parsePath, type ResourcePath } from '../http/path.ts';
-import type { BodyRoom } from '../http/request-body-budget.ts';
+import type { RequestBodyBudget } from '../http/request-body-budget.ts';
 import { send, sendFormatted, sendValue } from '../http/respond.ts';
 import { writeOptions } from '../http/write-options.ts';
 import type { MetricsPages } from '../metrics/pages.ts';
@@ -47,7 +47,7 @@ export type RouterComponents = ServerParts & {
   readonly builtInMetrics: BuiltInMetrics;
   readonly metrics: MetricsPages;
   readonly flows: FlowGate;
-  readonly bodies: BodyRoom;
+  readonly bodies: RequestBodyBudget;
   readonly diagnostics: DiagnosticRoutes;
 };
 

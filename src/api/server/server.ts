@@ -1,6 +1,6 @@
 /** The API server: wires flow control, router and request handler to a listener. */
 
-import type { NodeInside } from '../../contracts/node-details.ts';
+import type { NodeInternals } from '../../contracts/node-details.ts';
 import type { ClusterUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -26,7 +26,7 @@ import {
   type ListenerOptions,
   REQUEST_TIMEOUT_MS,
 } from '../http/listener.ts';
-import { BodyRoom } from '../http/request-body-budget.ts';
+import { RequestBodyBudget } from '../http/request-body-budget.ts';
 import { MetricsPages } from '../metrics/pages.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
 import type { EndpointComponents } from '../objects/pick-endpoint.ts';
@@ -54,7 +54,7 @@ export type ApiServerComponents = {
   /** Resource usage of nodes, for `nodes/<name>/proxy`. Default: no measurements. */
   readonly usage?: ClusterUsage;
   /** Default: no further details of nodes. */
-  readonly inside?: NodeInside;
+  readonly internals?: NodeInternals;
   /** Default: one of its own. */
   readonly builtInMetrics?: BuiltInMetrics;
   /** True while this node runs the controllers. Default: never. */
@@ -146,13 +146,13 @@ function createHandler(
       random: components.random ?? entropyRandom(),
       clock,
       ...(components.usage === undefined ? {} : { usage: components.usage }),
-      ...(components.inside === undefined ? {} : { inside: components.inside }),
+      ...(components.internals === undefined ? {} : { internals: components.internals }),
     }),
     openApi: new OpenApiDocuments(catalog, options.skeinVersion, clock),
     issuer: components.issuer,
     metrics: new MetricsPages({ ...components, catalog }, options.skeinVersion),
     builtInMetrics: components.builtInMetrics ?? new BuiltInMetrics(components),
-    bodies: new BodyRoom(),
+    bodies: new RequestBodyBudget(),
     diagnostics: components.diagnostics ?? { serveWhy: notServed, servePath: notServed },
     clock,
     health,

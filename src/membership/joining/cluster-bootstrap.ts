@@ -36,12 +36,12 @@ import { rangesOfNewCluster } from '../site-overlaps.ts';
 import { type JoinGrant, parseGrant } from './join-grant.ts';
 import { identityFault, rejoinRemedy } from './own-identity.ts';
 
-export type PlaceComponents = {
+export type BootstrapComponents = {
   readonly log: Logger;
   readonly signal: AbortSignal;
 };
 
-export type PlaceOptions = {
+export type BootstrapOptions = {
   readonly config: NodeConfig;
   /** Settings that were set explicitly. */
   readonly given: ReadonlySet<SettingKey>;
@@ -68,7 +68,7 @@ export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number
 function restartMember(
   file: ClusterFile,
   mesh: JoinableMesh,
-  options: PlaceOptions,
+  options: BootstrapOptions,
   log: Logger,
 ): ClusterFile {
   const { config, paths, token } = options;
@@ -94,8 +94,8 @@ function restartMember(
 /** Reads, creates or requests this node's membership in a cluster, and counts the start. */
 export async function resolveMembership(
   mesh: JoinableMesh,
-  components: PlaceComponents,
-  options: PlaceOptions,
+  components: BootstrapComponents,
+  options: BootstrapOptions,
 ): Promise<ClusterFile> {
   const { paths, token } = options;
   const [existing, machine] = await Promise.all([
@@ -112,18 +112,23 @@ export async function resolveMembership(
     joining: token !== undefined,
   });
   if (fault !== undefined) throw fault;
-  const place = existing
+  const joined = existing
     ? restartMember(existing, mesh, options, components.log)
     : token === undefined
       ? await createCluster(mesh, components.log, options)
       : await joinCluster(mesh, token, machine, components, options);
-  const starts = (place.starts ?? 0) + 1;
+  const starts = (joined.starts ?? 0) + 1;
   const caCertificatePem = await maybeExtendAuthority({
-    certificatePem: place.caCertificatePem,
-    keyPem: place.caKeyPem,
+    certificatePem: joined.caCertificatePem,
+    keyPem: joined.caKeyPem,
   });
-  if (caCertificatePem !== place.caCertificatePem) components.log.warn({}, AUTHORITY_EXTENDED);
-  const cluster = { ...place, caCertificatePem, starts, secretsKey: clusterKeyOf(place).toText() };
+  if (caCertificatePem !== joined.caCertificatePem) components.log.warn({}, AUTHORITY_EXTENDED);
+  const cluster = {
+    ...joined,
+    caCertificatePem,
+    starts,
+    secretsKey: clusterKeyOf(joined).toText(),
+  };
   // Both are written before this start is announced: a number must never be announced twice.
   await writeClusterFile(paths.cluster, cluster);
   const { clusterId, node, peer } = cluster;
@@ -137,7 +142,7 @@ export async function resolveMembership(
 async function createCluster(
   mesh: JoinableMesh,
   log: Logger,
-  { config, given }: PlaceOptions,
+  { config, given }: BootstrapOptions,
 ): Promise<ClusterFile> {
   const [authority, tokenKeyPem] = await Promise.all([createAuthority(), createTokenKey()]);
   const clusterId = randomUUID();
@@ -162,8 +167,8 @@ async function joinCluster(
   mesh: JoinableMesh,
   token: string,
   machine: MachineRecord | undefined,
-  { log, signal }: PlaceComponents,
-  options: PlaceOptions,
+  { log, signal }: BootstrapComponents,
+  options: BootstrapOptions,
 ): Promise<ClusterFile> {
   const { config, version } = options;
   // A machine with a wiped directory sends its former identity, which cannot be running any more.

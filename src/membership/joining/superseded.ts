@@ -23,7 +23,7 @@ export type SupersededRecord = {
 export const supersededKey = (peer: string): string => internalKey(AREA, peer);
 
 /** How long after its start a member counts as returning, not as working in a cluster. */
-const COMING_BACK_MS = 15_000;
+const RETURNING_AFTER_START_MS = 15_000;
 
 /**
  * Decides whether a member stops when a recovered cluster reports it as superseded. A returning one
@@ -35,25 +35,25 @@ export function acceptsSuperseded(facts: {
   readonly hasLeader: boolean;
   readonly upMs: number;
 }): boolean {
-  return !facts.hasLeader || facts.upMs < COMING_BACK_MS;
+  return !facts.hasLeader || facts.upMs < RETURNING_AFTER_START_MS;
 }
 
 /**
  * Distributes the reports of recovered survivors to listeners; earlier ones are kept for the first.
  */
 export class Supersession {
-  #said: string | undefined;
+  #successor: string | undefined;
   #listener: ((clusterId: string) => void) | undefined;
 
   /** A survivor continued as cluster `clusterId`, without this node. */
   hear(clusterId: string): void {
-    this.#said = clusterId;
+    this.#successor = clusterId;
     this.#listener?.(clusterId);
   }
 
   follow(listener: (clusterId: string) => void): void {
     this.#listener = listener;
-    if (this.#said !== undefined) listener(this.#said);
+    if (this.#successor !== undefined) listener(this.#successor);
   }
 }
 

@@ -15,7 +15,7 @@ import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
  * The facts by which hello messages are checked. Plain data, since the thread that knows them may be
  * busy when a peer connects.
  */
-export type MemberKnowledge = {
+export type MemberFacts = {
   /** Number of this member's starts; must be durable before it is sent. */
   readonly start: number;
   /** The newest known start of each member. */
@@ -50,8 +50,8 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     mesh.admit(new Map(members as readonly (readonly [PeerId, readonly string[]])[]));
     tellPeers();
   });
-  calls.hear('mesh.introduce', ([knowledge]) => {
-    const { start, starts, nonMembers } = knowledge as MemberKnowledge;
+  calls.hear('mesh.introduce', ([facts]) => {
+    const { start, starts, nonMembers } = facts as MemberFacts;
     const recorded = new Map(starts);
     const refusals = new Map(nonMembers);
     mesh.introduce({

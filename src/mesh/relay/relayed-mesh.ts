@@ -20,7 +20,7 @@ import type {
   StreamHandler,
   StreamOptions,
 } from '../types.ts';
-import type { MemberKnowledge } from './mesh-relay.ts';
+import type { MemberFacts } from './mesh-relay.ts';
 import { RelayedStream, StreamTable } from './stream-relay.ts';
 
 /** Properties of the started mesh. */
@@ -85,9 +85,9 @@ export class RelayedMesh implements JoinableMesh {
   }
 
   /** Sets this member's start and the known starts of others. Must be called before `admit`. */
-  introduce(knowledge: MemberKnowledge, onRefused: (by: PeerId, refusal: Refusal) => void): void {
+  introduce(facts: MemberFacts, onRefused: (by: PeerId, refusal: Refusal) => void): void {
     this.#onRefused = onRefused;
-    this.#calls.tell('mesh.introduce', knowledge);
+    this.#calls.tell('mesh.introduce', facts);
   }
 
   handle(protocol: string, handler: StreamHandler, options: StreamOptions = {}): void {

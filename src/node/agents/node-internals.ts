@@ -5,7 +5,7 @@
 
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
-import type { LogPart, NodeDetails, NodeInside } from '../../contracts/node-details.ts';
+import type { LogPart, NodeDetails, NodeInternals } from '../../contracts/node-details.ts';
 import type { DataPaths } from '../../data-directory/data-dir.ts';
 import { readHostLog } from '../../host/host-logs.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -17,7 +17,7 @@ import { kubeletConfiguration } from '../../settings/kubelet-configuration.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 
-export type NodeInsideComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
+export type NodeInternalsComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
   readonly details: () => Promise<NodeDetails>;
   readonly metrics: Registry;
 };
@@ -52,10 +52,10 @@ export function nodeDetails(
 }
 
 /** Starts serving other nodes, and returns the client for their data. */
-export function serveNodeInside(
-  { mesh, store, details, metrics }: NodeInsideComponents,
+export function serveNodeInternals(
+  { mesh, store, details, metrics }: NodeInternalsComponents,
   config: NodeConfig,
-): NodeInside {
+): NodeInternals {
   const answers: Readonly<Record<string, (question: unknown) => Promise<unknown>>> = {
     [DETAILS]: details,
     [METRICS]: async () => [...(await metrics.page('kubelet'))].join(''),

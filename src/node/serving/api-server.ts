@@ -27,7 +27,7 @@ import { usageKinds } from '../../api/usage/kinds.ts';
 import { createVerbs } from '../../api/verbs/index.ts';
 import { createLocalClient, type LocalClient } from '../../client/local-client.ts';
 import type { Journal } from '../../contracts/journal.ts';
-import type { NodeInside } from '../../contracts/node-details.ts';
+import type { NodeInternals } from '../../contracts/node-details.ts';
 import type { ClusterUsage, CustomMetrics } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -55,7 +55,7 @@ export type ApiComponents = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddress
   readonly isUnreachable: (nodeName: string) => boolean;
   readonly leads: () => boolean;
   readonly usage: ClusterUsage;
-  readonly inside: NodeInside;
+  readonly internals: NodeInternals;
   readonly journal: Journal;
   readonly health: readonly HealthCheck[];
   readonly audit: AuditLog | undefined;

@@ -42,7 +42,7 @@ import type { StreamsFor } from '../../../src/api/streams/endpoints.ts';
 import type { ApiVerbs } from '../../../src/api/types.ts';
 import { usageKinds } from '../../../src/api/usage/kinds.ts';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
-import type { NodeInside } from '../../../src/contracts/node-details.ts';
+import type { NodeInternals } from '../../../src/contracts/node-details.ts';
 import type { ClusterUsage } from '../../../src/contracts/usage.ts';
 import { mountApiRoutes } from '../../../src/diagnostics/routes/mount.ts';
 import type { RouteSources } from '../../../src/diagnostics/types.ts';
@@ -67,7 +67,7 @@ export type HarnessOptions = Partial<Omit<ApiServerOptions, 'tls' | 'port'>> & {
   readonly health?: readonly HealthCheck[];
   /** The usage that metrics.k8s.io serves. Default: the group is not served. */
   readonly usage?: ClusterUsage;
-  readonly inside?: NodeInside;
+  readonly internals?: NodeInternals;
   readonly diagnostics?: Partial<RouteSources>;
   readonly leads?: () => boolean;
   readonly audit?: AuditLog;
@@ -161,7 +161,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     beside,
     verbs: verbsOptions,
     usage,
-    inside,
+    internals,
     diagnostics,
     audit,
     clock = systemClock,
@@ -235,7 +235,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       authorizer: permissions.authorizer,
       streamsFor,
       ...(usage === undefined ? {} : { usage }),
-      ...(inside === undefined ? {} : { inside }),
+      ...(internals === undefined ? {} : { internals }),
       diagnostics: mountApiRoutes({
         answers: () => Promise.reject(unknownPath()),
         handlers: {},

@@ -4,21 +4,21 @@ import { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import t from 'tap';
 import { readBody } from '../../../src/api/http/body.ts';
-import { BodyRoom } from '../../../src/api/http/request-body-budget.ts';
+import { RequestBodyBudget } from '../../../src/api/http/request-body-budget.ts';
 
-function begin(room: BodyRoom, length: number) {
+function begin(budget: RequestBodyBudget, length: number) {
   const headers = { 'content-length': String(length) };
   const request = Object.assign(new EventEmitter(), { headers }) as unknown as IncomingMessage;
   const response = new EventEmitter() as unknown as ServerResponse;
-  const arrival = room.arrival({ request, response });
+  const arrival = budget.arrival({ request, response });
   const send = (bytes: number) => void request.emit('data', Buffer.alloc(bytes));
   return { request, response, arrival, send };
 }
 
 t.test('bodies: at the memory limit, the slowest is refused', async (t) => {
-  const room = new BodyRoom(1_000_000);
-  const [first, second, third] = [600_000, 600_000, 600_000].map((size) => begin(room, size));
-  const small = begin(room, 2_000);
+  const budget = new RequestBodyBudget(1_000_000);
+  const [first, second, third] = [600_000, 600_000, 600_000].map((size) => begin(budget, size));
+  const small = begin(budget, 2_000);
   first?.send(400_000);
   second?.send(600_000);
   second?.request.emit('end');

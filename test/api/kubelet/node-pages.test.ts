@@ -1,7 +1,7 @@
 /** The pages of a kubelet, below a node's proxy. */
 
 import t, { type Test } from 'tap';
-import type { NodeInside } from '../../../src/contracts/node-details.ts';
+import type { NodeInternals } from '../../../src/contracts/node-details.ts';
 import { startServer } from '../http/harness.ts';
 import { detailsOf, USAGE } from './figures.ts';
 
@@ -14,7 +14,7 @@ async function cluster(t: Test) {
     if (node !== 'n1') throw new Error('no route');
     return answer();
   };
-  const inside: NodeInside = {
+  const internals: NodeInternals = {
     details: (node) => of(node, () => detailsOf(uid)),
     metrics: (node) => of(node, () => 'own 1\n'),
     configuration: (node) => of(node, () => ({ maxPods: 110 })),
@@ -26,7 +26,7 @@ async function cluster(t: Test) {
       }),
   };
   const api = await startServer(t, {
-    inside,
+    internals,
     usage: async (node) => (node === 'n1' ? [USAGE] : []),
   });
   await api.createNamespace();

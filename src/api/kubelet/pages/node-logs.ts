@@ -1,6 +1,6 @@
 /** The kubelet's logs/: the node's /var/log, streamed with backpressure. */
 
-import type { LogPart, NodeInside } from '../../../contracts/node-details.ts';
+import type { LogPart, NodeInternals } from '../../../contracts/node-details.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { drained } from '../../http/drain.ts';
@@ -18,14 +18,14 @@ const HTML = 'text/html; charset=utf-8';
  * Sends a directory's names as links, or a file. Rejects with 404, 503, or 400 for an invalid path.
  */
 export async function serveNodeLogs(
-  { inside, clock }: { readonly inside: NodeInside; readonly clock: Clock },
+  { internals, clock }: { readonly internals: NodeInternals; readonly clock: Clock },
   exchange: Exchange,
   node: string,
   page: string,
 ): Promise<void> {
   const { response, signal, request } = exchange;
   const path = decodePath(page.slice(LOGS_PAGE.length + 1));
-  const first = await inside.log(node, path, 0).catch((error: unknown) => {
+  const first = await internals.log(node, path, 0).catch((error: unknown) => {
     throw unavailable(`node "${node}" does not answer: ${messageOf(error)}`);
   });
   if (first.kind === 'absent') {
@@ -50,7 +50,7 @@ export async function serveNodeLogs(
       }
       signal.throwIfAborted();
       offset += part.bytes.length;
-      part = await inside.log(node, path, offset);
+      part = await internals.log(node, path, offset);
     }
     response.end();
   } catch {

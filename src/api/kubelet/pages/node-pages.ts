@@ -4,7 +4,7 @@
  * Read only.
  */
 
-import type { NodeInside } from '../../../contracts/node-details.ts';
+import type { NodeInternals } from '../../../contracts/node-details.ts';
 import type { ClusterUsage, NodeUsage } from '../../../contracts/usage.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -31,7 +31,7 @@ export type NodePagesComponents = {
   /** Default: no measurements. */
   readonly usage?: ClusterUsage;
   /** Default: no further details of nodes. */
-  readonly inside?: NodeInside;
+  readonly internals?: NodeInternals;
 };
 
 type Page = { readonly contentType: string; readonly text: string };
@@ -39,7 +39,7 @@ type Page = { readonly contentType: string; readonly text: string };
 /** The data of pages; each rejects if the node does not respond. */
 type Sources = {
   readonly node: string;
-  readonly inside: NodeInside;
+  readonly internals: NodeInternals;
   /** Those that are not finished: only they have usage. */
   pods(): Promise<readonly Pod[]>;
   allPods(): Promise<readonly StoredObject[]>;
@@ -70,21 +70,21 @@ const PAGES: ReadonlyMap<string, (sources: Sources) => Promise<Page>> = new Map(
       );
       return json({ kind: 'PodList', apiVersion: 'v1', metadata: {}, items });
     },
-    configz: async ({ inside, node }: Sources) =>
-      json({ kubeletconfig: await inside.configuration(node) }),
-    'stats/summary': async ({ inside, node, ...sources }: Sources) => {
+    configz: async ({ internals, node }: Sources) =>
+      json({ kubeletconfig: await internals.configuration(node) }),
+    'stats/summary': async ({ internals, node, ...sources }: Sources) => {
       const [details, usage, pods, claims] = await Promise.all([
-        inside.details(node),
+        internals.details(node),
         sources.usage(),
         sources.pods(),
         sources.claims(),
       ]);
       return json(statsSummary({ details, usage, pods, claims }));
     },
-    metrics: async ({ inside, node, ...sources }: Sources) => {
+    metrics: async ({ internals, node, ...sources }: Sources) => {
       const [own, details, pods, claims] = await Promise.all([
-        inside.metrics(node),
-        inside.details(node),
+        internals.metrics(node),
+        internals.details(node),
         sources.pods(),
         sources.claims(),
       ]);
@@ -92,10 +92,10 @@ const PAGES: ReadonlyMap<string, (sources: Sources) => Promise<Page>> = new Map(
     },
     'metrics/resource': async ({ usage, pods }: Sources) =>
       metrics(resourceMetrics(await usage(), await pods())),
-    'metrics/probes': async ({ inside, node }: Sources) =>
-      metrics(await inside.metrics(node, 'probes')),
-    'metrics/cadvisor': async ({ inside, node }: Sources) =>
-      metrics(cadvisorMetrics(await inside.details(node))),
+    'metrics/probes': async ({ internals, node }: Sources) =>
+      metrics(await internals.metrics(node, 'probes')),
+    'metrics/cadvisor': async ({ internals, node }: Sources) =>
+      metrics(cadvisorMetrics(await internals.details(node))),
   }),
 );
 
@@ -118,8 +118,8 @@ export async function serveNodePage(
     throw failure(404, 'NotFound', text);
   }
   if (method !== 'GET' && method !== 'HEAD') throw wrongMethod();
-  const { inside = SILENT, clock } = components;
-  if (page === undefined) return serveNodeLogs({ inside, clock }, exchange, node, path);
+  const { internals = SILENT, clock } = components;
+  if (page === undefined) return serveNodeLogs({ internals, clock }, exchange, node, path);
   const { contentType, text } = await page(sourcesOf(components, exchange, node)).catch(
     (error: unknown) => {
       throw unavailable(`node "${node}" does not answer: ${messageOf(error)}`);
@@ -129,7 +129,7 @@ export async function serveNodePage(
 }
 
 function sourcesOf(
-  { verbs, catalog, clock, usage, inside = SILENT }: NodePagesComponents,
+  { verbs, catalog, clock, usage, internals = SILENT }: NodePagesComponents,
   exchange: Exchange,
   node: string,
 ): Sources {
@@ -143,7 +143,7 @@ function sourcesOf(
   const onNode = `spec.nodeName=${node}`;
   return {
     node,
-    inside,
+    internals,
     pods: async () => parse(await list('pods', `${onNode},${UNFINISHED}`)),
     allPods: () => list('pods', onNode),
     claims: async () => parse(await list('persistentvolumeclaims')),
@@ -156,7 +156,7 @@ function sourcesOf(
 }
 
 const silent = () => Promise.reject(new Error('it tells nothing of itself'));
-const SILENT: NodeInside = {
+const SILENT: NodeInternals = {
   details: silent,
   metrics: silent,
   configuration: silent,
