@@ -137,7 +137,7 @@ function subscribe<K extends KindName>(
   // The union's members differ only in their type argument, so one call handles all of them.
   const { kind, keys, since, filter, prefilter } = watch as WatchOf<K>;
   const informer = client.informer(kind);
-  const hear = (event: InformerEvent<KindMap[K]>): void => {
+  const onEvent = (event: InformerEvent<KindMap[K]>): void => {
     if (filter !== undefined && !filter(event)) return;
     // After a start all objects are enqueued at low priority, so that changes made meanwhile do not
     // wait for them.
@@ -150,7 +150,7 @@ function subscribe<K extends KindName>(
     for (const key of keys(event.object)) add(key);
     if (event.type === 'modified') for (const key of keys(event.previous)) queue.add(key);
   };
-  return informer.subscribe(hear, prefilter, { changesOnly: since === 'now' });
+  return informer.subscribe(onEvent, prefilter, { changesOnly: since === 'now' });
 }
 
 async function work(

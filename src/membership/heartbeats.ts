@@ -28,7 +28,7 @@ export type HeartbeatComponents = {
   readonly store: Store;
   readonly consensus: Consensus;
   /** Adds the state of the disks to the heartbeats. */
-  readonly votersFreeSpace: Pick<VotersFreeSpace, 'beat' | 'hear'>;
+  readonly votersFreeSpace: Pick<VotersFreeSpace, 'beat' | 'recordBeat'>;
   readonly mesh: Pick<Mesh, 'publish' | 'subscribe'>;
   readonly clock: Clock;
   readonly actors: ActorSystem;
@@ -42,7 +42,7 @@ export function startHeartbeats(components: HeartbeatComponents, nodeName: strin
   const heardAtMs = new Map<string, number>();
   const unsubscribe = mesh.subscribe(TOPIC, (told, from) => {
     heardAtMs.set(from, clock.monotonicMs());
-    votersFreeSpace.hear(told, from);
+    votersFreeSpace.recordBeat(told, from);
   });
 
   const peersHeard = (): string[] => {

@@ -49,7 +49,7 @@ export class VotersFreeSpace implements WriteGate {
   }
 
   /** Handles a heartbeat of another member. */
-  hear(beat: Uint8Array, from: PeerId): void {
+  recordBeat(beat: Uint8Array, from: PeerId): void {
     if (beat.length < 9) {
       this.#shortages.delete(from);
       return;

@@ -67,7 +67,7 @@ export class LocalDiscovery {
   /** Starts listening. A machine without multicast runs without discovery. */
   async start(): Promise<void> {
     try {
-      const socket = await this.#options.open((packet) => this.#hear(packet));
+      const socket = await this.#options.open((packet) => this.#onPacket(packet));
       if (this.#stopped) return socket.close();
       this.#socket = socket;
       this.#schedule();
@@ -113,7 +113,7 @@ export class LocalDiscovery {
     this.#socket?.send(Buffer.concat([MAGIC, record.envelope]));
   }
 
-  #hear(packet: Uint8Array): void {
+  #onPacket(packet: Uint8Array): void {
     const { isMember, own, onBeacon } = this.#options;
     if (this.#stopped || packet.length > MAGIC.length + ENVELOPE_BYTES_MAX) return;
     if (!MAGIC.equals(packet.subarray(0, MAGIC.length))) return;

@@ -191,7 +191,7 @@ function refusalHandler(
   { root, machine }: DataPaths,
 ): (by: string, refusal: Refusal) => void {
   return (by, refusal) => {
-    if (refusal.kind === 'superseded') return supersession.hear(refusal.detail);
+    if (refusal.kind === 'superseded') return supersession.recordSuccessor(refusal.detail);
     // Delete the machine's record of the wrong identity: otherwise its own directory would be
     // refused at the next start.
     const forgotten = clearMachineRecord(machine).catch(() => {});

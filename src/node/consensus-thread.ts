@@ -78,7 +78,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
     { name: 'consensus', workerData: data, transferList: [port2] },
     { onFailure },
   );
-  calls.hear('fatal', ([code, message, retryable]) => {
+  calls.listen('fatal', ([code, message, retryable]) => {
     const text = String(message);
     failed.resolve(
       typeof code === 'string' ? toSkeinError(code, text, retryable === true) : new Error(text),

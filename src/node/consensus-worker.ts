@@ -95,7 +95,7 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   relayMesh(started, calls);
   return { self: started.self, incarnation: started.incarnation, addresses: started.addresses() };
 });
-calls.hear('zones', ([now]) => {
+calls.listen('zones', ([now]) => {
   zones = new Map((now as Zones).map(([peer, zone]) => [peer, { zone }]));
 });
 calls.serve('start.consensus', async ([settings]) => {
@@ -135,7 +135,7 @@ calls.serve('start.consensus', async ([settings]) => {
   // Not earlier: loading code and reading the log delay no heartbeat.
   observeTurns(metrics, 'consensus');
 });
-calls.hear('memory.release', () => void releaseMemory({ clock, log: logger }));
+calls.listen('memory.release', () => void releaseMemory({ clock, log: logger }));
 calls.serve('metrics', () => [...metrics.own.read()]);
 
 function tellFatal(error: unknown): void {

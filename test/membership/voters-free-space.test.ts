@@ -59,7 +59,7 @@ t.test(
     const b = await member('b', ['a', 'c']);
     const c = await member('c', ['a', 'b']);
     const gossip = () => {
-      for (const [name, { room }] of Object.entries({ b, c })) a.room.hear(room.beat(), name);
+      for (const [name, { room }] of Object.entries({ b, c })) a.room.recordBeat(room.beat(), name);
     };
     gossip();
     t.equal(a.room.refuse(GROWTH), undefined);

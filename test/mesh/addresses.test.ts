@@ -154,16 +154,16 @@ const ANY = ['/ip4/127.0.0.1/tcp/0'];
 
 /** A link on which every node receives all beacons, its own included. */
 function link(): { readonly open: OpenBeacon; readonly packets: Uint8Array[] } {
-  const ears = new Set<(packet: Uint8Array) => void>();
+  const receivers = new Set<(packet: Uint8Array) => void>();
   const packets: Uint8Array[] = [];
   const open: OpenBeacon = async (onPacket) => {
-    ears.add(onPacket);
+    receivers.add(onPacket);
     return {
       send: (packet) => {
         packets.push(packet);
-        for (const hear of ears) hear(packet);
+        for (const deliver of receivers) deliver(packet);
       },
-      close: () => void ears.delete(onPacket),
+      close: () => void receivers.delete(onPacket),
     };
   };
   return { open, packets };

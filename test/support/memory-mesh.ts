@@ -195,7 +195,7 @@ class MemoryMesh implements Mesh {
   publish(topic: string, data: Uint8Array): void {
     for (const name of this.#network.names()) {
       this.#network.carry(this.self, name, () =>
-        this.#network.node(name)?.hear(topic, data, this.self),
+        this.#network.node(name)?.deliverGossip(topic, data, this.self),
       );
     }
   }
@@ -244,7 +244,7 @@ class MemoryMesh implements Mesh {
     return handler(body, from, new AbortController().signal);
   }
 
-  hear(topic: string, data: Uint8Array, from: PeerId): void {
+  deliverGossip(topic: string, data: Uint8Array, from: PeerId): void {
     for (const handler of this.#topics.get(topic) ?? []) handler(data, from);
   }
 

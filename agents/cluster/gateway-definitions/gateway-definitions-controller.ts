@@ -66,15 +66,15 @@ export function createGatewayDefinitionsController(
         return { kind: 'done' };
       },
     });
-    const hear = ({ type, key: { name } }: InformerEvent<unknown>) => {
+    const onEvent = ({ type, key: { name } }: InformerEvent<unknown>) => {
       if (type === 'deleted') restoreAtMs.set(name, clock.monotonicMs() + RESTORE_DELAY_MS);
       reconciler.add(name);
     };
     const stopClasses = classes.subscribe((event) => {
-      if (event.key.name === CLASS_NAME) hear(event);
+      if (event.key.name === CLASS_NAME) onEvent(event);
     });
     const stopOutlines = outlines.subscribe((event) => {
-      if (KINDS_BY_NAME.has(event.key.name)) hear(event);
+      if (KINDS_BY_NAME.has(event.key.name)) onEvent(event);
       if (event.key.name === GATEWAY_KINDS.GatewayClass) reconciler.add(CLASS_NAME);
     });
     for (const name of KINDS_BY_NAME.keys()) reconciler.add(name);

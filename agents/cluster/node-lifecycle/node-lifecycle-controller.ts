@@ -85,7 +85,7 @@ export function createNodeLifecycleController(
     receive(lifecycle, message, actor) {
       switch (message.kind) {
         case 'heartbeat':
-          lifecycle.hear(message);
+          lifecycle.recordHeartbeat(message);
           break;
         case 'tick':
           lifecycle.lookAround();
@@ -137,8 +137,8 @@ class NodeLifecycle {
     this.stopped = this.#reconciler.stopped;
   }
 
-  hear(heartbeat: NodeHeartbeat): void {
-    this.#tracker.hear(heartbeat, this.#context.clock.monotonicMs());
+  recordHeartbeat(heartbeat: NodeHeartbeat): void {
+    this.#tracker.recordHeartbeat(heartbeat, this.#context.clock.monotonicMs());
     this.#probes.forget(heartbeat.node);
     // The return of a node is handled at once, not at the next tick.
     if (this.#verdicts.get(heartbeat.node) !== 'heard') this.#judge(heartbeat.node);

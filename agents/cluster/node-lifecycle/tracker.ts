@@ -39,7 +39,7 @@ export class HeartbeatTracker {
   }
 
   /** Records a heartbeat; an outdated one only counts as a sign of life. */
-  hear(heartbeat: NodeHeartbeat, nowMs: number): void {
+  recordHeartbeat(heartbeat: NodeHeartbeat, nowMs: number): void {
     const { node, sentAtMonotonic, peersHeard, load, ready } = heartbeat;
     const known = this.#heard.get(node);
     const overtaken = known !== undefined && sentAtMonotonic < known.sentAtMonotonic;

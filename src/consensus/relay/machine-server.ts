@@ -25,7 +25,7 @@ export function serveMachine(
     return results;
   });
   calls.serve('machine.probe', () => null);
-  calls.hear('machine.snapshot', ([id, level]) => {
+  calls.listen('machine.snapshot', ([id, level]) => {
     const source = machine.snapshot(level as number | undefined);
     // A chunk has been copied to the other thread before that asks for the next.
     const chunks = source.chunks({ overwrite: true })[Symbol.asyncIterator]();
@@ -35,7 +35,7 @@ export function serveMachine(
     const step = await views.get(id as number)?.chunks.next();
     return step === undefined || step.done ? null : step.value;
   });
-  calls.hear('machine.release', ([id]) => {
+  calls.listen('machine.release', ([id]) => {
     const view = views.get(id as number);
     views.delete(id as number);
     view?.source.release();
@@ -53,7 +53,7 @@ export function serveMachine(
   calls.serve('machine.feed', ([id, chunk]) => {
     return feeds.get(id as number)?.give(chunk as Uint8Array) ?? false;
   });
-  calls.hear('machine.fed', ([id, complete]) => feeds.get(id as number)?.end(complete === true));
+  calls.listen('machine.fed', ([id, complete]) => feeds.get(id as number)?.end(complete === true));
 }
 
 /** The chunks of a snapshot, received one by one from the other thread. */

@@ -91,8 +91,8 @@ class RelayedConsensus implements StartedConsensus {
     this.#onError = onError;
     this.#status = statusBeforeStart(nodeId);
     serveMachine(calls, stateMachine, (index) => this.#onProgress(index));
-    calls.hear('consensus.status', ([message]) => this.#onStatus(message as StatusMessage));
-    calls.hear('consensus.leadership', ([event]) => this.#onLeadership(event as LeadershipEvent));
+    calls.listen('consensus.status', ([message]) => this.#onStatus(message as StatusMessage));
+    calls.listen('consensus.leadership', ([event]) => this.#onLeadership(event as LeadershipEvent));
   }
 
   async propose(data: Uint8Array, options: ProposeOptions = {}): Promise<ProposeResult> {

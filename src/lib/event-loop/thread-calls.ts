@@ -41,7 +41,7 @@ export class ThreadCalls {
 
   readonly #onError: (error: unknown, method: string) => void;
 
-  /** @param onError receives errors of `hear` listeners, which no caller awaits. */
+  /** @param onError receives the errors of listeners, which no caller awaits. */
   constructor(port: ThreadPort, onError: (error: unknown, method: string) => void) {
     this.#port = port;
     this.#onError = onError;
@@ -54,7 +54,7 @@ export class ThreadCalls {
   }
 
   /** Registers the listener for `tell` messages of `method`. */
-  hear(method: string, listener: TellHandler): void {
+  listen(method: string, listener: TellHandler): void {
     this.#listeners.set(method, listener);
   }
 
@@ -120,7 +120,7 @@ export class ThreadCalls {
     const [kind, first, second, third] = message;
     switch (kind) {
       case TELL:
-        this.#heard(first as string, second as readonly unknown[]);
+        this.#callListener(first as string, second as readonly unknown[]);
         return;
       case ANSWER:
         this.#settle(first as number)?.resolve(second);
@@ -141,7 +141,7 @@ export class ThreadCalls {
     }
   }
 
-  #heard(method: string, args: readonly unknown[]): void {
+  #callListener(method: string, args: readonly unknown[]): void {
     try {
       this.#listeners.get(method)?.(args);
     } catch (error) {

@@ -46,7 +46,7 @@ export class Supersession {
   #listener: ((clusterId: string) => void) | undefined;
 
   /** A survivor continued as cluster `clusterId`, without this node. */
-  hear(clusterId: string): void {
+  recordSuccessor(clusterId: string): void {
     this.#successor = clusterId;
     this.#listener?.(clusterId);
   }

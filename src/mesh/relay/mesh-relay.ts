@@ -46,11 +46,11 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     tellPeers();
     calls.tell('mesh.peer', kind, peer);
   });
-  calls.hear('mesh.admit', ([members]) => {
+  calls.listen('mesh.admit', ([members]) => {
     mesh.admit(new Map(members as readonly (readonly [PeerId, readonly string[]])[]));
     tellPeers();
   });
-  calls.hear('mesh.introduce', ([facts]) => {
+  calls.listen('mesh.introduce', ([facts]) => {
     const { start, starts, nonMembers } = facts as MemberFacts;
     const recorded = new Map(starts);
     const refusals = new Map(nonMembers);
@@ -61,11 +61,11 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
       onRefused: (by, refusal) => calls.tell('mesh.refused', by, refusal),
     });
   });
-  calls.hear('mesh.handle', ([protocol, frameBytesMax]) => {
+  calls.listen('mesh.handle', ([protocol, frameBytesMax]) => {
     const name = protocol as string;
     mesh.handle(name, hand(name), limitOf(frameBytesMax));
   });
-  calls.hear('mesh.serve', ([method]) => {
+  calls.listen('mesh.serve', ([method]) => {
     mesh.serve(method as string, async (body, from, signal) =>
       decode((await calls.call('mesh.answer', [method, encode(body), from], signal)) as Uint8Array),
     );
@@ -101,7 +101,7 @@ function relayWelcome(
   hand: (protocol: string) => (stream: MeshStream) => void,
 ): void {
   const welcomes = new Map<string, () => Promise<void>>();
-  calls.hear('mesh.welcome', ([protocol]) => {
+  calls.listen('mesh.welcome', ([protocol]) => {
     const name = protocol as string;
     welcomes.set(name, mesh.serveNonMembers(name, hand(name)));
   });
@@ -114,13 +114,15 @@ function relayWelcome(
 
 function relayGossip(mesh: MeshNode, calls: ThreadCalls): void {
   const topics = new Map<string, () => void>();
-  calls.hear('mesh.publish', ([topic, data]) => mesh.publish(topic as string, data as Uint8Array));
-  calls.hear('mesh.subscribe', ([topic]) => {
+  calls.listen('mesh.publish', ([topic, data]) =>
+    mesh.publish(topic as string, data as Uint8Array),
+  );
+  calls.listen('mesh.subscribe', ([topic]) => {
     const name = topic as string;
     const pass = (data: Uint8Array, from: PeerId) => calls.tell('mesh.gossip', name, data, from);
     topics.set(name, mesh.subscribe(name, pass));
   });
-  calls.hear('mesh.unsubscribe', ([topic]) => {
+  calls.listen('mesh.unsubscribe', ([topic]) => {
     topics.get(topic as string)?.();
     topics.delete(topic as string);
   });

@@ -54,22 +54,22 @@ export class RelayedMesh implements JoinableMesh {
     this.#calls = calls;
     this.#log = log;
     this.#streams = new StreamTable(calls);
-    calls.hear('mesh.peers', ([peers, now]) => {
+    calls.listen('mesh.peers', ([peers, now]) => {
       this.#peers = peers as readonly PeerInfo[];
       this.#addresses = now as readonly string[];
     });
-    calls.hear('mesh.peer', ([kind, peer]) => {
+    calls.listen('mesh.peer', ([kind, peer]) => {
       for (const listener of this.#listeners) listener({ kind, peer } as PeerEvent);
     });
-    calls.hear('mesh.refused', ([by, refusal]) => {
+    calls.listen('mesh.refused', ([by, refusal]) => {
       this.#onRefused(by as PeerId, refusal as Refusal);
     });
-    calls.hear('mesh.gossip', ([topic, data, from]) => {
+    calls.listen('mesh.gossip', ([topic, data, from]) => {
       for (const handler of this.#gossipHandlers.get(topic as string) ?? []) {
         handler(data as Uint8Array, from as PeerId);
       }
     });
-    calls.hear('mesh.stream', ([id, protocol, peer]) => {
+    calls.listen('mesh.stream', ([id, protocol, peer]) => {
       void this.#accept(id as number, protocol as string, peer as PeerId);
     });
     calls.serve('mesh.answer', async ([method, body, from], signal) => {

@@ -44,13 +44,13 @@ export class StreamTable<S extends StreamEnd> {
 
   constructor(calls: ThreadCalls) {
     const of = (id: unknown) => this.#streams.get(id as number);
-    calls.hear('stream.frame', ([id, frame]) => of(id)?.onFrame(frame as Uint8Array));
-    calls.hear('stream.taken', ([id, bytes]) => of(id)?.onTaken(bytes as number));
-    calls.hear('stream.end', ([id]) => of(id)?.onEnd());
-    calls.hear('stream.abort', ([id, code, message, retryable]) => {
+    calls.listen('stream.frame', ([id, frame]) => of(id)?.onFrame(frame as Uint8Array));
+    calls.listen('stream.taken', ([id, bytes]) => of(id)?.onTaken(bytes as number));
+    calls.listen('stream.end', ([id]) => of(id)?.onEnd());
+    calls.listen('stream.abort', ([id, code, message, retryable]) => {
       of(id)?.onAbort(toSkeinError(String(code), String(message), retryable === true));
     });
-    calls.hear('stream.closed', ([id]) => {
+    calls.listen('stream.closed', ([id]) => {
       of(id)?.onClosed();
       this.#streams.delete(id as number);
     });

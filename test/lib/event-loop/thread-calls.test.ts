@@ -19,7 +19,7 @@ t.test(
   async (t) => {
     const { near, far } = connect(t);
     const seen: unknown[] = [];
-    far.hear('note', ([value]) => seen.push(value));
+    far.listen('note', ([value]) => seen.push(value));
     far.serve('echo', ([value]) => {
       seen.push('called');
       return value;
@@ -40,7 +40,7 @@ t.test(
     far.serve('fail', () => {
       throw new SkeinError('store-full', 'no room', { retryable: true });
     });
-    far.hear('fail', () => {
+    far.listen('fail', () => {
       throw new Error('of a listener');
     });
     near.tell('fail');

@@ -62,7 +62,7 @@ async function world(t: Test, options: WorldOptions = {}) {
   const handlers = new Map<string, RequestHandler>();
   const quorum = { here: true };
   const connected = {
-    hear: (_event: PeerEvent): void => {},
+    onEvent: (_event: PeerEvent): void => {},
     answer: (_method: string, _body: unknown): unknown => ({}),
   };
   const mesh = {
@@ -72,7 +72,7 @@ async function world(t: Test, options: WorldOptions = {}) {
       admitted.push([...members].map(([peer, hints]) => `${peer} at ${hints}`).join('; ')),
     serve: (method: string, handler: RequestHandler) => handlers.set(method, handler),
     onPeer: (listener: (event: PeerEvent) => void) => {
-      connected.hear = listener;
+      connected.onEvent = listener;
       return () => {};
     },
     request: async (...[, method, body]: Parameters<Mesh['request']>) =>
@@ -133,8 +133,8 @@ t.test(
     const { supersession, failed, paths, leading } = await world(t);
     // As if the whole old majority returned: it elects a leader at once.
     leading.leader = 'p2';
-    supersession.hear('new-cluster');
-    supersession.hear('new-cluster');
+    supersession.recordSuccessor('new-cluster');
+    supersession.recordSuccessor('new-cluster');
     await until(() => failed.length > 0, 'it to fail');
     t.match(failed, [
       {
@@ -151,12 +151,12 @@ t.test('membership: a working cluster is not stopped by a former member', async 
   const { supersession, failed, paths, leading, clock } = await world(t);
   leading.leader = 'p2';
   await clock.advance(20_000);
-  supersession.hear('new-cluster');
+  supersession.recordSuccessor('new-cluster');
   await settle();
   t.strictSame(failed, []);
   t.equal((await readClusterFile(paths.cluster))?.supersededBy, undefined);
   leading.leader = undefined;
-  supersession.hear('new-cluster');
+  supersession.recordSuccessor('new-cluster');
   await until(() => failed.length > 0, 'it to fail, without a leader');
 });
 
@@ -185,7 +185,7 @@ t.test('membership: a returning node gets the current members from any member', 
   const successor = { ...OTHER, peer: 'p3', node: 'node3' };
   const list = { members: [OWN, OTHER, successor], membersRevision: 1_000 };
   connected.answer = (method) => (method === MEMBERS_METHOD ? list : {});
-  connected.hear({ kind: 'connected', peer: 'p2' });
+  connected.onEvent({ kind: 'connected', peer: 'p2' });
   await until(() => /p3/.test(admitted.at(-1) ?? ''), 'the successor to be admitted');
   await putMember(store, { ...OTHER, start: 7 });
   t.match(admitted.at(-1), /p3/, 'our replica is behind, and does not take it back');

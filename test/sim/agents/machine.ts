@@ -54,7 +54,7 @@ export class Machine {
       `${LABEL_NODE}=${node}`,
       {
         onConnected: () => {},
-        onEvent: ({ kind, id, labels }) => this.#hear(kind, id, labels),
+        onEvent: ({ kind, id, labels }) => this.#onEvent(kind, id, labels),
       },
       new AbortController().signal,
     );
@@ -75,7 +75,7 @@ export class Machine {
     }
   }
 
-  #hear(
+  #onEvent(
     kind: 'started' | 'paused' | 'exited' | 'removed',
     id: string,
     labels: Readonly<Record<string, string>>,

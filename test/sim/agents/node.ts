@@ -100,7 +100,7 @@ export class SimNode {
     for (const { name, behaviour } of controllers) host.register(name, behaviour);
     for (const { kind } of doors.allKinds) this.client.informer(kind as KindName);
     const replicated = { store: this.#store, consensus: this.#consensus };
-    const votersFreeSpace = { beat: () => Uint8Array.of(1), hear: () => {} };
+    const votersFreeSpace = { beat: () => Uint8Array.of(1), recordBeat: () => {} };
     const own = { clock, actors, votersFreeSpace, readiness: () => undefined };
     this.stopHeartbeats = doors.startHeartbeats(
       { ...replicated, ...own, mesh: withGossip(mesh) },

@@ -21,26 +21,26 @@ t.test('node lifecycle: a node is silent only when no member hears it', async (t
   const tracker = new HeartbeatTracker(0, { silenceMs: 2500, graceMs: 3000 });
   t.equal(tracker.verdict('a', 2999), 'heard', 'grace after the election');
   t.equal(tracker.verdict('a', 3000), 'silent', 'never heard of');
-  tracker.hear(beat('a', 1), 4000);
-  tracker.hear(beat('b', 1, ['a']), 4000);
+  tracker.recordHeartbeat(beat('a', 1), 4000);
+  tracker.recordHeartbeat(beat('b', 1, ['a']), 4000);
   t.equal(tracker.verdict('a', 6500), 'heard');
-  tracker.hear(beat('b', 2, ['a']), 6500);
+  tracker.recordHeartbeat(beat('b', 2, ['a']), 6500);
   t.equal(tracker.verdict('a', 6501), 'heard', 'another live node hears it');
-  tracker.hear(beat('b', 3, []), 7000);
+  tracker.recordHeartbeat(beat('b', 3, []), 7000);
   t.equal(tracker.verdict('a', 7001), 'silent');
-  tracker.hear(beat('c', 1, ['a']), 7000);
+  tracker.recordHeartbeat(beat('c', 1, ['a']), 7000);
   t.equal(tracker.verdict('a', 7002), 'heard');
   t.equal(tracker.verdict('a', 9600), 'silent', 'its witness has fallen silent too');
-  tracker.hear(beat('a', 2), 9700);
+  tracker.recordHeartbeat(beat('a', 2), 9700);
   t.equal(tracker.verdict('a', 9701), 'heard', 'back at once');
 });
 
 t.test('node lifecycle: an outdated heartbeat does not change the readiness', async (t) => {
   const tracker = new HeartbeatTracker(0, { silenceMs: 2500, graceMs: 0 });
-  tracker.hear(beat('b', 10, []), 1000);
-  tracker.hear(beat('b', 9, ['a']), 1001);
+  tracker.recordHeartbeat(beat('b', 10, []), 1000);
+  tracker.recordHeartbeat(beat('b', 9, ['a']), 1001);
   t.equal(tracker.verdict('a', 1002), 'silent');
-  tracker.hear(beat('b', 1, ['a']), 5000);
+  tracker.recordHeartbeat(beat('b', 1, ['a']), 5000);
   t.equal(
     tracker.verdict('a', 5001),
     'heard',

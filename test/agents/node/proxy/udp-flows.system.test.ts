@@ -45,14 +45,14 @@ class Senders {
   }
 
   /** Every destination was last answered by `label`. */
-  async hear(t: Test, label: string): Promise<void> {
+  async expectAnswers(t: Test, label: string): Promise<void> {
     const deadline = performance.now() + HEARD_DEADLINE_MS;
     const isDone = () => [...this.#last.values()].every((last) => last === label);
     while (!isDone() && performance.now() < deadline) {
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
     const expected = Object.fromEntries([...this.#last.keys()].map((name) => [name, label]));
-    t.strictSame(Object.fromEntries(this.#last), expected, `all hear ${label}`);
+    t.strictSame(Object.fromEntries(this.#last), expected, `all are answered by ${label}`);
   }
 }
 
@@ -85,20 +85,20 @@ for (const sessionAffinity of ['None', 'ClientIP']) {
     // Before there are any rules, and as after a start of the process: the flows are there already.
     await hosts.addPod('a', 'client');
     const senders = [new Senders(hosts, 'client', INSIDE), new Senders(hosts, 'b', OUTSIDE)];
-    const hear = async (label: string) => {
-      for (const some of senders) await some.hear(t, label);
+    const expectAnswers = async (label: string) => {
+      for (const some of senders) await some.expectAnswers(t, label);
     };
     await new Promise((resolve) => setTimeout(resolve, 100));
     await hosts.act('a', { do: 'proxy', nodeName: 'a' });
     await route(hosts, [{ ip: one, node: 'a' }], { sessionAffinity });
-    await hear('one');
+    await expectAnswers('one');
     await route(hosts, [{ ip: two, node: 'b' }], { sessionAffinity });
-    await hear('two');
+    await expectAnswers('two');
     // Nobody serves for a while, and they go on.
     await route(hosts, [], { sessionAffinity });
     await new Promise((resolve) => setTimeout(resolve, 100));
     await route(hosts, [{ ip: one, node: 'a' }], { sessionAffinity });
-    await hear('one');
+    await expectAnswers('one');
   });
 }
 
@@ -109,7 +109,7 @@ t.test('udp-flows: a sender to a host port reaches the pod that has it next', as
   await hosts.addPod('a', 'first', hostPorts);
   serve(hosts, 'first');
   const senders = new Senders(hosts, 'b', { 'host port': `${HOSTS.a.address}:${HOST_PORT}` });
-  await senders.hear(t, 'first');
+  await senders.expectAnswers(t, 'first');
   await hosts.act('a', {
     do: 'detach',
     containerId: 'container-first',
@@ -119,7 +119,7 @@ t.test('udp-flows: a sender to a host port reaches the pod that has it next', as
   await new Promise((resolve) => setTimeout(resolve, 100));
   await hosts.addPod('a', 'second', hostPorts);
   serve(hosts, 'second');
-  await senders.hear(t, 'second');
+  await senders.expectAnswers(t, 'second');
 });
 
 /** The answers to one datagram from each of 400 ports, by their text. */
@@ -156,9 +156,9 @@ t.test('udp-flows: weighted endpoints get their shares on any node, also with Lo
   };
   const senders = new Senders(hosts, 'b', { 'external IP': `${EXTERNAL_IP}:53` });
   await weigh({ one: 1 });
-  await senders.hear(t, 'one');
+  await senders.expectAnswers(t, 'one');
   await weigh({ two: 1 });
-  await senders.hear(t, 'two');
+  await senders.expectAnswers(t, 'two');
   await weigh({ one: 1, two: 4, none: 3 });
   const { one: few = 0, two: many = 0 } = await countAnswers(hosts, 'b', EXTERNAL_IP);
   // More than five standard deviations.
