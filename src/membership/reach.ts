@@ -110,16 +110,16 @@ export function followReach(
   { mesh, clock }: { readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>; readonly clock: Clock },
   changed: (lost: readonly PeerId[]) => void,
 ): () => void {
-  const judge = new ReachTracker();
+  const tracker = new ReachTracker();
   let known = '';
   let timer: Timer | undefined;
   const look = (): void => {
     const nowMs = clock.monotonicMs();
     const peers = mesh.peers();
-    judge.keep(new Set(peers.map(({ peer }) => peer)));
-    for (const { peer, connected } of peers) judge.see(peer, connected, nowMs);
-    const lost = judge.lost(nowMs);
-    const dueMs = judge.nextMs(nowMs);
+    tracker.keep(new Set(peers.map(({ peer }) => peer)));
+    for (const { peer, connected } of peers) tracker.see(peer, connected, nowMs);
+    const lost = tracker.lost(nowMs);
+    const dueMs = tracker.nextMs(nowMs);
     timer?.cancel();
     timer = dueMs === undefined ? undefined : clock.after(Math.max(1, dueMs - nowMs), look);
     if (lost.join() === known) return;

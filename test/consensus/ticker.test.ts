@@ -50,7 +50,11 @@ t.test('ticker: missed ticks are skipped, however many', async (t) => {
   run(500);
   pause(60_000);
   run(50);
-  t.strictSame(seen, { ticks: 10, stalls: 1 }, 'the late tick is left out: first read, then judge');
+  t.strictSame(
+    seen,
+    { ticks: 10, stalls: 1 },
+    'the late tick is left out: first read, then evaluate',
+  );
   run(50);
   t.strictSame(seen, { ticks: 11, stalls: 1 });
 });

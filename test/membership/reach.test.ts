@@ -5,16 +5,16 @@ import type { PeerEvent, PeerInfo } from '../../src/mesh/types.ts';
 
 /** Returns how often the set of unreachable members changes while a link is up and down in turn. */
 function changesWhile(upMs: number, downMs: number, forMs: number): number {
-  const judge = new ReachTracker();
+  const tracker = new ReachTracker();
   let [changes, before, connected] = [0, '', true];
-  judge.see('b', true, 0);
+  tracker.see('b', true, 0);
   for (let nowMs = 0, nextMs = upMs; nowMs <= forMs; nowMs += 100) {
     if (nowMs >= nextMs) {
       connected = !connected;
       nextMs = nowMs + (connected ? upMs : downMs);
-      judge.see('b', connected, nowMs);
+      tracker.see('b', connected, nowMs);
     }
-    const now = judge.lost(nowMs).join();
+    const now = tracker.lost(nowMs).join();
     if (now !== before) changes++;
     before = now;
   }
@@ -24,37 +24,37 @@ function changesWhile(upMs: number, downMs: number, forMs: number): number {
 t.test(
   'reach: a member without a link for 2.5 s is lost, and back when a new one holds',
   async (t) => {
-    const judge = new ReachTracker();
-    judge.see('b', true, 0);
-    judge.see('b', false, 10_000);
-    t.strictSame(judge.lost(12_499), []);
-    t.equal(judge.nextMs(12_499), 12_500);
-    t.strictSame(judge.lost(12_500), ['b']);
-    t.equal(judge.nextMs(12_500), undefined, 'only the mesh can tell more');
-    judge.see('b', true, 20_000);
-    t.strictSame(judge.lost(20_001), ['b'], 'a link that has only just come is on trial');
-    const backMs = judge.nextMs(20_001) ?? 0;
+    const tracker = new ReachTracker();
+    tracker.see('b', true, 0);
+    tracker.see('b', false, 10_000);
+    t.strictSame(tracker.lost(12_499), []);
+    t.equal(tracker.nextMs(12_499), 12_500);
+    t.strictSame(tracker.lost(12_500), ['b']);
+    t.equal(tracker.nextMs(12_500), undefined, 'only the mesh can tell more');
+    tracker.see('b', true, 20_000);
+    t.strictSame(tracker.lost(20_001), ['b'], 'a link that has only just come is on trial');
+    const backMs = tracker.nextMs(20_001) ?? 0;
     t.ok(backMs > 20_001 && backMs <= 24_000);
-    t.strictSame(judge.lost(backMs), []);
-    t.equal(judge.nextMs(backMs), undefined);
+    t.strictSame(tracker.lost(backMs), []);
+    t.equal(tracker.nextMs(backMs), undefined);
   },
 );
 
 t.test('reach: a process that restarts within 2.5 s stays reachable', async (t) => {
-  const judge = new ReachTracker();
-  judge.see('b', true, 0);
-  judge.see('b', false, 1000);
-  judge.see('b', true, 3000);
-  for (const nowMs of [3000, 3500, 4000, 9000]) t.strictSame(judge.lost(nowMs), []);
+  const tracker = new ReachTracker();
+  tracker.see('b', true, 0);
+  tracker.see('b', false, 1000);
+  tracker.see('b', true, 3000);
+  for (const nowMs of [3000, 3500, 4000, 9000]) t.strictSame(tracker.lost(nowMs), []);
 });
 
 t.test('reach: a member that never had a link is lost after the same time', async (t) => {
-  const judge = new ReachTracker();
-  judge.see('b', false, 500);
-  t.strictSame(judge.lost(2999), []);
-  t.strictSame(judge.lost(3000), ['b']);
-  judge.keep(new Set());
-  t.strictSame(judge.lost(3000), [], 'until it is no member any more');
+  const tracker = new ReachTracker();
+  tracker.see('b', false, 500);
+  t.strictSame(tracker.lost(2999), []);
+  t.strictSame(tracker.lost(3000), ['b']);
+  tracker.keep(new Set());
+  t.strictSame(tracker.lost(3000), [], 'until it is no member any more');
 });
 
 t.test(

@@ -27,7 +27,7 @@ export async function keepsItsLaws(t: Test, seeds: number, jobs: number): Promis
   t.ok(sum.elections > seeds, 'there was more than one election per run');
   t.ok(sum.count('write committed') > 10 * seeds, 'writes were acknowledged');
   t.ok(sum.count('read answered') > 5 * seeds, 'reads were answered');
-  t.ok(sum.count('history undecided') <= seeds / 30, 'nearly every history was judged');
+  t.ok(sum.count('history undecided') <= seeds / 30, 'nearly every history was checked');
   t.comment(sum.line());
   return sum;
 }

@@ -168,15 +168,15 @@ class Run {
       runUntil: (done, limitMs) => this.#turns.until(done, limitMs),
     });
     for (const watcher of watchers) watcher.settle();
-    this.#judge(log);
+    this.#check(log);
   }
 
   /** Checks the clients' history independently. */
-  #judge(log: OperationLog): void {
+  #check(log: OperationLog): void {
     const world = this.#world;
     const verdict = checkLinearizable(log.operations);
     world.count(`history ${verdict.kind}`);
-    world.count('operations judged', log.operations.length);
+    world.count('operations checked', log.operations.length);
     if (verdict.kind !== 'violation') return;
     const { group, placed, stuck } = verdict;
     const facts = {

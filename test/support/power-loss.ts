@@ -41,7 +41,7 @@ export type SweepTally = {
   readonly wrong: string[];
 };
 
-type Judged = { readonly kind: 'opened'; readonly state: string } | { readonly kind: 'refused' };
+type Opening = { readonly kind: 'opened'; readonly state: string } | { readonly kind: 'refused' };
 
 /** Small: preallocating a segment at each open would only take time. */
 const SPARE_BYTES = 8192;
@@ -108,7 +108,7 @@ export class DamagedCopy {
   }
 
   /** Opens the copy like a starting member. Rejects with any error that is no refusal. */
-  async open(): Promise<Judged> {
+  async open(): Promise<Opening> {
     const storage = createFileStorage({
       directory: this.directory,
       nodeId: this.owner.nodeId,
@@ -144,7 +144,7 @@ export class DamagedCopy {
    * Replaces the bytes of the last segment, opens it, and checks that the result is one of
    * `allowed`.
    */
-  async judge(
+  async verify(
     tally: SweepTally,
     damage: { readonly what: string; readonly bytes: Buffer; readonly file?: string },
     allowed: { readonly states: ReadonlySet<string>; readonly refusal: boolean },
@@ -152,13 +152,13 @@ export class DamagedCopy {
     await writeFile(damage.file ?? this.log, damage.bytes);
     tally.tried++;
     try {
-      const judged = await this.open();
-      if (judged.kind === 'refused') {
+      const opening = await this.open();
+      if (opening.kind === 'refused') {
         tally.refused++;
         if (!allowed.refusal) tally.wrong.push(`${damage.what}: refused`);
       } else {
         tally.opened++;
-        if (!allowed.states.has(judged.state)) {
+        if (!allowed.states.has(opening.state)) {
           tally.wrong.push(`${damage.what}: opened with a state it never was in`);
         }
       }
@@ -172,8 +172,8 @@ export class DamagedCopy {
     const bytes = Buffer.from(this.whole);
     bytes.fill(0, offset);
     await writeFile(this.log, bytes);
-    const judged = await this.open();
-    return judged.kind === 'opened' ? judged.state : undefined;
+    const opening = await this.open();
+    return opening.kind === 'opened' ? opening.state : undefined;
   }
 }
 
@@ -212,16 +212,16 @@ export async function sweepLog(copy: DamagedCopy, options: SweepOptions = {}): P
   for (let at = lastGroup; at < end; at += stride) {
     const zeros = Buffer.from(whole);
     zeros.fill(0, at);
-    await copy.judge(tally, { what: `zeros from ${at}`, bytes: zeros }, torn);
-    await copy.judge(tally, { what: `ends at ${at}`, bytes: whole.subarray(0, at) }, torn);
+    await copy.verify(tally, { what: `zeros from ${at}`, bytes: zeros }, torn);
+    await copy.verify(tally, { what: `ends at ${at}`, bytes: whole.subarray(0, at) }, torn);
     const garbage = Buffer.from(whole);
     for (let each = at; each < end; each++) garbage[each] = (each * 151 + 37) & 0xff;
-    await copy.judge(tally, { what: `garbage from ${at}`, bytes: garbage }, torn);
-    await copy.judge(tally, { what: `flipped at ${at}`, bytes: flipped(whole, at) }, torn);
+    await copy.verify(tally, { what: `garbage from ${at}`, bytes: garbage }, torn);
+    await copy.verify(tally, { what: `flipped at ${at}`, bytes: flipped(whole, at) }, torn);
   }
   const intact = { states: new Set([truth]), refusal: true };
   for (let at = Math.max(0, lastGroup - middleBytes); at < lastGroup; at += stride) {
-    await copy.judge(tally, { what: `flipped at ${at}`, bytes: flipped(whole, at) }, intact);
+    await copy.verify(tally, { what: `flipped at ${at}`, bytes: flipped(whole, at) }, intact);
   }
   await writeFile(copy.log, whole);
   return tally;
@@ -246,12 +246,12 @@ export async function sweepSnapshot(
   const intact = { states: new Set([truth.state]), refusal: true };
   const cut = { states: new Set<string>(), refusal: true };
   for (let at = 0; at < whole.length; at += stride) {
-    await copy.judge(
+    await copy.verify(
       tally,
       { what: `snapshot flipped at ${at}`, bytes: flipped(whole, at), file },
       intact,
     );
-    await copy.judge(
+    await copy.verify(
       tally,
       { what: `snapshot ends at ${at}`, bytes: whole.subarray(0, at), file },
       cut,

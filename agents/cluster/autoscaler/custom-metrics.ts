@@ -81,10 +81,10 @@ function ofEachPod({ target }: Source, values: readonly MetricValue[], inputs: I
   if (inputs.pods.length === 0) return NO_PODS;
   const byName = new Map(values.map(({ name, milli }) => [name, milli]));
   const groups = groupPods(inputs.pods, ({ metadata }) => byName.has(metadata.name));
-  if (groups.judged.length === 0) return NO_POD_METRICS;
+  if (groups.sampled.length === 0) return NO_POD_METRICS;
   const used = ({ metadata }: Pod) => byName.get(metadata.name) ?? 0;
   const wanted = milliOf(quantityOf(target.averageValue));
-  const average = groups.judged.reduce((sum, pod) => sum + used(pod), 0) / groups.judged.length;
+  const average = groups.sampled.reduce((sum, pod) => sum + used(pod), 0) / groups.sampled.length;
   return {
     replicas: replicasFor(inputs, groups, { used, wantOf: () => wanted }),
     current: { averageValue: formatMilli(Math.trunc(average)) },

@@ -77,9 +77,9 @@ export function propose(metric: MetricSpec, measured: Measured): Proposal {
   );
   const { averageUtilization, averageValue } = source.target;
   const shares = averageUtilization !== undefined;
-  if (groups.judged.length === 0) return failed(NO_POD_METRICS);
+  if (groups.sampled.length === 0) return failed(NO_POD_METRICS);
   const wants = new Map<Pod, number>();
-  for (const pod of [...groups.judged, ...groups.unready, ...groups.missing]) {
+  for (const pod of [...groups.sampled, ...groups.unready, ...groups.missing]) {
     const wanted = shares ? requestOf(pod, resource, container) : milliOf(quantityOf(averageValue));
     if (typeof wanted === 'string') return failed(wanted);
     wants.set(pod, shares ? (wanted * averageUtilization) / 100 : wanted);
@@ -88,9 +88,11 @@ export function propose(metric: MetricSpec, measured: Measured): Proposal {
   const sum = (pods: readonly Pod[], of: (pod: Pod) => number) =>
     pods.reduce((total, pod) => total + of(pod), 0);
   const wantOf = (pod: Pod) => wants.get(pod) ?? 0;
-  const total = sum(groups.judged, used);
-  const average = total / groups.judged.length;
-  const utilization = downTo((total / sum(groups.judged, wantOf)) * (averageUtilization ?? 0) || 0);
+  const total = sum(groups.sampled, used);
+  const average = total / groups.sampled.length;
+  const utilization = downTo(
+    (total / sum(groups.sampled, wantOf)) * (averageUtilization ?? 0) || 0,
+  );
   const current = {
     averageValue: resource === 'cpu' ? `${Math.ceil(average)}m` : `${Math.ceil(average / 1000)}`,
     ...(shares ? { averageUtilization: utilization } : {}),
@@ -112,7 +114,7 @@ export function propose(metric: MetricSpec, measured: Measured): Proposal {
 
 type Groups = {
   /** Ready pods with metrics. */
-  readonly judged: readonly Pod[];
+  readonly sampled: readonly Pod[];
   /** Not started, or still starting. */
   readonly unready: readonly Pod[];
   readonly missing: readonly Pod[];
@@ -128,7 +130,7 @@ type Reckoning = {
 /** The replicas that bring the pods' average to the target. */
 export function replicasFor(
   { replicas, behavior }: Measured,
-  { judged, unready, missing }: Groups,
+  { sampled, unready, missing }: Groups,
   reckoning: Reckoning,
 ): number {
   const { used, wantOf, utilization } = reckoning;
@@ -140,15 +142,15 @@ export function replicasFor(
     const units = utilization ?? wanted / pods.length;
     return downTo((total / wanted) * units) / units;
   };
-  const ratio = ratioOf(judged, used);
+  const ratio = ratioOf(sampled, used);
   const grows = ratio > 1;
   if (missing.length === 0 && !(grows && unready.length > 0)) {
-    return isClose(ratio, behavior) ? replicas : upTo(ratio * judged.length);
+    return isClose(ratio, behavior) ? replicas : upTo(ratio * sampled.length);
   }
   // Pods without metrics count as using nothing when scaling up, and as using the target or their
   // request when scaling down.
-  const known = new Set(judged);
-  const all = [...judged, ...missing, ...(grows ? unready : [])];
+  const known = new Set(sampled);
+  const all = [...sampled, ...missing, ...(grows ? unready : [])];
   const assumed = (pod: Pod) => {
     if (known.has(pod)) return used(pod);
     return grows ? 0 : wantOf(pod) * (Math.max(100, target) / target);
@@ -182,7 +184,7 @@ export function groupPods(
   hasMetric: (pod: Pod) => boolean,
   isTooEarly?: (pod: Pod) => boolean,
 ): Groups {
-  const judged: Pod[] = [];
+  const sampled: Pod[] = [];
   const unready: Pod[] = [];
   const missing: Pod[] = [];
   for (const pod of pods) {
@@ -192,9 +194,9 @@ export function groupPods(
     if (phase !== 'Running') unready.push(pod);
     else if (!hasMetric(pod)) missing.push(pod);
     else if (isTooEarly?.(pod)) unready.push(pod);
-    else judged.push(pod);
+    else sampled.push(pod);
   }
-  return { judged, unready, missing };
+  return { sampled, unready, missing };
 }
 
 /** True while a pod's CPU metrics cover its initialization, or are missing. */

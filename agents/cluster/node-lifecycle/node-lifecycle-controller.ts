@@ -141,7 +141,7 @@ class NodeLifecycle {
     this.#tracker.recordHeartbeat(heartbeat, this.#context.clock.monotonicMs());
     this.#probes.forget(heartbeat.node);
     // The return of a node is handled at once, not at the next tick.
-    if (this.#verdicts.get(heartbeat.node) !== 'heard') this.#judge(heartbeat.node);
+    if (this.#verdicts.get(heartbeat.node) !== 'heard') this.#evaluate(heartbeat.node);
     else if (this.#saysNews(heartbeat)) this.#reconciler.add(heartbeat.node);
   }
 
@@ -154,11 +154,11 @@ class NodeLifecycle {
       if (this.#tracker.isLate(name, clock.monotonicMs()) && isHostUp(node)) {
         this.#probes.maybeProbe(name);
       }
-      this.#judge(name);
+      this.#evaluate(name);
     }
   }
 
-  #judge(node: string): void {
+  #evaluate(node: string): void {
     const { silent, hostAnswers } = this.#view(node);
     const lost = hostAnswers ? 'silent, but its host answers' : 'silent';
     const verdict = silent ? lost : 'heard';

@@ -39,7 +39,7 @@ export type ServerName = {
       readonly certificates: readonly Certificate[];
       /** 421 for a request whose host belongs to another ServerName. Default false. */
       readonly strictHost?: boolean;
-      /** Asks clients for a certificate. The filter `client-certificate` judges it. */
+      /** Asks clients for a certificate. The filter `client-certificate` checks it. */
       readonly clientTrust?: ClientTrust;
     }
   | {
@@ -237,7 +237,7 @@ export type HeaderTemplate = readonly [name: string, value: Template];
 
 export type Filter =
   /**
-   * Judges the connection's certificate, and replaces the headers `ssl-client-*`. 400 for a client
+   * Checks the connection's certificate, and replaces the headers `ssl-client-*`. 400 for a client
    * that is not admitted; 421 over a connection to a server name with another ClientTrust, or none.
    */
   | {

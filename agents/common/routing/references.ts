@@ -22,7 +22,7 @@ const RSA_BITS_MAX = 8192;
 const REGEX_CHARACTERS_MAX = 1024;
 const REGEX_INSTRUCTIONS_MAX = 2000;
 
-/** The certificate in `tls.crt` and `tls.key`. An expired one is fit: clients judge that. */
+/** The certificate in `tls.crt` and `tls.key`. An expired one is fit: clients check that. */
 export const certificateOf = cachedByVersion(parseCertificate);
 
 /** The certificates of a CA bundle, encoded anew. */

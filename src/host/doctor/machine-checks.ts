@@ -1,4 +1,4 @@
-/** Checks of cgroups, clock and disk. Each `judge` function is pure. */
+/** Checks of cgroups, clock and disk. Each evaluation is pure. */
 
 import { constants, existsSync } from 'node:fs';
 import { open, readFile, statfs } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Checks of firewall, ports, routes and names. Each `judge` function is pure. */
+/** Checks of firewall, ports, routes and names. Each evaluation is pure. */
 
 import { portKey } from '../../../agents/common/load-balancers.ts';
 import { listeningPorts } from '../../../agents/node/announcer/host.ts';

@@ -67,7 +67,7 @@ const NO_REDIRECT = 'ssl-redirect: false';
 const BOTH_PORTS = 'every Ingress is served on the ports 80 and 443';
 /** These list objects of the other controller, of which only the names are known here. */
 const LISTS_NAMES = /middlewares?$|^plugins$/;
-/** A longer list is not judged name by name. */
+/** A longer list is not checked name by name. */
 const NAMES_MAX = 16;
 
 const ALLOWS = { effect: 'ingress', replacement: 'allowlist-source-range' } as const;
@@ -197,7 +197,7 @@ export function readForeignAnnotations(
     const value = text.trim().toLowerCase();
     if (prefix === undefined || value === '') continue;
     const name = key.replace(prefix, '').toLowerCase().replaceAll('_', '-');
-    const verdicts = rulesFor(name, value).map((rule) => judge(rule, present));
+    const verdicts = rulesFor(name, value).map((rule) => verdictOf(rule, present));
     const { effect = 'none', advice } =
       verdicts.find(({ effect }) => effect !== 'none') ?? verdicts[0] ?? {};
     const problem = `meant for ${controller}${advice === undefined ? '' : ` (${advice})`}`;
@@ -224,7 +224,7 @@ function rulesFor(name: string, value: string): Rule[] {
   });
 }
 
-function judge(
+function verdictOf(
   { effect = 'none', replacement, alternative, advice }: Rule,
   present: readonly string[],
 ): { readonly effect: Effect; readonly advice: string | undefined } {

@@ -23,8 +23,11 @@ const GOOD = {
   seccompProfile: { type: 'RuntimeDefault' },
 };
 
-const judge = (level: Standard['level'], pod: PodLike, version: Standard['version'] = 'latest') =>
-  findingsText(evaluatePod({ level, version }, pod));
+const evaluate = (
+  level: Standard['level'],
+  pod: PodLike,
+  version: Standard['version'] = 'latest',
+) => findingsText(evaluatePod({ level, version }, pod));
 
 t.test('pod security: baseline refuses known privilege escalations', (t) => {
   const cases: readonly [Case, string][] = [
@@ -82,16 +85,16 @@ t.test('pod security: baseline refuses known privilege escalations', (t) => {
     ],
   ];
   for (const [one, expected] of cases) {
-    t.equal(judge('baseline', podLike(one)), expected);
-    t.equal(judge('privileged', podLike(one)), '');
+    t.equal(evaluate('baseline', podLike(one)), expected);
+    t.equal(evaluate('privileged', podLike(one)), '');
   }
   t.end();
 });
 
 t.test('pod security: restricted requires explicit hardening', (t) => {
-  t.equal(judge('restricted', podLike({ security: GOOD })), '');
+  t.equal(evaluate('restricted', podLike({ security: GOOD })), '');
   t.equal(
-    judge('restricted', podLike({})),
+    evaluate('restricted', podLike({})),
     'allowPrivilegeEscalation != false (container "a" must set securityContext.allowPrivilegeEscalation=false), unrestricted capabilities (container "a" must set securityContext.capabilities.drop=["ALL"]), runAsNonRoot != true (pod or container "a" must set securityContext.runAsNonRoot=true), seccompProfile (pod or container "a" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")',
   );
   const cases: readonly [Case, string][] = [
@@ -115,35 +118,35 @@ t.test('pod security: restricted requires explicit hardening', (t) => {
     ],
     [{ security: GOOD, spec: { hostIPC: true } }, 'host namespaces (hostIPC=true)'],
   ];
-  for (const [one, expected] of cases) t.equal(judge('restricted', podLike(one)), expected);
+  for (const [one, expected] of cases) t.equal(evaluate('restricted', podLike(one)), expected);
   t.end();
 });
 
 t.test('pod security: the pod security context applies to its containers', (t) => {
   const { runAsNonRoot, seccompProfile, ...security } = GOOD;
   const spec = { securityContext: { runAsNonRoot, seccompProfile } };
-  t.equal(judge('restricted', podLike({ spec, security })), '');
+  t.equal(evaluate('restricted', podLike({ spec, security })), '');
   t.end();
 });
 
 t.test('pod security: a version has the checks of its release', (t) => {
   const port = { name: 'net.ipv4.ip_local_reserved_ports', value: '1' };
   const spec = { securityContext: { sysctls: [port] } };
-  t.equal(judge('baseline', podLike({ spec }), 26), `forbidden sysctls (${port.name})`);
-  t.equal(judge('baseline', podLike({ spec }), 27), '');
+  t.equal(evaluate('baseline', podLike({ spec }), 26), `forbidden sysctls (${port.name})`);
+  t.equal(evaluate('baseline', podLike({ spec }), 27), '');
   const root = { security: { runAsNonRoot: true } };
-  t.equal(judge('restricted', podLike(root), 7), '');
-  t.match(judge('restricted', podLike(root), 8), /^allowPrivilegeEscalation[^,]*$/);
+  t.equal(evaluate('restricted', podLike(root), 7), '');
+  t.match(evaluate('restricted', podLike(root), 8), /^allowPrivilegeEscalation[^,]*$/);
   const windows = { spec: { os: { name: 'windows' } }, ...root };
-  t.not(judge('restricted', podLike(windows), 24), '');
-  t.equal(judge('restricted', podLike(windows), 25), '');
+  t.not(evaluate('restricted', podLike(windows), 24), '');
+  t.equal(evaluate('restricted', podLike(windows), 25), '');
   const key = 'container.seccomp.security.alpha.kubernetes.io/a';
   const annotated = podLike({}, { [key]: 'unconfined' });
   t.equal(
-    judge('baseline', annotated, 18),
+    evaluate('baseline', annotated, 18),
     `seccompProfile (forbidden annotation ${key}="unconfined")`,
   );
-  t.equal(judge('baseline', annotated, 19), '');
+  t.equal(evaluate('baseline', annotated, 19), '');
   t.end();
 });
 

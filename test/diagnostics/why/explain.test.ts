@@ -62,23 +62,26 @@ t.test(
   },
 );
 
-t.test('why: a Service and pods with thousands of ports are judged in short steps', async (t) => {
-  const scene = await Scene.start(t);
-  const numbers = Array.from({ length: 3000 }, (_, index) => index + 1);
-  const web = deployment('web');
-  const ports = numbers.map((number) => ({ containerPort: 10_000 + number }));
-  for (const container of web.spec.template.spec?.containers ?? []) container.ports = ports;
-  await scene.cluster.apply([web]);
-  const spec = {
-    selector: { app: 'web' },
-    ports: numbers.map((port) => ({ name: `p${port}`, port })),
-  };
-  await create(scene, 'Service', 'web', { spec });
-  const subject = inDefault('Service', 'web');
-  await scene.settle(() => scene.explain(subject)?.reason === 'TargetPortMismatch');
-  t.equal(scene.explain(subject)?.reason, 'TargetPortMismatch');
-  t.ok([...explain(subject, scene.context)].length >= numbers.length, 'a step for each port');
-});
+t.test(
+  'why: a Service and pods with thousands of ports are evaluated in short steps',
+  async (t) => {
+    const scene = await Scene.start(t);
+    const numbers = Array.from({ length: 3000 }, (_, index) => index + 1);
+    const web = deployment('web');
+    const ports = numbers.map((number) => ({ containerPort: 10_000 + number }));
+    for (const container of web.spec.template.spec?.containers ?? []) container.ports = ports;
+    await scene.cluster.apply([web]);
+    const spec = {
+      selector: { app: 'web' },
+      ports: numbers.map((port) => ({ name: `p${port}`, port })),
+    };
+    await create(scene, 'Service', 'web', { spec });
+    const subject = inDefault('Service', 'web');
+    await scene.settle(() => scene.explain(subject)?.reason === 'TargetPortMismatch');
+    t.equal(scene.explain(subject)?.reason, 'TargetPortMismatch');
+    t.ok([...explain(subject, scene.context)].length >= numbers.length, 'a step for each port');
+  },
+);
 
 t.test('why: kinds are named as in kubectl', async (t) => {
   const { client } = await Scene.start(t);

@@ -178,7 +178,7 @@ export class Guest {
     if ((await waitFor(`${name} to boot`, probe, GUEST_DEADLINE_MS)) === 'off') {
       throw new Error(`the kernel of ${name} has ended${await endOf(this.consoleLog)}`);
     }
-    // It fails if any unit has failed, which is for tests to judge.
+    // It fails if any unit has failed, which is for tests to check.
     await this.tryRun('systemctl is-system-running --wait');
   }
 }

@@ -1,4 +1,4 @@
-/** Which texts are of a format, as Kubernetes' own API server was found to judge. */
+/** Which texts are of a format, as Kubernetes' own API server was found to evaluate. */
 
 import t from 'tap';
 import { durationMs, hasFormat } from '../../../src/resources/patterns/formats.ts';

@@ -132,7 +132,7 @@ const listed = (addresses: readonly (string | undefined)[]) => [...addresses].so
 function amissWithOwners({ view }: Settled): string | undefined {
   const uids = view.uids();
   for (const { metadata } of view.all()) {
-    // A terminating StatefulSet pod may wait for a failed machine; amissWithPods judges it.
+    // A terminating StatefulSet pod may wait for a failed machine; amissWithPods checks it.
     if (isMember({ metadata }) && metadata.deletionTimestamp !== undefined) continue;
     const lost = metadata.ownerReferences?.find(({ uid }) => !uids.has(uid));
     if (lost !== undefined) return `${metadata.name} outlives its owner ${lost.name}`;

@@ -100,7 +100,7 @@ export class Prober {
     const results = await Promise.all(peers.map((peer) => checkPeer(this.#deps, peer, signal)));
     this.#rounds++;
     this.#likely = likelyToAnswer(results);
-    this.#verdicts.judge(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
+    this.#verdicts.evaluate(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
   }
 
   /** Resolves with false if a write has failed; the next round repeats it. */

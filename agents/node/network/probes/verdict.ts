@@ -77,7 +77,7 @@ export class Verdicts {
   }
 
   /** Takes the results of a round; `names` are those of all nodes that could have been probed. */
-  judge(self: Peer, results: readonly Result[], names: ReadonlySet<string>): void {
+  evaluate(self: Peer, results: readonly Result[], names: ReadonlySet<string>): void {
     for (const name of this.#broken.keys()) if (!names.has(name)) this.#broken.delete(name);
     const failures = results.filter((result) => result.kind === 'failed');
     const reached = results.filter(({ kind }) => kind === 'reached');

@@ -49,7 +49,9 @@ export async function evictAll(pods: readonly Pod[], evictor: Evictor): Promise<
     const refused: Pod[] = [];
     const work = async () => {
       for (let pod = queue.shift(); pod && !evictor.signal.aborted; pod = queue.shift()) {
-        const outcome = await evictor.evict(pod).then((): Outcome => ({ state: 'evicted' }), judge);
+        const outcome = await evictor
+          .evict(pod)
+          .then((): Outcome => ({ state: 'evicted' }), outcomeOfError);
         if (outcome.state === 'waiting') refused.push(pod);
         evictor.report(pod, outcome);
       }
@@ -60,7 +62,7 @@ export async function evictAll(pods: readonly Pod[], evictor: Evictor): Promise<
   }
 }
 
-function judge(error: unknown): Outcome {
+function outcomeOfError(error: unknown): Outcome {
   if (hasCode(error, 404)) return { state: 'evicted' };
   // A 500 is final here: it is the answer for a pod under two budgets.
   const mayPass = hasCode(error, 409) || (isTransient(error) && !hasCode(error, 500));

@@ -28,7 +28,7 @@ export const autoscalerExplainer: Explainer<Autoscaler> = {
       ({ type, status }) => (type === 'ScalingLimited') === (status === 'True'),
     ),
   *explain(autoscaler, world) {
-    const finding = yield* judge(autoscaler, world);
+    const finding = yield* evaluate(autoscaler, world);
     const decisions = world.journal.read({ topic: 'autoscaling', subject: refOf(autoscaler) });
     const evidence = [
       ...(finding.evidence ?? []),
@@ -40,7 +40,7 @@ export const autoscalerExplainer: Explainer<Autoscaler> = {
   },
 };
 
-function* judge(autoscaler: Autoscaler, world: World): Steps<Finding> {
+function* evaluate(autoscaler: Autoscaler, world: World): Steps<Finding> {
   const title = titleOf(autoscaler);
   const target = targetOf(autoscaler);
   const [able, active, limited] = ['AbleToScale', 'ScalingActive', 'ScalingLimited'].map((type) =>

@@ -14,11 +14,11 @@ export const budgetExplainer: Explainer<Budget> = {
   mayHaveProblem: ({ status }) => !status?.disruptionsAllowed,
   *explain(budget, world) {
     const evidence = (budget.status?.conditions ?? []).map(conditionEvidence);
-    return diagnose(budget, { evidence, ...(yield* judge(budget, world)) });
+    return diagnose(budget, { evidence, ...(yield* evaluate(budget, world)) });
   },
 };
 
-function* judge(budget: Budget, world: World): Steps<Finding> {
+function* evaluate(budget: Budget, world: World): Steps<Finding> {
   const title = titleOf(budget);
   const {
     disruptionsAllowed = 0,

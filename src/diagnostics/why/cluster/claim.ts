@@ -38,13 +38,13 @@ export const claimExplainer: Explainer<Claim> = {
     return name !== undefined && client.informer('Node').get({ name }) === undefined;
   },
   *explain(claim, world) {
-    const finding = yield* judge(claim, world);
+    const finding = yield* evaluate(claim, world);
     const evidence = [...(finding.evidence ?? []), ...warningsOf(world, claim)];
     return diagnose(claim, { ...finding, evidence });
   },
 };
 
-function* judge(claim: Claim, world: World): Steps<Finding> {
+function* evaluate(claim: Claim, world: World): Steps<Finding> {
   const { volumeName } = claim.spec;
   if (claim.metadata.deletionTimestamp) return yield* evaluateDeleted(claim, world);
   if (claim.status?.phase === 'Bound') return yield* evaluateBound(claim, world);

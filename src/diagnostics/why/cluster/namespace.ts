@@ -25,11 +25,11 @@ const ASKED_MAX = 3;
 export const namespaceExplainer: Explainer<Namespace> = {
   mayHaveProblem: ({ metadata }) => metadata.deletionTimestamp !== undefined,
   *explain(namespace, world) {
-    return diagnose(namespace, yield* judge(namespace, world));
+    return diagnose(namespace, yield* evaluate(namespace, world));
   },
 };
 
-function* judge(namespace: Namespace, world: World): Steps<Finding> {
+function* evaluate(namespace: Namespace, world: World): Steps<Finding> {
   const title = titleOf(namespace);
   const { name, deletionTimestamp } = namespace.metadata;
   if (!deletionTimestamp) return fine('Active', `${title} is active`);

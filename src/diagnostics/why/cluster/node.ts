@@ -40,7 +40,7 @@ const PRESSURES = {
 } as const;
 
 export const nodeExplainer: Explainer<Node> = {
-  mayHaveProblem: (node, world) => judge(node, world).severity !== 'ok',
+  mayHaveProblem: (node, world) => evaluate(node, world).severity !== 'ok',
   *explain(node, world) {
     yield;
     const history = world.journal.read({ topic: 'node', subject: refOf(node) });
@@ -53,7 +53,7 @@ export const nodeExplainer: Explainer<Node> = {
       ...history.slice(0, HISTORY_MAX).map(({ text, time }) => ({ text, time })),
       ...warningsOf(world, node),
     ];
-    return diagnose(node, { ...judge(node, world), evidence });
+    return diagnose(node, { ...evaluate(node, world), evidence });
   },
 };
 
@@ -62,7 +62,7 @@ export function lacksPodNetwork(node: Node | undefined): boolean {
   return networkFaultOf(node)?.status === 'True';
 }
 
-function judge(node: Node, world: World): Finding {
+function evaluate(node: Node, world: World): Finding {
   const { name } = node.metadata;
   const conditions = node.status?.conditions ?? [];
   const ready = conditions.find(({ type }) => type === 'Ready');

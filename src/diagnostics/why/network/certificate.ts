@@ -1,4 +1,4 @@
-/** Judges the certificates in TLS Secrets. An unused one may be expired without being a problem. */
+/** Checks the certificates in TLS Secrets. An unused one may be expired without being a problem. */
 
 import { X509Certificate } from 'node:crypto';
 import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';

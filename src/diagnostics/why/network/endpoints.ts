@@ -1,4 +1,4 @@
-/** Judges the way from a Service to its pods: selector, readiness, targetPort, NetworkPolicies. */
+/** Checks the way from a Service to its pods: selector, readiness, targetPort, NetworkPolicies. */
 
 import { isManaged, targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';

@@ -35,7 +35,7 @@ export function* evaluatePaths(ingress: Ingress, of: Served): Steps<Finding | un
   return (yield* evaluateLost(written, of)) ?? (yield* evaluateHidden(of, hosts));
 }
 
-/** Judges the Services that the Ingress names, whatever the proxies make of them. */
+/** Checks the Services that the Ingress names, whatever the proxies make of them. */
 export function* evaluateNamedBackends(ingress: Ingress, of: Served): Steps<Finding | undefined> {
   const { defaultBackend: backend } = ingress.spec;
   const all = [...pathsOf(ingress), ...(backend ? [{ host: '', path: '/', backend }] : [])];

@@ -50,12 +50,12 @@ export function* evaluateProxyPolicies(
   of: Served,
   uses: Iterable<Use>,
 ): Steps<Finding | undefined> {
-  const judged = new Set<string>();
+  const checked = new Set<string>();
   for (const { backend, place } of uses) {
     const { namespace, service } = backend;
     if (endsStep()) yield;
-    if (judged.has(`${namespace}/${service}:${backend.port}`)) continue;
-    judged.add(`${namespace}/${service}:${backend.port}`);
+    if (checked.has(`${namespace}/${service}:${backend.port}`)) continue;
+    checked.add(`${namespace}/${service}:${backend.port}`);
     const denial = yield* findDenial(backend, of.world);
     if (denial === undefined) continue;
     const { node, port, policies, cidr } = denial;

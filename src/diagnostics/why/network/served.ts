@@ -1,4 +1,4 @@
-/** Judges what the proxies do with the requests of an Ingress or a route. */
+/** Checks what the proxies do with the requests of an Ingress or a route. */
 
 import { wildcardOf } from '../../../../agents/common/routing/ingress/server-names.ts';
 import type {
@@ -136,13 +136,13 @@ export function* usesOf(rules: readonly PlacedRule[]): Iterable<Use> {
 
 /** The first backend with a problem, or else the first that is not ready yet. */
 export function* evaluateUses(of: Served, uses: Iterable<Use>): Steps<Finding | undefined> {
-  const judged = new Set<string>();
+  const checked = new Set<string>();
   let starting: Finding | undefined;
   for (const { backend, place } of uses) {
     const { namespace, service: name, port } = backend;
     if (endsStep()) yield;
-    if (!hasService(backend) || judged.has(`${namespace}/${name}:${port}`)) continue;
-    judged.add(`${namespace}/${name}:${port}`);
+    if (!hasService(backend) || checked.has(`${namespace}/${name}:${port}`)) continue;
+    checked.add(`${namespace}/${name}:${port}`);
     const effect = `${of.title} cannot serve ${place}`;
     const finding = yield* evaluateBackend({ namespace, name, port }, effect, of.world);
     if (finding && finding.severity !== 'ok') return finding;

@@ -61,11 +61,11 @@ function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   };
   const verdicts = nodes.map((node) => ({ node, refusals: [] as Refusal[], distance: 0 }));
   for (const { name: filter, begin } of FILTERS) {
-    const judge = begin(info, cluster);
+    const refusalsOf = begin(info, cluster);
     yield;
-    if (!judge) continue;
+    if (!refusalsOf) continue;
     for (const verdict of verdicts) {
-      for (const { reason } of judge(verdict.node)) {
+      for (const { reason } of refusalsOf(verdict.node)) {
         // A cordon is both a field and a taint.
         if (reason.includes(TAINT_UNSCHEDULABLE) && verdict.node.node.spec.unschedulable) continue;
         verdict.refusals[INTENT.has(filter) ? 'unshift' : 'push']({ filter, reason });

@@ -89,7 +89,7 @@ export function overload(
   return declared as unknown as Overload;
 }
 
-/** A list is judged by its first item. */
+/** A list is evaluated by its first item. */
 function guardOf({ name, params: [item = DYN], isVariable }: Type): Guard {
   if (isVariable || name === DYN.name) return undefined;
   if (name === 'int') return isInt;

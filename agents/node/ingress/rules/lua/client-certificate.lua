@@ -1,4 +1,4 @@
--- Judges the certificate of a request's connection, and tells the backend as ingress-nginx does.
+-- Checks the certificate of a request's connection, and tells the backend as ingress-nginx does.
 -- OpenSSL has verified it in the handshake, against the CAs that the socket is named after.
 
 local regex = require("regex")

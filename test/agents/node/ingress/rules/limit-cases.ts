@@ -43,19 +43,22 @@ export function limitCases(t: Test, fixture: Fixture): void {
     t.ok(performance.now() - startedMs >= 280, 'three intervals, less the tolerance');
   });
 
-  t.test('rate-limit: requests that threads judge at the same instant count exactly', async (t) => {
-    const rates = [{ requests: 1, periodMs: 600_000, burst: 2 }];
-    const site = await fixture.site({ filters: [{ type: 'rate-limit', rates, exempt: [] }] });
-    const agent = keptConnections(t);
-    for (const count of [3, 6]) {
-      const admitted = new Set<number>();
-      for (let index = 0; index < 500; index++) {
-        const client = `2001:db8::${count}:${index}`;
-        admitted.add(await admittedAtOnce(site, count, { agent, client }));
+  t.test(
+    'rate-limit: requests that threads evaluate at the same instant count exactly',
+    async (t) => {
+      const rates = [{ requests: 1, periodMs: 600_000, burst: 2 }];
+      const site = await fixture.site({ filters: [{ type: 'rate-limit', rates, exempt: [] }] });
+      const agent = keptConnections(t);
+      for (const count of [3, 6]) {
+        const admitted = new Set<number>();
+        for (let index = 0; index < 500; index++) {
+          const client = `2001:db8::${count}:${index}`;
+          admitted.add(await admittedAtOnce(site, count, { agent, client }));
+        }
+        t.strictSame([...admitted], [3], `of ${count}, for each client`);
       }
-      t.strictSame([...admitted], [3], `of ${count}, for each client`);
-    }
-  });
+    },
+  );
 
   t.test('rate-limit: a request that loses the last place to another is not counted', async (t) => {
     // All compete for each place in the first bucket. The second counts, since it hardly leaks.

@@ -1,7 +1,7 @@
 /**
  * Configures nginx for the cases with the directives that ingress-nginx's template has for them at
  * its defaults. Its Lua code for redirects is expressed by directives. It shares no code with the
- * translator, whose results it is there to judge.
+ * translator, whose results it is there to evaluate.
  */
 
 import { CASES, type Case, CONFIG_MAPS, shapesOf } from './cases.ts';
