@@ -13,7 +13,7 @@ import type { Mesh } from '../mesh/types.ts';
 import type { AnswerComponents } from './answers.ts';
 import { type MemberList, serveMembers } from './history/ask-members.ts';
 import { CounterReader } from './history/counter-reader.ts';
-import { pictureHandlers } from './history/handlers.ts';
+import { viewHandlers } from './history/handlers.ts';
 import { NodeHistory } from './history/node-history.ts';
 import { startSampler } from './history/sampler.ts';
 import { recordElections } from './journal/elections.ts';
@@ -80,7 +80,7 @@ export function startDiagnostics(
     actors: () => actors.tree(),
   });
   const { networkPolicy } = network;
-  const handlers = pictureHandlers({ members, client, clock, networkPolicy });
+  const handlers = viewHandlers({ members, client, clock, networkPolicy });
   let loaded: Answers | undefined;
   const answers = async () => {
     const { createAnswers } = await import('./answers.ts');

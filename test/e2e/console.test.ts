@@ -7,8 +7,8 @@ import t from 'tap';
 import type { Deployment } from '../../src/resources/generated/kinds.ts';
 import { screenshot } from '../console/support/browser.ts';
 import { startLabConsole } from '../console/support/lab.ts';
-import { picturesSuite } from './console/pictures.ts';
 import { streamsSuite } from './console/streams.ts';
+import { viewsSuite } from './console/views.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 
 const FIRST_IMAGE = 'k8s-demo:latest';
@@ -120,7 +120,7 @@ await t.test('console: streams, and the history of usage', async (t) => {
   t.teardown(() => tab.close());
   await Promise.all([
     streamsSuite(t, { page: tab, cluster }),
-    picturesSuite(t, { cluster, host: present }),
+    viewsSuite(t, { cluster, host: present }),
   ]);
 });
 

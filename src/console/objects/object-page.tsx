@@ -33,7 +33,7 @@ const Terminal = lazy(() =>
 );
 const Files = lazy(() => import('../streams/files.tsx').then((module) => module.Files));
 const Ports = lazy(() => import('../streams/ports.tsx').then((module) => module.Ports));
-const Usage = lazy(() => import('../pictures/usage-panel.tsx').then((module) => module.UsagePanel));
+const Usage = lazy(() => import('../views/usage-panel.tsx').then((module) => module.UsagePanel));
 
 export function ObjectPage({ subject }: { readonly subject: ObjectRef }) {
   const live = useObject(subject);

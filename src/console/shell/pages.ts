@@ -26,24 +26,22 @@ export const PAGES: readonly PageEntry[] = [
   },
   {
     name: 'usage',
-    View: lazy(() => import('../pictures/usage-page.tsx').then((module) => module.UsagePage)),
+    View: lazy(() => import('../views/usage-page.tsx').then((module) => module.UsagePage)),
     link: { label: 'Usage', icon: 'chart' },
   },
   {
     name: 'placement',
-    View: lazy(() =>
-      import('../pictures/placement-page.tsx').then((module) => module.PlacementPage),
-    ),
+    View: lazy(() => import('../views/placement-page.tsx').then((module) => module.PlacementPage)),
     link: { label: 'Placement', icon: 'grid' },
   },
   {
     name: 'map',
-    View: lazy(() => import('../pictures/map-page.tsx').then((module) => module.MapPage)),
+    View: lazy(() => import('../views/map-page.tsx').then((module) => module.MapPage)),
     link: { label: 'Map', icon: 'map' },
   },
   {
     name: 'actors',
-    View: lazy(() => import('../pictures/actors-page.tsx').then((module) => module.ActorsPage)),
+    View: lazy(() => import('../views/actors-page.tsx').then((module) => module.ActorsPage)),
     link: { label: 'Actors', icon: 'pulse' },
   },
 ];

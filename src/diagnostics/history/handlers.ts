@@ -22,7 +22,7 @@ type HandlerComponents = {
 type Request = Parameters<RouteHandler>[0];
 
 /** Returns the handlers, by the first segment after /skein/v1. */
-export function pictureHandlers(components: HandlerComponents): Record<string, RouteHandler> {
+export function viewHandlers(components: HandlerComponents): Record<string, RouteHandler> {
   return {
     history: (request) => answerHistory(components, request),
     actors: async ({ query, access }) => {

@@ -5,7 +5,7 @@ import { Query } from '../../../src/api/http/query.ts';
 import { failure } from '../../../src/api/status.ts';
 import type { Reachability, UsageHistory } from '../../../src/contracts/views.ts';
 import { serveMembers } from '../../../src/diagnostics/history/ask-members.ts';
-import { pictureHandlers } from '../../../src/diagnostics/history/handlers.ts';
+import { viewHandlers } from '../../../src/diagnostics/history/handlers.ts';
 import { NodeHistory } from '../../../src/diagnostics/history/node-history.ts';
 import type { Access, Resource } from '../../../src/diagnostics/types.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
@@ -58,7 +58,7 @@ const members = serveMembers(
   { mesh, members: () => readMembers(store) },
   { history: (question) => history.answer(0, question), actors: () => system.tree() },
 );
-const handlers = pictureHandlers({ members, client, clock, networkPolicy: true });
+const handlers = viewHandlers({ members, client, clock, networkPolicy: true });
 
 /** A grant is a pattern for `<verb> <resource> <namespace>/<name>`. */
 async function ask<T>(url: string, grant = /./): Promise<T> {

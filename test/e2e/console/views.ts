@@ -5,10 +5,10 @@ import type { ActorTree, Metric, UsageHistory } from '../../../src/contracts/vie
 import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { script, TestPods } from '../support/pods.ts';
 
-const namespace = 'pictures';
+const namespace = 'views';
 const HISTORY_DEADLINE_MS = 120_000;
 
-export async function picturesSuite(
+export async function viewsSuite(
   t: Test,
   { cluster, host }: { cluster: TestCluster; host: string },
 ): Promise<void> {

@@ -15,7 +15,7 @@ import { Empty, Loaded } from '../ui/states.tsx';
 import type { Resource } from './amounts.ts';
 import { type PlacedNode, type PlacedPod, type Placement, place } from './placement.ts';
 import { isReady, NODE, NOT_SUCCEEDED, POD } from './pod-facts.ts';
-import './pictures.css';
+import './views.css';
 
 const COLOURINGS = [
   { value: '', label: 'Health' },
@@ -66,7 +66,7 @@ function Zones(props: { readonly placement: Placement; readonly byWorkload: bool
     : HEALTH_KEY;
   return (
     <>
-      <p class="picture-key muted">
+      <p class="view-key muted">
         {key.map(([colour, label]) => (
           <span key={label}>
             <span class={`pod-square ${colour}`} /> {label}

@@ -17,7 +17,7 @@ import { type Layout, layOut } from './map-layout.ts';
 import { LinksTable, ReachabilityTable } from './map-tables.tsx';
 import { NOT_SUCCEEDED, POD } from './pod-facts.ts';
 import { type GatewayRoute, graphOf } from './service-graph.ts';
-import './pictures.css';
+import './views.css';
 
 const ROUTE_KINDS = ['HTTPRoute', 'GRPCRoute', 'TLSRoute', 'TCPRoute', 'UDPRoute'];
 /** Verdicts depend on pods, policies and labels of other namespaces too: too much to watch. */

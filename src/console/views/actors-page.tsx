@@ -13,7 +13,7 @@ import { Page } from '../ui/page.tsx';
 import { Empty, Loaded } from '../ui/states.tsx';
 import { type ActorRow, actorRows, withPodNames } from './actor-rows.ts';
 import { NODE, POD } from './pod-facts.ts';
-import './pictures.css';
+import './views.css';
 
 const REFRESH_MS = 2000;
 const ROWS_MAX = 500;

@@ -1,9 +1,9 @@
-/** The pages of pictures in a browser, on the real handlers with a recorded history. */
+/** The views in a browser, on the real handlers with a recorded history. */
 
 import t, { type Test } from 'tap';
 import type { ActorTree } from '../../src/contracts/views.ts';
 import type { Members } from '../../src/diagnostics/history/ask-members.ts';
-import { pictureHandlers } from '../../src/diagnostics/history/handlers.ts';
+import { viewHandlers } from '../../src/diagnostics/history/handlers.ts';
 import { NodeHistory } from '../../src/diagnostics/history/node-history.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { node } from '../agents/cluster/support.ts';
@@ -55,10 +55,7 @@ const members: Members = {
 const handlers = {};
 const c: TestConsole = await startConsole(t, { server: { diagnostics: { handlers } } });
 const { client } = c;
-Object.assign(
-  handlers,
-  pictureHandlers({ members, client, clock: systemClock, networkPolicy: true }),
-);
+Object.assign(handlers, viewHandlers({ members, client, clock: systemClock, networkPolicy: true }));
 const namespace = 'default';
 const zoned = (name: string, zone: string) =>
   node(name, { labels: { 'topology.kubernetes.io/zone': zone } });
@@ -122,7 +119,7 @@ async function inspect(t: Test, name: string) {
   t.strictSame(await accessibilityFaults(page), []);
 }
 
-t.test('pictures: usage is plotted, and summarised as a table', async (t) => {
+t.test('views: usage is plotted, and summarised as a table', async (t) => {
   await page.locator('canvas').nth(3).waitFor();
   const rows = await page
     .getByRole('table', { name: 'Memory of pods' })
@@ -132,7 +129,7 @@ t.test('pictures: usage is plotted, and summarised as a table', async (t) => {
   await inspect(t, 'usage');
 });
 
-t.test("pictures: a pod's usage has its request and limit", async (t) => {
+t.test("views: a pod's usage has its request and limit", async (t) => {
   await page.getByRole('link', { name: 'db-0' }).first().click();
   const memory = page.getByRole('figure', { name: 'Memory', exact: true });
   await memory.getByText('Limit 64 MiB').waitFor();
@@ -141,7 +138,7 @@ t.test("pictures: a pod's usage has its request and limit", async (t) => {
   await inspect(t, 'usage-panel');
 });
 
-t.test('pictures: placement shows zones and requests, and follows the arrow keys', async (t) => {
+t.test('views: placement shows zones and requests, and follows the arrow keys', async (t) => {
   await visit('Placement');
   await page.getByRole('link', { name: 'default/web-2: Not ready' }).waitFor();
   t.match(await page.locator('main section').allInnerTexts(), [
@@ -153,7 +150,7 @@ t.test('pictures: placement shows zones and requests, and follows the arrow keys
   await inspect(t, 'placement');
 });
 
-t.test('pictures: the map shows verdicts, and a broken link until it is mended', async (t) => {
+t.test('views: the map shows verdicts, and a broken link until it is mended', async (t) => {
   await page.emulateMedia({ colorScheme: 'dark' });
   await visit('Map');
   const db = page.getByRole('table', { name: 'Allowed connections' }).locator('tbody tr').first();
@@ -175,7 +172,7 @@ t.test('pictures: the map shows verdicts, and a broken link until it is mended',
   await page.locator('.edge.broken').waitFor({ state: 'detached' });
 });
 
-t.test('pictures: the actor tree is live, and a failure stays text', async (t) => {
+t.test('views: the actor tree is live, and a failure stays text', async (t) => {
   await page.goto(`${c.api.url}/ui/actors?node=a`);
   await page.getByRole('rowheader', { name: 'web-0' }).waitFor();
   restarts = 3;
@@ -185,7 +182,7 @@ t.test('pictures: the actor tree is live, and a failure stays text', async (t) =
   await page.getByRole('rowheader', { name: 'web-0' }).waitFor({ state: 'detached' });
 });
 
-t.test('pictures: a user of one namespace sees its pods and no node', async (t) => {
+t.test('views: a user of one namespace sees its pods and no node', async (t) => {
   const rule = { apiGroups: [''], resources: ['pods', 'nodes'], verbs: ['get', 'list', 'watch'] };
   await page.close();
   const as = await c.user('ada', [rule], namespace);

@@ -1,12 +1,12 @@
-/** The pure parts of the pictures: amounts, placement, the map's graph and the actors' rows. */
+/** The pure parts of the views: amounts, placement, the map's graph and the actors' rows. */
 
 import t from 'tap';
-import { actorRows } from '../../src/console/pictures/actor-rows.ts';
-import { limitOf, requestOf } from '../../src/console/pictures/amounts.ts';
-import { layOut } from '../../src/console/pictures/map-layout.ts';
-import { place } from '../../src/console/pictures/placement.ts';
-import { graphOf } from '../../src/console/pictures/service-graph.ts';
 import { formatAmount } from '../../src/console/ui/amount.ts';
+import { actorRows } from '../../src/console/views/actor-rows.ts';
+import { limitOf, requestOf } from '../../src/console/views/amounts.ts';
+import { layOut } from '../../src/console/views/map-layout.ts';
+import { place } from '../../src/console/views/placement.ts';
+import { graphOf } from '../../src/console/views/service-graph.ts';
 import type { ActorTree } from '../../src/contracts/views.ts';
 import type { Ingress, Node, Pod, Service } from '../../src/resources/generated/kinds.ts';
 
@@ -26,7 +26,7 @@ function podOf(app: string, name: string, spec = {}, status: object = READY): Po
   return { metadata, spec: { containers: [container('100m')], ...spec }, status } as unknown as Pod;
 }
 
-t.test('pictures: requests count init containers as the scheduler does', async (t) => {
+t.test('views: requests count init containers as the scheduler does', async (t) => {
   const sidecar = container('200m', { restartPolicy: 'Always' });
   t.equal(requestOf(podOf('a', 'a', { initContainers: [sidecar, container('1')] }), 'cpu'), 1.2);
   t.equal(
@@ -45,7 +45,7 @@ t.test('pictures: requests count init containers as the scheduler does', async (
   );
 });
 
-t.test('pictures: 10,000 pods are cut to a bound that hides no unhealthy one', async (t) => {
+t.test('views: 10,000 pods are cut to a bound that hides no unhealthy one', async (t) => {
   const nodes = Array.from({ length: 200 }, (_, n) => ({
     metadata: { name: `n${n}`, labels: { 'topology.kubernetes.io/zone': `z${n % 2}` } },
     status: READY,
@@ -78,7 +78,7 @@ t.test('pictures: 10,000 pods are cut to a bound that hides no unhealthy one', a
   );
 });
 
-t.test('pictures: the map marks each kind of broken link, and no boxes overlap', async (t) => {
+t.test('views: the map marks each kind of broken link, and no boxes overlap', async (t) => {
   const service = (name: string, app: string, targetPort: number | string = 80) =>
     ({
       metadata: { namespace, name },
@@ -146,7 +146,7 @@ t.test('pictures: the map marks each kind of broken link, and no boxes overlap',
   t.strictSame([...layOut(graph, 'typo').boxes.keys()], ['Service default/typo']);
 });
 
-t.test('pictures: a closed actor shows the restarts below it', async (t) => {
+t.test('views: a closed actor shows the restarts below it', async (t) => {
   const actor = (path: string, restarts: number, ...children: ActorTree[]): ActorTree => ({
     ...{ path, restarts, children, depth: 0, capacity: 8, processed: 0, rate: 0 },
   });

@@ -6,7 +6,7 @@ import type { Metric, UsageHistory } from '../../contracts/views.ts';
 import { formatAmount } from '../ui/amount.ts';
 import { lazy } from '../ui/lazy.tsx';
 import type { PlotProps } from './plot.tsx';
-import './pictures.css';
+import './views.css';
 
 type Line = { readonly label: ComponentChildren; readonly values: readonly (number | null)[] };
 
