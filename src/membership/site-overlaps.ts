@@ -8,7 +8,6 @@ import {
   readSiteNetworks,
   type SiteNetwork,
 } from '../../agents/node/network/site-networks.ts';
-import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { hostCidr } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -16,16 +15,10 @@ import { type CidrSettings, cidrsOf, freeCidrs } from '../settings/cluster-cidrs
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type SiteOverlapsComponents = {
-  readonly clock: Clock;
   readonly log: Logger;
   /** Default: the host's. */
   readonly read?: () => Promise<readonly SiteNetwork[]>;
 };
-
-/** Changes within this time are read together. */
-const BATCH_MS = 100;
-/** A change of name servers causes no message of the kernel. */
-const REREAD_MS = 300_000;
 
 /**
  * The ranges that a cluster made on this host gets. Another CNI plugin's configuration may name the
@@ -52,8 +45,6 @@ export class SiteOverlaps {
   readonly #ranges: readonly string[];
   #cidrs: readonly string[] = [];
   #problems: readonly string[] = [];
-  #changed: (() => void) | undefined;
-  #next: { readonly timer: Timer; readonly delayMs: number } | undefined;
 
   constructor(components: SiteOverlapsComponents, ranges: readonly string[]) {
     this.#components = components;
@@ -70,46 +61,25 @@ export class SiteOverlaps {
     return this.#problems;
   }
 
-  /** Reads the host's networks. Never rejects. */
-  async refresh(): Promise<void> {
+  /** Reads the host's networks. Resolves with true after a change; never rejects. */
+  async refresh(): Promise<boolean> {
     const { log, read = readSiteNetworks } = this.#components;
     try {
       const networks = await read();
       const found = this.#ranges.flatMap((range) => overlapping(networks, range));
       const cidrs = [...new Set(found.map(({ cidr }) => cidr))];
-      if (cidrs.join() === this.#cidrs.join()) return;
+      if (cidrs.join() === this.#cidrs.join()) return false;
       this.#cidrs = cidrs;
       this.#problems = describeOverlaps(networks, this.#ranges);
-      this.#changed?.();
+      return true;
     } catch (error) {
       log.warn({ error: messageOf(error) }, "the host's networks could not be read");
+      return false;
     }
   }
 
-  /** Keeps up with the host, and calls `changed` after each change, until the result is called. */
-  follow(changed: () => void): () => void {
-    this.#changed = changed;
-    this.#schedule(REREAD_MS);
-    return () => {
-      this.#changed = undefined;
-      this.#next?.timer.cancel();
-      this.#next = undefined;
-    };
-  }
-
-  /** Takes a line of `ip monitor`, or undefined if some were missed. */
-  see(line: string | undefined): void {
-    if (line === undefined || concernsRanges(line, this.#ranges)) this.#schedule(BATCH_MS);
-  }
-
-  #schedule(delayMs: number): void {
-    if (this.#changed === undefined || this.#next?.delayMs === delayMs) return;
-    this.#next?.timer.cancel();
-    const timer = this.#components.clock.after(delayMs, () => {
-      this.#next = undefined;
-      this.#schedule(REREAD_MS);
-      void this.refresh();
-    });
-    this.#next = { timer, delayMs };
+  /** True if this line of `ip monitor` may change the overlaps. */
+  concerns(line: string): boolean {
+    return concernsRanges(line, this.#ranges);
   }
 }

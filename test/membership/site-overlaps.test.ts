@@ -1,9 +1,13 @@
 import t from 'tap';
+import { nodeAgent } from '../../agents/node/common/node-agent.ts';
+import { followSite } from '../../agents/node/network/site.ts';
 import type { SiteNetwork } from '../../agents/node/network/site-networks.ts';
 import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
 import { SiteOverlaps } from '../../src/membership/site-overlaps.ts';
 import { completeCidrs, freeCidrs } from '../../src/settings/cluster-cidrs.ts';
+import { agentDeps } from '../agents/node/common/agent-deps.ts';
+import { FakeInformers } from '../support/fake-informers.ts';
 
 t.test("new cluster: default ranges avoid the site's networks, given ones stay", async (t) => {
   for (const [given, used, expected] of [
@@ -28,21 +32,26 @@ t.test("new cluster: default ranges avoid the site's networks, given ones stay",
 t.test('site overlaps: follow the messages of the kernel, and changes without any', async (t) => {
   const clock = new VirtualClock();
   let networks: SiteNetwork[] = [];
-  const site = new SiteOverlaps({ clock, log, read: async () => networks }, ['10.96.0.0/16']);
+  const site = new SiteOverlaps({ log, read: async () => networks }, ['10.96.0.0/16']);
   const seen: string[] = [];
-  const stop = site.follow(() => seen.push(site.cidrs.join()));
+  const deps = agentDeps(t, { client: new FakeInformers().client, clock }, 'a');
+  const siteChanged = () => seen.push(site.cidrs.join());
+  const agent = nodeAgent(deps, { name: 'network' }, (context) =>
+    followSite({ ...context, site, siteChanged, warn() {} }),
+  );
+  await agent.start();
   const pass = async (ms: number) => {
     clock.advance(ms);
     await new Promise(setImmediate);
     return seen.splice(0);
   };
   networks = [{ cidr: '10.96.5.0/24', kind: 'network' }];
-  site.see('2: eth0    inet 10.96.5.3/24 scope global eth0');
+  agent.current?.('2: eth0    inet 10.96.5.3/24 scope global eth0');
   t.strictSame(await pass(100), ['10.96.5.0/24']);
   t.match(site.problems, ['10.96.5.0/24 overlaps']);
   t.strictSame(await pass(300_000), []);
   networks = [];
   t.strictSame([await pass(300_000), site.problems], [[''], []]);
-  stop();
+  await agent.stop();
   t.equal(clock.msToNext(), undefined);
 });

@@ -24,28 +24,16 @@ import { Prober } from './probes/prober.ts';
 import type { PeerView } from './probes/verdict.ts';
 import { builtInReservations } from './reservations.ts';
 import { NodeRoutes, type RoutesOptions } from './routes.ts';
+import { followSite, type SiteDeps } from './site.ts';
 import { enableForwarding } from './sysctls.ts';
 import { type EncryptionOptions, openEncryption } from './wireguard/open.ts';
 
-/** The host's networks that overlap the cluster's ranges. */
-export interface Site {
-  /** `cause; remedy` for each range that is overlapped. */
-  readonly problems: readonly string[];
-  /** Keeps up with the host, and calls `changed` after each change, until the result is called. */
-  follow(changed: () => void): () => void;
-  /** Takes a line of `ip monitor`, or undefined if some were missed. */
-  see(line: string | undefined): void;
-}
-
-export type NetworkDeps = NodeAgentDeps & {
-  readonly members: Pick<Members, 'get' | 'follow' | 'serve' | 'request' | 'identity'>;
-  readonly ruleHealth: RuleHealth;
-  readonly site: Site;
-  readonly siteChanged: () => void;
-  readonly publish: PodNetworkDeps['publish'];
-  /** Records a Warning event of this Node. */
-  readonly warn: (reason: string, message: string) => void;
-};
+export type NetworkDeps = NodeAgentDeps &
+  SiteDeps & {
+    readonly members: Pick<Members, 'get' | 'follow' | 'serve' | 'request' | 'identity'>;
+    readonly ruleHealth: RuleHealth;
+    readonly publish: PodNetworkDeps['publish'];
+  };
 
 export type NetworkOptions = RoutesOptions &
   EncryptionOptions & { readonly cniBinDirs: readonly string[] };
@@ -78,7 +66,6 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     await enableForwarding(options.clusterCidrs.map(familyOf));
     const routes = new NodeRoutes(context, options, await openEncryption(running, options));
     context.defer(deps.members.follow(() => routes.requeue()));
-    followSite(running);
     const repairLinks = await startAttachmentRepair(
       {
         ...context,
@@ -92,7 +79,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
       routes.linkLost(line);
       repairLinks();
     };
-    monitorLinks(context, { lost, seen: (line) => deps.site.see(line) });
+    monitorLinks(context, { lost, seen: followSite(running) });
     startRulesCondition(running);
     return { routes, prober: startProber(running, options) };
   });
@@ -106,30 +93,6 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     stop: () => agent.stop(),
     problem: () => agent.failure ?? agent.current?.prober.problem,
   };
-}
-
-/** Warns once of each overlap. */
-function followSite({ site, siteChanged, warn, client, nodeName, defer }: Running): void {
-  const nodes = client.informer('Node');
-  let warned: readonly string[] = [];
-  const warnOfOverlaps = (): void => {
-    if (nodes.get({ name: nodeName }) === undefined) return;
-    for (const text of site.problems) if (!warned.includes(text)) warn('NetworkOverlap', text);
-    warned = site.problems;
-  };
-  const changed = (): void => {
-    siteChanged();
-    warnOfOverlaps();
-  };
-  defer(site.follow(changed));
-  // A node that has just joined has no Node yet.
-  defer(
-    nodes.subscribe(
-      ({ type, key }) => type === 'added' && key.name === nodeName && warnOfOverlaps(),
-    ),
-  );
-  // A read that was under way when the agent failed has told nobody.
-  siteChanged();
 }
 
 /** Starts probing, and answering other nodes. */

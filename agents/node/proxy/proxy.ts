@@ -72,6 +72,8 @@ type Kept = {
   /** By container id. */
   readonly hostPorts: Map<string, Parameters<ProxyAgent['setHostPorts']>>;
   readonly findPod: DesiredDeps['findPod'];
+  /** That of the latest start, from the moment at which it has read `hostPorts`. */
+  desired?: DesiredRules;
   /** False until the first sync begins. */
   hasReplica: boolean;
 };
@@ -100,7 +102,7 @@ export function createProxyAgent(deps: ProxyDeps, options: ProxyOptions): ProxyA
     async setHostPorts(owner, podIps, ports) {
       if (ports.length > 0) kept.hostPorts.set(owner.containerId, [owner, podIps, ports]);
       else kept.hostPorts.delete(owner.containerId);
-      agent.current?.desired.setHostPorts(owner, podIps, ports);
+      kept.desired?.setHostPorts(owner, podIps, ports);
       if (kept.hasReplica) await agent.ask(({ rules }) => rules.sync());
     },
     addressesChanged: () => agent.current?.nodesChanged(),
@@ -114,11 +116,11 @@ export function createProxyAgent(deps: ProxyDeps, options: ProxyOptions): ProxyA
 
 /** One start of the agent. */
 class ServiceProxy {
-  readonly desired: DesiredRules;
   readonly rules: SyncQueue;
   readonly checks: SyncQueue;
   readonly #deps: ProxyDeps & NodeAgentContext;
   readonly #options: ProxyOptions;
+  readonly #desired: DesiredRules;
   readonly #admissions: readonly ForwardAdmission[];
   readonly #tables: ProxyTables;
   readonly #healthChecks: HealthCheckServers;
@@ -149,11 +151,12 @@ class ServiceProxy {
     const outOfReach = () => this.#outOfReach;
     this.#tables = tables;
     this.#metrics = new ProxyMetrics(deps, tables.families);
-    this.desired = new DesiredRules(
+    this.#desired = new DesiredRules(
       { client, clock, cluster, outOfReach, findPod: kept.findPod, hasSctp, tables, report },
       nodeName,
     );
-    for (const hostPorts of kept.hostPorts.values()) this.desired.setHostPorts(...hostPorts);
+    for (const hostPorts of kept.hostPorts.values()) this.#desired.setHostPorts(...hostPorts);
+    kept.desired = this.#desired;
     this.#healthChecks = new HealthCheckServers({
       isProxyHealthy: () => this.#failures < FAILURES_UNHEALTHY,
       onListenError: ({ service, port }, message) =>
@@ -182,7 +185,7 @@ class ServiceProxy {
   }
 
   nodesChanged(): void {
-    if (this.desired.refreshNodes()) this.#queueBatch();
+    if (this.#desired.refreshNodes()) this.#queueBatch();
   }
 
   warn(reason: string, message: string): void {
@@ -199,7 +202,7 @@ class ServiceProxy {
       this.nodesChanged();
     };
     this.#metrics.watch(signal);
-    defer(this.desired.subscribe(() => this.#queueBatch()));
+    defer(this.#desired.subscribe(() => this.#queueBatch()));
     defer(members.follow(() => this.nodesChanged()));
     defer(members.followOutOfReach(reachChanged, { withAddresses: true }));
   }
@@ -218,7 +221,7 @@ class ServiceProxy {
       await this.#tables.verify();
     }
     const endSync = this.#metrics.beginSync();
-    await this.desired.stageChanges();
+    await this.#desired.stageChanges();
     const beganMs = clock.monotonicMs();
     const isRebuilt = !this.#tables.inPlace;
     const isApplied = await this.#tables.apply();
@@ -227,7 +230,7 @@ class ServiceProxy {
     this.#restUntilMs = endedMs + Math.min(endedMs - beganMs, BATCH_MS_MAX);
     this.#failures = isApplied ? 0 : this.#failures + 1;
     if (!isApplied) return { kind: 'retry', reason: 'nftables refused the rules' };
-    await this.#healthChecks.sync(this.desired.healthChecks);
+    await this.#healthChecks.sync(this.#desired.healthChecks);
     // After the rules are applied, so that new conntrack entries follow them. After a rebuild any
     // entry may be stale.
     await this.#deleteStaleFlows(isRebuilt);
@@ -238,7 +241,7 @@ class ServiceProxy {
   async #check(): Promise<ReconcileResult> {
     // The first check follows the first sync, which has rebuilt the tables.
     if (this.#hasChecked) {
-      this.desired.requeueUnknownPods();
+      this.#desired.requeueUnknownPods();
       this.#isVerifyDue = true;
       await this.rules.sync();
     }
@@ -265,7 +268,7 @@ class ServiceProxy {
   async #deleteStaleFlows(force: boolean): Promise<void> {
     const { kernel, clock, log } = this.#deps;
     const options = () => ({ ...this.#options, localAddresses: kernel.localAddresses() });
-    const routes = await runYielding(this.desired.takeUdpRoutes(options, force), clock);
+    const routes = await runYielding(this.#desired.takeUdpRoutes(options, force), clock);
     if (routes === undefined) return;
     const deleted = await kernel.flows.deleteStaleUdp((flow) => routes.isStale(flow));
     if (deleted > 0) log.info({ flows: deleted }, 'deleted stale UDP conntrack entries');

@@ -64,7 +64,7 @@ const agent = createNetworkAgent(
     ...deps,
     members,
     ruleHealth: new RuleHealth(clock),
-    site: { problems: [], follow: () => () => {}, see() {} },
+    site: { problems: [], refresh: async () => false, concerns: () => false },
     siteChanged() {},
     publish: async () => {},
     warn: (reason, text) => report({ warning: `${reason}: ${text}` }),

@@ -1,0 +1,59 @@
+/** Keeps up with the host's networks that overlap the cluster's ranges, and warns once of each. */
+
+import type { NodeAgentContext } from '../common/node-agent.ts';
+
+export interface Site {
+  /** `cause; remedy` for each range that is overlapped. */
+  readonly problems: readonly string[];
+  /** Reads the host's networks, and resolves with true if the overlaps have changed. */
+  refresh(): Promise<boolean>;
+  /** True if this line of `ip monitor` may change the overlaps. */
+  concerns(line: string): boolean;
+}
+
+export type SiteDeps = {
+  readonly site: Site;
+  readonly siteChanged: () => void;
+  /** Records a Warning event of this Node. */
+  readonly warn: (reason: string, message: string) => void;
+};
+
+const KEY = 'all';
+/** Changes within this time are read together. */
+const BATCH_MS = 100;
+/** A change of name servers causes no message of the kernel. */
+const REREAD_MS = 300_000;
+
+/** Returns the function that takes each line of `ip monitor`, or undefined if some were missed. */
+export function followSite(deps: SiteDeps & NodeAgentContext): (line: string | undefined) => void {
+  const { site, siteChanged, warn, client, nodeName } = deps;
+  const nodes = client.informer('Node');
+  let warned: readonly string[] = [];
+  const warnOfOverlaps = (): void => {
+    if (nodes.get({ name: nodeName }) === undefined) return;
+    for (const text of site.problems) if (!warned.includes(text)) warn('NetworkOverlap', text);
+    warned = site.problems;
+  };
+  const reads = deps.reconcile({
+    name: 'site-networks',
+    watches: [],
+    timeoutMs: 'none',
+    async reconcile() {
+      if (await site.refresh()) {
+        siteChanged();
+        warnOfOverlaps();
+      }
+      return { kind: 'again', afterMs: REREAD_MS };
+    },
+  });
+  reads.addAfter(KEY, REREAD_MS);
+  deps.defer(
+    // A node that has just joined has no Node yet.
+    nodes.subscribe(({ type, key }) => {
+      if (type === 'added' && key.name === nodeName) warnOfOverlaps();
+    }),
+  );
+  return (line) => {
+    if (line === undefined || site.concerns(line)) reads.addAfter(KEY, BATCH_MS);
+  };
+}
