@@ -1,5 +1,5 @@
 /**
- * The import rules of raft/, src/ and agents/ (docs/concepts/architecture.md, "Folders"). The gate fails on:
+ * The import rules of raft/, src/ and agents/ (docs/dev/code-layout.md, "Imports"). The gate fails on:
  *
  * - an import between layers that MAY_IMPORT does not list, and an entry there that nothing uses;
  * - an import of a controller or node agent by another one, or by their common code;

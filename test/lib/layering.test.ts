@@ -84,12 +84,9 @@ t.test(
 );
 
 t.test(
-  'layering: the table in docs/concepts/architecture.md is MAY_IMPORT, and points upwards',
+  'layering: the table in docs/dev/code-layout.md is MAY_IMPORT, and points upwards',
   async (t) => {
-    const page = await readFile(
-      new URL('../../docs/concepts/architecture.md', import.meta.url),
-      'utf8',
-    );
+    const page = await readFile(new URL('../../docs/dev/code-layout.md', import.meta.url), 'utf8');
     const short = (layer: string) => layer.replace('src/', '');
     const above = new Set<string>();
     for (const [, layer = '', cell = ''] of page.matchAll(
