@@ -97,7 +97,7 @@ type Shared = {
 };
 
 type Resource = { readonly group: string; readonly plural: string };
-type Place = {
+type Scope = {
   readonly [K in 'namespace' | 'name' | 'subresource']?: string | undefined;
 };
 
@@ -145,8 +145,8 @@ class InProcessClient implements LocalClient {
 
   async create<K extends KindName>(kind: K, object: KindMap[K]): Promise<KindMap[K]> {
     const { namespace } = (object as KubeObject).metadata;
-    const place = this.#target(kind, namespace === undefined ? {} : { namespace });
-    const target = this.#permitted('create', place);
+    const scope = this.#target(kind, namespace === undefined ? {} : { namespace });
+    const target = this.#permitted('create', scope);
     const context = this.#context();
     return this.#object(await this.#verbs.create(context, target, cloneJson(object)));
   }
@@ -265,15 +265,15 @@ class InProcessClient implements LocalClient {
     return target;
   }
 
-  #authorize(verb: string, { group, plural }: Resource, place: Place = {}): void {
+  #authorize(verb: string, { group, plural }: Resource, scope: Scope = {}): void {
     const { authorizer } = this.#shared.components;
     if (authorizer === undefined) return;
     const { user, groups } = this.#role;
     // Node agents may read everything: the node has the whole replica anyway.
     if (READING.includes(verb) && nodeOf({ name: user, groups }) !== undefined) return;
-    const { name = '', subresource = '' } = place;
+    const { name = '', subresource = '' } = scope;
     // A Namespace is authorized within itself, as over HTTPS.
-    const { namespace = group === '' && plural === 'namespaces' ? name : '' } = place;
+    const { namespace = group === '' && plural === 'namespaces' ? name : '' } = scope;
     const asked = { verb, group, resource: plural, subresource, namespace, name };
     const attributes = { user: { name: user, groups }, ...asked };
     const decision = authorizer.authorize(attributes);

@@ -38,7 +38,7 @@ export type DaemonDecision = {
 const FAILED_REPLACED_MS = 10_000;
 
 /** One node during a rollout. */
-type Place = {
+type NodePlacement = {
   readonly node: string;
   readonly shouldRun: boolean;
   readonly mayStay: boolean;
@@ -50,26 +50,26 @@ type Place = {
 
 /** Compares existing and desired pods, node by node. */
 export function decideDaemons(inputs: DaemonInputs): DaemonDecision {
-  const places = placesOf(inputs);
+  const placements = placementsOf(inputs);
   const surges = (inputs.daemonSet.spec.updateStrategy?.rollingUpdate?.maxSurge ?? 0) !== 0;
-  const create = places
+  const create = placements
     .filter(({ shouldRun, pods }) => shouldRun && pods.length === 0)
     .map(({ node }) => node);
-  const remove = places.flatMap((place) => surplusPods(place, inputs, surges));
-  const known = new Set(places.map(({ node }) => node));
+  const remove = placements.flatMap((placement) => surplusPods(placement, inputs, surges));
+  const known = new Set(placements.map(({ node }) => node));
   const stranded = inputs.pods.filter(
     (pod) => !known.has(nodeNameOf(pod) ?? '') && pod.metadata.deletionTimestamp === undefined,
   );
-  const update = decideUpdate(places, inputs);
+  const update = decideUpdate(placements, inputs);
   const gone = new Set([...remove, ...stranded, ...update.delete]);
   return {
     create: [...create, ...update.create],
     delete: [...gone],
-    ...describe(places, inputs),
+    ...describe(placements, inputs),
   };
 }
 
-function placesOf({ daemonSet, nodes, pods }: DaemonInputs): Place[] {
+function placementsOf({ daemonSet, nodes, pods }: DaemonInputs): NodePlacement[] {
   const { spec } = toleratingPod(daemonSet);
   const tolerations = spec.tolerations ?? [];
   const byNode = Map.groupBy(pods, nodeNameOf);
@@ -90,16 +90,20 @@ function placesOf({ daemonSet, nodes, pods }: DaemonInputs): Place[] {
 }
 
 /** Pods on the wrong node, finished ones, and surplus ones. */
-function surplusPods(place: Place, { hash, nowMs }: DaemonInputs, surges: boolean): Pod[] {
-  const staying = place.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  if (!place.mayStay) return staying;
+function surplusPods(
+  placement: NodePlacement,
+  { hash, nowMs }: DaemonInputs,
+  surges: boolean,
+): Pod[] {
+  const staying = placement.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+  if (!placement.mayStay) return staying;
   const over = staying.filter(
     (pod) => !isRunning(pod) && nowMs - pastMs(pod, createdMs(pod), nowMs) >= FAILED_REPLACED_MS,
   );
-  if (!surges) return [...over, ...place.running.slice(1)];
+  if (!surges) return [...over, ...placement.running.slice(1)];
   // With maxSurge, an old and a new pod may run side by side.
-  const current = place.running.filter((pod) => hashOf(pod) === hash);
-  const old = place.running.filter((pod) => hashOf(pod) !== hash);
+  const current = placement.running.filter((pod) => hashOf(pod) === hash);
+  const old = placement.running.filter((pod) => hashOf(pod) !== hash);
   return [...over, ...current.slice(1), ...old.slice(1)];
 }
 
@@ -108,13 +112,13 @@ function surplusPods(place: Place, { hash, nowMs }: DaemonInputs, surges: boolea
  * beside the old.
  */
 function decideUpdate(
-  places: readonly Place[],
+  placements: readonly NodePlacement[],
   { daemonSet, hash, nowMs }: DaemonInputs,
 ): { readonly create: readonly string[]; readonly delete: readonly Pod[] } {
   const { updateStrategy, minReadySeconds = 0 } = daemonSet.spec;
   if (updateStrategy?.type !== 'RollingUpdate') return { create: [], delete: [] };
   const available = (pod: Pod) => msUntilAvailable(pod, minReadySeconds, nowMs) === 0;
-  const wanted = places.filter(({ shouldRun }) => shouldRun);
+  const wanted = placements.filter(({ shouldRun }) => shouldRun);
   const { maxSurge, maxUnavailable } = updateStrategy.rollingUpdate ?? {};
   const limits = rollingLimits(maxSurge, maxUnavailable, wanted.length);
   const sides = wanted.map(({ node, running }) => ({
@@ -144,11 +148,11 @@ function decideUpdate(
 }
 
 function describe(
-  places: readonly Place[],
+  placements: readonly NodePlacement[],
   { daemonSet, hash, nowMs }: DaemonInputs,
 ): Pick<DaemonDecision, 'status' | 'againMs'> {
   const { minReadySeconds = 0 } = daemonSet.spec;
-  const wanted = places.filter(({ shouldRun }) => shouldRun);
+  const wanted = placements.filter(({ shouldRun }) => shouldRun);
   const waits: number[] = [];
   let [ready, available, updated] = [0, 0, 0];
   for (const { running } of wanted) {
@@ -160,7 +164,7 @@ function describe(
     if (until.includes(0)) available++;
     waits.push(...until.filter((ms) => ms !== undefined && ms > 0).map(Number));
   }
-  const failed = places.flatMap(({ pods }) => pods.filter((pod) => !isRunning(pod)));
+  const failed = placements.flatMap(({ pods }) => pods.filter((pod) => !isRunning(pod)));
   waits.push(
     ...failed.map((pod) => pastMs(pod, createdMs(pod), nowMs) + FAILED_REPLACED_MS - nowMs),
   );
@@ -171,7 +175,7 @@ function describe(
     ...(conditions === undefined ? {} : { conditions }),
     currentNumberScheduled: wanted.filter(({ running }) => running.length > 0).length,
     desiredNumberScheduled: wanted.length,
-    numberMisscheduled: places.filter((one) => !one.shouldRun && one.running.length > 0).length,
+    numberMisscheduled: placements.filter((one) => !one.shouldRun && one.running.length > 0).length,
     numberReady: ready,
     observedGeneration: daemonSet.metadata.generation ?? 0,
     ...(updated === 0 ? {} : { updatedNumberScheduled: updated }),

@@ -33,9 +33,9 @@ const NOTHING: StatefulSteps = { create: [], delete: [] };
 export function decideSteps(inputs: StatefulInputs): StatefulSteps {
   const { set, pods } = inputs;
   const ordered = set.spec.podManagementPolicy !== 'Parallel';
-  const places = placesOf(inputs);
+  const wanted = replicasOf(inputs);
   const isOver = (pod: Pod) => isPodFinished(pod) && !isLeaving(pod);
-  const missing = places.filter(({ pod }) => pod === undefined).slice(0, BURST_MAX);
+  const missing = wanted.filter(({ pod }) => pod === undefined).slice(0, BURST_MAX);
   const create = missing.map(({ ordinal }) => ({
     ordinal,
     revision: revisionFor(inputs, ordinal),
@@ -44,9 +44,9 @@ export function decideSteps(inputs: StatefulInputs): StatefulSteps {
     const extra = excess(set, pods).filter((pod) => !isLeaving(pod));
     const doomed = [...new Set([...pods.filter(isOver), ...extra])];
     if (create.length + doomed.length > 0) return { create, delete: doomed };
-    return decideUpdate(inputs, places);
+    return decideUpdate(inputs, wanted);
   }
-  for (const { ordinal, pod } of places) {
+  for (const { ordinal, pod } of wanted) {
     if (pod === undefined)
       return { create: create.filter((one) => one.ordinal === ordinal), delete: [] };
     if (isOver(pod)) return { create: [], delete: [pod] };
@@ -58,7 +58,7 @@ export function decideSteps(inputs: StatefulInputs): StatefulSteps {
     return mendable && rolls ? { create: [], delete: [pod] } : NOTHING;
   }
   const extra = excess(set, pods);
-  return extra.length > 0 ? shrink(inputs, extra) : decideUpdate(inputs, places);
+  return extra.length > 0 ? shrink(inputs, extra) : decideUpdate(inputs, wanted);
 }
 
 /** The status for the pods, and when it will change with time alone. */
@@ -100,10 +100,10 @@ export function describeSet(inputs: StatefulInputs): {
   return { status, againMs: due.length === 0 ? undefined : Math.min(...due) };
 }
 
-type Place = { readonly ordinal: number; readonly pod: Pod | undefined };
+type Replica = { readonly ordinal: number; readonly pod: Pod | undefined };
 
 /** The ordinals with their pods: all of them, or enough for a burst of missing ones. */
-function placesOf({ set, pods }: StatefulInputs): Place[] {
+function replicasOf({ set, pods }: StatefulInputs): Replica[] {
   const { replicas = 1, ordinals } = set.spec;
   const byName = new Map(pods.map((pod) => [pod.metadata.name, pod]));
   return Array.from({ length: Math.min(replicas, pods.length + BURST_MAX) }, (_, index) => {
@@ -116,10 +116,10 @@ function placesOf({ set, pods }: StatefulInputs): Place[] {
 function excess(set: StatefulSet, pods: readonly Pod[]): Pod[] {
   const start = set.spec.ordinals?.start ?? 0;
   const end = start + (set.spec.replicas ?? 1);
-  const place = (pod: Pod) => ordinalOf(set, pod.metadata.name) ?? start;
+  const ordinalOfPod = (pod: Pod) => ordinalOf(set, pod.metadata.name) ?? start;
   return pods
-    .filter((pod) => place(pod) < start || place(pod) >= end)
-    .sort((a, b) => place(b) - place(a));
+    .filter((pod) => ordinalOfPod(pod) < start || ordinalOfPod(pod) >= end)
+    .sort((a, b) => ordinalOfPod(b) - ordinalOfPod(a));
 }
 
 /**
@@ -134,7 +134,7 @@ function shrink(inputs: StatefulInputs, extra: readonly Pod[]): StatefulSteps {
 }
 
 /** Replaces pods of old revisions, the highest ordinal first, within maxUnavailable. */
-function decideUpdate(inputs: StatefulInputs, places: readonly Place[]): StatefulSteps {
+function decideUpdate(inputs: StatefulInputs, wanted: readonly Replica[]): StatefulSteps {
   const { set, update } = inputs;
   const { updateStrategy, ordinals, replicas = 1 } = set.spec;
   if (updateStrategy?.type !== 'RollingUpdate') return NOTHING;
@@ -142,7 +142,7 @@ function decideUpdate(inputs: StatefulInputs, places: readonly Place[]): Statefu
   const first = (ordinals?.start ?? 0) + partition;
   let room = Math.max(1, scaledValue(maxUnavailable, replicas, 'up') ?? 1);
   const replaced: Pod[] = [];
-  for (const { ordinal, pod } of places.toReversed()) {
+  for (const { ordinal, pod } of wanted.toReversed()) {
     if (room === 0 || ordinal < first) break;
     if (pod === undefined) {
       room--;

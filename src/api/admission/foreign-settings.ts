@@ -1,7 +1,10 @@
 /** Warns of settings that are meant for a program which the cluster does not have. */
 
 import { LOCAL_PROVISIONER, storageClassOf } from '../../resources/core/volumes/storage.ts';
-import { findForeignSetting, type Place } from '../../resources/foreign/object-settings.ts';
+import {
+  findForeignSetting,
+  type SettingLocation,
+} from '../../resources/foreign/object-settings.ts';
 import type {
   IngressClass,
   PersistentVolumeClaim,
@@ -89,7 +92,11 @@ function checkClaim(request: AdmissionRequest, claim: PersistentVolumeClaim): vo
     check(request, 'storageClassName', ['storageClassName', name]);
 }
 
-function checkMetadata(request: AdmissionRequest, place: Place, metadata: Metadata = {}): void {
+function checkMetadata(
+  request: AdmissionRequest,
+  place: SettingLocation,
+  metadata: Metadata = {},
+): void {
   const { annotations = {}, labels = {} } = metadata;
   for (const [field, texts] of Object.entries({ annotation: annotations, label: labels }))
     for (const [key, value] of Object.entries(texts))
@@ -98,7 +105,7 @@ function checkMetadata(request: AdmissionRequest, place: Place, metadata: Metada
 
 function check(
   { verbs, context }: AdmissionRequest,
-  place: Place,
+  place: SettingLocation,
   [field, text]: readonly [field: string, text: string],
 ): void {
   const setting = findForeignSetting(place, text);

@@ -72,10 +72,10 @@ function operationsOf(patch: unknown): readonly Operation[] {
 }
 
 /** The location of an operation. */
-type Place = { readonly holder: Record<string, unknown> | unknown[]; readonly key: string };
+type Location = { readonly holder: Record<string, unknown> | unknown[]; readonly key: string };
 
 function holds(target: object, { path, value = null }: Operation): boolean {
-  const found = read(placeAt(target, path)) ?? null;
+  const found = read(locate(target, path)) ?? null;
   return sameJson(found, value);
 }
 
@@ -84,24 +84,24 @@ function apply(target: object, { op, path, from, value = null }: Operation): num
   // Values of the patch become part of the result, which the caller modifies: clone them.
   switch (op) {
     case 'add':
-      add(placeAt(target, path), cloneJson(value));
+      add(locate(target, path), cloneJson(value));
       return 0;
     case 'replace':
-      replace(placeAt(target, path), cloneJson(value));
+      replace(locate(target, path), cloneJson(value));
       return 0;
     case 'remove':
-      remove(placeAt(target, path));
+      remove(locate(target, path));
       return 0;
     case 'move': {
-      const source = placeAt(target, from);
+      const source = locate(target, from);
       const moved = read(source);
       remove(source);
-      add(placeAt(target, path), moved);
+      add(locate(target, path), moved);
       return 0;
     }
     case 'copy': {
-      const copied = cloneJson(read(placeAt(target, from)) ?? null);
-      add(placeAt(target, path), copied);
+      const copied = cloneJson(read(locate(target, from)) ?? null);
+      add(locate(target, path), copied);
       return JSON.stringify(copied).length;
     }
     default:
@@ -109,7 +109,7 @@ function apply(target: object, { op, path, from, value = null }: Operation): num
   }
 }
 
-function placeAt(target: object, pointer: unknown): Place {
+function locate(target: object, pointer: unknown): Location {
   const [first, ...steps] = typeof pointer === 'string' ? pointer.split('/') : [];
   const key = steps.pop();
   if (first !== '' || key === undefined) throw new Error(`${pointer} is no path`);
@@ -122,23 +122,23 @@ function placeAt(target: object, pointer: unknown): Place {
   return { holder, key: unescaped(key) };
 }
 
-function read({ holder, key }: Place): unknown {
+function read({ holder, key }: Location): unknown {
   if (Array.isArray(holder)) return holder[indexIn(key, holder.length)];
   return Object.hasOwn(holder, key) ? holder[key] : undefined;
 }
 
-function add({ holder, key }: Place, value: unknown): void {
+function add({ holder, key }: Location, value: unknown): void {
   if (!Array.isArray(holder)) setMember(holder, key, value);
   else if (key === '-') holder.push(value);
   else holder.splice(indexIn(key, holder.length + 1), 0, value);
 }
 
-function replace({ holder, key }: Place, value: unknown): void {
+function replace({ holder, key }: Location, value: unknown): void {
   if (Array.isArray(holder)) holder[indexIn(key, holder.length)] = value;
   else setMember(holder, key, value);
 }
 
-function remove({ holder, key }: Place): void {
+function remove({ holder, key }: Location): void {
   if (Array.isArray(holder)) holder.splice(indexIn(key, holder.length), 1);
   else if (Object.hasOwn(holder, key)) delete holder[key];
   else throw new Error(`there is no ${key} to remove`);
@@ -154,7 +154,7 @@ function indexIn(key: string, length: number): number {
 
 const unescaped = (step: string): string => step.replaceAll('~1', '/').replaceAll('~0', '~');
 
-const isContainer = (value: unknown): value is Place['holder'] =>
+const isContainer = (value: unknown): value is Location['holder'] =>
   typeof value === 'object' && value !== null;
 
 /** 422 for a well-formed patch that does not apply to the object. */

@@ -68,9 +68,9 @@ function mergeObject(shape: Shape, target: Json, patch: Json): Json {
   return target;
 }
 
-type Place = { readonly target: Json; readonly patch: Json; readonly key: string };
+type FieldPair = { readonly target: Json; readonly patch: Json; readonly key: string };
 
-function mergeField(field: FieldSchema | undefined, { target, patch, key }: Place): void {
+function mergeField(field: FieldSchema | undefined, { target, patch, key }: FieldPair): void {
   const value = patch[key];
   const present = Object.hasOwn(target, key) ? target[key] : undefined;
   if (isRecord(value)) {
@@ -207,7 +207,7 @@ function retainKeys(target: Json, patch: Json): void {
 }
 
 /** Sorts a list that the patch does not change otherwise. */
-function orderList(shape: Shape, { target, patch, key }: Place): void {
+function orderList(shape: Shape, { target, patch, key }: FieldPair): void {
   const wanted = orderOf(patch, key) ?? [];
   const before = target[key];
   if (!Array.isArray(before) || Array.isArray(patch[key])) return;

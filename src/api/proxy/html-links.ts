@@ -19,7 +19,7 @@ const DECODERS = {
 } as const;
 
 /** Positions of a tag and its attributes in the text; the library's types lack the attributes. */
-type TagPlace = {
+type TagLocation = {
   readonly startOffset: number;
   readonly attrs?: Readonly<
     Record<string, { readonly startOffset: number; readonly endOffset: number }>
@@ -49,7 +49,7 @@ export async function rewriteLinks(
   const { RewritingStream } = await import('parse5-html-rewriting-stream');
   const page = new RewritingStream();
   page.on('startTag', ({ attrs, sourceCodeLocation }, raw) => {
-    const tag = sourceCodeLocation as TagPlace | undefined;
+    const tag = sourceCodeLocation as TagLocation | undefined;
     let text = raw;
     // From last to first, so that the other positions stay valid.
     for (const { name } of attrs.toReversed()) {

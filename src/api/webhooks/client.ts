@@ -34,7 +34,7 @@ export type WebhookCall = {
   readonly signal?: AbortSignal | undefined;
 };
 
-type Place = {
+type Destination = {
   readonly url: URL;
   /** Expected name in the certificate, if it differs from the URL's host. */
   readonly servername?: string;
@@ -51,24 +51,27 @@ export async function callWebhook(
   address: WebhookAddress,
   { body, timeoutMs, signal }: WebhookCall,
 ): Promise<unknown> {
-  const place = placeOf(components, address);
+  const destination = destinationOf(components, address);
   // Webhooks take their own deadline from this parameter.
-  place.url.searchParams.set('timeout', `${Math.ceil(timeoutMs / 1_000)}s`);
+  destination.url.searchParams.set('timeout', `${Math.ceil(timeoutMs / 1_000)}s`);
   const ended = new AbortController();
   const expired = new SkeinError('deadline-exceeded', 'context deadline exceeded');
   const timer = components.clock.after(timeoutMs, () => ended.abort(expired));
   const signals = signal === undefined ? [ended.signal] : [ended.signal, signal];
   try {
-    return parseJson(await post(place, address.caBundle, body, AbortSignal.any(signals)));
+    return parseJson(await post(destination, address.caBundle, body, AbortSignal.any(signals)));
   } catch (error) {
     const reason = ended.signal.aborted ? expired : error;
-    throw new Error(`Post "${place.url.href}": ${messageOf(reason)}`, { cause: error });
+    throw new Error(`Post "${destination.url.href}": ${messageOf(reason)}`, { cause: error });
   } finally {
     timer.cancel();
   }
 }
 
-function placeOf(components: WebhookComponents, { url, service }: WebhookAddress): Place {
+function destinationOf(
+  components: WebhookComponents,
+  { url, service }: WebhookAddress,
+): Destination {
   if (service === undefined) return { url: new URL(url ?? '') };
   const { namespace, name, path = '/', port = HTTPS_PORT } = service;
   const { host, port: target } = resolveService(components, { namespace, name, port });
@@ -79,7 +82,7 @@ function placeOf(components: WebhookComponents, { url, service }: WebhookAddress
 }
 
 function post(
-  { url, servername }: Place,
+  { url, servername }: Destination,
   caBundle: string | undefined,
   body: object,
   signal: AbortSignal,

@@ -53,7 +53,7 @@ export type WalRecord =
 export const TYPE_CODES = { entry: 1, 'hard-state': 2, reset: 3 } as const;
 
 /** The position of a record in the log. */
-export type RecordPlace = {
+export type RecordPosition = {
   readonly sequence: number;
   readonly batchStart: number;
   readonly salt: number;
@@ -120,7 +120,7 @@ export function encodeRecord(
   target: Buffer,
   offset: number,
   record: WalRecord,
-  place: RecordPlace,
+  position: RecordPosition,
 ): number {
   let at = offset + RECORD_HEADER_BYTES;
   if (record.type === 'entry') {
@@ -136,10 +136,10 @@ export function encodeRecord(
     at += payload.length;
   }
   target.writeUInt32LE(at - offset - RECORD_HEADER_BYTES, offset + 4);
-  target.writeUIntLE(place.sequence, offset + 8, 6);
+  target.writeUIntLE(position.sequence, offset + 8, 6);
   target.writeUInt8(TYPE_CODES[record.type], offset + 14);
-  target.writeUInt32LE(place.batchStart, offset + 16);
-  target.writeUInt32LE(crc32c(target.subarray(offset + 4, at), place.salt), offset);
+  target.writeUInt32LE(position.batchStart, offset + 16);
+  target.writeUInt32LE(crc32c(target.subarray(offset + 4, at), position.salt), offset);
   return align(at);
 }
 

@@ -112,13 +112,18 @@ export async function startApi(
   const aggregator = new Aggregator({ ...components, kinds: allKinds, authority, logger: log });
   const common = { ...components, verbs, authenticator, authorizer: permissions.authorizer };
   const served = { ...common, kinds, aggregator, builtInMetrics: new BuiltInMetrics(components) };
-  const place = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
+  const listening = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
   const server = createApiServer(
     { ...served, console: gate, issuer: tokens.issuer, logger: log.child({ part: 'api' }) },
-    { ...place, port: config.apiPort, skeinVersion: VERSION, seats: config.maxRequestsInflight },
+    {
+      ...listening,
+      port: config.apiPort,
+      skeinVersion: VERSION,
+      seats: config.maxRequestsInflight,
+    },
   );
   await server.listen();
-  const kubelet = await maybeServeKubeletApi(common, place, config);
+  const kubelet = await maybeServeKubeletApi(common, listening, config);
   return {
     verbs: ownVerbs,
     kinds,
@@ -207,11 +212,11 @@ async function openAuthentication(
 /** Undefined if the port is turned off. */
 async function maybeServeKubeletApi(
   components: ApiComponents & Pick<KubeletComponents, 'verbs' | 'authenticator' | 'authorizer'>,
-  place: Omit<ListenerOptions, 'port'>,
+  listening: Omit<ListenerOptions, 'port'>,
   { nodeName, kubeletPort: port }: NodeConfig,
 ): Promise<Listener | undefined> {
   if (port === 0) return undefined;
   const catalog = new KindCatalog(fixedKinds(allKinds));
   const logger = components.log.child({ part: 'kubelet' });
-  return startKubeletServer({ ...components, nodeName, catalog, logger }, { ...place, port });
+  return startKubeletServer({ ...components, nodeName, catalog, logger }, { ...listening, port });
 }

@@ -60,7 +60,7 @@ const SAID_WHEN_EMPTY = ['$ref', 'x-kubernetes-list-type', 'x-kubernetes-map-typ
 type Version = CustomResourceDefinitionVersion;
 
 /** The path of shared or own fields, and their versions. */
-export type PartsPlace = {
+export type PartsContext = {
   readonly path: string;
   readonly schemaPath: string;
   readonly versions: readonly Version[];
@@ -69,20 +69,20 @@ export type PartsPlace = {
 };
 
 /** Validates the fields that one version has alone, or that all share. */
-export function partsErrors(parts: Pick<Version, SharedPart>, place: PartsPlace): FieldError[] {
-  const { path } = place;
+export function partsErrors(parts: Pick<Version, SharedPart>, context: PartsContext): FieldError[] {
+  const { path } = context;
   const schema = parts.schema?.openAPIV3Schema;
   return [
-    ...(schema === undefined ? [] : rootErrors(schema, place)),
+    ...(schema === undefined ? [] : rootErrors(schema, context)),
     ...scaleErrors(parts.subresources, `${path}.subresources.scale`),
     ...columnErrors(parts.additionalPrinterColumns, `${path}.additionalPrinterColumns`),
-    ...selectableErrors(parts.selectableFields, `${path}.selectableFields`, place.versions),
+    ...selectableErrors(parts.selectableFields, `${path}.selectableFields`, context.versions),
   ];
 }
 
-function rootErrors(schema: JSONSchemaProps, place: PartsPlace): FieldError[] {
-  const { isStructural, versions } = place;
-  const path = `${place.schemaPath}.openAPIV3Schema`;
+function rootErrors(schema: JSONSchemaProps, context: PartsContext): FieldError[] {
+  const { isStructural, versions } = context;
+  const path = `${context.schemaPath}.openAPIV3Schema`;
   const hasStatus = versions.some(({ subresources }) => subresources?.status !== undefined);
   const errors = hasStatus ? besideStatusErrors(schema, path) : [];
   if (schema.nullable === true) {

@@ -92,7 +92,7 @@ export function decodeFailure(problems: readonly StructureProblem[]): string | u
   return problems.find(({ kind }) => kind === 'type')?.message;
 }
 
-type Place = { readonly owner: Compiled; readonly path: string };
+type Position = { readonly owner: Compiled; readonly path: string };
 type Holder = Record<string, unknown> | unknown[];
 
 class Walk {
@@ -138,50 +138,51 @@ class Walk {
   }
 
   /** Checks the value that `holder` has at `key`. */
-  #value(holder: Holder, key: string | number, field: FieldSchema, place: Place): void {
+  #value(holder: Holder, key: string | number, field: FieldSchema, position: Position): void {
     const value = (holder as Record<string | number, unknown>)[key];
     switch (field.type) {
       case 'string':
-        if (typeof value !== 'string') this.#mismatch(value, field, place);
+        if (typeof value !== 'string') this.#mismatch(value, field, position);
         return;
       case 'boolean':
-        if (typeof value !== 'boolean') this.#mismatch(value, field, place);
+        if (typeof value !== 'boolean') this.#mismatch(value, field, position);
         return;
       case 'integer':
-        if (!fitsInteger(value, field.format)) this.#mismatch(value, field, place);
+        if (!fitsInteger(value, field.format)) this.#mismatch(value, field, position);
         else if (this.#normalize && (value === INT64_END || value === -INT64_END)) {
           (holder as Record<string | number, unknown>)[key] = value > 0 ? INT64_MAX : INT64_MIN;
         }
         return;
       case 'number':
-        if (!isJsonNumber(value)) this.#mismatch(value, field, place);
+        if (!isJsonNumber(value)) this.#mismatch(value, field, position);
         else if (this.#normalize) (holder as Record<string | number, unknown>)[key] = Number(value);
         return;
       case 'int-or-string':
         if (typeof value !== 'string' && !fitsInteger(value, 'int32')) {
-          this.#mismatch(value, field, place);
+          this.#mismatch(value, field, position);
         }
         return;
       case 'object':
-        if (!isObject(value)) this.#mismatch(value, field, place);
-        else if (field.ref !== undefined) this.object(value, compiledSchema(field.ref), place.path);
+        if (!isObject(value)) this.#mismatch(value, field, position);
+        else if (field.ref !== undefined)
+          this.object(value, compiledSchema(field.ref), position.path);
         return;
       case 'array':
-        if (!Array.isArray(value)) this.#mismatch(value, field, place);
-        else this.#array(value, field.items, place);
+        if (!Array.isArray(value)) this.#mismatch(value, field, position);
+        else this.#array(value, field.items, position);
         return;
       case 'map':
-        if (!isObject(value)) this.#mismatch(value, field, place);
-        else this.#map(value, field.values, place);
+        if (!isObject(value)) this.#mismatch(value, field, position);
+        else this.#map(value, field.values, position);
         return;
       case 'any':
         return;
       default:
-        this.#text(holder, key, field, place);
+        this.#text(holder, key, field, position);
     }
   }
 
-  #array(items: unknown[], field: FieldSchema | undefined, { owner, path }: Place): void {
+  #array(items: unknown[], field: FieldSchema | undefined, { owner, path }: Position): void {
     if (field === undefined) return;
     for (let index = 0; index < items.length; index += 1) {
       if (items[index] === null) {
@@ -194,7 +195,7 @@ class Walk {
     }
   }
 
-  #map(map: Record<string, unknown>, field: FieldSchema | undefined, place: Place): void {
+  #map(map: Record<string, unknown>, field: FieldSchema | undefined, position: Position): void {
     if (field === undefined) return;
     const plain = field.type === 'string';
     for (const key in map) {
@@ -205,40 +206,40 @@ class Walk {
         continue;
       }
       // Go's errors name the map, not the key.
-      this.#value(map, key, field, place);
+      this.#value(map, key, field, position);
       if (this.#types >= PROBLEMS_MAX) return;
     }
   }
 
   /** Strings with a grammar (times, bytes), and quantities, which may also be numbers. */
-  #text(holder: Holder, key: string | number, field: FieldSchema, place: Place): void {
+  #text(holder: Holder, key: string | number, field: FieldSchema, position: Position): void {
     const value = (holder as Record<string | number, unknown>)[key];
     if (field.type === 'quantity') {
       const known = typeof value === 'string' || isJsonNumber(value);
       const canonical = known ? canonicalQuantity(String(value)) : undefined;
-      if (canonical === undefined) this.addType(place.path, QUANTITY_SYNTAX_MESSAGE);
+      if (canonical === undefined) this.addType(position.path, QUANTITY_SYNTAX_MESSAGE);
       else if (this.#normalize) (holder as Record<string | number, unknown>)[key] = canonical;
       return;
     }
     if (typeof value !== 'string') {
-      this.#mismatch(value, field, place);
+      this.#mismatch(value, field, position);
       return;
     }
     if (field.type === 'bytes') {
       if (!BASE64.test(value)) {
         const at = base64ErrorAt(value);
-        this.addType(place.path, `illegal base64 data at input byte ${at}`);
+        this.addType(position.path, `illegal base64 data at input byte ${at}`);
       }
       return;
     }
     if (value !== '' && (!TIME.test(value) || Number.isNaN(Date.parse(value)))) {
-      this.addType(place.path, timeFault(value, field.type));
+      this.addType(position.path, timeFault(value, field.type));
     } else if (this.#normalize) {
       (holder as Record<string | number, unknown>)[key] = canonicalTime(value, field.type);
     }
   }
 
-  #mismatch(value: unknown, field: FieldSchema, { owner, path }: Place): void {
+  #mismatch(value: unknown, field: FieldSchema, { owner, path }: Position): void {
     const dotted = path.replaceAll(/\[\d+\]/g, '');
     const found = isJsonNumber(value) && isNumeric(field) ? `number ${value}` : jsonType(value);
     this.addType(

@@ -20,10 +20,10 @@ export function prune(object: object, root: SchemaNode): string[] {
   return gone;
 }
 
-type Place = { readonly path: string; readonly isResource: boolean; readonly gone: string[] };
+type Position = { readonly path: string; readonly isResource: boolean; readonly gone: string[] };
 
-function pruneObject(object: Json, node: SchemaNode | undefined, place: Place): void {
-  const { path, isResource, gone } = place;
+function pruneObject(object: Json, node: SchemaNode | undefined, position: Position): void {
+  const { path, isResource, gone } = position;
   for (const key of Object.keys(object)) {
     if (isResource && META_FIELDS.has(key)) continue;
     const at = path === '' ? key : `${path}.${key}`;

@@ -12,7 +12,7 @@ export type Product = {
 };
 
 /** `Pod` includes the pod templates of workloads, `Claim` those of a StatefulSet's claims. */
-export type Place =
+export type SettingLocation =
   | `${'Pod' | 'Service' | 'Claim' | 'Node' | 'StorageClass'} metadata`
   | 'ConfigMap name'
   | 'storageClassName'
@@ -21,7 +21,7 @@ export type Place =
   | 'IngressClass controller';
 
 export type ForeignSetting = {
-  readonly place: Place;
+  readonly place: SettingLocation;
   /** Matches the key of an annotation or label, `namespace/name`, or the field's value. */
   readonly text: RegExp;
   readonly product: Product;
@@ -167,7 +167,7 @@ const SETTINGS = (
       'set imagePullPolicy: Always, and run kubectl rollout restart',
     ],
     ['Pod metadata', /^io\.(podman|containers|kubernetes\.cri-o)\./, PODMAN, 'remove it'],
-  ] satisfies [Place, RegExp, Product, string][]
+  ] satisfies [SettingLocation, RegExp, Product, string][]
 ).map(([place, text, product, advice]): ForeignSetting => ({ place, text, product, advice }));
 
 const BY_PLACE = Map.groupBy(SETTINGS, ({ place }) => place);
@@ -189,7 +189,10 @@ const GROUPS: readonly (readonly [group: RegExp, advice: string])[] = [
 ];
 
 /** The row for a text at this place; undefined if it is no other product's, or Skein obeys it. */
-export function findForeignSetting(place: Place, text: string): ForeignSetting | undefined {
+export function findForeignSetting(
+  place: SettingLocation,
+  text: string,
+): ForeignSetting | undefined {
   return OBEYED.has(text) ? undefined : BY_PLACE.get(place)?.find((one) => one.text.test(text));
 }
 

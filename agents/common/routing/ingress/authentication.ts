@@ -13,16 +13,19 @@ import { findUsers, isKnownHash } from './secrets.ts';
 import { isRestricted, referenceOf, type ServedIngress } from './served-ingress.ts';
 
 /** The host whose rules are being made, among all. */
-export type Place = { readonly host: Host; readonly hosts: ReadonlyMap<string, Host> };
+export type HostContext = { readonly host: Host; readonly hosts: ReadonlyMap<string, Host> };
 
 /** `name.namespace`, alone or before `.svc` and any cluster domain. */
 const SERVICE_NAME = /^([a-z\d-]+)\.([a-z\d-]+)(\.svc(?:\..+)?)?$/;
 
 /** The filters in order, or why the requests cannot be authenticated. */
-export function authenticationOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
+export function authenticationOf(
+  owner: ServedIngress,
+  context: HostContext,
+): readonly Filter[] | Unfit {
   const basic = basicAuthOf(owner);
   if ('problem' in basic) return { problem: `auth-secret: ${basic.problem}` };
-  const external = externalAuthOf(owner, place);
+  const external = externalAuthOf(owner, context);
   if ('problem' in external) return { problem: `auth-url: ${external.problem}` };
   if (basic.length === 0) return external;
   const suffices = owner.settings.satisfy === 'any' && external.length > 0;
@@ -53,7 +56,7 @@ function basicAuthOf(owner: ServedIngress): readonly Filter[] | Unfit {
   return [{ type: 'basic-auth', realm: settings['auth-realm'] ?? '', users: found.users }];
 }
 
-function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
+function externalAuthOf(owner: ServedIngress, context: HostContext): readonly Filter[] | Unfit {
   const {
     'auth-url': given,
     'auth-method': method,
@@ -63,11 +66,11 @@ function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] |
   } = owner.settings;
   if (given === undefined) return [];
   const url = { ...given, host: given.host.replaceAll('$namespace', owner.namespace) };
-  const backend = findAuthBackend(owner, url, place);
+  const backend = findAuthBackend(owner, url, context);
   if ('problem' in backend) return backend;
   const headers = authHeadersOf(owner);
   if ('problem' in headers) return headers;
-  const host = url.host === '$host' ? place.host.name.replace(/^\*\./, '') : url.host;
+  const host = url.host === '$host' ? context.host.name.replace(/^\*\./, '') : url.host;
   return [
     {
       type: 'external-auth',
@@ -84,9 +87,13 @@ function externalAuthOf(owner: ServedIngress, place: Place): readonly Filter[] |
 }
 
 /** A URL that leads back to the proxy is asked at the backend that the proxy would choose. */
-function findAuthBackend(owner: ServedIngress, url: AuthUrl, place: Place): Backend | Unfit {
-  const isOwnHost = url.host === '$host' || url.host === place.host.name;
-  const host = isOwnHost ? place.host : place.hosts.get(url.host);
+function findAuthBackend(
+  owner: ServedIngress,
+  url: AuthUrl,
+  context: HostContext,
+): Backend | Unfit {
+  const isOwnHost = url.host === '$host' || url.host === context.host.name;
+  const host = isOwnHost ? context.host : context.hosts.get(url.host);
   const [first] = url.uri;
   const path = (typeof first === 'string' ? first : '/').replace(/\?.*/, '');
   const matching = [...(host?.routes.values() ?? [])].filter(({ match }) =>

@@ -3,7 +3,7 @@
 import type { Settings } from '../../../../src/resources/networking/ingress-annotations.ts';
 import type { Filter, Template } from '../model.ts';
 import type { Unfit } from '../references.ts';
-import { authenticationOf, type Place } from './authentication.ts';
+import { authenticationOf, type HostContext } from './authentication.ts';
 import { findHeaders } from './header-maps.ts';
 import type { Route } from './hosts.ts';
 import { asksForRegex } from './paths.ts';
@@ -22,8 +22,11 @@ const FILTER_CHARACTERS_MAX = 4_000_000;
 const SMALL_INGRESS = 16;
 
 /** The filters of all paths of an Ingress on one host, or why they must answer 503. */
-export function ingressFiltersOf(owner: ServedIngress, place: Place): readonly Filter[] | Unfit {
-  const authentication = authenticationOf(owner, place);
+export function ingressFiltersOf(
+  owner: ServedIngress,
+  context: HostContext,
+): readonly Filter[] | Unfit {
+  const authentication = authenticationOf(owner, context);
   if ('problem' in authentication) return authentication;
   const { settings } = owner;
   const {

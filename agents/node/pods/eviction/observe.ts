@@ -5,7 +5,7 @@ import type { ControlGroups } from '../ports.ts';
 import type { Observation, Observations } from './pressure.ts';
 import type { Signal } from './thresholds.ts';
 
-export type ObservedPlaces = {
+export type ObservedSources = {
   /** The agent's directory, on nodefs. */
   readonly root: string;
   /** The runtime's root directory, on imagefs; '' while unknown. */
@@ -16,8 +16,8 @@ export type ObservedPlaces = {
 };
 
 /** Reads all signals. An unreadable one is omitted, and meets no threshold. */
-export async function observe(places: ObservedPlaces): Promise<Observations> {
-  const { root, imageRoot, pidsMax, groups } = places;
+export async function observe(sources: ObservedSources): Promise<Observations> {
+  const { root, imageRoot, pidsMax, groups } = sources;
   const [meminfo, loadavg, together, node, images] = await Promise.all([
     textOf('/proc/meminfo'),
     textOf('/proc/loadavg'),

@@ -34,7 +34,7 @@ type Grants = Map<Key, Grant>;
 /** Grants by namespace (empty: the whole cluster), then by the subject's name. */
 type Scopes = Map<string, Map<string, Grants>>;
 /** The location of a binding's grant. */
-type Place = { readonly scopes: Scopes; readonly namespace: string; readonly name: string };
+type GrantLocation = { readonly scopes: Scopes; readonly namespace: string; readonly name: string };
 
 const PREFIX = `/${RBAC_GROUP}/`;
 const ROLES: ReadonlySet<string> = new Set(['roles', 'clusterroles']);
@@ -42,7 +42,7 @@ const ROLES: ReadonlySet<string> = new Set(['roles', 'clusterroles']);
 /** The grants and rules on this replica. */
 export class RoleIndex {
   readonly #roles = new Map<Key, RoleRules>();
-  readonly #bindings = new Map<Key, readonly Place[]>();
+  readonly #bindings = new Map<Key, readonly GrantLocation[]>();
   readonly #users: Scopes = new Map();
   readonly #groups: Scopes = new Map();
 

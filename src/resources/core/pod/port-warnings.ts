@@ -10,43 +10,43 @@ import type { ContainerPort, PodSpec } from '../../generated/kinds.ts';
  */
 const OVERLAPS_MAX = 50;
 
-type Place = { readonly port: ContainerPort; readonly at: string };
+type DeclaredPort = { readonly port: ContainerPort; readonly at: string };
 
 /** Warnings about the ports of a pod's containers. */
 export function portWarnings(spec: PodSpec, field: string): string[] {
-  const places = (['initContainers', 'containers'] as const).flatMap((list) =>
+  const allDeclared = (['initContainers', 'containers'] as const).flatMap((list) =>
     (spec[list] ?? []).flatMap(({ ports = [] }, index) =>
-      ports.map((port, position): Place => {
+      ports.map((port, position): DeclaredPort => {
         return { port, at: `${field}.${list}[${index}].ports[${position}]` };
       }),
     ),
   );
   // Only ports with the same number can overlap, and a port name refers to its first definition.
-  const byNumber = new Map<string, Place[]>();
-  const byName = new Map<string, Place>();
-  return places.flatMap((place) => {
-    const { name = '', containerPort, protocol } = place.port;
+  const byNumber = new Map<string, DeclaredPort[]>();
+  const byName = new Map<string, DeclaredPort>();
+  return allDeclared.flatMap((declared) => {
+    const { name = '', containerPort, protocol } = declared.port;
     const number = `${containerPort}/${protocol}`;
     const same = byNumber.get(number) ?? [];
     const warnings = [
-      ...addressWarnings(place),
-      ...same.flatMap((before) => overlapWarnings(place, before)),
-      ...nameWarnings(place, byName.get(name)),
+      ...addressWarnings(declared),
+      ...same.flatMap((before) => overlapWarnings(declared, before)),
+      ...nameWarnings(declared, byName.get(name)),
     ];
-    if (same.length < OVERLAPS_MAX) byNumber.set(number, [...same, place]);
-    if (name !== '' && !byName.has(name)) byName.set(name, place);
+    if (same.length < OVERLAPS_MAX) byNumber.set(number, [...same, declared]);
+    if (name !== '' && !byName.has(name)) byName.set(name, declared);
     return warnings;
   });
 }
 
-function addressWarnings({ port, at }: Place): string[] {
+function addressWarnings({ port, at }: DeclaredPort): string[] {
   const { name = '', hostPort = 0, containerPort, protocol = 'TCP', hostIP = '' } = port;
   if (hostIP === '' || hostPort !== 0) return [];
   const text = `Name:${name} HostPort:0 ContainerPort:${containerPort} Protocol:${protocol} HostIP:${hostIP}`;
   return [`${at}: hostIP set without hostPort: {${text}}`];
 }
 
-function overlapWarnings({ port, at }: Place, before: Place): string[] {
+function overlapWarnings({ port, at }: DeclaredPort, before: DeclaredPort): string[] {
   const other = before.port;
   const [hostPort = 0, otherPort = 0] = [port.hostPort, other.hostPort];
   const [hostIP = '', otherIP = ''] = [port.hostIP, other.hostIP];
@@ -59,7 +59,10 @@ function overlapWarnings({ port, at }: Place, before: Place): string[] {
   return isAmbiguous ? said('dangerously ambiguous') : [];
 }
 
-function nameWarnings({ port: { name = '' }, at }: Place, before: Place | undefined): string[] {
+function nameWarnings(
+  { port: { name = '' }, at }: DeclaredPort,
+  before: DeclaredPort | undefined,
+): string[] {
   if (before === undefined) return [];
   const first = before.at;
   const why = `services and probes that select ports by name will use ${first}`;

@@ -40,7 +40,7 @@ const WORDS = {
   },
 };
 
-type Place = {
+type Position = {
   readonly path: string;
   /** Maximum occurrences of the field in one object; undefined if the schema sets no limit. */
   readonly times: number | undefined;
@@ -64,10 +64,10 @@ class RuleValidator {
     this.#root = root;
   }
 
-  visit(node: SchemaNode, place: Place): void {
+  visit(node: SchemaNode, position: Position): void {
     if (!node.hasRules) return;
-    const { path, times, uncorrelated } = place;
-    if (node.rules.length > 0) this.#rules(node, place);
+    const { path, times, uncorrelated } = position;
+    if (node.rules.length > 0) this.#rules(node, position);
     for (const [name, inner] of node.properties) {
       this.visit(inner, { path: `${path}.properties[${name}]`, times, uncorrelated });
     }
@@ -100,8 +100,8 @@ class RuleValidator {
     ];
   }
 
-  #rules(node: SchemaNode, place: Place): void {
-    const all = `${place.path}.x-kubernetes-validations`;
+  #rules(node: SchemaNode, position: Position): void {
+    const all = `${position.path}.x-kubernetes-validations`;
     const self = selfType(this.#root, node);
     if (self === undefined) {
       this.errors.push({ type: 'InternalError', field: all, detail: UNTYPED });
@@ -109,15 +109,15 @@ class RuleValidator {
     }
     for (const [index, rule] of node.rules.entries()) {
       const path = `${all}[${index}]`;
-      const times = place.times ?? timesMax(node);
+      const times = position.times ?? timesMax(node);
       const globals = this.#expression(rule, 'rule', { self, path, times });
       if (globals !== undefined && (rule.messageExpression ?? '') !== '') {
         // A messageExpression is evaluated for one failure at a time.
         this.#expression(rule, 'messageExpression', { self, path, times: 1 });
       }
       const usesOldSelf = globals?.includes('oldSelf') ?? false;
-      if (usesOldSelf && place.uncorrelated !== undefined) {
-        const detail = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${place.uncorrelated}`;
+      if (usesOldSelf && position.uncorrelated !== undefined) {
+        const detail = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${position.uncorrelated}`;
         this.errors.push(invalid(`${path}.rule`, rule.rule, detail));
       } else if (!usesOldSelf && rule.optionalOldSelf !== undefined) {
         const detail = 'may not be set if oldSelf is not used in rule';

@@ -93,7 +93,7 @@ export class Rules {
 }
 
 type States = { readonly value: unknown; readonly old: unknown };
-type Place = { readonly node: SchemaNode; readonly path: string };
+type Position = { readonly node: SchemaNode; readonly path: string };
 type Run = {
   readonly errors: FieldError[];
   /** Remaining cost budget of the object; below zero no further rule runs. */
@@ -103,7 +103,7 @@ type Run = {
 function check(
   compiled: Compiled,
   { value, old }: States,
-  { node, path }: Place,
+  { node, path }: Position,
   run: Run,
 ): FieldError | undefined {
   const { rule, program } = compiled;

@@ -11,7 +11,7 @@ import { namesIn, removeMountPoints, systemMounter } from '../mounter.ts';
 import { Records } from './records.ts';
 import type { CsiDeps } from './types.ts';
 
-type Places = Pick<CsiDeps, 'kubeletDir' | 'root' | 'log'>;
+type Directories = Pick<CsiDeps, 'kubeletDir' | 'root' | 'log'>;
 
 const VOLUME_DATA = 'vol_data.json';
 /** In the agent's directory: the boot in which this node mounted the kubelet directory onto itself. */
@@ -31,7 +31,7 @@ async function locked(kubeletDir: string, work: () => Promise<void>): Promise<vo
 }
 
 /** Lets mounts propagate between drivers and the node. Under systemd they already do. */
-export function shareKubeletDir({ kubeletDir, root }: Places): Promise<void> {
+export function shareKubeletDir({ kubeletDir, root }: Directories): Promise<void> {
   return locked(kubeletDir, async () => {
     const stack = await runCommand('findmnt', ['-n', '-o', 'PROPAGATION', '-T', kubeletDir]);
     if (stack.trim().split('\n').at(-1)?.includes('shared')) return;
@@ -86,7 +86,7 @@ export function removePath(kubeletDir: string, path: string): Promise<void> {
  * For a node whose containers are gone: unmounts its CSI volumes, and removes the sockets of
  * plugins. A driver's directory with files stays whole, since some keep volumes there.
  */
-export async function cleanUpKubeletDir({ kubeletDir, root, log }: Places): Promise<void> {
+export async function cleanUpKubeletDir({ kubeletDir, root, log }: Directories): Promise<void> {
   for (const { publications, stagingPath } of (await Records.load(root, log)).all()) {
     for (const path of [
       ...publications.map((one) => one.targetPath),
