@@ -16,7 +16,7 @@ export type Backend = {
 };
 
 /** The proxy's node, and the nodes it cannot reach. */
-export type Viewpoint = {
+export type LocalNode = {
   readonly nodeName: string;
   /** The node's label topology.kubernetes.io/zone. Default: none. */
   readonly zone?: string | undefined;
@@ -41,7 +41,7 @@ const PORT_MAX = 65_535;
 export function chooseBackends(
   slices: readonly EndpointSlice[],
   wanted: PortInFamily,
-  from: Viewpoint,
+  from: LocalNode,
 ): Backends {
   const usable: Candidate[] = [];
   for (const slice of slices) {
@@ -101,7 +101,7 @@ export function addressOf(family: IpFamily, text = ''): string | undefined {
 }
 
 /** A kind of hint counts only if every endpoint has it, and one of them names this node or zone. */
-function followHints(ready: readonly Candidate[], from: Viewpoint): readonly Candidate[] {
+function followHints(ready: readonly Candidate[], from: LocalNode): readonly Candidate[] {
   for (const kind of ['forNodes', 'forZones'] as const) {
     if (!ready.every(({ endpoint }) => endpoint.hints?.[kind]?.length)) continue;
     const here = kind === 'forNodes' ? from.nodeName : from.zone;

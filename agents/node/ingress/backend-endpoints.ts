@@ -5,19 +5,19 @@ import type { Client } from '../../../src/client/types.ts';
 import type { IpFamily } from '../../../src/lib/ip.ts';
 import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../common/load-balancers.ts';
 import type { Backend } from '../../common/routing/model.ts';
-import { chooseBackends, type Viewpoint } from '../common/endpoints.ts';
+import { chooseBackends, type LocalNode } from '../common/endpoints.ts';
 import type { Endpoint } from './proxy-state.ts';
 
 /** Computes a backend's endpoints at the first request, and again after they may have changed. */
 export class BackendEndpoints {
   readonly #client: Client;
-  readonly #viewpoint: () => Viewpoint;
+  readonly #localNode: () => LocalNode;
   /** By Service and port. */
   readonly #known = new Map<string, Map<number, readonly Endpoint[]>>();
 
-  constructor(client: Client, viewpoint: () => Viewpoint) {
+  constructor(client: Client, localNode: () => LocalNode) {
     this.#client = client;
-    this.#viewpoint = viewpoint;
+    this.#localNode = localNode;
     addBalancerIndexes(client);
   }
 
@@ -46,7 +46,7 @@ export class BackendEndpoints {
     };
   }
 
-  /** To be called when the viewpoint has changed. */
+  /** To be called when the local node or its reach has changed. */
   clear(): void {
     this.#known.clear();
   }
@@ -68,7 +68,7 @@ export class BackendEndpoints {
     if (service === undefined || servicePort === undefined) return [];
     const slices = slicesOf(this.#client, service);
     for (const family of (service.spec.ipFamilies ?? []) as IpFamily[]) {
-      const { cluster } = chooseBackends(slices, { family, servicePort }, this.#viewpoint());
+      const { cluster } = chooseBackends(slices, { family, servicePort }, this.#localNode());
       if (cluster.length > 0) return cluster.map(({ ip, port }) => ({ ip, port }));
     }
     return [];

@@ -11,7 +11,7 @@ import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { isWeighted } from '../../common/load-balancers.ts';
-import { countLocalEndpoints, placeOf, type Viewpoint } from '../common/endpoints.ts';
+import { countLocalEndpoints, type LocalNode, placeOf } from '../common/endpoints.ts';
 import { type Claimant, Claims } from './claims.ts';
 import {
   claimsOfHostPorts,
@@ -251,7 +251,7 @@ export class DesiredRules {
     const slices = client.informer('EndpointSlice').byIndex(INDEX, key);
     const [outOfReach, zone] = [this.#outOfReach, this.#zone];
     const routable: ServicePortModel[] = [];
-    for (const model of service ? modelService(service, slices, this.#viewpoint()) : []) {
+    for (const model of service ? modelService(service, slices, this.#localNode()) : []) {
       if (tables.families.includes(model.family)) routable.push(model);
       yield;
     }
@@ -298,7 +298,7 @@ export class DesiredRules {
     return [{ reason: 'SCTPUnsupported', text, everywhere: false }];
   }
 
-  #viewpoint(): Viewpoint {
+  #localNode(): LocalNode {
     const nodeName = this.#nodeName;
     const { addresses = [] } = this.#cluster.nodes.find(({ name }) => name === nodeName) ?? {};
     return { nodeName, zone: this.#zone, addresses, outOfReach: this.#outOfReach };

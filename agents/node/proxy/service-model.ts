@@ -14,8 +14,8 @@ import {
   addressOf,
   type Backend,
   chooseBackends,
+  type LocalNode,
   type PortInFamily,
-  type Viewpoint,
 } from '../common/endpoints.ts';
 import { slotsOf, weighBackends } from './weighted-backends.ts';
 
@@ -114,7 +114,7 @@ export function whyTooLarge(
 export function* modelService(
   service: Service,
   slices: readonly EndpointSlice[],
-  from: Viewpoint,
+  from: LocalNode,
 ): Generator<ServicePortModel, void> {
   const { spec, status, metadata } = service;
   if (!spec || spec.type === 'ExternalName') return;
@@ -163,7 +163,7 @@ export function* modelService(
 function backendsOf(
   { service: { spec }, slices }: { service: Service; slices: readonly EndpointSlice[] },
   port: PortInFamily,
-  from: Viewpoint,
+  from: LocalNode,
 ) {
   const weighted = weighBackends(slices, port, from);
   if (weighted !== undefined) {
@@ -202,7 +202,7 @@ function addressesOf(family: IpFamily, texts: readonly (string | undefined)[]): 
 function guardOf(
   sources: readonly string[],
   ips: readonly string[],
-  { addresses = [] }: Viewpoint,
+  { addresses = [] }: LocalNode,
 ): SourceRanges | undefined {
   if (sources.length === 0 || ips.length === 0) return undefined;
   // If the load balancer's IP is local, the node's requests to it have that source address.

@@ -5,9 +5,9 @@ import { isWeighted, WEIGHT_ANNOTATION } from '../../common/load-balancers.ts';
 import {
   type Backend,
   chooseBackends,
+  type LocalNode,
   type PortInFamily,
   portIn,
-  type Viewpoint,
 } from '../common/endpoints.ts';
 
 export type WeightedBackends = {
@@ -32,7 +32,7 @@ export function slotsOf(slice: EndpointSlice): number {
 export function weighBackends(
   slices: readonly EndpointSlice[],
   port: PortInFamily,
-  from: Viewpoint,
+  from: LocalNode,
 ): WeightedBackends | undefined {
   const weighted = slices.filter((slice) => isWeighted(slice) && portIn(slice, port) !== undefined);
   if (weighted.length === 0) return undefined;

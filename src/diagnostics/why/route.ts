@@ -70,12 +70,12 @@ function serviceRoutes(
   const via = `Service ${keyOf(service)}`;
   const family = familyOf(dialled.ip);
   const { name: nodeName = '', labels } = entry?.metadata ?? {};
-  const viewpoint = {
+  const localNode = {
     nodeName,
     zone: labels?.['topology.kubernetes.io/zone'],
     addresses: nodeIps(entry),
   };
-  const model = modelService(service, view.slicesOf(service), viewpoint).find(
+  const model = modelService(service, view.slicesOf(service), localNode).find(
     (one) =>
       one.family === family &&
       one.protocol === dialled.protocol.toLowerCase() &&
