@@ -18,8 +18,8 @@ export type ClusterKeys = {
   readonly caKeyPem: string;
   readonly tokenKeyPem: string;
   /**
-   * The cluster key as text (see src/encryption). Absent in files and grants of versions without one:
-   * then derived.
+   * The cluster key as text (see src/encryption). Absent in files and grants of versions without
+   * one: then derived.
    */
   readonly secretsKey?: string;
 };

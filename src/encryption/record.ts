@@ -52,8 +52,8 @@ export function encodeRecord(record: EncryptionRecord): Buffer {
 }
 
 /**
- * Decodes a record; returns the reason as a string if it is malformed. Replicas store that reason as
- * a command's result, so its words must be the same in every release.
+ * Decodes a record; returns the reason as a string if it is malformed. Replicas store that reason
+ * as a command's result, so its words must be the same in every release.
  */
 export function decodeRecord(bytes: Uint8Array): EncryptionRecord | string {
   let value: unknown;

@@ -1,9 +1,9 @@
 /**
  * Detects copies of a member's data directory. A key identifies a member for ever, but its data
  * directory can be copied, or restored from an old copy: then a process has the right key without
- * the promises that the member made, or two processes run with it at once. So each hello message carries
- * the member's number of starts and an id of this start (its incarnation), and the receiving member
- * checks them before the connection counts.
+ * the promises that the member made, or two processes run with it at once. So each hello message
+ * carries the member's number of starts and an id of this start (its incarnation), and the
+ * receiving member checks them before the connection counts.
  */
 
 import { encode } from '../lib/codec.ts';

@@ -1,7 +1,7 @@
 /**
- * One connection with a member. It counts only after both sides exchanged hello messages on the control
- * stream: each admits the other and knows which start (incarnation) of it this is. Then the control
- * stream carries heartbeats, because TCP does not report a machine that dies silently.
+ * One connection with a member. It counts only after both sides exchanged hello messages on the
+ * control stream: each admits the other and knows which start (incarnation) of it this is. Then the
+ * control stream carries heartbeats, because TCP does not report a machine that dies silently.
  *
  *   handshake --hello both ways--> up --close, silence, abort--> down
  *       \---------- deadline, refusal, close ------------------^

@@ -72,7 +72,10 @@ export interface JoinableMesh extends Mesh {
 
 /** A mesh node, used from its own thread. */
 export interface MeshNode extends JoinableMesh {
-  /** Sets the contents of our hello messages and the check of others'. Must be called before `admit`. */
+  /**
+   * Sets the contents of our hello messages and the check of others'. Must be called before
+   * `admit`.
+   */
   introduce(introduction: Introduction): void;
 }
 

@@ -60,8 +60,8 @@ function derive(passphrase: string, salt: Uint8Array, costLog2: number): Promise
 }
 
 /**
- * Encrypts keys: `version u8 | cost u8 | salt | nonce | encrypted | tag`. Throws config-invalid for a
- * passphrase that is too short.
+ * Encrypts keys: `version u8 | cost u8 | salt | nonce | encrypted | tag`. Throws config-invalid for
+ * a passphrase that is too short.
  */
 export async function encryptKeys(
   keys: BackupKeys,

@@ -1,6 +1,7 @@
 /**
  * The passphrase of a backup, from the first line of a file. Releases up to 0.3.0 read that file as
- * UTF-8 whatever it was, and encrypted keys with the result; a restore tries these readings too. Pure.
+ * UTF-8 whatever it was, and encrypted keys with the result; a restore tries these readings too.
+ * Pure.
  */
 
 import { decodeText, isDecoded } from '../lib/decode-text.ts';

@@ -187,8 +187,8 @@ class Writer {
   }
 
   /**
-   * A replica without an encryption record may lag: catch up first, so that no Secret is written to the
-   * log unencrypted.
+   * A replica without an encryption record may lag: catch up first, so that no Secret is written to
+   * the log unencrypted.
    */
   async #learnEncryption(
     body: CommandBody,

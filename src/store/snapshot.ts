@@ -4,8 +4,9 @@
  * with the number of objects and the checksum over all frames' checksums in order, which detects
  * missing and repeated frames.
  *
- * If values are encrypted (see encryption.ts), the metadata contains the encryption record, and each
- * encrypted value is marked. Equal states still give equal bytes: the encryption is deterministic.
+ * If values are encrypted (see encryption.ts), the metadata contains the encryption record, and
+ * each encrypted value is marked. Equal states still give equal bytes: the encryption is
+ * deterministic.
  */
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';

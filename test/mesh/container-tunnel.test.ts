@@ -202,7 +202,7 @@ t.test('tunnel: a reader that falls behind again and again gets everything', asy
   let got = 0;
   for await (const chunk of await remote.logs(target, { limitBytes }, never)) {
     got += chunk.byteLength;
-    // Every MiB it rests until the node has to wait for it.
+    // Every MiB it pauses until the node has to wait for it.
     for (let seen = -1; got % 2 ** 20 === 0 && seen !== node.pulled; ) {
       seen = node.pulled;
       await new Promise((resolve) => setTimeout(resolve, 30));

@@ -1,6 +1,6 @@
 /**
  * The longest turn of the event loop during some work. Tests assert on its operations, which a slow
- * or busy machine can only lower, since it ends time slices sooner. `scripts/bench stalls` runs the
+ * or busy machine can only lower, since it uses up time budgets sooner. `scripts/bench stalls` runs the
  * same files with SKEIN_BENCH_STALLS set: then they report CPU time, and the benchmark checks it.
  */
 

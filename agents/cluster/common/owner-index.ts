@@ -28,7 +28,7 @@ export function ownedBy<T extends KubeObject>(
   return informer.scanIndex(OWNER_INDEX, owner.metadata.uid ?? '');
 }
 
-/** The pods that `owner` controls, read in slices. */
+/** The pods that `owner` controls, read under a time budget. */
 export function ownedPods(
   context: Pick<ControllerContext, 'client' | 'clock' | 'signal'>,
   owner: Pick<KubeObject, 'metadata'>,

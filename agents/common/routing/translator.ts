@@ -27,7 +27,7 @@ export class Translator {
     this.#onChange = onChange;
   }
 
-  /** Translates the local replica, in time slices. Calls must not overlap. */
+  /** Translates the local replica, under a time budget. Calls must not overlap. */
   translate(): Promise<WholeTranslation> {
     this.#reads = new Map();
     const view: RoutingView = {

@@ -1,4 +1,4 @@
-/** Lists and deletes conntrack entries over netlink, in time slices. */
+/** Lists and deletes conntrack entries over netlink, under a time budget. */
 
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';

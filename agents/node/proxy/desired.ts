@@ -1,6 +1,7 @@
 /**
  * The desired state of the tables: watches Services, EndpointSlices and host ports, and turns those
- * that changed into fragments. The work is proportional to the changes, and runs in time slices.
+ * that changed into fragments. The work is proportional to the changes, and runs under a time
+ * budget.
  */
 
 import { isDeepStrictEqual } from 'node:util';

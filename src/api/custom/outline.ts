@@ -38,8 +38,8 @@ export function definitionOutlines(store: Pick<StoreReader, 'list'>): Definition
 }
 
 /**
- * Creates the outlines of a store's definitions in slices, now and after each change. A lookup of a
- * kind needs all of them, and a start or a leader's snapshot brings hundreds at once.
+ * Creates the outlines of a store's definitions under a time budget, now and after each change. A
+ * lookup of a kind needs all of them, and a start or a leader's snapshot brings hundreds at once.
  */
 export class OutlineReader {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;

@@ -19,7 +19,7 @@ export type GroupVersion = { readonly group: string; readonly version: string };
 export interface KindSource {
   readonly generation: number;
   kinds(): readonly ResourceKind[];
-  /** Work in slices that reading `generation` or `kinds` now would do in one turn. */
+  /** Work, done in steps, that reading `generation` or `kinds` now would do in one turn. */
   readonly pending?: Promise<void> | undefined;
   /**
    * Catches up with the cluster: an unknown kind may have been defined through another node a

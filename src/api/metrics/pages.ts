@@ -1,4 +1,4 @@
-/** Serves `/metrics` and `/state-metrics`, in slices and with backpressure. */
+/** Serves `/metrics` and `/state-metrics`, under a time budget and with backpressure. */
 
 import type { Writable } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';

@@ -1,8 +1,8 @@
 /**
  * The OpenAPI documents: version 2 as one, version 3 as one per group version with an index. Each
- * is written when first requested, in slices, and cached by ETag. The ETag of custom resources
- * follows from their definitions: neither the index nor a client with a current copy requires
- * reading their schemas.
+ * is written when first requested, under a time budget, and cached by ETag. The ETag of custom
+ * resources follows from their definitions: neither the index nor a client with a current copy
+ * requires reading their schemas.
  */
 
 import { createHash } from 'node:crypto';

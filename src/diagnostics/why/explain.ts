@@ -28,8 +28,8 @@ export function* explain(ref: ObjectRef, context: WhyContext): Steps<Explanation
 }
 
 /**
- * Builds the indexes in slices. Without it the first question builds them in one piece, as it does
- * on a node that has never had a quorum.
+ * Builds the indexes under a time budget. Without it the first question builds them in one piece,
+ * as it does on a node that has never had a quorum.
  */
 export async function prepareIndexes(client: WhyContext['client']): Promise<void> {
   addWhyIndexes(client);

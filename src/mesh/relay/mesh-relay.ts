@@ -12,8 +12,8 @@ import type { MeshStream, PeerId } from '../types.ts';
 import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
 
 /**
- * The facts by which hello messages are checked. Plain data, since the thread that knows them may be
- * busy when a peer connects.
+ * The facts by which hello messages are checked. Plain data, since the thread that knows them may
+ * be busy when a peer connects.
  */
 export type MemberFacts = {
   /** Number of this member's starts; must be durable before it is sent. */

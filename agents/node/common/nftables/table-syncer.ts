@@ -24,7 +24,7 @@ export type TableSyncerDeps = {
 
 /**
  * Listing 100,000 elements takes libnftables seconds, during which no change is applied. A table
- * above this size rests between listings, which keeps them below 1 % of the time.
+ * above this size pauses between listings, which keeps them below 1 % of the time.
  */
 const LARGE_TABLE_ELEMENTS = 5000;
 const REST_MS_PER_ELEMENT = 5;
