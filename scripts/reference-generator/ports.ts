@@ -1,7 +1,7 @@
 /** The ports of a node. The words are written here; every number is the product's own. */
 
-import { PROXY_PORTS } from '../../agents/common/routing/entrances.ts';
 import { INGRESS_PORTS } from '../../agents/common/routing/gateway/shared-ports.ts';
+import { PROXY_PORTS } from '../../agents/common/routing/ingress-services.ts';
 import { RESOLVER_PORT } from '../../agents/node/common/resolver-address.ts';
 import { WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
 import { VXLAN_PORT } from '../../agents/node/network/links.ts';

@@ -7,13 +7,13 @@ import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import type { CustomResourceDefinition } from '../../../src/resources/generated/kinds.ts';
 import { API_SERVER } from '../../common/identity.ts';
-import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/entrances.ts';
 import {
   type ClassState,
   isPendingClass,
   isPreinstalledClass,
 } from '../../common/routing/gateway/class-state.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/ingress-services.ts';
 import { untilIngressEnabled } from '../../common/routing/needed.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';

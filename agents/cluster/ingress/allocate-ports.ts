@@ -1,7 +1,7 @@
 /** Gives each TCP socket a port on which the proxies listen for it. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
-import { PROXY_PORTS, SHARED_ENTRANCE } from '../../common/routing/entrances.ts';
+import { PROXY_PORTS, SHARED_INGRESS_SERVICE } from '../../common/routing/ingress-services.ts';
 import type { Socket } from '../../common/routing/model.ts';
 import { proxyPortOf, recordKeyOf } from '../../common/routing/proxy-ports.ts';
 
@@ -10,7 +10,7 @@ type PortsRecord = Readonly<Record<string, string>>;
 /** However many ports Gateways take, Ingresses have theirs. */
 const RESERVED = new Map(
   [80, 443].map((port, index) => [
-    recordKeyOf({ entrance: formatKey(SHARED_ENTRANCE), port }),
+    recordKeyOf({ ingressService: formatKey(SHARED_INGRESS_SERVICE), port }),
     PROXY_PORTS.first + index,
   ]),
 );
@@ -21,7 +21,7 @@ const RESERVED = new Map(
  * answer with the routes of the former one.
  */
 export function allocatePorts(
-  sockets: readonly Pick<Socket, 'entrance' | 'port' | 'protocol'>[],
+  sockets: readonly Pick<Socket, 'ingressService' | 'port' | 'protocol'>[],
   before: PortsRecord,
   listening: ReadonlySet<number>,
 ): PortsRecord {

@@ -1,9 +1,9 @@
-/** Explains to the users of an entrance why their ports do not answer. Pure. */
+/** Explains to the users of an ingress Service why their ports do not answer. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
 import { balancerCondition, portKey } from '../../common/load-balancers.ts';
-import { PROXY_PORTS } from '../../common/routing/entrances.ts';
+import { PROXY_PORTS } from '../../common/routing/ingress-services.ts';
 import type { Warning } from '../../common/routing/translation.ts';
 import type { Plan, PlannedPort } from './plan.ts';
 import type { ProxyNode } from './proxies.ts';
@@ -35,19 +35,19 @@ export function diagnose(
   );
 }
 
-/** The same warning for all users of an entrance that cannot be written. */
-export function refusal({ entrance, users }: Plan, why: string): Warning[] {
-  const message = `Service ${formatKey(entrance)} cannot be set up: ${why}`;
+/** The same warning for all users of an ingress Service that cannot be written. */
+export function refusal({ ingressService, users }: Plan, why: string): Warning[] {
+  const message = `Service ${formatKey(ingressService)} cannot be set up: ${why}`;
   return users.map(({ object }) => ({ object, reason: 'SyncEntranceFailed', message }));
 }
 
 function whyNoNode(
-  { entrance }: Plan,
+  { ingressService }: Plan,
   port: PlannedPort,
   nodes: readonly ProxyNode[],
 ): Problem | undefined {
   if (nodes.length === 0) {
-    const labels = Object.entries(entrance.nodeSelector ?? {}).map((pair) => pair.join('='));
+    const labels = Object.entries(ingressService.nodeSelector ?? {}).map((pair) => pair.join('='));
     const labelled = labels.length === 0 ? '' : ` and has the labels ${labels.join()}`;
     return { reason: 'NoNodes', message: `No node is up, runs without --ingress off${labelled}.` };
   }
@@ -69,7 +69,7 @@ function whyNoProxy(nodes: readonly ProxyNode[]): string {
 }
 
 function whyNoAddress(
-  { entrance }: Plan,
+  { ingressService }: Plan,
   port: PlannedPort,
   service: Service,
 ): Problem | undefined {
@@ -80,6 +80,6 @@ function whyNoAddress(
   const why =
     balancerCondition(service)?.message ??
     'No load balancer has assigned one. Run the nodes without --load-balancer off, or install another.';
-  const message = `Port ${key} of Service ${formatKey(entrance)} has no address. ${why}`;
+  const message = `Port ${key} of Service ${formatKey(ingressService)} has no address. ${why}`;
   return { reason: 'NoAddress', message };
 }

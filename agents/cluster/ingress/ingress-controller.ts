@@ -3,7 +3,7 @@
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { DEFAULT_CLASS_ANNOTATION } from '../../../src/resources/networking/ingress-class.ts';
-import { CLASS_NAME, INGRESS_CONTROLLER } from '../../common/routing/entrances.ts';
+import { CLASS_NAME, INGRESS_CONTROLLER } from '../../common/routing/ingress-services.ts';
 import { untilIngressEnabled, untilRoutingNeeded } from '../../common/routing/needed.ts';
 import {
   type Controller,

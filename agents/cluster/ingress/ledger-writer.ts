@@ -1,4 +1,4 @@
-/** Writes the record of what each namespace has at the shared entrance. */
+/** Writes the record of what each namespace has at the shared ingress Service. */
 
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import {

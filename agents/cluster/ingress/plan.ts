@@ -1,24 +1,24 @@
-/** Groups a translation by entrance. Pure. */
+/** Groups a translation by ingress Service. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
 import type { ConfigMap } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { SHARED_ENTRANCE } from '../../common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import { SHARED_INGRESS_SERVICE } from '../../common/routing/ingress-services.ts';
 import type { Socket, Target } from '../../common/routing/model.ts';
 import { proxyPortOf } from '../../common/routing/proxy-ports.ts';
-import type { Entrance, Translation } from '../../common/routing/translation.ts';
+import type { IngressService, Translation } from '../../common/routing/translation.ts';
 
 export type PlannedPort = { readonly port: number } & (
   | { readonly protocol: 'TCP'; readonly proxyPort: number }
   | { readonly protocol: 'UDP'; readonly targets: readonly Target[] }
 );
 
-/** An Ingress or Gateway, with the numbers of the entrance's ports that it needs. */
+/** An Ingress or Gateway, with the numbers of the ingress Service's ports that it needs. */
 export type User = { readonly object: KubeObject; readonly ports: readonly number[] };
 
 export type Plan = {
-  readonly entrance: Entrance;
+  readonly ingressService: IngressService;
   readonly ports: readonly PlannedPort[];
   /** TCP ports that have no proxy port. */
   readonly unallocated: readonly number[];
@@ -27,22 +27,22 @@ export type Plan = {
 
 type Gateway = KubeObject & { readonly spec?: { readonly listeners?: { port: number }[] } };
 
-export const SHARED_KEY = formatKey(SHARED_ENTRANCE);
+export const SHARED_KEY = formatKey(SHARED_INGRESS_SERVICE);
 const INGRESS_PORTS = [80, 443];
 
 /** The name of the port in the Service and its EndpointSlices: `tcp-80`. */
 export const portNameOf = ({ protocol, port }: PlannedPort): string =>
   `${protocol.toLowerCase()}-${port}`;
 
-/** The plans of the entrances that have sockets, by the key of their Service. */
-export function planEntrances(
+/** The plans of the ingress Services that have sockets, by their keys. */
+export function planIngressServices(
   translation: Translation,
   record: Pick<ConfigMap, 'data'> | undefined,
 ): ReadonlyMap<string, Plan> {
-  const socketsOf = Map.groupBy(translation.sockets, ({ entrance }) => entrance);
+  const socketsOf = Map.groupBy(translation.sockets, ({ ingressService }) => ingressService);
   const plans = new Map<string, Plan>();
-  for (const entrance of translation.entrances) {
-    const key = formatKey(entrance);
+  for (const ingressService of translation.ingressServices) {
+    const key = formatKey(ingressService);
     const sockets = (socketsOf.get(key) ?? []).toSorted((a, b) => rankOf(a) - rankOf(b));
     if (sockets.length === 0) continue;
     const ports: PlannedPort[] = [];
@@ -55,10 +55,10 @@ export function planEntrances(
       else ports.push({ port, protocol: 'TCP', proxyPort });
     }
     const users =
-      entrance.owner === undefined
+      ingressService.owner === undefined
         ? sharingUsers(translation)
-        : [{ object: entrance.owner, ports: sockets.map(({ port }) => port) }];
-    plans.set(key, { entrance, ports, unallocated, users });
+        : [{ object: ingressService.owner, ports: sockets.map(({ port }) => port) }];
+    plans.set(key, { ingressService, ports, unallocated, users });
   }
   return plans;
 }
@@ -76,8 +76,8 @@ function rankOf({ protocol, port }: Socket): number {
   return tier * 2 ** 16 + port;
 }
 
-function sharingUsers({ entrances, statuses }: Translation): User[] {
-  const owners = new Set(entrances.map(({ owner }) => owner?.metadata.uid));
+function sharingUsers({ ingressServices, statuses }: Translation): User[] {
+  const owners = new Set(ingressServices.map(({ owner }) => owner?.metadata.uid));
   return statuses.flatMap(({ kind, object }): User[] => {
     if (kind === 'Ingress') return [{ object, ports: INGRESS_PORTS }];
     if (kind !== GATEWAY_KINDS.Gateway || owners.has(object.metadata.uid)) return [];

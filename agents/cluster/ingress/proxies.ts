@@ -5,8 +5,12 @@ import { canonicalIp, cidrContains } from '../../../src/lib/ip.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../../common/host-state.ts';
 import { byName } from '../../common/owners.ts';
-import { PROXY_FAILURES, type ProxyReport, parseReport } from '../../common/routing/entrances.ts';
-import type { Entrance } from '../../common/routing/translation.ts';
+import {
+  PROXY_FAILURES,
+  type ProxyReport,
+  parseReport,
+} from '../../common/routing/ingress-services.ts';
+import type { IngressService } from '../../common/routing/translation.ts';
 
 /** A node that runs without `--ingress off`. */
 export type ProxyNode = ProxyReport & {
@@ -40,10 +44,10 @@ export function proxyNodesOf(nodes: readonly Node[]): ProxyNode[] {
   return nodes.toSorted(byName).flatMap((node) => proxyNodeOf(node) ?? []);
 }
 
-/** The nodes that may take an entrance's connections. */
+/** The nodes that may take an ingress Service's connections. */
 export function selectNodes(
   nodes: readonly ProxyNode[],
-  { nodeSelector = {} }: Entrance,
+  { nodeSelector = {} }: IngressService,
 ): ProxyNode[] {
   const wanted = Object.entries(nodeSelector);
   return nodes.filter(

@@ -18,21 +18,21 @@ import { Translator } from '../../common/routing/translator.ts';
 import { sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { allocatePorts } from './allocate-ports.ts';
+import { INGRESS_SERVICE_LABEL, isIngressService } from './decide-service.ts';
 import { refusal } from './diagnose.ts';
-import { ENTRANCE_LABEL, isEntrance } from './entrance-service.ts';
 import { LedgerWriter } from './ledger-writer.ts';
-import { type Plan, planEntrances, udpBackendsOf } from './plan.ts';
+import { type Plan, planIngressServices, udpBackendsOf } from './plan.ts';
 import { type ProxyNode, proxyNodeOf, proxyNodesOf } from './proxies.ts';
-import { reconcileEntrance } from './reconcile-entrance.ts';
+import { reconcileIngressService } from './reconcile-service.ts';
 import { StatusWriter } from './status-writer.ts';
 import { WarningReporter } from './warning-reporter.ts';
 
-/** Keys that are no entrance's. */
+/** Keys that name no ingress Service. */
 const TRANSLATE = 'translate';
 const PLAN = 'plan';
 /** Each status that is written outdates the translation. While many wait, it is repeated rarely. */
 const TRANSLATE_WHILE_BUSY_MS = 1000;
-/** Translated before they have synced, these would make entrances look unused. */
+/** Translated before they have synced, these would make ingress Services look unused. */
 const DECISIVE_KINDS: readonly KindName[] = [
   'Ingress',
   'IngressClass',
@@ -57,9 +57,9 @@ class Routing {
   #translation: WholeTranslation | undefined;
   #nodes: readonly ProxyNode[] = [];
   #plans: ReadonlyMap<string, Plan> | undefined;
-  /** The keys of entrances that were found before the first plan. */
+  /** The keys of ingress Services that were found before the first plan. */
   readonly #found = new Set<string>();
-  /** The keys of entrances, by the key of a Service to which their UDP ports lead. */
+  /** The keys of ingress Services, by the key of a Service to which their UDP ports lead. */
   #udpUsers = new Map<string, string[]>();
 
   constructor(context: ControllerContext) {
@@ -88,7 +88,7 @@ class Routing {
   }
 
   #watches(): ReconcilerWatch[] {
-    const entrancesOf = (key: string) => [
+    const ingressServicesOf = (key: string) => [
       ...(this.#plans?.has(key) ? [key] : []),
       ...(this.#udpUsers.get(key) ?? []),
     ];
@@ -96,14 +96,14 @@ class Routing {
     return [
       {
         kind: 'Service',
-        prefilter: [ENTRANCE_LABEL],
-        keys: (service) => (isEntrance(service) ? [keyOf(service)] : []),
+        prefilter: [INGRESS_SERVICE_LABEL],
+        keys: (service) => (isIngressService(service) ? [keyOf(service)] : []),
       },
-      { kind: 'Service', since: 'now', keys: (service) => entrancesOf(keyOf(service)) },
+      { kind: 'Service', since: 'now', keys: (service) => ingressServicesOf(keyOf(service)) },
       {
         kind: 'EndpointSlice',
         since: 'now',
-        keys: (slice) => serviceKeysOf(slice).flatMap(entrancesOf),
+        keys: (slice) => serviceKeysOf(slice).flatMap(ingressServicesOf),
       },
       { kind: 'Node', ...plan, filter: changesProxy },
       {
@@ -122,7 +122,7 @@ class Routing {
       return;
     }
     const deps = { client: this.#context.client, warnings: this.#warnings, nodes: this.#nodes };
-    await reconcileEntrance(deps, key, this.#plans.get(key));
+    await reconcileIngressService(deps, key, this.#plans.get(key));
   }
 
   async #translate(): Promise<void> {
@@ -169,7 +169,7 @@ class Routing {
 
   #adoptPlans(translation: Translation): Plan[] {
     const record = this.#context.client.informer('ConfigMap').get(PORTS_RECORD);
-    const plans = planEntrances(translation, record);
+    const plans = planIngressServices(translation, record);
     const keys = [...plans.keys(), ...(this.#plans?.keys() ?? this.#found)];
     this.#plans = plans;
     this.#found.clear();

@@ -1,4 +1,4 @@
-/** Writes the statuses of the latest translation, beside the translations and entrances. */
+/** Writes the statuses of the latest translation, beside the translations and ingress Services. */
 
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';

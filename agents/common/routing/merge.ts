@@ -1,11 +1,13 @@
-/** Joins the translations of Gateways and Ingresses, which meet at the shared entrance. Pure. */
+/**
+ * Joins the translations of Gateways and Ingresses, which meet at the shared ingress Service. Pure.
+ */
 
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { withClientTrusts } from './client-trusts.ts';
-import { SHARED_ENTRANCE } from './entrances.ts';
 import { CHALLENGES } from './ingress/paths.ts';
+import { SHARED_INGRESS_SERVICE } from './ingress-services.ts';
 import type { HostPattern, Rule, ServerName, Socket, VirtualHost } from './model.ts';
 import { providingNamespace, shieldHosts, wasProvider } from './ownership/certificates.ts';
 import type { Owners } from './ownership/owners.ts';
@@ -43,16 +45,17 @@ export function* mergeTranslations(
     sockets.set(socketKey(socket), isShared ? yield* mergeSockets(other, socket, merge) : socket);
   }
   for (const [key, socket] of sockets) {
-    if (socket.protocol !== 'TLS' || socket.entrance !== formatKey(SHARED_ENTRANCE)) continue;
+    if (socket.protocol !== 'TLS' || socket.ingressService !== formatKey(SHARED_INGRESS_SERVICE))
+      continue;
     const offered = [...gateways.sockets, ...ingresses.sockets].flatMap((one) =>
       one.protocol === 'TLS' && socketKey(one) === key ? one.serverNames : [],
     );
     sockets.set(key, yield* withClientTrusts(yield* shieldHosts(socket, offered, merge)));
   }
-  // The parameters of the shared entrance come from the IngressClasses.
-  const entrances = [...gateways.entrances, ...ingresses.entrances];
+  // The parameters of the shared ingress Service come from the IngressClasses.
+  const ingressServices = [...gateways.ingressServices, ...ingresses.ingressServices];
   return {
-    entrances: [...new Map(entrances.map((one) => [formatKey(one), one])).values()],
+    ingressServices: [...new Map(ingressServices.map((one) => [formatKey(one), one])).values()],
     sockets: [...sockets.values()],
     statuses,
     warnings: [...gateways.warnings, ...ingresses.warnings, ...merge.warnings.values()],
@@ -146,8 +149,8 @@ function sideOf(socket: WithHosts): Side {
 
 const sourceOf = (object: KubeObject): string => `${object.kind}/${keyOf(object)}`;
 
-const socketKey = ({ entrance, port, protocol }: Socket): string =>
-  `${entrance} ${port} ${protocol === 'UDP' ? 'UDP' : 'TCP'}`;
+const socketKey = ({ ingressService, port, protocol }: Socket): string =>
+  `${ingressService} ${port} ${protocol === 'UDP' ? 'UDP' : 'TCP'}`;
 
 const isChallenge = ({ path }: Rule): boolean =>
   path.type === 'exact' && path.value.startsWith(`${CHALLENGES}/`);

@@ -3,10 +3,12 @@
  * value validated. Plain data. Its strings are users' text: a data plane treats them as data.
  */
 
-/** A port of an entrance, the LoadBalancer Service through which clients reach the proxies. */
+/**
+ * A port of an ingress Service, the LoadBalancer Service through which clients reach the proxies.
+ */
 export type Socket = {
   /** `<namespace>/<name>` of the Service. */
-  readonly entrance: string;
+  readonly ingressService: string;
   /** The port that clients connect to. */
   readonly port: number;
 } & (

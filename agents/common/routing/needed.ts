@@ -2,9 +2,13 @@
 
 import type { Client, InformerEvent, KindName } from '../../../src/client/types.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { GATEWAY_CONTROLLER, PROXY_ANNOTATION, SHARED_ENTRANCE } from './entrances.ts';
 import { type ClassState, isPendingClass, isPreinstalledClass } from './gateway/class-state.ts';
 import { GATEWAY_KINDS } from './gateway/kinds.ts';
+import {
+  GATEWAY_CONTROLLER,
+  PROXY_ANNOTATION,
+  SHARED_INGRESS_SERVICE,
+} from './ingress-services.ts';
 
 type Trigger = {
   readonly kind: KindName;
@@ -17,8 +21,8 @@ const ROUTING: readonly Trigger[] = [
   { kind: GATEWAY_KINDS.Gateway, holds: () => true },
   {
     kind: 'Service',
-    prefilter: [SHARED_ENTRANCE.name],
-    holds: ({ key }) => key.namespace === SHARED_ENTRANCE.namespace,
+    prefilter: [SHARED_INGRESS_SERVICE.name],
+    holds: ({ key }) => key.namespace === SHARED_INGRESS_SERVICE.namespace,
   },
 ];
 

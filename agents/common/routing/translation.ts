@@ -12,10 +12,10 @@ export interface RoutingView {
 }
 
 /** A LoadBalancer Service that sockets need. Its ports follow from theirs. */
-export type Entrance = {
+export type IngressService = {
   readonly namespace: string;
   readonly name: string;
-  /** The Gateway of an entrance that is not shared. */
+  /** The Gateway of an ingress Service that is not shared. */
   readonly owner?: KubeObject;
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
@@ -45,8 +45,8 @@ export type Warning = {
 };
 
 export type Translation = {
-  readonly entrances: readonly Entrance[];
-  /** Unique by entrance, port and transport. */
+  readonly ingressServices: readonly IngressService[];
+  /** Unique by ingress Service, port and transport. */
   readonly sockets: readonly Socket[];
   readonly statuses: readonly StatusUpdate[];
   readonly warnings: readonly Warning[];

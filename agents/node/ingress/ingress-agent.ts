@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import type { Registry } from '../../../src/lib/metrics.ts';
-import type { ProxyReport } from '../../common/routing/entrances.ts';
+import type { ProxyReport } from '../../common/routing/ingress-services.ts';
 import { untilProxyNeeded } from '../../common/routing/needed.ts';
 import { Daemon } from '../common/daemon.ts';
 import type { Members } from '../common/members.ts';

@@ -1,10 +1,10 @@
 /** The interface between the ingress agent and its proxy. */
 
 import type { Backend, Socket } from '../../common/routing/model.ts';
-import type { Entrance } from '../../common/routing/translation.ts';
+import type { IngressService } from '../../common/routing/translation.ts';
 
 export type Listener = Pick<
-  Entrance,
+  IngressService,
   'proxyProtocolFrom' | 'forwardedHeadersFrom' | 'keepsUnderscores'
 > & {
   readonly socket: Exclude<Socket, { protocol: 'UDP' }>;

@@ -7,8 +7,8 @@ import { hasCode, messageOf } from '../../../src/lib/errors.ts';
 import { InvariantError } from '../../../src/lib/invariant.ts';
 import { cidrAddress, parseCidr } from '../../../src/lib/ip.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import type { ProxyReport } from '../../common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
+import type { ProxyReport } from '../../common/routing/ingress-services.ts';
 import { PORTS_RECORD, proxyPortOf } from '../../common/routing/proxy-ports.ts';
 import type { Translation } from '../../common/routing/translation.ts';
 import { Translator } from '../../common/routing/translator.ts';
@@ -196,23 +196,28 @@ export class ProxySyncer {
   }
 
   /** Undefined while the record of ports is missing: a running proxy must not stop for that. */
-  #listenersOf({ entrances, sockets }: Translation, { metadata }: Node): Listener[] | undefined {
+  #listenersOf(
+    { ingressServices, sockets }: Translation,
+    { metadata }: Node,
+  ): Listener[] | undefined {
     const record = this.#deps.client.informer('ConfigMap').get(PORTS_RECORD);
     if (record === undefined && sockets.some(({ protocol }) => protocol !== 'UDP'))
       return undefined;
-    const here = entrances.filter(({ nodeSelector = {} }) =>
+    const here = ingressServices.filter(({ nodeSelector = {} }) =>
       Object.entries(nodeSelector).every(([key, value]) => metadata.labels?.[key] === value),
     );
-    const byKey = new Map(here.map((entrance) => [formatKey(entrance), entrance]));
+    const byKey = new Map(
+      here.map((ingressService) => [formatKey(ingressService), ingressService]),
+    );
     return sockets.flatMap((socket) => {
-      const entrance = byKey.get(socket.entrance);
-      if (entrance === undefined || socket.protocol === 'UDP') return [];
+      const ingressService = byKey.get(socket.ingressService);
+      if (ingressService === undefined || socket.protocol === 'UDP') return [];
       const port = proxyPortOf(record, socket);
       const {
         proxyProtocolFrom = [],
         forwardedHeadersFrom = [],
         keepsUnderscores = false,
-      } = entrance;
+      } = ingressService;
       return port === undefined
         ? []
         : [{ socket, port, proxyProtocolFrom, forwardedHeadersFrom, keepsUnderscores }];

@@ -1,6 +1,6 @@
 /** Writes a node's `ProxyReport`. */
 
-import { PROXY_ANNOTATION, type ProxyReport } from '../../common/routing/entrances.ts';
+import { PROXY_ANNOTATION, type ProxyReport } from '../../common/routing/ingress-services.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 
 /** The report of a node that would serve, but has nothing to. */

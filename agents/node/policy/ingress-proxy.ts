@@ -8,7 +8,7 @@
 import { cidrAddress, familyOf, parseCidr } from '../../../src/lib/ip.ts';
 import type { Selector } from '../../../src/resources/common/labels.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { parseReport } from '../../common/routing/entrances.ts';
+import { parseReport } from '../../common/routing/ingress-services.ts';
 import type { Fragment } from '../common/nftables/table.ts';
 import { SYNTAX } from './base.ts';
 import { type Labels, validIps } from './endpoint.ts';

@@ -5,7 +5,7 @@
 
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import { PROXY_PORTS } from '../../common/routing/entrances.ts';
+import { PROXY_PORTS } from '../../common/routing/ingress-services.ts';
 import {
   type Fragment,
   type NftChain,

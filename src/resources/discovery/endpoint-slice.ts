@@ -1,4 +1,4 @@
-/** EndpointSlices: the endpoints of a Service, under a time budget of limited size. */
+/** EndpointSlices: the endpoints of a Service, in slices of limited size. */
 
 import { isIP } from 'node:net';
 import {

@@ -1,6 +1,6 @@
 /**
  * Every field and annotation of Ingresses, with requests from outside the cluster. The suite takes
- * the requests for unknown hosts and sets parameters of the shared entrance, so it runs alone.
+ * the requests for unknown hosts and sets parameters of the shared ingress Service, so it runs alone.
  */
 
 import { fileURLToPath } from 'node:url';
@@ -20,7 +20,7 @@ import {
 } from './ingress-case.ts';
 import { CATCH_ALL_CASES, CLASS_CASES, RULE_CASES } from './ingress-fields.ts';
 
-type Entrance = Omit<Requests, 'get'>;
+type IngressService = Omit<Requests, 'get'>;
 
 const MANIFEST = new URL('../../fixtures/manifests/ingress-helloworld.yaml', import.meta.url);
 const MANIFEST_CASE: IngressCase = {
@@ -44,8 +44,8 @@ export async function ingressesSuite(t: Test, cluster: TestCluster): Promise<voi
     name: 'helloworld-rules',
     count: 2,
   });
-  const entrance = { cluster, addresses };
-  const client = await serve(entrance, 'first', []);
+  const ingressService = { cluster, addresses };
+  const client = await serve(ingressService, 'first', []);
 
   const cases = [
     MANIFEST_CASE,
@@ -55,10 +55,10 @@ export async function ingressesSuite(t: Test, cluster: TestCluster): Promise<voi
     ...BACKEND_CASES,
     ...accessCases(client),
   ];
-  await serve(entrance, 'second', cases);
-  await runCases(t, entrance, cases);
-  await serve(entrance, 'third', CATCH_ALL_CASES);
-  await runCases(t, entrance, CATCH_ALL_CASES);
+  await serve(ingressService, 'second', cases);
+  await runCases(t, ingressService, cases);
+  await serve(ingressService, 'third', CATCH_ALL_CASES);
+  await runCases(t, ingressService, CATCH_ALL_CASES);
 }
 
 /**
@@ -66,7 +66,7 @@ export async function ingressesSuite(t: Test, cluster: TestCluster): Promise<voi
  * them all. Returns the client's address as the backend was told it.
  */
 async function serve(
-  { cluster, addresses }: Entrance,
+  { cluster, addresses }: IngressService,
   marker: string,
   cases: readonly IngressCase[],
 ) {
@@ -85,14 +85,22 @@ async function serve(
   return client;
 }
 
-async function runCases(t: Test, entrance: Entrance, cases: readonly IngressCase[]): Promise<void> {
+async function runCases(
+  t: Test,
+  ingressService: IngressService,
+  cases: readonly IngressCase[],
+): Promise<void> {
   for (const { claim, name, answers = {}, check } of cases) {
     const get = (url: string, call?: Call) =>
-      ask(entrance.addresses[0], url.startsWith('/') ? `http://${hostOf(name)}${url}` : url, call);
+      ask(
+        ingressService.addresses[0],
+        url.startsWith('/') ? `http://${hostOf(name)}${url}` : url,
+        call,
+      );
     await t.test(`ingress: ${claim}`, async (t) => {
       for (const [url, expected] of Object.entries(answers))
         t.equal(summaryOf(await get(url)), expected, url);
-      await check?.(t, { ...entrance, get });
+      await check?.(t, { ...ingressService, get });
     });
   }
 }

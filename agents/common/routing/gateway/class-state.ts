@@ -2,7 +2,7 @@
 
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { CLASS_NAME, GATEWAY_CONTROLLER } from '../entrances.ts';
+import { CLASS_NAME, GATEWAY_CONTROLLER } from '../ingress-services.ts';
 
 export type ClassState = KubeObject & {
   readonly spec?: { readonly controllerName?: string; readonly parametersRef?: object };

@@ -1,7 +1,7 @@
 /** Accepts the GatewayClasses that name this controller. */
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import { GATEWAY_CONTROLLER } from '../entrances.ts';
+import { GATEWAY_CONTROLLER } from '../ingress-services.ts';
 import { fieldOf, holds, mergeConditions, Problem } from './conditions.ts';
 import type { Objects } from './objects.ts';
 

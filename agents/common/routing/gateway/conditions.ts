@@ -1,7 +1,7 @@
 /** Problems, the conditions that show them, and their merging with other controllers' entries. */
 
 import type { KubeObject } from '../../../../src/resources/types.ts';
-import { GATEWAY_CONTROLLER } from '../entrances.ts';
+import { GATEWAY_CONTROLLER } from '../ingress-services.ts';
 
 /** An object as stored. Its definition may be a user's own, so nothing is known of its fields. */
 export type Stored = KubeObject & { readonly spec?: unknown; readonly status?: unknown };

@@ -1,10 +1,10 @@
-/** The statuses of a Gateway and its ListenerSets. Addresses come from their entrances' Services. */
+/** The statuses of a Gateway and its ListenerSets. Addresses come from their ingress Services. */
 
 import { formatKey } from '../../../../src/client/keys.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { balancerCondition, portKey } from '../../load-balancers.ts';
 import { coveringPatterns } from '../precedence.ts';
-import type { Entrance } from '../translation.ts';
+import type { IngressService } from '../translation.ts';
 import {
   fieldOf,
   holds,
@@ -40,13 +40,14 @@ const OVERLAP = new Problem(
 /** Sets the statuses, after placement and attachment. */
 export function* setGatewayStatuses(objects: Objects, gateway: Gateway): Steps<void> {
   const listeners = parentsOf(gateway).flatMap((parent) => parent.listeners);
-  const { entrance } = gateway;
+  const { ingressService } = gateway;
   const reaches = new Map<Listener, Reach>();
   const byPort = new Map<string, Reach>();
   for (const listener of listeners) {
-    if (entrance === undefined || whyInvalid(listener)) continue;
+    if (ingressService === undefined || whyInvalid(listener)) continue;
     const port = { port: listener.port, protocol: listener.mode === 'udp' ? 'UDP' : 'TCP' };
-    const reach = byPort.get(portKey(port)) ?? reachOf(objects, port, { ...gateway, entrance });
+    const reach =
+      byPort.get(portKey(port)) ?? reachOf(objects, port, { ...gateway, ingressService });
     byPort.set(portKey(port), reach);
     reaches.set(listener, reach);
     yield;
@@ -68,13 +69,13 @@ export function* setGatewayStatuses(objects: Objects, gateway: Gateway): Steps<v
 function reachOf(
   objects: Objects,
   { port, protocol }: PortOf,
-  gateway: Gateway & { readonly entrance: Entrance },
+  gateway: Gateway & { readonly ingressService: IngressService },
 ): Reach {
-  const { entrance } = gateway;
-  const subject = `Service ${formatKey(entrance)}`;
-  if (isForeign(objects, entrance))
+  const { ingressService } = gateway;
+  const subject = `Service ${formatKey(ingressService)}`;
+  if (isForeign(objects, ingressService))
     return new Problem('NoResources', `${subject} exists and is not this Gateway's. Delete it.`);
-  const service = objects.view.get('Service', entrance);
+  const service = objects.view.get('Service', ingressService);
   const isOwnPort = (one: PortOf) => portKey(one) === portKey({ port, protocol });
   if (!service?.spec.ports?.some(isOwnPort))
     return new Problem('Pending', `${subject} does not have port ${port} yet.`);

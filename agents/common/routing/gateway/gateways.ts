@@ -8,8 +8,8 @@ import {
   validateAnnotations,
   validateLabels,
 } from '../../../../src/resources/common/metadata-validation.ts';
-import { SHARED_ENTRANCE } from '../entrances.ts';
-import type { Entrance } from '../translation.ts';
+import { SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
+import type { IngressService } from '../translation.ts';
 import type { Classes } from './classes.ts';
 import { fieldOf, itemsOf, Problem, type Stored } from './conditions.ts';
 import { GATEWAY_TLS, GatewayTls } from './gateway-tls.ts';
@@ -43,8 +43,8 @@ export type Gateway = Parent & {
   readonly tls: GatewayTls;
   /** The oldest first, refused ones included. */
   readonly sets: Parent[];
-  /** Set by `chooseEntrances`, unless the Gateway is refused. */
-  entrance?: Entrance;
+  /** Set by `chooseIngressServices`, unless the Gateway is refused. */
+  ingressService?: IngressService;
 };
 
 const LISTENERS_MAX = 64;
@@ -104,7 +104,8 @@ export function* readGateways(objects: Objects, classes: Classes): Steps<Gateway
 export const parentsOf = (gateway: Gateway): readonly Parent[] => [gateway, ...gateway.sets];
 
 /** True if the Gateway has no address of its own. */
-export const isSharing = ({ entrance }: Gateway): boolean => entrance === SHARED_ENTRANCE;
+export const isSharing = ({ ingressService }: Gateway): boolean =>
+  ingressService === SHARED_INGRESS_SERVICE;
 
 /** Equals the `parentKeyOf` of references to the parent. */
 export function keyOfParent({ kind, object }: Pick<Parent, 'kind' | 'object'>): string {

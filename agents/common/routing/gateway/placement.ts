@@ -1,4 +1,7 @@
-/** Gives each listener a port of an entrance, and decides between listeners that want the same. */
+/**
+ * Gives each listener a port of an ingress Service, and decides between listeners that want the
+ * same.
+ */
 
 import { createHash } from 'node:crypto';
 import { formatKey } from '../../../../src/client/keys.ts';
@@ -11,9 +14,9 @@ import {
   POOL_ANNOTATION,
   POOL_KIND,
 } from '../../address-pools.ts';
-import { SHARED_ENTRANCE } from '../entrances.ts';
+import { SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { HostPattern, Socket } from '../model.ts';
-import type { Entrance } from '../translation.ts';
+import type { IngressService } from '../translation.ts';
 import { Problem } from './conditions.ts';
 import { type Gateway, isSharing, type Parent, parentsOf, wantedAddresses } from './gateways.ts';
 import { GATEWAY_GROUP } from './kinds.ts';
@@ -30,9 +33,9 @@ import {
 } from './shared-ports.ts';
 import { refuseForeignListeners } from './uses.ts';
 
-/** A port of an entrance, with the listeners that hold it. */
+/** A port of an ingress Service, with the listeners that hold it. */
 export type Port = {
-  readonly entrance: Entrance;
+  readonly ingressService: IngressService;
   readonly port: number;
   readonly protocol: Socket['protocol'];
   /** True if Ingresses may use it too. */
@@ -43,7 +46,7 @@ export type Port = {
 
 type Site = {
   readonly ports: Map<string, Port>;
-  readonly entrance: Entrance;
+  readonly ingressService: IngressService;
   readonly gateway: KubeObject;
   /** The Gateway's ports so far. */
   readonly used: Set<Port>;
@@ -52,11 +55,13 @@ type Site = {
 /** With its ListenerSets: the proxies' ports are few, and all Gateways draw on them. */
 const PORTS_PER_GATEWAY_MAX = 64;
 
-/** Sets the `entrance` of each Gateway that is not refused. */
-export function chooseEntrances({ view }: Objects, gateways: readonly Gateway[]): void {
+/** Sets the `ingressService` of each Gateway that is not refused. */
+export function chooseIngressServices({ view }: Objects, gateways: readonly Gateway[]): void {
   const pools = [...view.list(POOL_KIND)] as readonly AddressPool[];
   for (const gateway of gateways.filter(({ refused }) => !refused))
-    gateway.entrance = hasOwnAddress(gateway, pools) ? ownEntrance(gateway) : SHARED_ENTRANCE;
+    gateway.ingressService = hasOwnAddress(gateway, pools)
+      ? ownIngressService(gateway)
+      : SHARED_INGRESS_SERVICE;
 }
 
 /** Sets `refused` of listeners that lose: to another namespace, to a quota, or to an older Gateway. */
@@ -67,9 +72,9 @@ export function* placeListeners(objects: Objects, gateways: readonly Gateway[]):
   yield* refuseBeyondQuota(objects, sharing);
   const ports = new Map<string, Port>();
   for (const gateway of gateways) {
-    const { entrance } = gateway;
-    if (entrance === undefined) continue;
-    const site = { ports, entrance, gateway: gateway.object, used: new Set<Port>() };
+    const { ingressService } = gateway;
+    if (ingressService === undefined) continue;
+    const site = { ports, ingressService, gateway: gateway.object, used: new Set<Port>() };
     for (const parent of parentsOf(gateway)) {
       refuseIndistinct(contendersOf(parent, site));
       for (const listener of parent.listeners)
@@ -78,16 +83,16 @@ export function* placeListeners(objects: Objects, gateways: readonly Gateway[]):
     }
     const { labels, annotations } = gateway.spec.infrastructure ?? {};
     if (isSharing(gateway) && Object.keys({ ...labels, ...annotations }).length > 0) {
-      const message = `spec.infrastructure has no effect: the Gateway shares the Service ${formatKey(entrance)}. ${POOL_REMEDY}`;
+      const message = `spec.infrastructure has no effect: the Gateway shares the Service ${formatKey(ingressService)}. ${POOL_REMEDY}`;
       objects.warn(gateway.object, new Problem('SharedService', message));
     }
   }
   recordPorts(objects, sharing);
-  return [...ports.values()].filter(({ entrance }) => !isForeign(objects, entrance));
+  return [...ports.values()].filter(({ ingressService }) => !isForeign(objects, ingressService));
 }
 
-/** True if a Service has the name of a Gateway's entrance, and is not the Gateway's. */
-export function isForeign({ view }: Objects, { namespace, name, owner }: Entrance): boolean {
+/** True if a Service has the name of a Gateway's ingress Service, and is not the Gateway's. */
+export function isForeign({ view }: Objects, { namespace, name, owner }: IngressService): boolean {
   const service = owner && view.get('Service', { namespace, name });
   if (service === undefined) return false;
   return !service.metadata.ownerReferences?.some(({ uid }) => uid === owner?.metadata.uid);
@@ -104,7 +109,7 @@ function hasOwnAddress({ object, spec }: Gateway, pools: readonly AddressPool[])
   );
 }
 
-function ownEntrance(gateway: Gateway): Entrance {
+function ownIngressService(gateway: Gateway): IngressService {
   const { object: owner, spec } = gateway;
   const { namespace = '', name: gatewayName } = owner.metadata;
   // A Gateway's name may be longer than a Service's, hold dots and begin with a digit.
@@ -164,22 +169,24 @@ function whyTaken(listener: Listener, site: Site): Problem | undefined {
   }
   if (held.protocol === protocol && !held.listeners.has(pattern)) return undefined;
   const isSameProtocol = held.protocol === protocol;
-  return site.entrance === SHARED_ENTRANCE
+  return site.ingressService === SHARED_INGRESS_SERVICE
     ? takenAtSharedPort(port, isSameProtocol)
     : listenerConflict('An older listener', port, isSameProtocol);
 }
 
-/** The entrance's port as it is held, or as it would be by a first listener of this protocol. */
+/**
+ * The ingress Service's port as it is held, or as it would be by a first listener of this protocol.
+ */
 function portFor(
   port: number,
   protocol: Socket['protocol'],
-  { ports, entrance }: Site,
+  { ports, ingressService }: Site,
 ): { readonly key: string; readonly held: Port } {
-  const isShared = entrance === SHARED_ENTRANCE;
+  const isShared = ingressService === SHARED_INGRESS_SERVICE;
   const reserved = isShared && protocol !== 'UDP' ? INGRESS_PORTS.get(port) : undefined;
-  const key = `${formatKey(entrance)} ${port} ${protocol === 'UDP' ? 'UDP' : 'TCP'}`;
+  const key = `${formatKey(ingressService)} ${port} ${protocol === 'UDP' ? 'UDP' : 'TCP'}`;
   const held: Port = ports.get(key) ?? {
-    entrance,
+    ingressService,
     port,
     protocol: reserved ?? protocol,
     hasIngresses: reserved !== undefined,

@@ -1,4 +1,7 @@
-/** The ports of the shared entrance that Gateways may open: by the ledger, and by their quota. */
+/**
+ * The ports of the shared ingress Service that Gateways may open: by the ledger, and by their
+ * quota.
+ */
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
@@ -9,7 +12,7 @@ import { type Gateway, type Parent, parentsOf } from './gateways.ts';
 import { type Listener, MODES } from './listeners.ts';
 import type { Objects } from './objects.ts';
 
-/** A listener of the shared entrance that is not refused so far. */
+/** A listener of the shared ingress Service that is not refused so far. */
 type Entry = {
   readonly listener: Listener;
   readonly parent: Parent;
@@ -20,7 +23,7 @@ type Entry = {
   readonly port: string;
 };
 
-/** The TCP ports that the shared entrance has for Ingresses. */
+/** The TCP ports that the shared ingress Service has for Ingresses. */
 export const INGRESS_PORTS: ReadonlyMap<number, Socket['protocol']> = new Map([
   [80, 'HTTP'],
   [443, 'TLS'],

@@ -15,7 +15,7 @@ type Listeners = ReadonlyMap<HostPattern, Listener>;
 export function* socketOf({ protocol, ...held }: Port): Steps<Socket | undefined> {
   const valid = new Map([...held.listeners].filter(([, listener]) => !whyInvalid(listener)));
   if (valid.size === 0) return undefined;
-  const place = { entrance: formatKey(held.entrance), port: held.port };
+  const place = { ingressService: formatKey(held.ingressService), port: held.port };
   if (protocol === 'TCP' || protocol === 'UDP') {
     // Nothing tells the connections of two routes apart, so the oldest gets all.
     return { ...place, protocol, targets: valid.get('')?.table.routesAt('')[0]?.targets ?? [] };

@@ -1,4 +1,4 @@
-/** The names of the shared entrance that listeners and routes use. */
+/** The names of the shared ingress Service that listeners and routes use. */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { HostPattern } from '../model.ts';

@@ -25,10 +25,10 @@ import {
   classNameOf,
   DEFAULT_CLASS_ANNOTATION,
 } from '../../../../src/resources/networking/ingress-class.ts';
-import { INGRESS_CONTROLLER, SHARED_ENTRANCE } from '../entrances.ts';
+import { INGRESS_CONTROLLER, SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { Certificate } from '../model.ts';
 import { createdAt, oldestFirst } from '../precedence.ts';
-import type { Entrance, RoutingView } from '../translation.ts';
+import type { IngressService, RoutingView } from '../translation.ts';
 import type { Warnings } from '../warnings.ts';
 import { findCertificate } from './secrets.ts';
 
@@ -40,7 +40,7 @@ export type OwnClass = {
 };
 
 export type Classes = {
-  readonly entrance: Entrance;
+  readonly ingressService: IngressService;
   readonly defaultCertificate: Certificate | undefined;
   /** Undefined for an Ingress of another controller, or of none. */
   classOf(ingress: Ingress): OwnClass | undefined;
@@ -52,7 +52,10 @@ type Shared = {
 
 const PAIRS_CHARACTERS_MAX = 8192;
 
-/** The parameters of the entrance, which all classes share. All other keys are default annotations. */
+/**
+ * The parameters of the ingress Service, which all classes share. All other keys are default
+ * annotations.
+ */
 const SHARED = {
   'default-certificate': REFERENCE,
   'node-selector': pairs(/[,\n]/, 'labels such as edge=true,zone=a', labelValueProblems),
@@ -62,7 +65,7 @@ const SHARED = {
   'enable-underscores-in-headers': BOOLEAN,
 } as const;
 
-/** Reads the classes. Where two set a parameter of the entrance, the older one wins. */
+/** Reads the classes. Where two set a parameter of the ingress Service, the older one wins. */
 export function readClasses(view: RoutingView, warnings: Warnings): Classes {
   const all = [...view.list('IngressClass')].sort(oldestFirst);
   const own = new Map<string, OwnClass>();
@@ -92,7 +95,7 @@ export function readClasses(view: RoutingView, warnings: Warnings): Classes {
   }
   const defaultName = newestDefault(all)?.metadata.name ?? '';
   return {
-    entrance: entranceOf(shared),
+    ingressService: ingressServiceOf(shared),
     defaultCertificate,
     classOf: (ingress) => own.get(classNameOf(ingress) ?? defaultName),
   };
@@ -117,7 +120,7 @@ function findParameters(view: RoutingView, { spec }: IngressClass): ConfigMap | 
   return view.get('ConfigMap', { namespace, name }) ?? missing;
 }
 
-/** Adds the parameters of the entrance to `shared`, and returns the others. */
+/** Adds the parameters of the ingress Service to `shared`, and returns the others. */
 function readParameters(map: ConfigMap, shared: Shared, warn: (text: string) => void): OwnClass {
   const at = `ConfigMap ${keyOf(map)}`;
   const entries = Object.entries(map.data ?? {});
@@ -140,7 +143,7 @@ function readParameters(map: ConfigMap, shared: Shared, warn: (text: string) => 
   return { defaults: settings, ...(closing && { whyClosed: `${at}: ${closing.message}` }) };
 }
 
-function entranceOf(shared: Shared): Entrance {
+function ingressServiceOf(shared: Shared): IngressService {
   const {
     'node-selector': nodeSelector,
     'service-annotations': annotations,
@@ -149,7 +152,7 @@ function entranceOf(shared: Shared): Entrance {
     'enable-underscores-in-headers': keepsUnderscores,
   } = shared;
   return {
-    ...SHARED_ENTRANCE,
+    ...SHARED_INGRESS_SERVICE,
     ...(nodeSelector && { nodeSelector }),
     ...(annotations && { annotations }),
     ...(proxyProtocolFrom && { proxyProtocolFrom }),

@@ -2,7 +2,7 @@
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Action, Condition, Filter, PathMatch, Rule } from '../model.ts';
-import type { Place } from './authentication.ts';
+import type { HostContext } from './authentication.ts';
 import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
 import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
@@ -13,7 +13,7 @@ import { GETS_503, type ServedIngress } from './served-ingress.ts';
 
 export type HostRules = { readonly http: readonly Rule[]; readonly https: readonly Rule[] };
 
-export type RuleOptions = Place & {
+export type RuleOptions = HostContext & {
   /** An Ingress asks for TLS on this host, even if its Secret is still missing. */
   readonly hasTls: boolean;
   /** A proxy in front may have terminated TLS. */
@@ -89,7 +89,7 @@ function orderedRoutes({ routes, withRegex, fallback }: Host): readonly Route[] 
 }
 
 /** Undefined if the paths of the Ingress answer 503. */
-function filtersOf(owner: ServedIngress, place: Place, closer: ServedIngress | undefined) {
+function filtersOf(owner: ServedIngress, place: HostContext, closer: ServedIngress | undefined) {
   if (owner.closes !== undefined) return undefined;
   const close = (reason: string, why: string) => void owner.warn(reason, `${why}; ${GETS_503}`);
   if (closer !== undefined) {

@@ -1,4 +1,6 @@
-/** Translates the Ingresses of this controller into the two sockets of the shared entrance. */
+/**
+ * Translates the Ingresses of this controller into the two sockets of the shared ingress Service.
+ */
 
 import { formatKey } from '../../../../src/client/keys.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -7,7 +9,7 @@ import type {
   IngressLoadBalancerIngress,
 } from '../../../../src/resources/generated/kinds.ts';
 import { whyUnserved } from '../../../../src/resources/networking/ingress-class.ts';
-import { SHARED_ENTRANCE } from '../entrances.ts';
+import { SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { Socket, VirtualHost } from '../model.ts';
 import type { Owners, Reading } from '../ownership/owners.ts';
 import { oldestFirst, widerHosts } from '../precedence.ts';
@@ -29,7 +31,10 @@ const HTTP_PORT = 80;
 /** The field manager under which the controller writes statuses. */
 const STATUS_MANAGER = 'skein-ingress';
 
-/** Its translation has no entrance and no sockets while no Ingress is of a class of this controller. */
+/**
+ * Its translation has no ingress Service and no sockets while no Ingress is of a class of this
+ * controller.
+ */
 export function* readIngresses(view: RoutingView, owners: Owners): Steps<Reading> {
   const warnings = new Warnings();
   const classes = readClasses(view, warnings);
@@ -58,8 +63,8 @@ export function* readIngresses(view: RoutingView, owners: Owners): Steps<Reading
     uses: yield* uses.read(served),
     *translate(): Steps<Translation> {
       const sockets = served.length > 0 ? yield* socketsOf(served, classes, { uses, owners }) : [];
-      const entrances = served.length > 0 ? [classes.entrance] : [];
-      return { entrances, sockets, statuses, warnings: warnings.list };
+      const ingressServices = served.length > 0 ? [classes.ingressService] : [];
+      return { ingressServices, sockets, statuses, warnings: warnings.list };
     },
   };
 }
@@ -79,7 +84,7 @@ function* socketsOf(
     defaultCertificate,
   });
 
-  const trustsForwardedHeaders = classes.entrance.forwardedHeadersFrom !== undefined;
+  const trustsForwardedHeaders = classes.ingressService.forwardedHeadersFrom !== undefined;
   const rules = new Map<string, GuardedRules>();
   for (const [name, host] of hosts) {
     const own = yield* rulesOf({ host, hosts, hasTls: secured.has(name), trustsForwardedHeaders });
@@ -93,7 +98,7 @@ function* socketsOf(
   }
   const served = yield* withChallenges(rules, challenges, owners);
 
-  const entrance = formatKey(SHARED_ENTRANCE);
+  const ingressService = formatKey(SHARED_INGRESS_SERVICE);
   const hostsFor = (scheme: keyof HostRules): VirtualHost[] =>
     [...served].map(([name, { clientTrust, ...both }]) => ({
       name,
@@ -101,8 +106,8 @@ function* socketsOf(
       ...(scheme === 'https' && clientTrust && { clientTrust }),
     }));
   return [
-    { entrance, port: HTTP_PORT, protocol: 'HTTP', hosts: hostsFor('http') },
-    { entrance, port: HTTPS_PORT, protocol: 'TLS', serverNames, hosts: hostsFor('https') },
+    { ingressService, port: HTTP_PORT, protocol: 'HTTP', hosts: hostsFor('http') },
+    { ingressService, port: HTTPS_PORT, protocol: 'TLS', serverNames, hosts: hostsFor('https') },
   ];
 }
 
@@ -133,9 +138,9 @@ function* withChallenges(
   return all;
 }
 
-/** An address of a node may have only some ports of the entrance: those of Gateways. */
+/** An address of a node may have only some ports of the ingress Service: those of Gateways. */
 function addressesOf(view: RoutingView): IngressLoadBalancerIngress[] {
-  const entries = view.get('Service', SHARED_ENTRANCE)?.status?.loadBalancer?.ingress ?? [];
+  const entries = view.get('Service', SHARED_INGRESS_SERVICE)?.status?.loadBalancer?.ingress ?? [];
   return entries
     .filter(
       ({ ports }) =>

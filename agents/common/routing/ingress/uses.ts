@@ -1,4 +1,6 @@
-/** The names of the shared entrance that Ingresses use, and those at which each is served. */
+/**
+ * The names of the shared ingress Service that Ingresses use, and those at which each is served.
+ */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { HTTPIngressPath } from '../../../../src/resources/generated/kinds.ts';

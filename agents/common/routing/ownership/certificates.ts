@@ -14,7 +14,10 @@ type Site = {
   readonly objects: ReadonlyMap<string, KubeObject>;
 };
 
-/** True if the record says that the namespace provides this server name of the shared entrance. */
+/**
+ * True if the record says that the namespace provides this server name of the shared ingress
+ * Service.
+ */
 export function wasProvider(
   { ledger }: Owners,
   namespace: string,

@@ -1,4 +1,7 @@
-/** The record of what each namespace has at the shared entrance: read by all, written by the leader. */
+/**
+ * The record of what each namespace has at the shared ingress Service: read by all, written by the
+ * leader.
+ */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { ConfigMap } from '../../../../src/resources/generated/kinds.ts';

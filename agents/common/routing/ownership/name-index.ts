@@ -1,4 +1,4 @@
-/** Things that have a name of the shared entrance, and which of them a new name overlaps. */
+/** Things that have a name of the shared ingress Service, and which of them a new name overlaps. */
 
 import { widerHosts } from '../precedence.ts';
 import { formatName, hostName, type Name } from './names.ts';

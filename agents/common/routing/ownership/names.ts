@@ -1,6 +1,6 @@
 /**
- * What a namespace can own at the shared entrance: a host, or a path of the rules without a host.
- * Those have no owner as a whole, since sites without DNS put all their applications there.
+ * What a namespace can own at the shared ingress Service: a host, or a path of the rules without a
+ * host. Those have no owner as a whole, since sites without DNS put all their applications there.
  */
 
 import type { HostPattern, PathMatch } from '../model.ts';

@@ -1,4 +1,6 @@
-/** Decides which namespace holds each name of the shared entrance, and who else may use it. */
+/**
+ * Decides which namespace holds each name of the shared ingress Service, and who else may use it.
+ */
 
 import { keyOf } from '../../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';

@@ -29,7 +29,7 @@ export async function screenPorts(
   return {
     listeners: taken.size === 0 ? listeners : listeners.filter((one) => !taken.has(one)),
     refused: [...taken].map(({ socket, port }) => ({
-      source: `Service/${socket.entrance}`,
+      source: `Service/${socket.ingressService}`,
       message: `port ${socket.port} is not served: another program on the node listens at port ${port}; stop it or move it`,
     })),
   };

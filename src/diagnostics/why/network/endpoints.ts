@@ -2,7 +2,7 @@
 
 import { isManaged, targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
-import { isEntrance } from '../../../../agents/cluster/ingress/entrance-service.ts';
+import { isIngressService } from '../../../../agents/cluster/ingress/decide-service.ts';
 import { addBalancerIndexes, slicesOf } from '../../../../agents/common/load-balancers.ts';
 import { podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import { type Policy, parsePolicy } from '../../../../agents/node/policy/policy.ts';
@@ -78,8 +78,8 @@ function evaluateSlices(service: Service, world: World): Finding {
   if (ready.length > 0)
     return fine('HasEndpoints', `${title} sends to ${countOf(ready.length, 'endpoint')}`);
   const severity = isNew(world, service) ? 'ok' : 'warning';
-  if (isEntrance(service)) {
-    const cause = `No node's proxy listens behind ${title}, the entrance of Ingresses or Gateways`;
+  if (isIngressService(service)) {
+    const cause = `No node's proxy listens behind ${title}, which exposes Ingresses or Gateways`;
     const remedies = [{ text: 'On the nodes, see the check "ingress"', command: 'skein status' }];
     return { severity, reason: 'NoEndpoints', cause, remedies };
   }

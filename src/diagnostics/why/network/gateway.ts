@@ -29,8 +29,8 @@ import { evaluateCertificate, type Listener, secretsOf } from './certificate.ts'
 import { backendsOf, evaluateRules, isPlaced, type Reference, type Route } from './route-rules.ts';
 import {
   correct,
-  evaluateEntrance,
   evaluateHandshake,
+  evaluateIngressService,
   evaluateUnchecked,
   evaluateWarnings,
   gravest,
@@ -70,7 +70,7 @@ const gatewayExplainer: Explainer<Gateway> = {
       yield* evaluateGateway(gateway, world),
       evaluateReports(of),
       yield* evaluateListeners(gateway, of),
-      evaluateEntrance(of, of.sockets),
+      evaluateIngressService(of, of.sockets),
     ]);
     return conclude(of, found && withRefusal(of, found));
   },

@@ -1,6 +1,6 @@
 /** Explains an Ingress by what the proxies do with its requests. */
 
-import { SHARED_ENTRANCE } from '../../../../agents/common/routing/entrances.ts';
+import { SHARED_INGRESS_SERVICE } from '../../../../agents/common/routing/ingress-services.ts';
 import { keyOf } from '../../../client/keys.ts';
 import type { ObjectKey } from '../../../client/types.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -19,8 +19,8 @@ import { evaluateNamedBackends, evaluatePaths } from './ingress-paths.ts';
 import { evaluateProxyPolicies } from './proxy-policies.ts';
 import { evaluateRefusal } from './refusals.ts';
 import {
-  evaluateEntrance,
   evaluateHandshake,
+  evaluateIngressService,
   evaluateUnchecked,
   evaluateUses,
   evaluateWarnings,
@@ -53,7 +53,7 @@ function* evaluateOwn(ingress: Ingress, of: Served): Steps<Finding> {
     (yield* evaluateSecrets(ingress, of)) ?? (yield* evaluateHandshakes(ingress, of)),
     evaluateRefusal(ingress, of.world),
     evaluateWarnings(of),
-    yield* evaluateAddress(ingress, of, evaluateEntrance(of, needed)),
+    yield* evaluateAddress(ingress, of, evaluateIngressService(of, needed)),
     yield* evaluateUnchecked(of, servicesOf(of)),
   ]);
   if (found) return withRefusal(of, found);
@@ -133,7 +133,7 @@ function* evaluateHandshakes({ spec }: Ingress, of: Served): Steps<Finding | und
   return undefined;
 }
 
-/** `fault` is the finding of its entrance. Undefined if clients reach the Ingress. */
+/** `fault` is the finding of its ingress Service. Undefined if clients reach the Ingress. */
 function* evaluateAddress(
   ingress: Ingress,
   { title, world }: Served,
@@ -141,11 +141,14 @@ function* evaluateAddress(
 ): Steps<Finding | undefined> {
   if (addressesOf(ingress).length > 0) return fault;
   if (isNew(world, ingress)) return fine('WaitingForAddress', `${title} waits for its address`);
-  const entrance = yield* world.explain(
-    refTo('Service', SHARED_ENTRANCE.namespace, SHARED_ENTRANCE.name),
+  const ingressService = yield* world.explain(
+    refTo('Service', SHARED_INGRESS_SERVICE.namespace, SHARED_INGRESS_SERVICE.name),
   );
-  if (fault && (entrance?.reason === 'PortTaken' || entrance?.reason === 'NoPoolAddress'))
-    return causedBy(entrance, `${title} has no address`);
+  if (
+    fault &&
+    (ingressService?.reason === 'PortTaken' || ingressService?.reason === 'NoPoolAddress')
+  )
+    return causedBy(ingressService, `${title} has no address`);
   if (fault) return fault;
   const [warning] = warningsOf(world, ingress);
   return {

@@ -3,7 +3,7 @@
 import { targetPortOf } from '../../../../agents/cluster/common/endpoint-pods.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { proxyNodeOf } from '../../../../agents/cluster/ingress/proxies.ts';
-import { SHARED_ENTRANCE } from '../../../../agents/common/routing/entrances.ts';
+import { SHARED_INGRESS_SERVICE } from '../../../../agents/common/routing/ingress-services.ts';
 import type { Backend } from '../../../../agents/common/routing/model.ts';
 import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import {
@@ -41,8 +41,10 @@ type Policies = {
 };
 
 const PROXY_PEER = {
-  namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': SHARED_ENTRANCE.namespace } },
-  podSelector: { matchLabels: { 'app.kubernetes.io/name': SHARED_ENTRANCE.name } },
+  namespaceSelector: {
+    matchLabels: { 'kubernetes.io/metadata.name': SHARED_INGRESS_SERVICE.namespace },
+  },
+  podSelector: { matchLabels: { 'app.kubernetes.io/name': SHARED_INGRESS_SERVICE.name } },
 };
 
 /** The finding of the first backend that some node's proxy cannot reach at all. */

@@ -9,9 +9,9 @@ import { evaluateProxyPolicies } from './proxy-policies.ts';
 import { type PlacedRule, sourceOf } from './routing.ts';
 import {
   correct,
-  evaluateEntrance,
   evaluateHandshake,
   evaluateHidden,
+  evaluateIngressService,
   evaluateUses,
   failureOf,
   gravest,
@@ -96,7 +96,7 @@ function* evaluateRequests(route: Route, of: Served): Steps<Finding | undefined>
     yield* evaluateUses(of, usesOf(of.rules)),
     yield* evaluateProxyPolicies(of, usesOf(of.rules)),
     handshake,
-    evaluateEntrance(of, of.sockets),
+    evaluateIngressService(of, of.sockets),
   ]);
 }
 
@@ -140,7 +140,7 @@ function* evaluateStreams(route: Route, of: Served): Steps<Finding | undefined> 
     yield* evaluateUses(of, uses),
     route.kind === 'UDPRoute' ? undefined : yield* evaluateProxyPolicies(of, uses),
     ...streams.map(({ socket, host }) => evaluateHandshake(of, socket, host)),
-    evaluateEntrance(of, sockets),
+    evaluateIngressService(of, sockets),
   ]);
 }
 

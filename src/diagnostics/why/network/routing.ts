@@ -1,7 +1,7 @@
 /** The translation that the proxies get, indexed by the objects from which it was made. */
 
 import { diagnose } from '../../../../agents/cluster/ingress/diagnose.ts';
-import { type Plan, planEntrances } from '../../../../agents/cluster/ingress/plan.ts';
+import { type Plan, planIngressServices } from '../../../../agents/cluster/ingress/plan.ts';
 import {
   type ProxyNode,
   proxyNodesOf,
@@ -77,7 +77,7 @@ function* readRouting({ client }: World): Steps<Routing> {
     list: (kind) => client.informer(kind).scan(),
   };
   const translation = yield* withCaches(translateAll(view));
-  const plans = planEntrances(translation, view.get('ConfigMap', PORTS_RECORD));
+  const plans = planIngressServices(translation, view.get('ConfigMap', PORTS_RECORD));
   const nodes = proxyNodesOf(yield* collect(view.list('Node')));
   const { shares, hosts } = yield* indexTranslation(translation, plans);
   return {
@@ -102,7 +102,7 @@ function* indexTranslation(
   for (const { object, status } of statuses) shareOf(sourceOf(object)).status = status;
   for (const warning of warnings) shareOf(sourceOf(warning.object)).warnings.push(warning);
   for (const socket of sockets) {
-    for (const { object, ports } of plans.get(socket.entrance)?.users ?? []) {
+    for (const { object, ports } of plans.get(socket.ingressService)?.users ?? []) {
       if (ports.includes(socket.port)) shareOf(sourceOf(object)).sockets.add(socket);
       if (endsStep()) yield;
     }
@@ -148,15 +148,15 @@ function widerPaths(path: PathMatch): PathMatch[] {
 }
 
 function faultOf(
-  { entrance, port }: Socket,
+  { ingressService, port }: Socket,
   object: KubeObject,
   known: { view: RoutingView; plans: ReadonlyMap<string, Plan>; nodes: readonly ProxyNode[] },
 ): Warning | undefined {
-  const plan = known.plans.get(entrance);
+  const plan = known.plans.get(ingressService);
   if (plan === undefined) return undefined;
-  const service = known.view.get('Service', parseKey(entrance));
+  const service = known.view.get('Service', parseKey(ingressService));
   const users = [{ object, ports: [port] }];
-  return diagnose({ ...plan, users }, service, selectNodes(known.nodes, plan.entrance))[0];
+  return diagnose({ ...plan, users }, service, selectNodes(known.nodes, plan.ingressService))[0];
 }
 
 function emptyShare(): Share {

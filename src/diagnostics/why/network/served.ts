@@ -36,7 +36,7 @@ export type Served = Share & {
 /** A port of a Service that gets requests, and the rule that sends them. */
 export type Use = { readonly backend: Backend; readonly place: string };
 
-/** Reasons of an object whose entrance has not been written. */
+/** Reasons of an object whose ingress Service has not been written. */
 const UNFINISHED = ['Pending', 'NoProxyPort', 'NoAddress'];
 const WITHHELD = 'you may not read the Events that say why';
 
@@ -198,7 +198,7 @@ export function evaluateHandshake(
 }
 
 /** The finding of an object with a socket that no client reaches. */
-export function evaluateEntrance(of: Served, sockets: Iterable<Socket>): Finding | undefined {
+export function evaluateIngressService(of: Served, sockets: Iterable<Socket>): Finding | undefined {
   for (const socket of sockets) {
     const fault = of.routing.faultOf(socket, of.object);
     if (fault === undefined) continue;
@@ -213,7 +213,9 @@ export function evaluateEntrance(of: Served, sockets: Iterable<Socket>): Finding
   return undefined;
 }
 
-/** An entrance that lacks its port for long may have been refused, which only an Event tells. */
+/**
+ * An ingress Service that lacks its port for long may have been refused, which only an Event tells.
+ */
 export function withRefusal({ world, object, title }: Served, finding: Finding): Finding {
   if (finding.severity === 'ok' || !UNFINISHED.includes(finding.reason)) return finding;
   const { reason, message } =

@@ -5,12 +5,12 @@ import {
   type GatewayDefinitionsOptions,
   REVISION,
 } from '../../../../agents/cluster/gateway-definitions/gateway-definitions-controller.ts';
+import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
 import {
   CLASS_NAME,
   GATEWAY_CONTROLLER,
   PROXY_ANNOTATION,
-} from '../../../../agents/common/routing/entrances.ts';
-import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
+} from '../../../../agents/common/routing/ingress-services.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';

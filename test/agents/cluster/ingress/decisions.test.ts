@@ -5,11 +5,12 @@ import { allocatePorts } from '../../../../agents/cluster/ingress/allocate-ports
 import { proxyNodeOf } from '../../../../agents/cluster/ingress/proxies.ts';
 import { withTransitionTimes } from '../../../../agents/cluster/ingress/transition-times.ts';
 import { weighEndpoints } from '../../../../agents/cluster/ingress/udp-endpoints.ts';
-import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
+import { PROXY_ANNOTATION } from '../../../../agents/common/routing/ingress-services.ts';
 import type { Target } from '../../../../agents/common/routing/model.ts';
 import type { EndpointSlice } from '../../../../src/resources/generated/kinds.ts';
 
-const tcp = (entrance: string, port: number) => ({ entrance, port, protocol: 'TCP' }) as const;
+const tcp = (ingressService: string, port: number) =>
+  ({ ingressService, port, protocol: 'TCP' }) as const;
 const NONE = new Set<number>();
 
 t.test('allocatePorts: sockets keep their ports, and no two have the same', async (t) => {

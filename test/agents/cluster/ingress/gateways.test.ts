@@ -1,4 +1,4 @@
-/** The ingress controller with Gateways that have entrances of their own. */
+/** The ingress controller with Gateways that have ingress Services of their own. */
 
 import t, { type Test } from 'tap';
 import { WEIGHT_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
@@ -22,7 +22,7 @@ async function start(t: Test) {
   };
   await add('GatewayClass', 'skein', { controllerName: 'skein.io/gateway' });
   await world.lead();
-  /** Returns the key of its entrance. */
+  /** Returns the key of its ingress Service. */
   const addGateway = async (name: string, ...listeners: object[]) => {
     const infrastructure = { annotations: { 'skein.io/address-pool': 'edge' } };
     await add('Gateway', name, { gatewayClassName: 'skein', listeners, infrastructure });
@@ -34,15 +34,15 @@ async function start(t: Test) {
   return { ...world, add, addGateway };
 }
 
-t.test("gateway: an edited Service does not get another entrance's port", async (t) => {
+t.test("gateway: an edited Service does not get another ingress Service's port", async (t) => {
   const { addGateway, get, patch, remove, report, endpoints, create, client } = await start(t);
   const [older, newer] = [
     await addGateway('older', listener(5432)),
     await addGateway('newer', listener(5432)),
   ];
-  const ports = (entrance: string) => [
-    get('Service', entrance)?.spec.ports?.[0]?.targetPort,
-    proxyPortOf(client.informer('ConfigMap').get(PORTS_RECORD), { entrance, port: 5432 }),
+  const ports = (ingressService: string) => [
+    get('Service', ingressService)?.spec.ports?.[0]?.targetPort,
+    proxyPortOf(client.informer('ConfigMap').get(PORTS_RECORD), { ingressService, port: 5432 }),
   ];
   t.has(get('Service', older)?.metadata.ownerReferences, [{ apiVersion, kind: 'Gateway' }]);
   await report('a', [28_002, 28_003]);
@@ -90,7 +90,7 @@ t.test("gateway: a UDP port has its backends' endpoints, with weights", async (t
       endpoints: endpointsAt(`10.244.2.${index + 2}`),
     });
   }
-  const entrance = await addGateway('dns', listener(53, 'UDP'));
+  const ingressService = await addGateway('dns', listener(53, 'UDP'));
   const backendRefs = Object.entries({ old: 75, new: 25 }).map(([name, weight]) => ({
     name,
     port: 53,
@@ -102,7 +102,7 @@ t.test("gateway: a UDP port has its backends' endpoints, with weights", async (t
       .list('EndpointSlice')
       .flatMap(({ metadata }) => metadata.annotations?.[WEIGHT_ANNOTATION] ?? [])
       .sort();
-  t.strictSame(endpoints(entrance), [
+  t.strictSame(endpoints(ingressService), [
     `${A},${B}`,
     'udp-53:5353 10.244.2.2',
     'udp-53:5353 10.244.2.3',
@@ -111,11 +111,11 @@ t.test("gateway: a UDP port has its backends' endpoints, with weights", async (t
   await patch('EndpointSlice', 'default/new', {
     endpoints: endpointsAt('10.244.2.4', '10.244.2.5'),
   });
-  t.equal(endpoints(entrance)[2], 'udp-53:5353 10.244.2.4,10.244.2.5');
+  t.equal(endpoints(ingressService)[2], 'udp-53:5353 10.244.2.4,10.244.2.5');
   t.strictSame(weights(), ['1', '6']);
 });
 
-t.test('gateway: a port of the shared entrance waits for room in the quota', async (t) => {
+t.test('gateway: a port of the shared ingress Service waits for room in the quota', async (t) => {
   const { add, create, get, remove } = await start(t);
   const ports = () => get('Service', SHARED)?.spec.ports?.map(({ port }) => port);
   const metadata = { namespace: 'default', name: 'none' };

@@ -1,4 +1,4 @@
-/** The ingress controller with Ingresses: class, shared entrance, statuses and events. */
+/** The ingress controller with Ingresses: class, shared ingress Service, statuses and events. */
 
 import t from 'tap';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
@@ -173,7 +173,7 @@ t.test('ingress: a refused Service is told on the Ingress, and tried again', asy
   await create('Ingress', ingress('shop'));
   t.match(events('shop').join(), /^1 SyncEntranceFailed: .*exceeded quota: q/);
   await remove('ResourceQuota', 'kube-system/q');
-  await cluster.until('the entrance', () => get('Service', SHARED) !== undefined);
+  await cluster.until('the ingress Service', () => get('Service', SHARED) !== undefined);
 });
 
 t.test(

@@ -3,7 +3,7 @@
 import type { Test } from 'tap';
 import { createIngressController } from '../../../../agents/cluster/ingress/ingress-controller.ts';
 import { slicesOf } from '../../../../agents/common/load-balancers.ts';
-import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
+import { PROXY_ANNOTATION } from '../../../../agents/common/routing/ingress-services.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';

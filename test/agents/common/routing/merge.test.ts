@@ -12,7 +12,7 @@ import { Owners } from '../../../../agents/common/routing/ownership/owners.ts';
 import type { RoutingView, Translation } from '../../../../agents/common/routing/translation.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 
-const entrance = 'kube-system/skein-ingress';
+const ingressService = 'kube-system/skein-ingress';
 const EMPTY: RoutingView = { get: () => undefined, list: () => [] };
 const ALL: PathMatch = { type: 'prefix', value: '/' };
 const CHALLENGE: PathMatch = { type: 'exact', value: '/.well-known/acme-challenge/token' };
@@ -32,7 +32,7 @@ function rule(source: string, path: PathMatch = ALL): Rule {
 
 function tls(hosts: Record<string, Rule[]>, serverNames: ServerName[] = []): Socket {
   const list = Object.entries(hosts).map(([name, rules]) => ({ name, rules }));
-  return { entrance, port: 443, protocol: 'TLS', hosts: list, serverNames };
+  return { ingressService, port: 443, protocol: 'TLS', hosts: list, serverNames };
 }
 
 function merge(ofGateways: Socket[], ofIngresses: Socket[]): Translation {
@@ -45,8 +45,8 @@ function merge(ofGateways: Socket[], ofIngresses: Socket[]): Translation {
   const selected = { ...shared, nodeSelector: { edge: 'true' } };
   return atOnce(
     mergeTranslations(
-      { entrances: [shared], sockets: ofGateways, statuses, warnings: [] },
-      { entrances: [selected], sockets: ofIngresses, statuses: [], warnings: [] },
+      { ingressServices: [shared], sockets: ofGateways, statuses, warnings: [] },
+      { ingressServices: [selected], sockets: ofIngresses, statuses: [], warnings: [] },
       new Owners(new Consent(EMPTY, () => false), atOnce(Ledger.read(EMPTY))),
     ),
   );
@@ -62,7 +62,7 @@ t.test(
       { object: { kind: 'Ingress' }, message: /host a .* HTTPRoute\/ns\/2001/ },
       { object: { kind: 'HTTPRoute' }, message: /host b .* Ingress\/ns\/2003/ },
     ]);
-    t.match(merged.entrances, { length: 1, 0: { nodeSelector: { edge: 'true' } } });
+    t.match(merged.ingressServices, { length: 1, 0: { nodeSelector: { edge: 'true' } } });
   },
 );
 
@@ -75,7 +75,7 @@ t.test("merge: only an older TLSRoute takes the connections of an Ingress's host
   });
   const https = (name: string): ServerName => ({ name, mode: 'https', certificates: [] });
   const hosts = { a: [rule(INGRESS)], b: [rule(INGRESS)] };
-  const udp: Socket = { entrance, port: 443, protocol: 'UDP', targets: [] };
+  const udp: Socket = { ingressService, port: 443, protocol: 'UDP', targets: [] };
   const { sockets } = merge(
     [tls({}, [passed('a', OLD_STREAM), passed('b', NEW_STREAM)]), udp],
     [tls(hosts, [https('a'), https('b')])],

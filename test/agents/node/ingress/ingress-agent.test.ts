@@ -1,6 +1,9 @@
 import t, { type Test } from 'tap';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
-import { PROXY_ANNOTATION, type ProxyReport } from '../../../../agents/common/routing/entrances.ts';
+import {
+  PROXY_ANNOTATION,
+  type ProxyReport,
+} from '../../../../agents/common/routing/ingress-services.ts';
 import { untilProxyNeeded } from '../../../../agents/common/routing/needed.ts';
 import { PORTS_RECORD } from '../../../../agents/common/routing/proxy-ports.ts';
 import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';

@@ -1,7 +1,7 @@
 /** Runs the pod network behind the policy agent in a test host: one JSON request and answer a line. */
 
 import { createInterface } from 'node:readline';
-import { PROXY_ANNOTATION } from '../../../../agents/common/routing/entrances.ts';
+import { PROXY_ANNOTATION } from '../../../../agents/common/routing/ingress-services.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { policyAround } from '../../../../agents/node/index.ts';

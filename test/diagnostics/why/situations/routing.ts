@@ -1,8 +1,11 @@
 /** Ingresses, Gateways and routes that do not serve. */
 
 import t from 'tap';
-import { PROXY_ANNOTATION, SHARED_ENTRANCE } from '../../../../agents/common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
+import {
+  PROXY_ANNOTATION,
+  SHARED_INGRESS_SERVICE,
+} from '../../../../agents/common/routing/ingress-services.ts';
 import { PORTS_RECORD } from '../../../../agents/common/routing/proxy-ports.ts';
 import { REFUSAL_REPEAT_MS } from '../../../../agents/node/ingress/proxy-state.ts';
 import { installGatewayDefinitions } from '../../../agents/cluster/gateway-definitions/install.ts';
@@ -40,10 +43,10 @@ async function startRouting(scene: Scene): Promise<void> {
   await serveWeb(scene);
 }
 
-/** Node a's proxy listens on every recorded port, and the entrance has an address. */
-async function openEntrance(scene: Scene): Promise<void> {
+/** Node a's proxy listens on every recorded port, and the ingress Service has an address. */
+async function openIngressService(scene: Scene): Promise<void> {
   const { client } = scene;
-  await scene.settle(() => client.informer('Service').get(SHARED_ENTRANCE) !== undefined);
+  await scene.settle(() => client.informer('Service').get(SHARED_INGRESS_SERVICE) !== undefined);
   await patch(scene, 'Node', 'a', {
     spec: { podCIDR: '10.244.9.0/24', podCIDRs: ['10.244.9.0/24'] },
   });
@@ -51,7 +54,7 @@ async function openEntrance(scene: Scene): Promise<void> {
   const body = { status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } };
   await client.patch(
     'Service',
-    SHARED_ENTRANCE,
+    SHARED_INGRESS_SERVICE,
     { type: 'merge', body },
     { subresource: 'status' },
   );
@@ -87,7 +90,7 @@ const editIngress = (spec: object) => (scene: Scene) => patch(scene, 'Ingress', 
 /** The pods run on another node than the proxy, whose `report` is added to. */
 const admitOnly = (peer: object, report: object) => async (scene: Scene) => {
   await patch(scene, 'Node', 'a', { spec: { unschedulable: true } });
-  await inTurn(addIngress({}), openEntrance)(scene);
+  await inTurn(addIngress({}), openIngressService)(scene);
   await reportProxy(scene, { addresses: ['10.244.9.0'], ports: recordedPorts(scene), ...report });
   await patch(scene, 'Node', 'a', { spec: { unschedulable: false } });
   const spec = { podSelector: {}, ingress: [{ from: [peer] }] };
@@ -188,7 +191,7 @@ export const ROUTING: readonly Situation[] = [
     async setUp(scene) {
       await create(scene, 'Secret', 'tls', await tlsSecret(scene, 1));
       await addIngress(TLS)(scene);
-      await openEntrance(scene);
+      await openIngressService(scene);
       scene.laterMs = 2 * DAY_MS;
     },
     reason: 'CertificateExpired',
@@ -205,7 +208,7 @@ export const ROUTING: readonly Situation[] = [
       const tls = { certificateRefs: [{ name: 'tls' }] };
       const listeners = [{ name: 'https', port: 443, protocol: 'HTTPS', tls }];
       await addRoute({ listeners }, {})(scene);
-      await openEntrance(scene);
+      await openIngressService(scene);
       scene.laterMs = 2 * DAY_MS;
     },
     reason: 'CertificateExpired',
@@ -243,7 +246,7 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     name: 'an Ingress answers 503 for want of its auth-secret',
-    setUp: inTurn(addIngress({}, BASIC_AUTH), openEntrance),
+    setUp: inTurn(addIngress({}, BASIC_AUTH), openIngressService),
     reason: 'InvalidAnnotation',
     cause: /answers web.test\/ with 503: auth-secret: Secret default\/users does not exist/,
     mend: (scene) => create(scene, 'Secret', 'users', { stringData: { auth: 'me:{PLAIN}word' } }),
@@ -255,7 +258,7 @@ export const ROUTING: readonly Situation[] = [
       await addIngress({}, { [`${NGINX}/auth-url`]: 'http://login.default.svc/check' })(scene);
       const spec = { selector: { app: 'wbe' }, ports: [{ port: 80, targetPort: 'http' }] };
       await create(scene, 'Service', 'login', { spec });
-      await openEntrance(scene);
+      await openIngressService(scene);
       scene.laterMs = 60_000;
     },
     reason: 'SelectorMatchesNothing',
@@ -265,14 +268,14 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     name: 'the auth-url of an Ingress leads out of the cluster',
-    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openEntrance),
+    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openIngressService),
     reason: 'Serving',
     cause: /is served at 192.0.2.1/,
   },
   {
     ...ingress,
     name: 'a node cannot resolve the auth-url of an Ingress',
-    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openEntrance, refuse('Ingress', 'web')),
+    setUp: inTurn(addIngress({}, OUTSIDE_AUTH), openIngressService, refuse('Ingress', 'web')),
     reason: 'NotServed',
     cause: /Ingress default\/web is not served in full: On node a: refused/,
     mend: async (scene) => {
@@ -285,7 +288,7 @@ export const ROUTING: readonly Situation[] = [
     setUp: inTurn(
       addIngress(rules('far', 80)),
       (scene) => create(scene, 'Service', 'far', { spec: FAR }),
-      openEntrance,
+      openIngressService,
       refuse('Service', 'far'),
     ),
     reason: 'NotServed',
@@ -297,7 +300,7 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     name: 'HAProxy refuses the certificate of an Ingress',
-    setUp: inTurn(addIngress(TLS), addCertificate, openEntrance, refuse('Secret', 'tls')),
+    setUp: inTurn(addIngress(TLS), addCertificate, openIngressService, refuse('Secret', 'tls')),
     reason: 'NotServed',
     cause: /no valid certificate: Secret default\/tls is not served in full: On node a: refused/,
     culprit: inDefault('Secret', 'tls'),
@@ -306,7 +309,7 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     name: 'an older Ingress has the path',
-    setUp: inTurn(addIngress({}), addOlder(rules('web', 80)), openEntrance),
+    setUp: inTurn(addIngress({}), addOlder(rules('web', 80)), openIngressService),
     reason: 'Conflict',
     cause: /gets no requests for web.test\/: .*already served by Ingress\/default\/old/,
     mend: remove('Ingress', 'old'),
@@ -360,19 +363,19 @@ export const ROUTING: readonly Situation[] = [
     ...ingress,
     name: 'an Ingress has an address, but no proxy runs',
     async setUp(scene) {
-      await inTurn(addIngress({}), openEntrance)(scene);
+      await inTurn(addIngress({}), openIngressService)(scene);
       await reportProxy(scene, { addresses: [], ports: [], failure: 'not-installed' });
       scene.laterMs = 60_000;
     },
     reason: 'NoProxy',
     cause: /Ingress default\/web is not served: .*Install the package haproxy/,
-    mend: openEntrance,
+    mend: openIngressService,
   },
   {
     ...ingress,
     name: 'an Ingress whose pods are starting is not called served',
     async setUp(scene) {
-      await inTurn(addIngress({}), openEntrance)(scene);
+      await inTurn(addIngress({}), openIngressService)(scene);
       scene.nodes.stop();
       for (const { metadata } of scene.cluster.list('Pod')) {
         const status = { conditions: [{ type: 'Ready', status: 'False' }] };
@@ -403,7 +406,7 @@ export const ROUTING: readonly Situation[] = [
   {
     ...ingress,
     controllers: ['ingress', 'quota'],
-    name: 'a quota refuses the entrance of an Ingress',
+    name: 'a quota refuses the ingress Service of an Ingress',
     async setUp(scene) {
       await startRouting(scene);
       await scene.client.create('ResourceQuota', {
@@ -417,14 +420,14 @@ export const ROUTING: readonly Situation[] = [
     },
     reason: 'SyncEntranceFailed',
     cause: /is not served: Service kube-system\/skein-ingress cannot be set up: .*quota/,
-    mend: inTurn(({ client }) => client.delete('ResourceQuota', QUOTA), openEntrance),
+    mend: inTurn(({ client }) => client.delete('ResourceQuota', QUOTA), openIngressService),
   },
   {
     ...ingress,
     name: 'an Ingress that only redirects needs no Service',
     setUp: inTurn(
       addIngress(rules('none', 80), { [`${NGINX}/permanent-redirect`]: 'https://shop.test' }),
-      openEntrance,
+      openIngressService,
     ),
     reason: 'Serving',
     cause: /is served at 192.0.2.1/,
@@ -482,7 +485,7 @@ export const ROUTING: readonly Situation[] = [
   {
     ...route,
     name: 'a route that nothing hides is served',
-    setUp: inTurn(addRoute({}, {}), addOlderRoute('HTTPRoute', under('/cart')), openEntrance),
+    setUp: inTurn(addRoute({}, {}), addOlderRoute('HTTPRoute', under('/cart')), openIngressService),
     reason: 'Accepted',
     cause: /is accepted and served/,
   },
@@ -502,7 +505,7 @@ export function testRoutingPermissions(): void {
 
   t.test('why: a user who may not read Secrets learns of an expired certificate', async (t) => {
     const scene = await Scene.start(t, ingress);
-    await inTurn(addCertificate, addIngress(TLS), openEntrance)(scene);
+    await inTurn(addCertificate, addIngress(TLS), openIngressService)(scene);
     scene.mayRead = ({ kind }) => kind !== 'Secret';
     await scene.settle(() => scene.explain(ingress.subject)?.reason === 'Serving');
     t.match(scene.explain(ingress.subject), { reason: 'Serving' });
@@ -519,7 +522,7 @@ export function testRoutingPermissions(): void {
   ] as const) {
     t.test(`why: an ${subject.kind} with a hidden backend is not called served`, async (t) => {
       const scene = await Scene.start(t, options);
-      await inTurn(add, openEntrance)(scene);
+      await inTurn(add, openIngressService)(scene);
       await scene.settle(() => /served( at|$)/.test(scene.explain(subject)?.cause ?? ''));
       for (const hidden of ['Service', 'Pod']) {
         scene.mayRead = ({ kind }) => kind !== hidden;

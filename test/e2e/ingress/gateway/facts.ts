@@ -1,7 +1,7 @@
 /** Compares the status of an object with the facts that its case states. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { GATEWAY_CONTROLLER } from '../../../../agents/common/routing/entrances.ts';
+import { GATEWAY_CONTROLLER } from '../../../../agents/common/routing/ingress-services.ts';
 import { GROUP, type Manifest } from './case.ts';
 
 type Condition = { type: string; status: string; reason: string; observedGeneration?: number };

@@ -16,7 +16,7 @@ import { HOME, httpRoute, type Manifest, on, prefix, THIRD, when } from './case.
 import { idOf, type Observed, statusFaults } from './facts.ts';
 import { runProbe } from './probes.ts';
 import { batchesOf, type Step, WAVES } from './rounds.ts';
-import { sharedEntrance } from './shared-entrance.ts';
+import { sharedIngressService } from './shared-service.ts';
 
 type Snapshot = ReadonlyMap<string, Observed>;
 
@@ -57,7 +57,7 @@ export async function gatewaySuite(t: Test, cluster: TestCluster): Promise<void>
   );
   const POD_ADDRESS = pods.items[0]?.status?.podIP ?? '';
 
-  await t.test('without a pool', { timeout: 0 }, (t) => sharedEntrance(t, cluster));
+  await t.test('without a pool', { timeout: 0 }, (t) => sharedIngressService(t, cluster));
   for (const [wave, cases] of WAVES.entries()) {
     const batches = batchesOf(cases, { STATIC_ADDRESS, POD_ADDRESS });
     for (const [index, steps] of batches.entries())

@@ -34,28 +34,28 @@ t.test(
       ['any address', [web({ addresses: [{}] })], true],
     ];
     for (const [name, objects, isOwn] of table) {
-      const { sockets, entrances } = new World(...objects).translate();
-      t.equal(sockets[0]?.entrance !== SHARED, isOwn, name);
-      t.equal(entrances[0]?.owner?.metadata.name, isOwn ? 'web' : undefined);
+      const { sockets, ingressServices } = new World(...objects).translate();
+      t.equal(sockets[0]?.ingressService !== SHARED, isOwn, name);
+      t.equal(ingressServices[0]?.owner?.metadata.name, isOwn ? 'web' : undefined);
     }
   },
 );
 
 t.test('gateway: names of Services are valid and distinct', async (t) => {
   const names = ['a.b', 'a-b', '1', `${'x'.repeat(100)}1`, `${'x'.repeat(100)}2`];
-  const { entrances } = new World(pool(), ...names.map((name) => web({}, name))).translate();
-  t.equal(new Set(entrances.map(({ name }) => name)).size, names.length);
-  for (const { name, labels } of entrances) {
+  const { ingressServices } = new World(pool(), ...names.map((name) => web({}, name))).translate();
+  t.equal(new Set(ingressServices.map(({ name }) => name)).size, names.length);
+  for (const { name, labels } of ingressServices) {
     t.match(name, /^[a-z][a-z\d-]{0,61}[a-z\d]$/);
     t.match(labels?.['gateway.networking.k8s.io/gateway-name'], /^.{1,63}$/);
   }
 });
 
 t.test(
-  "gateway: a Service of the entrance's name that is not its own stays untouched",
+  "gateway: a Service of the ingress Service's name that is not its own stays untouched",
   async (t) => {
     const world = new World(pool(), web());
-    const name = world.translate().entrances[0]?.name;
+    const name = world.translate().ingressServices[0]?.name;
     const status = { loadBalancer: { ingress: [{ ip: '10.0.0.7' }] } };
     world.apply({
       kind: 'Service',
@@ -63,8 +63,8 @@ t.test(
       spec: { ports: [{ port: 80 }] },
       status,
     });
-    const { entrances, sockets } = world.translate();
-    t.strictSame([entrances, sockets], [[], []]);
+    const { ingressServices, sockets } = world.translate();
+    t.strictSame([ingressServices, sockets], [[], []]);
     t.ok(world.facts('Gateway', 'web').includes('Programmed=False NoResources'));
     t.ok(world.facts('Gateway', 'web').includes('0 addresses'));
   },

@@ -1,9 +1,9 @@
-/** Stored objects for the translator, with stand-ins for the entrances' and load balancer's controllers. */
+/** Stored objects for the translator, with stand-ins for the ingress Services' and load balancer's controllers. */
 
 import { randomUUID } from 'node:crypto';
 import { ADDRESSES_ANNOTATION, POOL_KIND } from '../../../../../agents/common/address-pools.ts';
-import { GATEWAY_CONTROLLER } from '../../../../../agents/common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../../../../agents/common/routing/gateway/kinds.ts';
+import { GATEWAY_CONTROLLER } from '../../../../../agents/common/routing/ingress-services.ts';
 import type { Rule } from '../../../../../agents/common/routing/model.ts';
 import { translateAll } from '../../../../../agents/common/routing/translate.ts';
 import type { RoutingView, Translation } from '../../../../../agents/common/routing/translation.ts';
@@ -77,12 +77,12 @@ export class World {
     return translation;
   }
 
-  /** Translates, gives every entrance a Service with its address, and translates again. */
+  /** Translates, gives every ingress Service a Service with its address, and translates again. */
   settle(): Translation {
-    const { entrances, sockets } = this.translate();
-    for (const { owner, nodeSelector: _, ...metadata } of entrances) {
+    const { ingressServices, sockets } = this.translate();
+    for (const { owner, nodeSelector: _, ...metadata } of ingressServices) {
       const ports = sockets
-        .filter(({ entrance }) => entrance === formatKey(metadata))
+        .filter(({ ingressService }) => ingressService === formatKey(metadata))
         .map(({ port, protocol }) => ({ port, protocol: protocol === 'UDP' ? 'UDP' : 'TCP' }));
       const [ip, second] = (metadata.annotations?.[ADDRESSES_ANNOTATION] ?? '10.0.0.1').split(',');
       this.apply({

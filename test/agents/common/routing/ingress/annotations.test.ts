@@ -80,7 +80,7 @@ t.test('annotations: auth-url may name the Service by $namespace', async (t) => 
 
 t.test('annotations: a class may let headers with underscores pass', async (t) => {
   const parameters = classWith('main', { 'enable-underscores-in-headers': 'true' });
-  t.has(annotated({}, ...parameters).translation.entrances, [{ keepsUnderscores: true }]);
+  t.has(annotated({}, ...parameters).translation.ingressServices, [{ keepsUnderscores: true }]);
 });
 
 t.test('annotations: redirects', async (t) => {

@@ -187,7 +187,7 @@ t.test('ingress: only those of our classes are served', async (t) => {
     ingress('c', ['c.test/ a'], { unknown: 'x' }, { ingressClassName: 'theirs' }),
     ingress('d', ['d.test/ a'], { 'kubernetes.io/ingress.class': 'none' }),
   ];
-  const nothing = { entrances: [], sockets: [], statuses: [], warnings: [] };
+  const nothing = { ingressServices: [], sockets: [], statuses: [], warnings: [] };
   t.same(translate(nginx, theirs, ...foreign).translation, nothing);
   const classless = ingress('e', ['e.test/ a']);
   const world = translate(
@@ -208,45 +208,48 @@ t.test('ingress: only those of our classes are served', async (t) => {
   );
 });
 
-t.test('ingress: the parameters of a class set the entrance and default annotations', async (t) => {
-  const world = translate(
-    ...classWith('old', { 'node-selector': 'edge=true, zone=a', 'proxy-protocol-from': 'lb' }),
-    ...classWith('new', {
-      'node-selector': 'edge=false',
-      'service-annotations': 'skein.io/address-pool=public\nnote=a,b=c\n',
-      'forwarded-headers-from': '192.0.2.1',
-      'proxy-body-size': '1k',
-      'force-ssl-redirect': 'true',
-      'worker-processes': '4',
-      'default-certficate': 'a',
-      proxy_body_size: '2k',
-    }),
-    ingress('web', ['x.test/ a']),
-    ingress('big', ['y.test/ a'], { 'proxy-body-size': '0' }),
-  );
-  t.same(world.translation.entrances, [
-    {
-      namespace: 'kube-system',
-      name: 'skein-ingress',
-      nodeSelector: { edge: 'true', zone: 'a' },
-      annotations: { 'skein.io/address-pool': 'public', note: 'a,b=c' },
-      forwardedHeadersFrom: ['192.0.2.1/32'],
-    },
-  ]);
-  t.match(world.warnings, [
-    /^old .*proxy-protocol-from: must be/,
-    /^new .*an older class/,
-    /^new .*worker-processes: not supported; it is ignored$/,
-    /^new .*did you mean default-certificate/,
-    /^new .*did you mean proxy-body-size\?\); it is ignored$/,
-  ]);
-  t.same(world.rule('https://x.test/')?.filters, [{ type: 'body-limit', bytes: 1024 }]);
-  t.same(world.rule('https://y.test/')?.filters, []);
-  t.same(
-    [world.answer('x.test/'), world.answer('x.test/', { 'x-forwarded-proto': 'https' })],
-    ['308', 'a'],
-  );
-});
+t.test(
+  'ingress: the parameters of a class set the ingress Service and default annotations',
+  async (t) => {
+    const world = translate(
+      ...classWith('old', { 'node-selector': 'edge=true, zone=a', 'proxy-protocol-from': 'lb' }),
+      ...classWith('new', {
+        'node-selector': 'edge=false',
+        'service-annotations': 'skein.io/address-pool=public\nnote=a,b=c\n',
+        'forwarded-headers-from': '192.0.2.1',
+        'proxy-body-size': '1k',
+        'force-ssl-redirect': 'true',
+        'worker-processes': '4',
+        'default-certficate': 'a',
+        proxy_body_size: '2k',
+      }),
+      ingress('web', ['x.test/ a']),
+      ingress('big', ['y.test/ a'], { 'proxy-body-size': '0' }),
+    );
+    t.same(world.translation.ingressServices, [
+      {
+        namespace: 'kube-system',
+        name: 'skein-ingress',
+        nodeSelector: { edge: 'true', zone: 'a' },
+        annotations: { 'skein.io/address-pool': 'public', note: 'a,b=c' },
+        forwardedHeadersFrom: ['192.0.2.1/32'],
+      },
+    ]);
+    t.match(world.warnings, [
+      /^old .*proxy-protocol-from: must be/,
+      /^new .*an older class/,
+      /^new .*worker-processes: not supported; it is ignored$/,
+      /^new .*did you mean default-certificate/,
+      /^new .*did you mean proxy-body-size\?\); it is ignored$/,
+    ]);
+    t.same(world.rule('https://x.test/')?.filters, [{ type: 'body-limit', bytes: 1024 }]);
+    t.same(world.rule('https://y.test/')?.filters, []);
+    t.same(
+      [world.answer('x.test/'), world.answer('x.test/', { 'x-forwarded-proto': 'https' })],
+      ['308', 'a'],
+    );
+  },
+);
 
 t.test('ingress: a class whose parameters cannot be read closes its Ingresses only', async (t) => {
   const items = [
@@ -266,38 +269,41 @@ t.test('ingress: a class whose parameters cannot be read closes its Ingresses on
   }
 });
 
-t.test("ingress: the status has the entrance's addresses, and only ours is cleared", async (t) => {
-  const addresses = [
-    { ip: '192.0.2.1', ipMode: 'VIP' },
-    { ip: '192.0.2.2', ports: [{ port: 8080 }] },
-  ];
-  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
-  const writtenBy = (manager: string) => {
-    const { metadata, ...rest } = ingress(
-      manager,
-      ['y.test/ a'],
-      {},
-      { ingressClassName: 'theirs' },
-    );
-    const managedFields = [
-      { manager, fieldsV1: { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } } },
+t.test(
+  "ingress: the status has the ingress Service's addresses, and only ours is cleared",
+  async (t) => {
+    const addresses = [
+      { ip: '192.0.2.1', ipMode: 'VIP' },
+      { ip: '192.0.2.2', ports: [{ port: 8080 }] },
     ];
-    return { ...rest, metadata: { ...metadata, managedFields }, status };
-  };
-  const { statuses } = translate(
-    item('Service', 'kube-system/skein-ingress', {
-      status: { loadBalancer: { ingress: addresses } },
-    }),
-    ...[ingress('web', ['x.test/ a']), writtenBy('skein-ingress'), writtenBy('traefik')],
-  ).translation;
-  t.same(
-    statuses.map((one) => [one.object.metadata.name, one.status]),
-    [
-      ['web', status],
-      ['skein-ingress', { loadBalancer: {} }],
-    ],
-  );
-});
+    const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
+    const writtenBy = (manager: string) => {
+      const { metadata, ...rest } = ingress(
+        manager,
+        ['y.test/ a'],
+        {},
+        { ingressClassName: 'theirs' },
+      );
+      const managedFields = [
+        { manager, fieldsV1: { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } } },
+      ];
+      return { ...rest, metadata: { ...metadata, managedFields }, status };
+    };
+    const { statuses } = translate(
+      item('Service', 'kube-system/skein-ingress', {
+        status: { loadBalancer: { ingress: addresses } },
+      }),
+      ...[ingress('web', ['x.test/ a']), writtenBy('skein-ingress'), writtenBy('traefik')],
+    ).translation;
+    t.same(
+      statuses.map((one) => [one.object.metadata.name, one.status]),
+      [
+        ['web', status],
+        ['skein-ingress', { loadBalancer: {} }],
+      ],
+    );
+  },
+);
 
 t.test('ingress: what is too large takes down nothing but itself', async (t) => {
   const paths = (host: string, count: number) =>

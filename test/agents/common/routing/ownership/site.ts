@@ -1,7 +1,7 @@
 /** Objects of several namespaces, translated after each change with the ledger of the last. */
 
-import { GATEWAY_CONTROLLER } from '../../../../../agents/common/routing/entrances.ts';
 import { GATEWAY_KINDS } from '../../../../../agents/common/routing/gateway/kinds.ts';
+import { GATEWAY_CONTROLLER } from '../../../../../agents/common/routing/ingress-services.ts';
 import type { Socket } from '../../../../../agents/common/routing/model.ts';
 import { LEDGER, ledgerData } from '../../../../../agents/common/routing/ownership/ledger.ts';
 import { PORTS_RECORD } from '../../../../../agents/common/routing/proxy-ports.ts';

@@ -11,7 +11,7 @@ import type {
 import type { Listener, ProxyState } from '../../../../../agents/node/ingress/proxy-state.ts';
 
 export const LOOPBACK = '127.0.0.1';
-const entrance = 'kube-system/skein-ingress';
+const ingressService = 'kube-system/skein-ingress';
 
 export const backendAt = (port: number, more: Partial<Backend> = {}): Backend => ({
   namespace: 'shop',
@@ -42,7 +42,7 @@ export const hostTo = (name: string, target: Target): VirtualHost => ({
 /** For clients at port 80. */
 export const httpAt = (port: number, hosts: readonly VirtualHost[]): Listener => ({
   port,
-  socket: { entrance, port: 80, protocol: 'HTTP', hosts },
+  socket: { ingressService, port: 80, protocol: 'HTTP', hosts },
 });
 
 /** For clients at port 443. */
@@ -50,12 +50,15 @@ export const tlsAt = (
   port: number,
   serverNames: readonly ServerName[],
   hosts: readonly VirtualHost[],
-): Listener => ({ port, socket: { entrance, port: 443, protocol: 'TLS', serverNames, hosts } });
+): Listener => ({
+  port,
+  socket: { ingressService, port: 443, protocol: 'TLS', serverNames, hosts },
+});
 
 /** For clients at port 5432. */
 export const tcpAt = (port: number, targets: readonly Target[]): Listener => ({
   port,
-  socket: { entrance, port: 5432, protocol: 'TCP', targets },
+  socket: { ingressService, port: 5432, protocol: 'TCP', targets },
 });
 
 export const stateOf = (

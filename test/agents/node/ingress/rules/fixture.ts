@@ -229,7 +229,7 @@ export class Fixture {
 
   async sync(): Promise<void> {
     const socket = {
-      entrance: 'kube-system/skein-ingress',
+      ingressService: 'kube-system/skein-ingress',
       port: CLIENT_PORT,
       protocol: 'HTTP',
       hosts: [...this.#hosts],

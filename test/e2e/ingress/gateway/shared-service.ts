@@ -69,7 +69,7 @@ const PROBES: readonly Probe[] = [
   ['udp://any.test:9000', 'd'],
 ];
 
-export async function sharedEntrance(t: Test, cluster: TestCluster): Promise<void> {
+export async function sharedIngressService(t: Test, cluster: TestCluster): Promise<void> {
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: OBJECTS });
   t.teardown(() => cluster.kubectl(['delete', '--wait=false', '-f', '-'], { input }));
   await applyAll(cluster, OBJECTS);

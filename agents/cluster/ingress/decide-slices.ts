@@ -1,6 +1,6 @@
 /**
- * Decides the EndpointSlices of an entrance. Each port has its own, so that a node which does not
- * listen on a new port yet goes on serving the others. Pure.
+ * Decides the EndpointSlices of an ingress Service. Each port has its own, so that a node which
+ * does not listen on a new port yet goes on serving the others. Pure.
  */
 
 import { type IpFamily, nthAddress, ofFamily } from '../../../src/lib/ip.ts';
@@ -31,11 +31,11 @@ const MANAGER = 'ingress-controller.skein.io';
 const SLICE_ENDPOINTS_MAX = 1000;
 
 /** True for a slice of this controller. */
-export const isEntranceSlice = ({ metadata }: EndpointSlice): boolean =>
+export const isIngressSlice = ({ metadata }: EndpointSlice): boolean =>
   metadata.labels?.[MANAGED_BY_LABEL] === MANAGER;
 
 /** The slices of the plan's stored Service. */
-export function entranceSlices(plan: Plan, service: Service, view: SlicesView): EndpointSlice[] {
+export function decideSlices(plan: Plan, service: Service, view: SlicesView): EndpointSlice[] {
   const families = (service.spec.ipFamilies ?? ['IPv4']) as IpFamily[];
   return families.flatMap((family) => {
     const groups = plan.ports.flatMap((port) => groupsOf(port, family, view));

@@ -1,4 +1,4 @@
-/** Writes the Service and the EndpointSlices of one entrance. */
+/** Writes one ingress Service and its EndpointSlices. */
 
 import { ApiError, isConflict, isTransient } from '../../../src/client/errors.ts';
 import { parseKey } from '../../../src/client/keys.ts';
@@ -7,43 +7,43 @@ import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 import { slicesOf } from '../../common/load-balancers.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
+import { decideService, isCustomized, isIngressService } from './decide-service.ts';
+import { decideSlices, isIngressSlice } from './decide-slices.ts';
 import { diagnose, refusal } from './diagnose.ts';
-import { entranceService, isCustomized, isEntrance } from './entrance-service.ts';
-import { entranceSlices, isEntranceSlice } from './entrance-slices.ts';
 import type { Plan } from './plan.ts';
 import { type ProxyNode, selectNodes } from './proxies.ts';
 import type { WarningReporter } from './warning-reporter.ts';
 
-export type EntranceDeps = {
+export type IngressServiceDeps = {
   readonly client: Client;
   readonly warnings: Pick<WarningReporter, 'set'>;
   readonly nodes: readonly ProxyNode[];
 };
 
-/** A new entrance has neither proxies nor addresses for a moment. */
+/** A new ingress Service has neither proxies nor addresses for a moment. */
 const STARTUP_MS = 10_000;
 
-/** Brings the entrance with this key in line with its plan; without one, removes it. */
-export async function reconcileEntrance(
-  deps: EntranceDeps,
+/** Brings the ingress Service with this key in line with its plan; without one, removes it. */
+export async function reconcileIngressService(
+  deps: IngressServiceDeps,
   key: string,
   plan: Plan | undefined,
 ): Promise<void> {
   const { client, warnings } = deps;
   const present = client.informer('Service').get(parseKey(key));
   // The garbage collector would delete the Service of a terminating Gateway again and again.
-  if (plan === undefined || plan.entrance.owner?.metadata.deletionTimestamp !== undefined) {
+  if (plan === undefined || plan.ingressService.owner?.metadata.deletionTimestamp !== undefined) {
     warnings.set(key, []);
-    if (present !== undefined && isEntrance(present)) await retire(client, present);
+    if (present !== undefined && isIngressService(present)) await retire(client, present);
     return;
   }
   // A user's Service has taken the name since the translation; the next one tells the Gateway.
-  const { owner } = plan.entrance;
+  const { owner } = plan.ingressService;
   const owners = present?.metadata.ownerReferences ?? [];
   if (present && owner && !owners.some(({ uid }) => uid === owner.metadata.uid)) return;
-  const nodes = selectNodes(deps.nodes, plan.entrance);
+  const nodes = selectNodes(deps.nodes, plan.ingressService);
   try {
-    const service = await writeEntrance(client, plan, { present, nodes });
+    const service = await writeIngressService(client, plan, { present, nodes });
     warnings.set(key, diagnose(plan, service, nodes), STARTUP_MS);
   } catch (error) {
     const isRefused = error instanceof ApiError && !isConflict(error);
@@ -54,7 +54,7 @@ export async function reconcileEntrance(
   }
 }
 
-async function writeEntrance(
+async function writeIngressService(
   client: Client,
   plan: Plan,
   { present, nodes }: { present: Service | undefined; nodes: readonly ProxyNode[] },
@@ -65,7 +65,7 @@ async function writeEntrance(
   } finally {
     // While a change of the Service is refused, its endpoints must still follow the nodes.
     if (service !== undefined) {
-      const wanted = entranceSlices(plan, service, {
+      const wanted = decideSlices(plan, service, {
         nodes,
         serviceOf: ({ namespace, service: name }) =>
           client.informer('Service').get({ namespace, name }),
@@ -78,7 +78,7 @@ async function writeEntrance(
 }
 
 async function writeService(client: Client, plan: Plan, present?: Service): Promise<Service> {
-  const wanted = entranceService(plan, present);
+  const wanted = decideService(plan, present);
   if (present === undefined) return await client.create('Service', wanted);
   return sameMeaning(wanted, present) ? present : await client.update('Service', wanted);
 }
@@ -114,7 +114,7 @@ async function writeSlices(
   }
   const names = new Set(wanted.map(({ metadata }) => metadata.name));
   for (const slice of slicesOf(client, service)) {
-    if (isEntranceSlice(slice) && !names.has(slice.metadata.name))
+    if (isIngressSlice(slice) && !names.has(slice.metadata.name))
       await deleteIfPresent(client, 'EndpointSlice', slice);
   }
 }

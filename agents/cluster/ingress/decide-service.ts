@@ -1,4 +1,4 @@
-/** Decides the Service of an entrance. Additions of administrators stay. Pure. */
+/** Decides an ingress Service. Additions of administrators stay. Pure. */
 
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
 import type { Service } from '../../../src/resources/generated/kinds.ts';
@@ -8,19 +8,22 @@ import { type Plan, portNameOf, SHARED_KEY } from './plan.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
-/** Marks the Services of this controller. */
-export const ENTRANCE_LABEL = 'skein.io/entrance';
+/**
+ * Marks the Services of this controller. These three keys and the event reason `SyncEntranceFailed`
+ * say "entrance" because clusters have stored them and users select by them.
+ */
+export const INGRESS_SERVICE_LABEL = 'skein.io/entrance';
 /** The keys that this controller wrote, separated by commas: only these are ever removed. */
 const OWN_LABELS = 'skein.io/entrance-labels';
 const OWN_ANNOTATIONS = 'skein.io/entrance-annotations';
 
 /** True for a Service of this controller. An administrator may have prepared the shared one. */
-export const isEntrance = (service: Service): boolean =>
-  service.metadata.labels?.[ENTRANCE_LABEL] === 'true' || keyOf(service) === SHARED_KEY;
+export const isIngressService = (service: Service): boolean =>
+  service.metadata.labels?.[INGRESS_SERVICE_LABEL] === 'true' || keyOf(service) === SHARED_KEY;
 
 /**
- * True for the shared entrance with settings of an administrator. It outlives the last Ingress:
- * created anew, it would admit the clients that its `loadBalancerSourceRanges` kept out.
+ * True for the shared ingress Service with settings of an administrator. It outlives the last
+ * Ingress: created anew, it would admit the clients that its `loadBalancerSourceRanges` kept out.
  */
 export function isCustomized(service: Service): boolean {
   const { annotations = {} } = service.metadata;
@@ -36,12 +39,12 @@ export function isCustomized(service: Service): boolean {
 }
 
 /** The Service as it should be, given the `present` one. */
-export function entranceService({ entrance, ports }: Plan, present?: Service): Service {
-  const { namespace, name, owner } = entrance;
-  const labels = { ...entrance.labels, [ENTRANCE_LABEL]: 'true' };
+export function decideService({ ingressService, ports }: Plan, present?: Service): Service {
+  const { namespace, name, owner } = ingressService;
+  const labels = { ...ingressService.labels, [INGRESS_SERVICE_LABEL]: 'true' };
   const annotations = {
-    ...entrance.annotations,
-    ...(formatKey(entrance) === SHARED_KEY && { [INDEPENDENT_PORTS_ANNOTATION]: 'true' }),
+    ...ingressService.annotations,
+    ...(formatKey(ingressService) === SHARED_KEY && { [INDEPENDENT_PORTS_ANNOTATION]: 'true' }),
   };
   const before = present?.metadata.annotations ?? {};
   const { selector: _, ...spec } = present?.spec ?? {

@@ -1,7 +1,7 @@
 /**
- * The contract between the ingress controller and the nodes' proxies. The controller writes a
- * Service for each entrance, whose `targetPort`s say where proxies listen. A node reports the ports
- * on which its proxy listens, and becomes an endpoint of the entrances whose ports it has.
+ * The contract between the ingress controller and the nodes' proxies. The controller writes each
+ * ingress Service, whose `targetPort`s say where proxies listen. A node reports the ports on which
+ * its proxy listens, and becomes an endpoint of the ingress Services whose ports it has.
  */
 
 import type { KubeObject } from '../../../src/resources/types.ts';
@@ -12,9 +12,9 @@ export { INGRESS_CONTROLLER } from '../../../src/resources/networking/ingress-cl
 export const GATEWAY_CONTROLLER = 'skein.io/gateway';
 /** The name of the built-in IngressClass and GatewayClass. */
 export const CLASS_NAME = 'skein';
-/** The entrance of Ingresses, and of Gateways without an address of their own. */
-export const SHARED_ENTRANCE = { namespace: 'kube-system', name: 'skein-ingress' } as const;
-/** The `targetPort`s of all entrances: below node ports and ephemeral ports. */
+/** The ingress Service of Ingresses, and of Gateways without an address of their own. */
+export const SHARED_INGRESS_SERVICE = { namespace: 'kube-system', name: 'skein-ingress' } as const;
+/** The `targetPort`s of all ingress Services: below node ports and ephemeral ports. */
 export const PROXY_PORTS = { first: 28_000, last: 29_999 } as const;
 /** A Node's `ProxyReport`, as JSON. Empty while idle; absent with `--ingress off`. */
 export const PROXY_ANNOTATION = 'skein.io/ingress-proxy';
