@@ -1,21 +1,30 @@
-import { existsSync, globSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import t from 'tap';
+import { copyDocuments } from '../../scripts/lib/package/documents.ts';
+import { withStage } from '../../scripts/lib/package/stage.ts';
+import { deadLinks, linksOf, pagesIn } from '../support/markdown.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 
 t.test('docs: every link between pages of the project leads somewhere', async (t) => {
-  const pages = globSync('**/*.md', {
-    cwd: ROOT,
-    exclude: (path) => path.includes('node_modules'),
-  });
+  const pages = pagesIn(ROOT);
   t.ok(pages.length > 40, `${pages.length} pages`);
-  for (const page of pages) {
-    const text = readFileSync(join(ROOT, page), 'utf8');
-    const links = [...text.matchAll(/\]\(([^)\s#]+)[^)]*\)/g)].map(([, link = '']) => link);
-    const lost = links.filter(
-      (link) => !/^[a-z]+:/.test(link) && !existsSync(join(ROOT, dirname(page), link)),
-    );
-    t.strictSame(lost, [], page);
-  }
+  for (const page of pages) t.strictSame(deadLinks(ROOT, page), [], page);
+});
+
+t.test('docs: the pages in the packages link only to what is shipped with them', (t) =>
+  withStage(async (stage) => {
+    await copyDocuments(ROOT, stage);
+    const shipped = pagesIn(stage);
+    const manual = pagesIn(ROOT).filter((page) => /^(docs\/|[^/]+$)/.test(page));
+    t.strictSame(shipped, manual, 'docs/ and all top-level pages are shipped');
+    for (const page of shipped) t.strictSame(deadLinks(stage, page), [], page);
+  }),
+);
+
+t.test('docs: the index links to every page of the manual', async (t) => {
+  const listed = ['README.md', ...linksOf(`${ROOT}docs/README.md`)];
+  t.strictSame(
+    pagesIn(`${ROOT}docs`).filter((page) => !listed.includes(page)),
+    [],
+  );
 });

@@ -17,12 +17,16 @@ export function linesOutsideCode(file: string): string[] {
     .split('\n');
 }
 
+/** The targets of a page's links, as they are written. */
+export function linksOf(file: string): string[] {
+  const text = linesOutsideCode(file).join('\n');
+  return [...text.matchAll(/\]\(([^)\s]+)[^)]*\)/g)].map(([, link = '']) => link);
+}
+
 /** The links of `page` that lead to no file or no heading. Links to other sites are not checked. */
 export function deadLinks(root: string, page: string): string[] {
   const file = join(root, page);
-  const text = linesOutsideCode(file).join('\n');
-  const links = [...text.matchAll(/\]\(([^)\s]+)[^)]*\)/g)].map(([, link = '']) => link);
-  return links.filter((link) => {
+  return linksOf(file).filter((link) => {
     if (/^[a-z]+:/.test(link)) return false;
     const [path, anchor] = link.split('#');
     const target = path ? join(dirname(file), path) : file;
