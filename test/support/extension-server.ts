@@ -14,7 +14,7 @@ import type { TLSSocket } from 'node:tls';
 /** Asks the cluster's API for a path, or a kubelet for a URL; POSTs if there is a body. */
 type Ask = (target: string, body?: object) => Promise<string>;
 type Flunder = { metadata: { name: string; namespace: string; [field: string]: unknown } };
-type Place = { namespace: string | undefined; name: string | undefined; verb: string };
+type Scope = { namespace: string | undefined; name: string | undefined; verb: string };
 
 export const WARDLE = '/apis/wardle.example.com/v1';
 export const METRICS = '/apis/metrics.k8s.io/v1beta1';
@@ -130,7 +130,7 @@ export class ExtensionServer {
     this.watches.add(response.once('close', () => this.watches.delete(response)));
   }
 
-  async #flunder(request: IncomingMessage, response: ServerResponse, place: Place): Promise<void> {
+  async #flunder(request: IncomingMessage, response: ServerResponse, place: Scope): Promise<void> {
     const { namespace = '', name, verb } = place;
     if (verb === 'list') {
       const items = [...this.flunders.values()].filter(

@@ -46,9 +46,9 @@ const HOSTILE: readonly unknown[] = [
   { a: { b: { c: {} } } },
 ];
 
-type Place = { readonly holder: Record<string, unknown>; readonly key: string };
+type Location = { readonly holder: Record<string, unknown>; readonly key: string };
 
-function placesOf(value: unknown, found: Place[] = []): Place[] {
+function placesOf(value: unknown, found: Location[] = []): Location[] {
   if (typeof value !== 'object' || value === null) return found;
   const holder = value as Record<string, unknown>;
   for (const key of Object.keys(holder)) {

@@ -89,14 +89,14 @@ function orderedRoutes({ routes, withRegex, fallback }: Host): readonly Route[] 
 }
 
 /** Undefined if the paths of the Ingress answer 503. */
-function filtersOf(owner: ServedIngress, place: HostContext, closer: ServedIngress | undefined) {
+function filtersOf(owner: ServedIngress, context: HostContext, closer: ServedIngress | undefined) {
   if (owner.closes !== undefined) return undefined;
   const close = (reason: string, why: string) => void owner.warn(reason, `${why}; ${GETS_503}`);
   if (closer !== undefined) {
-    const why = `${closer.source} restricts ${describeHost(place.host.name)} in a way that is not supported`;
+    const why = `${closer.source} restricts ${describeHost(context.host.name)} in a way that is not supported`;
     return close('UnsupportedAnnotation', why);
   }
-  const bypassed = bypassedBy(owner, place.host);
+  const bypassed = bypassedBy(owner, context.host);
   if (bypassed !== undefined) {
     const what =
       bypassed === owner
@@ -104,7 +104,7 @@ function filtersOf(owner: ServedIngress, place: HostContext, closer: ServedIngre
         : `the client certificates that ${bypassed.source} asks for`;
     return close('InvalidAnnotation', `ssl-passthrough would bypass ${what}`);
   }
-  const filters = ingressFiltersOf(owner, place);
+  const filters = ingressFiltersOf(owner, context);
   return 'problem' in filters ? close('InvalidAnnotation', filters.problem) : filters;
 }
 

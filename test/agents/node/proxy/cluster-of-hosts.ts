@@ -18,9 +18,9 @@ export function service(name: string, clusterIP: string, port: Port, more: objec
   };
 }
 
-type Place = { readonly ip: string; readonly node: string; readonly conditions?: object };
+type Placement = { readonly ip: string; readonly node: string; readonly conditions?: object };
 
-export function slice(name: string, places: readonly Place[], protocol = 'TCP'): EndpointSlice {
+export function slice(name: string, places: readonly Placement[], protocol = 'TCP'): EndpointSlice {
   return {
     metadata: {
       namespace: 'default',

@@ -8,7 +8,7 @@ import { type Answer, ask, askStream, askUdp, type Call, connect } from '../clie
 import type { Expected, Outcome, Probe } from './case.ts';
 
 type Result = { readonly outcome: Outcome; readonly answer?: Answer };
-export type Place = {
+export type Target = {
   readonly ip: string;
   /** The URLs that a backend has received. */
   seenBy(backend: string): Promise<readonly string[]>;
@@ -28,7 +28,7 @@ const FRAMES = [
 ] as const;
 
 /** Shares are a matter of chance: as upstream does, the caller tries again when they are off. */
-export async function runProbe(probe: Probe, { ip, seenBy }: Place): Promise<void> {
+export async function runProbe(probe: Probe, { ip, seenBy }: Target): Promise<void> {
   const [target, wanted, given = {}]: Probe = JSON.parse(
     JSON.stringify(probe).replaceAll('GATEWAY', ip),
   );

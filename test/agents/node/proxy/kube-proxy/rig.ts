@@ -8,7 +8,7 @@ import { TestNamespaces } from '../../../../support/netns.ts';
 import { NETWORKS } from './objects.ts';
 import type { Action } from './worker.ts';
 
-export type Place = 'node' | keyof typeof NETWORKS;
+export type Location = 'node' | keyof typeof NETWORKS;
 
 const WORKER = new URL('./worker.ts', import.meta.url).pathname;
 /** No wait for duplicate address detection, no limit on refusals by ICMP. */
@@ -21,7 +21,7 @@ const SYSCTLS = [
 export class ProxyRig {
   readonly #name: string;
   readonly #namespaces = new TestNamespaces();
-  readonly #workers = new Map<Place, (action: Action) => Promise<string | undefined>>();
+  readonly #workers = new Map<Location, (action: Action) => Promise<string | undefined>>();
 
   /** @param name tells the rigs of one process apart. */
   constructor(name: string) {
@@ -56,17 +56,17 @@ export class ProxyRig {
   }
 
   /** Runs a program and resolves with its output. */
-  run(place: Place, command: readonly string[], input?: string): Promise<string> {
+  run(place: Location, command: readonly string[], input?: string): Promise<string> {
     return this.#namespaces.run(`${this.#name}-${place}`, command, input);
   }
 
   /** Starts a program that ends with the rig. */
-  start(place: Place, command: readonly string[]) {
+  start(place: Location, command: readonly string[]) {
     return this.#namespaces.start(`${this.#name}-${place}`, command);
   }
 
   /** Performs an action in the worker of a place. */
-  async act<T>(place: Place, action: Action): Promise<T> {
+  async act<T>(place: Location, action: Action): Promise<T> {
     const ask = this.#workers.get(place) ?? this.#startWorker(place);
     this.#workers.set(place, ask);
     const answer = await ask(action);
@@ -78,13 +78,13 @@ export class ProxyRig {
     return this.#namespaces.end();
   }
 
-  async #add(place: Place): Promise<string> {
+  async #add(place: Location): Promise<string> {
     const name = await this.#namespaces.add(`${this.#name}-${place}`);
     await this.run(place, ['sysctl', '-qw', ...SYSCTLS]);
     return name;
   }
 
-  #startWorker(place: Place): (action: Action) => Promise<string | undefined> {
+  #startWorker(place: Location): (action: Action) => Promise<string | undefined> {
     const { stdin, stdout } = this.start(place, [process.execPath, WORKER]);
     const lines = createInterface({ input: stdout as NodeJS.ReadableStream })[
       Symbol.asyncIterator
