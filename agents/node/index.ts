@@ -20,7 +20,8 @@ import { VXLAN_PORT } from './network/links.ts';
 import { createNetworkAgent, type NetworkOptions } from './network/network.ts';
 import type { PodNetworkAgent } from './network/pod-network.ts';
 import type { Site } from './network/site.ts';
-import type { ClusterDns } from './pods/common/settings.ts';
+import type { PodsAgentDeps, PodsAgentOptions } from './pods/options.ts';
+import { createPodsAgent, type PodsAgent } from './pods/pods-agent.ts';
 import { createPolicyAgent, type PolicyAgentOptions } from './policy/agent.ts';
 import { openProxyKernel } from './proxy/kernel.ts';
 import { createProxyAgent } from './proxy/proxy.ts';
@@ -32,6 +33,7 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly metrics: Pick<Registry, 'include'>;
   readonly objectApi: ObjectApi;
   readonly site: Site;
+  readonly pods: Omit<PodsAgentDeps, keyof NodeAgentDeps | 'network'>;
 };
 
 export type NodeAgentsOptions = {
@@ -40,6 +42,7 @@ export type NodeAgentsOptions = {
   readonly announcer: AnnouncerOptions;
   readonly dns: DnsOptions;
   readonly ingress: IngressOptions;
+  readonly pods: Omit<PodsAgentOptions, 'clusterDns'>;
   readonly manifestsDir: string;
   /** The parent directory of local volumes. */
   readonly volumesDir: string;
@@ -50,8 +53,7 @@ export type NodeAgents = {
   readonly agents: readonly NodeAgent[];
   /** By the name of a health check: why an agent's work is missing or outdated. */
   readonly problems: Readonly<Record<string, () => string | undefined>>;
-  readonly podNetwork: PodNetworkAgent;
-  readonly clusterDns: ClusterDns;
+  readonly pods: PodsAgent;
   readonly addresses: AnnouncedAddresses;
 };
 
@@ -68,17 +70,20 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const ingress = createIngressAgent(deps, options.ingress);
   const volumes = createVolumesAgent(deps, options.volumesDir);
   const manifests = createManifestsAgent(deps, options.manifestsDir);
+  const pods = createPodsAgent(
+    { ...deps, ...deps.pods, network: podNetwork },
+    { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
+  );
   return {
     // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
-    agents: [network, policy, proxy, announcer, dns, ingress, volumes, manifests],
+    agents: [network, policy, proxy, announcer, dns, ingress, volumes, pods, manifests],
     problems: {
       'pod-network': network.problem,
       ranges: () => deps.site.problems[0],
       dns: () => dns.failure ?? dns.current?.problem(),
       ingress: () => ingress.failure ?? ingress.current?.problem(),
     },
-    podNetwork,
-    clusterDns: clusterDnsOf(dns, options.dns),
+    pods,
     addresses,
   };
 }

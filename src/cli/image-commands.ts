@@ -8,7 +8,7 @@ import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath, uploadControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import type { RemovalOnNode } from '../node/agents/node-images.ts';
+import type { RemovalOnNode } from '../node/agents/cluster-images.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { describeImages, type ImagesReport, onlyPinned } from './describe-images.ts';
 

@@ -118,7 +118,7 @@ async function runManifests({ dataDir, output }: OutputFlags & { dataDir: string
 async function runUninstall(flags: UninstallFlags): Promise<void> {
   const { yes, force = false, keepData = false, ...settings } = flags;
   if (process.getuid?.() !== 0) throw new SkeinError('prerequisite-missing', 'run it with sudo');
-  const { uninstall } = await import('../node/uninstall.ts');
+  const { uninstall } = await import('../host/uninstall.ts');
   const { config } = await loadConfig(settings);
   const { SKEIN_DATA_DIR, SKEIN_CONFIG } = process.env;
   const found = await uninstall(config, {

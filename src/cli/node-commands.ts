@@ -114,7 +114,7 @@ function addRunCommands(program: Command): void {
         'leave containers and their network running; a node that joins under the same name adopts the pods that are still assigned to it',
       ),
   ).action(async ({ yes: _, keepPods = false, ...flags }: SettingFlags & ResetFlags) => {
-    const { resetNode } = await import('../node/reset.ts');
+    const { resetNode } = await import('../host/reset.ts');
     const { config } = await loadConfig(flags);
     const { createLogger } = await import('../lib/logger.ts');
     await resetNode(config, createLogger(config.logLevel), { keepPods });

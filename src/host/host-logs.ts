@@ -4,6 +4,9 @@ import { open, readdir, realpath, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import type { LogPart } from '../contracts/node-details.ts';
 
+/** The machine's log directory. */
+export const LOG_DIRECTORY = '/var/log';
+
 /** Most bytes per response. */
 const PART_BYTES = 256 * 1024;
 

@@ -2,9 +2,9 @@ import { mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs
 import t from 'tap';
 import { dataPaths, logDirectory, readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { resetNode } from '../../src/host/reset.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { readMembers } from '../../src/membership/members.ts';
-import { resetNode } from '../../src/node/reset.ts';
 import { openBackup } from '../../src/recovery/backup-file.ts';
 import { BACKUP_VERSION, encodeBackup } from '../../src/recovery/backup-format.ts';
 import { REVISION_JUMP } from '../../src/recovery/group-files.ts';

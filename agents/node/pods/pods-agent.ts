@@ -1,7 +1,7 @@
 /** The pod agent, Skein's kubelet, as the rest of the node sees it across its restarts. */
 
 import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
-import type { PersistentVolumeDetails } from '../../../src/contracts/node-details.ts';
+import type { NodeDetails } from '../../../src/contracts/node-details.ts';
 import { type NodeAgent, nodeAgent } from '../common/node-agent.ts';
 import { tcpDialer } from './common/dialer.ts';
 import { Kubelet, RUNTIME_UNTRIED } from './kubelet.ts';
@@ -22,8 +22,8 @@ export interface PodsAgent extends NodeAgent {
   readonly streams: ContainerStreams;
   /** These images became available: pods that need them skip their pull backoff. */
   imagesArrived(images: readonly string[]): void;
-  /** The usage of mounted CSI volumes, as their drivers last reported it. */
-  volumeUsage(): readonly PersistentVolumeDetails[];
+  /** Measures the node and its pods, with CSI volumes as their drivers last reported them. */
+  readonly details: () => Promise<NodeDetails>;
   /** The runtime's current error; undefined while it is healthy. */
   runtimeProblem(): string | undefined;
 }
@@ -39,10 +39,15 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   const runtime = metrics.runtime(deps.runtime);
   const log = deps.log.child({ agent: 'pods' });
   const agent = nodeAgent({ ...deps, nodeName: options.nodeName }, AGENT, async (context) => {
-    const kubelet = new Kubelet(context, { ...deps, runtime, metrics, log }, options);
+    const kubelet = new Kubelet(context, { ...deps, runtime, metrics, log, details }, options);
     await kubelet.start();
     return kubelet;
   });
+  async function details(): Promise<NodeDetails> {
+    const measured = await deps.details();
+    const csi = agent.current?.volumes?.csi?.loaded?.usage() ?? [];
+    return { ...measured, persistentVolumes: [...measured.persistentVolumes, ...csi] };
+  }
   const actorOf = (uid: string) => agent.current?.supervisor?.child(uid);
   return {
     name: agent.name,
@@ -68,7 +73,7 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
         actorOf(metadata.uid ?? '')?.tell({ kind: 'objects-changed', images });
       }
     },
-    volumeUsage: () => agent.current?.volumes?.csi?.loaded?.usage() ?? [],
+    details,
     runtimeProblem: () => (agent.current ? agent.current.problem : RUNTIME_UNTRIED),
   };
 }

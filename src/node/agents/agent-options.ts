@@ -2,9 +2,17 @@
 
 import { join } from 'node:path';
 import type { NodeAgentsOptions } from '../../../agents/node/index.ts';
+import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
+import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
+import { gitVersion } from '../../api/discovery/version.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
+import { LOG_DIRECTORY } from '../../host/host-logs.ts';
+import { VERSION } from '../../lib/version.ts';
+import { ZONE_LABEL } from '../../membership/members.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { pairsOf } from '../../settings/kubelet-configuration.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
+import { kubeletDirOf } from '../../settings/plugin-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 
@@ -48,7 +56,52 @@ export function agentOptions(
       clusterRanges: [...clusterCidrs, ...serviceCidrs],
       enforcesPolicies: config.networkPolicy,
     },
+    pods: podsOptions(config, nodeAddresses),
     volumesDir: dataPaths(config.dataDir).volumes,
     manifestsDir: config.manifestsDir,
   };
 }
+
+function podsOptions(
+  config: NodeConfig,
+  nodeAddresses: readonly string[],
+): NodeAgentsOptions['pods'] {
+  const paths = dataPaths(config.dataDir);
+  return {
+    nodeName: config.nodeName,
+    kubeletPort: config.kubeletPort,
+    hostIPs: nodeAddresses,
+    root: paths.pods,
+    kubeletDir: kubeletDirOf(config),
+    resolvConfPath: config.resolvConf,
+    seccompRoot: paths.seccomp,
+    version: gitVersion(VERSION),
+    imagePullFallback: config.imagePullFallback,
+    restartBackoff: restartBackoffUpTo(config.maxContainerRestartPeriodSeconds * 1000),
+    imagePullsMax: config.imagePullsMax,
+    registriesPath: config.privateRegistry,
+    registryConfigPath: config.registryConfig,
+    imageCollection: {
+      highThresholdPercent: config.imageGcHighThresholdPercent,
+      lowThresholdPercent: config.imageGcLowThresholdPercent,
+      unusedMsMax: ageOf(config.imageMaximumGcAge),
+    },
+    deadContainerMsMax: ageOf(config.deadContainerMaximumAge),
+    logDirectory: LOG_DIRECTORY,
+    manifestPath: config.podManifestPath || paths.manifests,
+    cgroupRoot: config.cgroupRoot,
+    podPidsMax: config.podPidsLimit,
+    kubeReserved: pairsOf(config.kubeReserved, '='),
+    systemReserved: pairsOf(config.systemReserved, '='),
+    evictionHard: config.evictionHard,
+    evictionSoft: config.evictionSoft,
+    evictionSoftGracePeriod: config.evictionSoftGracePeriod,
+    evictionMinimumReclaim: config.evictionMinimumReclaim,
+    evictionPressureTransitionMs: readDuration(config.evictionPressureTransitionPeriod) ?? 0,
+    evictionMaxPodGracePeriod: config.evictionMaxPodGracePeriod,
+    ...(config.zone === '' ? {} : { nodeLabels: { [ZONE_LABEL]: config.zone } }),
+  };
+}
+
+/** 0s means no limit. */
+const ageOf = (text: string): number => readDuration(text) || Number.POSITIVE_INFINITY;

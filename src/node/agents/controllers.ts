@@ -14,20 +14,15 @@ import { GATEWAY_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { ClusterUsage, CustomMetrics } from '../../contracts/usage.ts';
 import { createJournalController } from '../../diagnostics/index.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { Random } from '../../lib/random.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
 import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
 
 export type ControllerComponents = {
-  readonly core: Pick<ClusterCore, 'consensus' | 'store' | 'cluster' | 'nodeAddresses' | 'site'>;
   readonly actors: ActorSystem;
   readonly aggregator: Aggregator;
   readonly client: Client;
@@ -35,17 +30,15 @@ export type ControllerComponents = {
   readonly journal: Journal;
   readonly usage: ClusterUsage;
   readonly customMetrics: CustomMetrics;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
 };
 
 /** Registers every controller; they start and stop with this node's leadership. */
 export function startControllers(
+  { core, config, shared, stops }: NodeContext,
   components: ControllerComponents,
-  config: NodeConfig,
-): { stop(): Promise<void> } {
-  const { core, actors, client, authorizer, usage, journal, clock, random, log } = components;
+): void {
+  const { clock, random, log } = shared;
+  const { actors, client, authorizer, journal, usage } = components;
   const { consensus, store, cluster, nodeAddresses, site } = core;
   const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
@@ -82,8 +75,8 @@ export function startControllers(
     },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
   });
+  stops.add('controllers', () => host.stop());
   for (const { name, behaviour } of [createJournalController(deps, journal), ...controllers])
     host.register(name, behaviour);
   startStandbyCaches(client, allKinds);
-  return host;
 }

@@ -28,7 +28,7 @@ import { Backups } from '../../recovery/backup.ts';
 import type { SecretsAtRest } from '../../rotation/secrets-at-rest.ts';
 import { defaultAddress } from '../../settings/default-address.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterImages } from '../agents/node-images.ts';
+import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';

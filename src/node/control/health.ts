@@ -13,51 +13,38 @@ import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { type NodeHealth, reportStatus } from './status-report.ts';
 
-/** The pod agent's part in the node's readiness. */
-export type RuntimeHealth = Pick<PodsAgent, 'runtimeProblem' | 'isShuttingDown'>;
+/** What the node's health depends on, besides its store and its quorum. */
+export type HealthSources = {
+  readonly pods: Pick<PodsAgent, 'runtimeProblem' | 'isShuttingDown'>;
+  /** A refused nftables table fails `skein status`, but the node stays Ready. */
+  readonly ruleHealth: Pick<RuleHealth, 'refusals'>;
+  /** Warnings, by the name of their check: the node works without a resolver or a proxy. */
+  readonly problems: Readonly<Record<string, () => string | undefined>>;
+};
 
 /** A node's checks. */
 export class NodeHealthChecks {
   readonly #core: ClusterCore;
   readonly #config: NodeConfig;
-  readonly #priorityProblem: string | undefined;
-  #pods: RuntimeHealth | undefined;
-  #rules: RuleHealth | undefined;
-  readonly #agents = new Map<string, () => string | undefined>();
+  readonly #sources: HealthSources;
 
-  /** @param priorityProblem see raiseOwnPriority. */
-  constructor(core: ClusterCore, config: NodeConfig, priorityProblem?: string) {
+  constructor(core: ClusterCore, config: NodeConfig, sources: HealthSources) {
     this.#core = core;
     this.#config = config;
-    this.#priorityProblem = priorityProblem;
-  }
-
-  /** Adds the pod agent, which starts after the API. */
-  watchPods(pods: RuntimeHealth): void {
-    this.#pods = pods;
-  }
-
-  /** Adds the nftables tables. A refusal fails `skein status`, but the node stays Ready. */
-  watchRules(rules: RuleHealth): void {
-    this.#rules = rules;
-  }
-
-  /** Adds an agent whose problem is a warning: the node works without a resolver or a proxy. */
-  watchAgent(check: string, problem: () => string | undefined): void {
-    this.#agents.set(check, problem);
+    this.#sources = sources;
   }
 
   readonly checks: readonly HealthCheck[] = [
     { name: 'store', of: 'ready', check: () => this.#storeProblem() },
     { name: 'quorum', of: 'ready', check: () => this.#quorumProblem() },
-    { name: 'runtime', of: 'ready', check: () => this.#pods?.runtimeProblem() },
+    { name: 'runtime', of: 'ready', check: () => this.#sources.pods.runtimeProblem() },
   ];
 
   report(): readonly NodeHealth[] {
     const { quota, freeSpace, votersFreeSpace, store, cluster } = this.#core;
     const advice = restartAdvice(store, cluster);
-    const refused = describeRefusals(this.#rules?.refusals() ?? []);
-    const agents = [...this.#agents].map(([check, problem]) => ({
+    const refused = describeRefusals(this.#sources.ruleHealth.refusals());
+    const warnings = Object.entries(this.#sources.problems).map(([check, problem]) => ({
       check,
       why: undefined,
       note: problem(),
@@ -70,19 +57,15 @@ export class NodeHealthChecks {
       ...(refused === undefined ? [] : [{ check: 'rules', why: refused.message }]),
       ...(advice === undefined ? [] : [{ check: 'families', why: undefined, note: advice }]),
       ...missingAddresses(this.#core).map((note) => ({ check: 'address', why: undefined, note })),
-      ...agents.filter(({ note }) => note !== undefined),
-      // A warning only: it may never have an effect.
-      ...(this.#priorityProblem === undefined
-        ? []
-        : [{ check: 'priority', why: undefined, note: this.#priorityProblem }]),
+      ...warnings.filter(({ note }) => note !== undefined),
     ];
   }
 
   /** Returns the problems for the heartbeat; undefined without any. */
   reportedReadiness(): ReportedReadiness | 'starting' | undefined {
-    const problem = this.#pods?.isShuttingDown()
+    const problem = this.#sources.pods.isShuttingDown()
       ? NODE_SHUTTING_DOWN
-      : this.#pods?.runtimeProblem();
+      : this.#sources.pods.runtimeProblem();
     if (problem === undefined) return undefined;
     if (problem === RUNTIME_UNTRIED) return 'starting';
     return { status: 'False', reason: 'KubeletNotReady', message: problem };

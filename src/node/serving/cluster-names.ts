@@ -1,6 +1,7 @@
 /** Keeps the serving certificate and the kubeconfigs in line with the cluster's names. */
 
 import { runReconciler } from '../../client/reconciler.ts';
+import type { Client } from '../../client/types.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -30,7 +31,8 @@ type Core = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddresses'>;
 
 export type NamesComponents = {
   readonly core: Core;
-  readonly api: Pick<NodeApi, 'client' | 'renewCertificate'>;
+  readonly api: Pick<NodeApi, 'renewCertificate'>;
+  readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -61,7 +63,7 @@ export function clusterKubeconfig(
  * Returns the function that stops it.
  */
 export async function keepCertificatesFresh(
-  { core, api, clock, random, log }: NamesComponents,
+  { core, api, client, clock, random, log }: NamesComponents,
   config: NodeConfig,
 ): Promise<() => Promise<void>> {
   const { store } = core;
@@ -81,7 +83,7 @@ export async function keepCertificatesFresh(
   const stop = new AbortController();
   const issue = () => clusterKubeconfig(core, config);
   const reconciler = runReconciler({
-    ...{ client: api.client, clock, random, logger: log, signal: stop.signal },
+    ...{ client, clock, random, logger: log, signal: stop.signal },
     name: 'api-names',
     watches: [],
     backoff: WRITE_BACKOFF,

@@ -2,30 +2,18 @@
 
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { Journal } from '../../contracts/journal.ts';
-import type { DataPaths } from '../../data-directory/data-dir.ts';
 import {
   type Diagnostics,
   type DiagnosticsComponents,
   startDiagnostics,
   startJournal,
 } from '../../diagnostics/index.ts';
-import type { Random } from '../../lib/random.ts';
 import { readMembers } from '../../membership/members.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
-import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
-import type { StopList } from '../stop-list.ts';
-
-type Context = {
-  readonly core: ClusterCore;
-  readonly config: NodeConfig;
-  readonly paths: Pick<DataPaths, 'pods'>;
-  readonly shared: Pick<DiagnosticsComponents, 'clock' | 'log'> & { readonly random: Random };
-  readonly stops: StopList;
-};
+import type { NodeContext } from '../context.ts';
 
 /** Starts before the verbs, which record evictions. */
-export function startNodeJournal({ core, config, shared, stops }: Context): Journal {
+export function startNodeJournal({ core, config, shared, stops }: NodeContext): Journal {
   const { mesh, consensus, store } = core;
   const members = () => readMembers(store);
   const { journal, stop } = startJournal({ ...shared, mesh, consensus, members }, config.nodeName);
@@ -35,7 +23,7 @@ export function startNodeJournal({ core, config, shared, stops }: Context): Jour
 
 /** Starts after the client and before the listeners, which mount its routes. */
 export function startNodeDiagnostics(
-  { core, config, paths, shared, stops }: Context,
+  { core, config, paths, shared, stops }: NodeContext,
   sources: Pick<DiagnosticsComponents, 'client' | 'streamsFor' | 'journal' | 'actors' | 'status'>,
 ): Diagnostics {
   const { mesh, consensus, store, cluster } = core;

@@ -3,7 +3,7 @@ import { badRequest, failure } from '../../../src/api/status.ts';
 import type { TokenRequest } from '../../../src/api/types.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { podTokens } from '../../../src/node/agents/node-pods.ts';
+import { podTokens } from '../../../src/node/agents/pod-ports.ts';
 import { FakeInformers } from '../../support/fake-informers.ts';
 
 const REQUEST = {

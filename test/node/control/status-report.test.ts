@@ -4,7 +4,7 @@ import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import type { MemberRecord } from '../../../src/data-directory/data-dir.ts';
 import { putMember } from '../../../src/membership/members.ts';
 import type { ClusterCore } from '../../../src/node/cluster-core.ts';
-import { NodeHealthChecks } from '../../../src/node/control/health.ts';
+import { type HealthSources, NodeHealthChecks } from '../../../src/node/control/health.ts';
 import { reportStatus } from '../../../src/node/control/status-report.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
 import { objectKey } from '../../../src/store/keys.ts';
@@ -119,21 +119,29 @@ t.test('status: before any state has arrived, the members on disk are shown', as
   );
 });
 
+const SOURCES: HealthSources = {
+  pods: { runtimeProblem: () => undefined, isShuttingDown: () => false },
+  ruleHealth: { refusals: () => [] },
+  problems: {},
+};
+
 t.test('health: only failed checks have a reason', async (t) => {
   const said = (health: NodeHealthChecks) =>
     Object.fromEntries(health.report().map(({ check, why }) => [check, why]));
-  const empty = new NodeHealthChecks(await core(0), CONFIG);
+  const empty = new NodeHealthChecks(await core(0), CONFIG, SOURCES);
   t.match(said(empty), { store: /no state/, quorum: /no leader is known/ });
-  const lost = new NodeHealthChecks(await core(3, { leader: 'p2' }), CONFIG);
+  const lost = new NodeHealthChecks(await core(3, { leader: 'p2' }), CONFIG, SOURCES);
   t.match(said(lost), { store: undefined, quorum: /out of reach of a majority/ });
-  const well = new NodeHealthChecks(await core(3, { leader: 'p2', connected: ['p2'] }), CONFIG);
+  const pods = { ...SOURCES.pods };
+  const led = await core(3, { leader: 'p2', connected: ['p2'] });
+  const well = new NodeHealthChecks(led, CONFIG, { ...SOURCES, pods });
   t.ok(Object.values(said(well)).every((why) => why === undefined));
   t.strictSame(Object.keys(said(well)), ['store', 'quorum', 'runtime', 'space', 'disk']);
   t.equal(well.reportedReadiness(), undefined);
-  well.watchPods({ runtimeProblem: () => 'Docker is away', isShuttingDown: () => false });
+  Object.assign(pods, { runtimeProblem: () => 'Docker is away', isShuttingDown: () => false });
   t.match(said(well), { runtime: 'Docker is away' });
   t.match(well.reportedReadiness(), { status: 'False', message: 'Docker is away' });
-  well.watchPods({ runtimeProblem: () => undefined, isShuttingDown: () => true });
+  Object.assign(pods, { runtimeProblem: () => undefined, isShuttingDown: () => true });
   t.match(well.reportedReadiness(), { status: 'False', message: 'node is shutting down' });
 });
 
@@ -141,7 +149,8 @@ t.test(
   'health: a node without a share of the machine of its own is well, and says so',
   async (t) => {
     const parts = await core(3, { leader: 'p2', connected: ['p2'] });
-    const health = new NodeHealthChecks(parts, CONFIG, 'run it as a service').report();
+    const problems = { priority: () => 'run it as a service' };
+    const health = new NodeHealthChecks(parts, CONFIG, { ...SOURCES, problems }).report();
     const { health: shown } = reportStatus(parts, CONFIG, { version: '', health });
     t.strictSame(shown.at(-1), { check: 'priority', ok: true, detail: 'run it as a service' });
   },

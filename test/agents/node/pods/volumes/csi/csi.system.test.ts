@@ -50,6 +50,9 @@ async function expectClean(t: Test, rig: Rig): Promise<void> {
   t.equal(await readFile(`${rig.home}/vol/data/precious`, 'utf8'), 'data');
 }
 
+const usageOf = async ({ node }: Pick<Rig, 'node'>) =>
+  (await node.agent.details()).persistentVolumes;
+
 t.test(
   'csi: a driver is in the CSINode while it is registered; a bad one is told why not',
   async (t) => {
@@ -102,13 +105,13 @@ t.test('csi: pods wait for driver, attachment and Secret, and share one staging'
   t.match(rig.requests('nodeStageVolume'), { length: 1, 0: { secrets: { key: 'sesame' } } });
   t.match(rig.requests('nodePublishVolume'), [{ readonly: false }, { readonly: true }]);
   t.equal((await stat(`${rig.home}/vol/data/precious`)).gid, 77);
-  await until('stats', () => rig.node.agent.volumeUsage()[0]?.disk?.capacityBytes === 1000);
+  await until('stats', async () => (await usageOf(rig))[0]?.disk?.capacityBytes === 1000);
   await remove(rig.node, 'a');
   await rig.node.podUntil('a', 'is gone', isGone);
   t.equal((await rig.mounts()).length, 2);
   await remove(rig.node, 'b');
   await expectClean(t, rig);
-  await until('no stats', () => rig.node.agent.volumeUsage().length === 0);
+  await until('no stats', async () => (await usageOf(rig)).length === 0);
 });
 
 t.test(
@@ -117,10 +120,10 @@ t.test(
     const rig = await mounted(t);
     const before = await rig.mounts();
     await rig.node.restartAgent();
-    await until('the adoption', () => rig.node.agent.volumeUsage().length === 1);
+    await until('the adoption', async () => (await usageOf(rig)).length === 1);
     t.equal(rig.requests('nodePublishVolume').length, 1);
     await rig.node.restartAgent({}, () => unmountBelow(rig.home));
-    await until('the new mount', () => rig.node.agent.volumeUsage().length === 1);
+    await until('the new mount', async () => (await usageOf(rig)).length === 1);
     t.same(await rig.mounts(), before);
     await rig.node.restartAgent({}, () =>
       rig.node.client.delete('Pod', { namespace: 'default', name: 'a' }, { gracePeriodSeconds: 0 }),

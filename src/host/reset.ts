@@ -9,13 +9,13 @@ import {
   takeDataDir,
 } from '../data-directory/data-dir.ts';
 import { clearMachineRecord, readMachineRecord } from '../data-directory/machine-record.ts';
-import { withRecordedSettings } from '../host/host-changes.ts';
-import { removeMergedContexts } from '../host/kubeconfig/user-kubeconfig.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { cleanUpHost } from './cleanup.ts';
+import { withRecordedSettings } from './host-changes.ts';
+import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
 
 export type ResetOptions = {
   /**

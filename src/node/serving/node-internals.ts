@@ -3,15 +3,10 @@
  * itself, over the mesh.
  */
 
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
-import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { LogPart, NodeDetails, NodeInternals } from '../../contracts/node-details.ts';
-import type { DataPaths } from '../../data-directory/data-dir.ts';
-import { readHostLog } from '../../host/host-logs.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { LOG_DIRECTORY, readHostLog } from '../../host/host-logs.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Registry } from '../../lib/metrics.ts';
-import type { Random } from '../../lib/random.ts';
 import { memberOfNode } from '../../membership/members.ts';
 import { kubeletConfiguration } from '../../settings/kubelet-configuration.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -22,15 +17,6 @@ export type NodeInternalsComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
   readonly metrics: Registry;
 };
 
-export type NodeDetailsComponents = {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly paths: Pick<DataPaths, 'pods' | 'volumes'>;
-};
-
-/** The machine's log directory. */
-export const LOG_DIRECTORY = '/var/log';
-
 const DETAILS = 'node.details';
 const METRICS = 'node.metrics';
 const PROBES = 'node.probes';
@@ -39,17 +25,6 @@ const LOG = 'node.log';
 const ASK_DEADLINE_MS = 8_000;
 
 type LogQuestion = { readonly path: string; readonly offset: number };
-
-/** Returns a function that measures this node; calls within a few seconds share a result. */
-export function nodeDetails(
-  { clock, random, paths }: NodeDetailsComponents,
-  { nodeName, dockerSocket }: Pick<NodeConfig, 'nodeName' | 'dockerSocket'>,
-): () => Promise<NodeDetails> {
-  const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
-  const options = { nodeName, root: paths.pods, volumesRoot: paths.volumes };
-  const collector = new DetailsCollector({ runtime, clock }, options);
-  return () => collector.details();
-}
 
 /** Starts serving other nodes, and returns the client for their data. */
 export function serveNodeInternals(

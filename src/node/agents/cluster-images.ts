@@ -10,24 +10,11 @@ import type { ImageStore, StoredImage } from '../../../agents/node/pods/images/s
 import { imageDisk } from '../../../agents/node/pods/images/store.ts';
 import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
-import type { DataPaths, MemberRecord } from '../../data-directory/data-dir.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { Random } from '../../lib/random.ts';
 import { memberOfNode, readMembers } from '../../membership/members.ts';
 import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
-import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
-import type { StopList } from '../stop-list.ts';
-
-export type ClusterImagesComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly paths: DataPaths;
-  readonly stops: StopList;
-};
+import type { NodeContext, Shared } from '../context.ts';
 
 /** Its `id` is the same on all nodes, whatever their image store. */
 type ListedImage = Omit<StoredImage, 'configId'> & { readonly pinned?: boolean };
@@ -57,12 +44,9 @@ const NAMES_TOLD_MAX = 100;
 const IMAGES_SHOWN_MAX = 5_000;
 
 /** Starts sharing images with the other nodes. */
-export function startClusterImages(
-  components: ClusterImagesComponents,
-  config: Pick<NodeConfig, 'nodeName' | 'dockerSocket'>,
-): ClusterImages {
-  const images = new ClusterImages(components, config);
-  components.stops.add('images', async () => images.stop());
+export function startClusterImages(context: NodeContext): ClusterImages {
+  const images = new ClusterImages(context);
+  context.stops.add('images', async () => images.stop());
   images.start();
   return images;
 }
@@ -71,18 +55,16 @@ export class ClusterImages {
   readonly imageStore: ImageStore;
   /** For the pod agent: images of other nodes. */
   readonly nodes: PeerImages;
-  readonly #components: ClusterImagesComponents;
+  readonly #components: Pick<NodeContext['core'], 'mesh' | 'store'> & Shared;
   readonly #nodeName: string;
   readonly #stopping = new AbortController();
   #onArrived: (names: readonly string[]) => void = () => {};
 
-  constructor(
-    components: ClusterImagesComponents,
-    { nodeName, dockerSocket }: Pick<NodeConfig, 'nodeName' | 'dockerSocket'>,
-  ) {
-    this.#components = components;
+  constructor({ core: { mesh, store }, config, paths, shared }: NodeContext) {
+    const { nodeName, dockerSocket } = config;
+    const { clock, random, log } = shared;
+    this.#components = { ...shared, mesh, store };
     this.#nodeName = nodeName;
-    const { clock, random, log, paths } = components;
     const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
     this.imageStore = createDockerImages(dockerSocket);
     this.nodes = new PeerImages(

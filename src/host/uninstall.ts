@@ -3,16 +3,16 @@
 import { readdir } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
 import { type ClusterFile, dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+import { silentLogger } from '../lib/logger.ts';
+import type { NodeConfig } from '../settings/settings.ts';
 import {
   disableService,
   nodeProcess,
   serviceProcess,
   stopNodeProcess,
   waitForExit,
-} from '../host/node-process.ts';
-import { messageOf, SkeinError } from '../lib/errors.ts';
-import { silentLogger } from '../lib/logger.ts';
-import type { NodeConfig } from '../settings/settings.ts';
+} from './node-process.ts';
 import { installedNode, resetNode } from './reset.ts';
 
 export type UninstallOptions = {

@@ -26,14 +26,14 @@ import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
 import { dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
-import { undoHostChanges } from '../host/host-changes.ts';
-import { removeInhibitDelay } from '../host/shutdown/logind.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { LOG_DIRECTORY } from './agents/node-internals.ts';
+import { undoHostChanges } from './host-changes.ts';
+import { LOG_DIRECTORY } from './host-logs.ts';
+import { removeInhibitDelay } from './shutdown/logind.ts';
 
 const CALL_DEADLINE_MS = 30_000;
 /** Time between SIGTERM and SIGKILL. */

@@ -18,8 +18,8 @@ t.test('uninstall: a service with another data directory is not stopped unasked'
   });
   t.teardown(() => hooks.deregister());
   // The query gives this test a copy of the module, even if the process has loaded it before.
-  const url = new URL('../../src/node/uninstall.ts?fake', import.meta.url).href;
-  const { uninstall }: typeof import('../../src/node/uninstall.ts') = await import(url);
+  const url = new URL('../../src/host/uninstall.ts?fake', import.meta.url).href;
+  const { uninstall }: typeof import('../../src/host/uninstall.ts') = await import(url);
   const attempt = uninstall({ dataDir: '/nonexistent/skein' } as NodeConfig, {
     keepData: false,
     force: false,

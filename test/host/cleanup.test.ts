@@ -1,6 +1,6 @@
 import t from 'tap';
 import { dataPaths, readClusterFile, writeClusterFile } from '../../src/data-directory/data-dir.ts';
-import { podRangesOf } from '../../src/node/cleanup.ts';
+import { podRangesOf } from '../../src/host/cleanup.ts';
 import { nodeFiles, scratch } from '../support/data-dir.ts';
 
 t.test("cleanup: covers the cluster's ranges, which a member's flags need not name", async (t) => {

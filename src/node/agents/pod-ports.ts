@@ -1,0 +1,107 @@
+/** What the pod agent works with on a real node: Docker, the other nodes' images, tokens, keys. */
+
+import { mkdir } from 'node:fs/promises';
+import { identityOf } from '../../../agents/common/identity.ts';
+import type { NodeAgentsDeps } from '../../../agents/node/index.ts';
+import { startFencing } from '../../../agents/node/pods/fencing/fenced-runtime.ts';
+import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts';
+import type { ServiceAccountTokens } from '../../../agents/node/pods/ports.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
+import type { TokenIssuer } from '../../api/types.ts';
+import { isTransient } from '../../client/errors.ts';
+import type { Client } from '../../client/types.ts';
+import { checkDocker } from '../../host/doctor/docker-checks.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { NodeContext } from '../context.ts';
+import type { ClusterImages } from './cluster-images.ts';
+
+type Parts = {
+  readonly client: Client;
+  readonly tokens: TokenIssuer;
+  readonly images: ClusterImages;
+};
+
+type PodTokenComponents = {
+  readonly client: Pick<Client, 'requestToken' | 'informer'>;
+  /** Signs with the cluster's key. */
+  readonly issuer: TokenIssuer;
+  readonly log: Logger;
+};
+
+/** Starts to keep the pods' fencing leases, to which every start of a container is subject. */
+export async function openPodPorts(
+  { core, config, paths, shared, stops }: NodeContext,
+  { images, ...api }: Parts,
+): Promise<NodeAgentsDeps['pods']> {
+  const { clock, random } = shared;
+  const { nodeName, cgroupRoot } = config;
+  const root = paths.pods;
+  const log = shared.log.child({ agent: 'pods' });
+  const { user, groups } = identityOf(`system:node:${nodeName}`);
+  const client = api.client.as(user, groups).named('skein-pods');
+  await mkdir(paths.manifests, { recursive: true, mode: 0o700 });
+  void checkDocker(config, process.env).then((findings) => {
+    for (const one of findings) {
+      if (one.level === 'error') log.error({ remedy: one.remedy }, one.detail);
+    }
+  });
+  const runtime = createDockerRuntime({
+    socketPath: config.dockerSocket,
+    logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
+    clock,
+    random,
+  });
+  const watchdogs = new ProcessWatchdogs({ root, cgroupRoot });
+  const fencing = await startFencing(
+    { client, runtime, watchdogs, clock, log, readBarrier: (how) => core.store.readBarrier(how) },
+    { nodeName, root },
+  );
+  stops.add('fencing leases', async () => fencing.stop());
+  const volumesRoot = paths.volumes;
+  const collector = new DetailsCollector({ runtime, clock }, { nodeName, root, volumesRoot });
+  return {
+    runtime: fencing.runtime,
+    imageStore: images.imageStore,
+    imagePins: images.nodes.pins,
+    ...(config.peerImages === 'on' && { peerImages: images.nodes }),
+    vault: core.clusterKey.localCipher('pods on disk'),
+    tokens: podTokens({ client, issuer: api.tokens, log }),
+    details: () => collector.details(),
+  };
+}
+
+/**
+ * Service account tokens for this node's pods. They come from the API, which checks that account
+ * and pod exist. A partitioned node signs them itself, from its replica: its pods could not restart
+ * without tokens. Every member has the key; account and pod are checked again whenever a token is
+ * used.
+ */
+export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceAccountTokens {
+  // Started early, so that it has synced when it is needed.
+  const accounts = client.informer('ServiceAccount');
+  return {
+    async create({ namespace, serviceAccount, ...request }) {
+      try {
+        return await client.requestToken({ namespace, name: serviceAccount }, request);
+      } catch (error) {
+        const uid = accounts.get({ namespace, name: serviceAccount })?.metadata.uid;
+        if (!isTransient(error) || uid === undefined) throw error;
+        const { pod, audiences, expirationSeconds } = request;
+        const { token, expirationTimestamp } = await issuer.issue({
+          namespace,
+          serviceAccount,
+          serviceAccountUid: uid,
+          audiences,
+          expirationSeconds,
+          ...(pod ? { boundObject: { kind: 'Pod', ...pod } } : {}),
+        });
+        log.info(
+          { namespace, serviceAccount, pod: pod?.name },
+          'without a quorum: signed a service account token on this node',
+        );
+        return { token, expiresAtMs: Date.parse(expirationTimestamp) };
+      }
+    },
+  };
+}

@@ -1,0 +1,87 @@
+/** The API without its listeners: all that callers in this process need. */
+
+import { auditedVerbs } from '../../api/audit/audited-verbs.ts';
+import {
+  createLiveObjects,
+  createServiceAccountTokens,
+} from '../../api/auth/service-account-tokens.ts';
+import { replicatedTokenKeys } from '../../api/auth/token-keys.ts';
+import { LiveKinds } from '../../api/custom/live-kinds.ts';
+import { OutlineReader } from '../../api/custom/outline.ts';
+import { usageKinds } from '../../api/usage/kinds.ts';
+import { createVerbs } from '../../api/verbs/index.ts';
+import { createLocalClient } from '../../client/local-client.ts';
+import type { Journal } from '../../contracts/journal.ts';
+import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import { memberAuthorizer } from '../../membership/member-permissions.ts';
+import { memberOfNode } from '../../membership/members.ts';
+import { allKinds } from '../../resources/registry.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import type { NodeContext } from '../context.ts';
+import { permissionsOf } from './access.ts';
+import { auditLogOf } from './audit.ts';
+import { serveUsage } from './cluster-usage.ts';
+
+/** `ownVerbs` and `client` are for callers in this process, and audit their writes. */
+export type LocalApi = Awaited<ReturnType<typeof openLocalApi>>;
+
+/** Creates the verbs and the client, with the token issuer and the permissions behind them. */
+export async function openLocalApi({ core, config, shared, stops }: NodeContext, journal: Journal) {
+  const { cluster, mesh, store, nodeAddresses, site } = core;
+  const { clock, random, log, metrics } = shared;
+  const audit = await auditLogOf(shared, config);
+  // Closed after the API, so that its last requests are audited as well.
+  if (audit !== undefined) stops.add('audit log', () => audit.close());
+  const usage = serveUsage({ mesh, store, clock, random }, config);
+  const isUnreachable = (nodeName: string) =>
+    mesh
+      .peers()
+      .some(({ peer, connected }) => !connected && peer === memberOfNode(store, nodeName)?.peer);
+  const components = {
+    ...{ clock, random, log, metrics, cluster, store, nodeAddresses, site },
+    ...{ audit, usage, journal, isUnreachable },
+  };
+  const keys = replicatedTokenKeys(store, cluster.tokenKeyPem);
+  const tokens = createServiceAccountTokens(
+    { clock, live: createLiveObjects(store, clock) },
+    { keys },
+  );
+  const permissions = await permissionsOf(components, config);
+  const verbs = createVerbs(
+    {
+      store,
+      kinds: allKinds,
+      clock,
+      random,
+      logger: log,
+      metrics,
+      tokens,
+      permissions,
+      isUnreachable,
+      journal,
+    },
+    {
+      serviceCidrs: cidrsOf(cluster).serviceCidrs,
+      clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
+      evictionTolerationSeconds: config.defaultTolerationSeconds,
+      mountServiceAccountTokens: true,
+      enableAdmissionPlugins: config.enableAdmissionPlugins,
+      disableAdmissionPlugins: config.disableAdmissionPlugins,
+    },
+  );
+  const ownVerbs = audit === undefined ? verbs : auditedVerbs(verbs, audit);
+  const client = createLocalClient(
+    {
+      verbs: ownVerbs,
+      ...{ kinds: allKinds, store, clock, logger: log, random, metrics },
+      authorizer: memberAuthorizer(store, permissions),
+    },
+    { user: 'system:skein', groups: ['system:skein', 'system:authenticated'] },
+  );
+  stops.add('client', async () => client.stop());
+  const builtIn = [...allKinds, ...usageKinds(components)];
+  const outlines = new OutlineReader(store, clock);
+  await outlines.pending;
+  const kinds = new LiveKinds({ store, builtIn, outlines, logger: log });
+  return { components, keys, tokens, permissions, verbs, ownVerbs, kinds, client, usage };
+}
