@@ -50,7 +50,7 @@ export const oneOf =
     throw new InvalidArgumentError(`Expected ${choices.join(' or ')}.`);
   };
 
-/** Adds a command that talks to this machine's node over its control socket. */
+/** Adds a command for this machine's node, which it finds by its data directory. */
 export function localCommand(program: Command, usage: string, about: string): Command {
   const dataDir = new Option('--data-dir <path>', "the node's data directory [SKEIN_DATA_DIR]");
   dataDir.default(process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR, DEFAULT_DATA_DIR);

@@ -2,12 +2,12 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { controlSocketPath, DEFAULT_DATA_DIR, streamControl } from '../control/client.ts';
+import { controlSocketPath, streamControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { BackupSummary } from '../recovery/backup-file.ts';
 import { type Passphrase, readPassphrase } from '../recovery/passphrase-file.ts';
 import type { Restored } from '../recovery/restore.ts';
-import { oneOf } from './arguments.ts';
+import { localCommand, oneOf } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
@@ -35,16 +35,11 @@ type BackupFlags = {
 };
 
 function addBackup(program: Command): void {
-  program
-    .command('backup <file>')
-    .description(
-      'write all objects of the running cluster, at one revision, to a file (- for standard output); works on any node',
-    )
-    .option(
-      '--data-dir <path>',
-      "the node's data directory [SKEIN_DATA_DIR]",
-      process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR,
-    )
+  localCommand(
+    program,
+    'backup <file>',
+    'write all objects of the running cluster, at one revision, to a file (- for standard output); works on any node',
+  )
     .option(
       '--passphrase-file <path>',
       "include the cluster's keys, encrypted with the first line of this file",

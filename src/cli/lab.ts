@@ -201,13 +201,10 @@ function addFaultCommands(lab: Command): void {
       await (await load()).labHeal(name);
     },
   );
-  lab
-    .command('delay')
-    .description('delay the link between two hosts in each direction; 0 removes the delay')
-    .argument('<a>')
-    .argument('<b>')
+  sub(lab, 'delay', 'delay the link between two hosts in each direction; 0 removes the delay')
+    .argument('<a>', 'a host')
+    .argument('<b>', 'another host')
     .argument('<ms>', 'milliseconds', wholeNumber)
-    .option('--name <name>', 'which lab', 'lab')
     .option('--loss <percent>', 'share of frames lost', percent, 0)
     .action(async (a: string, b: string, delayMs: number, options: Named & { loss: number }) => {
       const { labDelay } = await load();

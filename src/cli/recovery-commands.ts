@@ -2,9 +2,8 @@
 
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { DEFAULT_DATA_DIR } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { oneOf } from './arguments.ts';
+import { localCommand, oneOf } from './arguments.ts';
 import { verifyBackupFile } from './backup-commands.ts';
 import { describeDataDir, describePlan } from './describe-recovery.ts';
 
@@ -56,16 +55,11 @@ const STEPS = {
 } as const;
 
 function addRecover(program: Command): void {
-  program
-    .command('recover')
-    .description(
-      'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other nodes must join again',
-    )
-    .option(
-      '--data-dir <path>',
-      "the node's data directory [SKEIN_DATA_DIR]",
-      process.env['SKEIN_DATA_DIR'] || DEFAULT_DATA_DIR,
-    )
+  localCommand(
+    program,
+    'recover',
+    'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other nodes must join again',
+  )
     .option('--dry-run', 'only show how new the log is and what would be done')
     .option('--yes', 'confirm that the other nodes are lost for good')
     .option('--force', 'recover although a majority of the voters answers')

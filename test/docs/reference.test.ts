@@ -11,6 +11,7 @@ const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
 const distinct = (names: readonly string[] | null) => [...new Set(names)].sort();
 
 t.test('docs: the generated reference is up to date', async (t) => {
+  process.env['SKEIN_DATA_DIR'] = '/not/the/default'; // The pages must not depend on it.
   for (const { path, text } of await referencePages()) {
     const remedy = 'if not, run: node scripts/generate-reference.ts';
     t.ok(readFileSync(path, 'utf8') === text, `${basename(path)} is up to date; ${remedy}`);
