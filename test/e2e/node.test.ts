@@ -116,7 +116,10 @@ t.test('node: its commands show what is', async (t) => {
   t.match(actors.stdout, /MAILBOX/);
   t.match(actors.stdout, /garbage-collector/);
   const tree = JSON.parse((await skein('actors', '-o', 'json')).stdout) as ActorInfo;
-  t.ok(tree.children.length > 0, 'the tree of actors has branches');
+  const restarts = new Map(tree.children.map((one) => [one.path.split('/').pop(), one.restarts]));
+  const agents = 'network policy proxy announcer dns ingress local-volumes kubelet pods manifests';
+  const unwell = agents.split(' ').filter((name) => restarts.get(name) !== 0);
+  t.strictSame(unwell, [], 'every node agent is an actor, and none has failed');
   const elsewhere = await skein('status', '--data-dir', '/tmp/nowhere');
   t.not(elsewhere.code, 0);
   t.match(elsewhere.stderr, /no Skein process answers at \/tmp\/nowhere\/skein.sock/);
