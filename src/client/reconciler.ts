@@ -67,6 +67,8 @@ export type ReconcilerOptions = {
    */
   readonly timeoutMs?: number | 'none';
   readonly backoff?: BackoffOptions;
+  /** Whose time budget it shares. Default: that of the controllers. */
+  readonly timeBudget?: 'nodeAgents';
   reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult>;
 };
 
@@ -158,7 +160,7 @@ async function work(
   queue: WorkQueue,
   signal: AbortSignal,
 ): Promise<void> {
-  const timeBudget = TimeBudget.shared(options.clock, 'reconcilers');
+  const timeBudget = TimeBudget.shared(options.clock, options.timeBudget ?? 'reconcilers');
   for (;;) {
     let key: string;
     try {

@@ -208,6 +208,7 @@ class Incarnation {
           random,
           logger: log,
           signal,
+          timeBudget: 'nodeAgents',
         });
         background(reconciler.stopped);
         return reconciler;

@@ -86,6 +86,7 @@ export function endsStep(): boolean {
 export class TimeBudget {
   static readonly #shared = {
     reconcilers: new WeakMap<Turning, TimeBudget>(),
+    nodeAgents: new WeakMap<Turning, TimeBudget>(),
     readers: new WeakMap<Turning, TimeBudget>(),
   };
   readonly #clock: Turning;
@@ -104,9 +105,10 @@ export class TimeBudget {
   /**
    * The budget of all such users of `clock`, which share its event loop. It has one slice a turn,
    * from its first use on. Readers (informers that pass through stored objects) have their own, so
-   * that reconcilers do not wait for such passes.
+   * that reconcilers do not wait for such passes. So have node agents, so that a leader's rules and
+   * routes do not wait for its controllers.
    */
-  static shared(clock: Turning, users: 'reconcilers' | 'readers'): TimeBudget {
+  static shared(clock: Turning, users: 'reconcilers' | 'nodeAgents' | 'readers'): TimeBudget {
     let timeBudget = TimeBudget.#shared[users].get(clock);
     if (timeBudget === undefined) {
       timeBudget = new TimeBudget(clock);

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { syncQueue } from '../../../../agents/node/common/sync-queue.ts';
+import { runReconciler } from '../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../src/client/types.ts';
 import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
@@ -33,7 +34,7 @@ async function start(t: Test) {
     runs.at(-1)?.resolve(result);
     return pass(0);
   };
-  return { agent, runs, pass, end, sync: () => agent.ask((queue) => queue.sync()) };
+  return { deps, clock, agent, runs, pass, end, sync: () => agent.ask((queue) => queue.sync()) };
 }
 
 t.test('sync queue: callers share the next run, not the one under way', async (t) => {
@@ -74,4 +75,26 @@ t.test('sync queue: nobody waits for an agent that has stopped', async (t) => {
   await end();
   await agent.stop();
   await t.rejects(sync(), { code: 'aborted' });
+});
+
+t.test("sync queue: a run does not wait for the leader's busy controllers", async (t) => {
+  const { deps, clock, agent, runs, end } = await start(t);
+  await end();
+  const seen: number[] = [];
+  const stop = new AbortController();
+  t.teardown(() => stop.abort());
+  const controller = runReconciler({
+    ...{ ...deps, name: 'busy', logger: deps.log, signal: stop.signal, watches: [] },
+    async reconcile() {
+      seen.push(runs.length);
+      clock.advance(10);
+      agent.current?.request();
+      return { kind: 'done' };
+    },
+  });
+  for (const key of ['a', 'b', 'c']) controller.add(key);
+  await end();
+  await end();
+  await end();
+  t.strictSame(seen.slice(0, 2), [1, 2]);
 });
