@@ -104,6 +104,8 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
   readonly #stop = new AbortController();
   #running = Promise.withResolvers<Api>();
   #actor: AnyRef | undefined;
+  /** The end of the previous start, for which the supervisor waits only five seconds. */
+  #ending: Promise<void> | undefined;
 
   constructor(deps: NodeAgentDeps, options: NodeAgentOptions, start: StartAgent<Api>) {
     this.name = options.name;
@@ -117,7 +119,10 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
       {
         init: (actor) => this.#begin(actor),
         receive: (incarnation) => incarnation,
-        dispose: (incarnation) => incarnation.end(),
+        dispose: (incarnation) => {
+          this.#ending = incarnation.end();
+          return this.#ending;
+        },
       },
       { name: this.name },
     );
@@ -153,6 +158,8 @@ class SupervisedAgent<Api> implements CallableAgent<Api> {
       this.failure = `the ${this.name} agent has failed and is restarted: ${messageOf(error)}`;
     });
     const started = async (): Promise<void> => {
+      if (this.#ending !== undefined) await this.#ending;
+      actor.signal.throwIfAborted();
       const api = await this.#start(incarnation.context);
       this.#firstStart.resolve();
       if (actor.signal.aborted) return;

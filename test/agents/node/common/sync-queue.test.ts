@@ -50,6 +50,8 @@ t.test('sync queue: a run overlaps neither the next one nor the next start', asy
   await pass(600_000);
   await pass(600_000);
   agent.current?.crash();
+  // The supervisor's wait ends, and then its backoff.
+  await pass(600_000);
   await pass(600_000);
   t.strictSame([runs.length, agent.current], [1, undefined]);
   await end();
