@@ -173,7 +173,13 @@ class ServiceProxy {
       kept.hasReplica = true;
     });
     const backoff = { initialMs: 1000, maxMs: options.retryMaxMs ?? 30_000 };
-    this.rules = syncQueue(deps, { name: 'proxy', after, backoff, run: () => this.#sync() });
+    // The retry may succeed without the Service that has caused the error, and would hide it.
+    const run = () =>
+      this.#sync().catch((error: unknown) => {
+        log.error({ error }, 'syncing service rules failed');
+        throw error;
+      });
+    this.rules = syncQueue(deps, { name: 'proxy', after, backoff, run });
     const firstSync = this.rules.sync();
     this.checks = syncQueue(deps, {
       name: 'proxy-checks',

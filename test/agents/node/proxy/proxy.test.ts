@@ -8,6 +8,7 @@ import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
+import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
 import type {
   EndpointSlice,
   Node,
@@ -93,7 +94,8 @@ function world(t: Test, options: { synced?: boolean } & Partial<ProxyOptions> = 
   const nftables = new FaultyNftables();
   const clock = new VirtualClock();
   const flows = new FlowsInMemory();
-  const deps = agentDeps(t, { client: informers.client, clock }, 'node1');
+  const log: Logger = { ...silentLogger, child: () => log };
+  const deps = agentDeps(t, { client: informers.client, clock, log }, 'node1');
   const localAddresses = () => new Set(THIS_NODE.addresses);
   const proxy = testProxy(
     deps,
@@ -598,3 +600,14 @@ t.test(
     t.strictSame(restartsOf(deps), { bystander: 0, proxy: 1 });
   },
 );
+
+t.test('proxy: an error in a sync is logged, though a retry may succeed', async (t) => {
+  const { deps, informers, flows, proxy, pass } = world(t);
+  await proxy.start();
+  const errors = t.capture(deps.log, 'error');
+  flows.deleteStaleUdp = () => Promise.reject(new TypeError('on purpose'));
+  informers.put('Service', service('web', '10.96.0.10', 'UDP'));
+  informers.put('EndpointSlice', slice('web', ['10.244.1.2'], 'UDP'));
+  await pass(5);
+  t.match(errors.args(), [[{ error: { message: 'on purpose' } }, 'syncing service rules failed']]);
+});
