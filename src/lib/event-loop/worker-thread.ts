@@ -17,7 +17,8 @@ export type ThreadListeners<Message> = {
   readonly onFailure: (error: unknown) => void;
 };
 
-export interface WorkerThread extends Pick<Worker, 'postMessage' | 'ref' | 'unref'> {
+export interface WorkerThread extends Pick<Worker, 'ref' | 'unref'> {
+  postMessage(message: unknown): void;
   /** Resolves when the thread has ended. */
   stop(): Promise<void>;
 }
@@ -38,7 +39,8 @@ export function startWorker<Message>(
   };
   worker.on('message', (message: Message) => isOver || onMessage?.(message));
   worker.on('error', fail);
-  worker.on('exit', (code) => fail(new Error(`the thread ended with code ${code}`)));
+  const { name = 'worker' } = options;
+  worker.on('exit', (code) => fail(new Error(`the ${name} thread ended with code ${code}`)));
   return {
     postMessage: (message) => worker.postMessage(message),
     ref: () => worker.ref(),

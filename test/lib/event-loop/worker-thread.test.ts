@@ -14,7 +14,9 @@ t.test('worker thread: the first message is the result, and the thread is ended'
 
 t.test('worker thread: an error, an exit, the memory limit and the signal reject', async (t) => {
   await t.rejects(runInWorker(program('throw new Error("broken")'), {}), /broken/);
-  await t.rejects(runInWorker(program('process.exit(3)'), {}), /ended with code 3/);
+  await t.rejects(runInWorker(program('process.exit(3)'), { name: 'consensus' }), {
+    message: 'the consensus thread ended with code 3',
+  });
   const greedy = program(
     'const all = []; while (all.length < 5e3) all.push(new Array(1e4).fill(0))',
   );
