@@ -1,6 +1,6 @@
 /**
  * The cost of an evaluation, in upstream's units. The cost limit decides a result; the work budget
- * (lib/work-budget.ts) only decides the thread.
+ * (lib/event-loop/work-budget.ts) only decides the thread.
  */
 
 import { spend } from '../../lib/event-loop/work-budget.ts';
