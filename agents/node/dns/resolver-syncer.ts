@@ -65,7 +65,7 @@ export class ResolverSyncer {
   readonly #queue: SyncQueue | undefined;
   readonly #firstSync = Promise.withResolvers<void>();
   /** No sync starts before this time. */
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
   /** Undefined after a change of the ConfigMaps. */
   #custom: CustomConfig | undefined;
   #resolvConfWatcher: FSWatcher | undefined;
@@ -118,19 +118,19 @@ export class ResolverSyncer {
   }
 
   #changed(): void {
-    this.#queue?.request(this.#restsUntilMs - this.#deps.clock.monotonicMs());
+    this.#queue?.request(this.#notBeforeMs - this.#deps.clock.monotonicMs());
   }
 
   async #run(): Promise<ReconcileResult> {
     const { clock } = this.#deps;
-    const restMs = this.#restsUntilMs - clock.monotonicMs();
-    if (restMs > 0) return { kind: 'again', afterMs: restMs };
-    this.#restsUntilMs = clock.monotonicMs() + SYNC_INTERVAL_MS;
+    const waitMs = this.#notBeforeMs - clock.monotonicMs();
+    if (waitMs > 0) return { kind: 'again', afterMs: waitMs };
+    this.#notBeforeMs = clock.monotonicMs() + SYNC_INTERVAL_MS;
     const problem = await this.#sync().then(() => undefined, problemOf);
     this.#report(problem);
     this.#firstSync.resolve();
     if (problem === undefined) return { kind: 'again', afterMs: VERIFY_MS };
-    this.#restsUntilMs = clock.monotonicMs() + RETRY_MS;
+    this.#notBeforeMs = clock.monotonicMs() + RETRY_MS;
     return { kind: 'retry', reason: problem };
   }
 
