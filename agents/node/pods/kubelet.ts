@@ -45,6 +45,12 @@ import { VolumeManager } from './volumes/volume-manager.ts';
 /** The `runtimeProblem` until the first call to the runtime has succeeded or failed. */
 export const RUNTIME_UNTRIED = 'the container runtime has not answered yet';
 
+/** With what outlives a restart. */
+type KubeletDeps = PodsAgentDeps & {
+  readonly metrics: KubeletMetrics;
+  readonly isShuttingDown: () => boolean;
+};
+
 export class Kubelet {
   /** Undefined until it has listed the runtime's containers. */
   supervisor: Supervisor | undefined;
@@ -53,24 +59,18 @@ export class Kubelet {
   /** The runtime's current error; undefined while it is healthy. */
   problem: string | undefined = RUNTIME_UNTRIED;
   readonly #agent: NodeAgentContext;
-  readonly #deps: PodsAgentDeps;
+  readonly #deps: KubeletDeps;
   readonly #options: PodsAgentOptions;
-  readonly #metrics: KubeletMetrics;
   #node: ActorRef<NodeMessage> | undefined;
 
-  constructor(
-    agent: NodeAgentContext,
-    { metrics, ...deps }: PodsAgentDeps & { readonly metrics: KubeletMetrics },
-    options: PodsAgentOptions,
-  ) {
+  constructor(agent: NodeAgentContext, deps: KubeletDeps, options: PodsAgentOptions) {
     this.#agent = agent;
     this.#deps = { ...deps, client: agent.client };
     this.#options = options;
-    this.#metrics = metrics;
   }
 
   async start(): Promise<void> {
-    const { client, clock, log, runtime } = this.#deps;
+    const { client, clock, log, runtime, metrics, isShuttingDown } = this.#deps;
     const { nodeName, root, kubeletDir } = this.#options;
     const { signal, events, background } = this.#agent;
     await releaseOrphans(this.#deps);
@@ -87,12 +87,12 @@ export class Kubelet {
     const basics = this.#services(objects, events, settings, resources);
     const pods = () => this.supervisor?.pods();
     const actorOf = (uid: string) => this.supervisor?.child(uid);
-    this.shutdown = new PodShutdown({ ...basics, pods, actorOf });
+    this.shutdown = new PodShutdown({ ...basics, pods, actorOf, isShuttingDown });
     await this.shutdown.load();
     const services: PodServices = {
       ...basics,
       shutdown: this.shutdown,
-      groups: this.#metrics.groups(resources.groups),
+      groups: metrics.groups(resources.groups),
       devices,
       refusal: (pod) => pressure.refusal(pod),
       collectImages: async (inner) => {
@@ -103,7 +103,7 @@ export class Kubelet {
     };
     await services.volumes.init();
     const volumes = () => pods()?.flatMap((pod) => services.volumes.statesOf(pod));
-    this.#metrics.watchVolumes(() => volumes() ?? [], signal);
+    metrics.watchVolumes(() => volumes() ?? [], signal);
     this.volumes = services.volumes;
     const { csi } = services.volumes;
     await devices.start();
@@ -141,6 +141,13 @@ export class Kubelet {
     );
     this.#spawn('eviction', keeper);
     background(this.#watchRuntime(supervisor, node, signal));
+  }
+
+  /** See `PodShutdown.stopPods`. Also rejects if the agent fails, whose next start has to go on. */
+  async stopPods(limitMs: number, signal: AbortSignal): Promise<void> {
+    const either = AbortSignal.any([signal, this.#agent.signal]);
+    await this.shutdown?.stopPods(limitMs, either);
+    either.throwIfAborted();
   }
 
   /** Beside the agent's own actor, so that the path of a pod's actor is `/pods/<uid>`. */
@@ -261,7 +268,7 @@ export class Kubelet {
     settings: PodSettings,
     { eviction: { thresholds } }: NodeResources,
   ): Omit<PodServices, 'collectImages' | 'devices' | 'groups' | 'refusal' | 'shutdown'> {
-    const { client, runtime, network, tokens, vault, clock, log } = this.#deps;
+    const { client, runtime, network, tokens, vault, clock, log, metrics } = this.#deps;
     const { dialer = tcpDialer, mounter = systemMounter } = this.#deps;
     const { root, startsMax, imagePullFallback, imagePullsMax } = this.#options;
     const { peerImages: nodes, imageStore: store } = this.#deps;
@@ -289,7 +296,7 @@ export class Kubelet {
           objects,
           imageVolumes,
           tokens: keeper,
-          metrics: this.#metrics,
+          metrics,
           csi: this.#csiHost(events),
           log,
         },
@@ -311,7 +318,7 @@ export class Kubelet {
       ),
       checkpoints: new Checkpoints({ root, vault, log }),
       slots: new Slots(clock, startsMax ? { slotsMax: startsMax } : {}),
-      metrics: this.#metrics,
+      metrics,
       removalSlots: new Slots(clock),
     };
   }

@@ -38,8 +38,10 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   const metrics = new KubeletMetrics(instruments, deps.clock);
   const runtime = metrics.runtime(deps.runtime);
   const log = deps.log.child({ agent: 'pods' });
+  let isShuttingDown = false;
   const agent = nodeAgent({ ...deps, nodeName: options.nodeName }, AGENT, async (context) => {
-    const kubelet = new Kubelet(context, { ...deps, runtime, metrics, log, details }, options);
+    const own = { runtime, metrics, log, details, isShuttingDown: () => isShuttingDown };
+    const kubelet = new Kubelet(context, { ...deps, ...own }, options);
     await kubelet.start();
     return kubelet;
   });
@@ -53,12 +55,17 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
     name: agent.name,
     start: () => agent.start(),
     stop: () => agent.stop(),
-    async shutDown(limitMs, signal) {
-      const { shutdown } = await agent.whenRunning(signal);
-      await shutdown?.stopPods(limitMs, signal);
+    shutDown(limitMs, signal) {
+      isShuttingDown = true;
+      const endMs = deps.clock.monotonicMs() + limitMs;
+      const leftMs = () => Math.max(0, endMs - deps.clock.monotonicMs());
+      return agent.ask((kubelet) => kubelet.stopPods(leftMs(), signal), signal);
     },
-    cancelShutdown: () => agent.current?.shutdown?.cancel(),
-    isShuttingDown: () => agent.current?.shutdown?.isUnderway() ?? false,
+    cancelShutdown() {
+      isShuttingDown = false;
+      agent.current?.shutdown?.cancel();
+    },
+    isShuttingDown: () => isShuttingDown,
     streams: createStreams({
       runtime,
       dialer: deps.dialer ?? tcpDialer,

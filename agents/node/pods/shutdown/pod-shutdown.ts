@@ -28,6 +28,8 @@ export type PodShutdownComponents = Pick<
   /** The pods that have an actor; undefined while the agent starts. */
   readonly pods: () => readonly Pod[] | undefined;
   readonly actorOf: (uid: string) => ActorRef<PodMessage> | undefined;
+  /** True from before `stopPods` until `cancel`, also across restarts of the agent. */
+  readonly isShuttingDown: () => boolean;
 };
 
 const ENDED_FILE = 'ended-by-shutdown.json';
@@ -41,7 +43,6 @@ const POLL_MS = 50;
 export class PodShutdown {
   readonly #components: PodShutdownComponents;
   #ended = new Set<string>();
-  #isUnderway = false;
 
   constructor(components: PodShutdownComponents) {
     this.#components = components;
@@ -57,9 +58,9 @@ export class PodShutdown {
     }
   }
 
-  /** True from `stopPods` until `cancel`: a new pod must not start. */
+  /** While it is true, a new pod must not start. */
   isUnderway(): boolean {
-    return this.#isUnderway;
+    return this.#components.isShuttingDown();
   }
 
   /** True for a pod that a shutdown has ended, whether or not the API knows. */
@@ -90,7 +91,6 @@ export class PodShutdown {
 
   #announce(isUnderway: boolean): void {
     const { pods, actorOf, events, settings } = this.#components;
-    this.#isUnderway = isUnderway;
     const kind = isUnderway ? 'shutdown-announced' : 'shutdown-cancelled';
     for (const pod of pods() ?? []) actorOf(uidOf(pod))?.tell({ kind });
     const message = isUnderway ? 'The machine is shutting down' : 'The shutdown was cancelled';

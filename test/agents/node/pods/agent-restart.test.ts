@@ -1,6 +1,5 @@
 import t from 'tap';
 import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
-import { abortableWait } from '../../../../src/lib/async.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -9,20 +8,14 @@ import { restartsOf } from '../common/agent-deps.ts';
 import { MemoryRuntime } from './memory-runtime.ts';
 import { isReady, NODE, TestNode } from './support/cluster.ts';
 import { memoryMounter } from './support/volumes.ts';
-import { sleeper } from './support/world.ts';
+import { prepareCrash, sleeper } from './support/world.ts';
 
 const SPEC = { containers: [sleeper] };
 
 t.test('pods: a failed agent restarts alone, and adopts its containers', async (t) => {
   const runtime = new MemoryRuntime(systemClock);
   runtime.addImage('busybox:1');
-  const watch = runtime.watch.bind(runtime);
-  const crash = Promise.withResolvers<void>();
-  runtime.watch = async (label, listener, signal) => {
-    runtime.watch = watch;
-    void watch(label, listener, signal);
-    await abortableWait(crash.promise, signal);
-  };
+  const crash = prepareCrash(runtime);
   const node = await TestNode.start({ runtime, mounter: memoryMounter });
   t.teardown(() => node.stop());
   const { actors, client, clock } = node;
@@ -38,7 +31,7 @@ t.test('pods: a failed agent restarts alone, and adopts its containers', async (
   await node.run('before', SPEC);
   const before = await node.podUntil('before', 'is ready', isReady);
 
-  crash.reject(new Error('a bug'));
+  crash();
   await until(() => restartsOf(deps)['kubelet'] === 1);
   await node.run('after', SPEC);
   await node.podUntil('after', 'is ready', isReady);

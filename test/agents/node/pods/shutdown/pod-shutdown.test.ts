@@ -11,6 +11,7 @@ import { shell } from '../support/streams.ts';
 import {
   containerId,
   containersOf,
+  prepareCrash,
   restarts,
   sleeper,
   type World,
@@ -174,6 +175,27 @@ t.test('shutdown: a new pod waits; a cancellation starts it, and the stopped one
   w.node.agent.cancelShutdown();
   await w.node.podUntil('old', 'to restart', isRestarted);
   t.match(disruptionOf(await w.node.podUntil('new', 'to start', isReady)), { status: 'False' });
+});
+
+t.test('shutdown: an agent that fails meanwhile goes on with it, and starts no pod', async (t) => {
+  const w = await start(t);
+  const crash = prepareCrash(w.runtime);
+  await w.node.restartAgent();
+  await w.node.client.create('PriorityClass', { metadata: { name: 'high' }, value: 1000 });
+  const app = await run(w, 'app', SERVER);
+  const db = await run(w, 'db', { ...SERVER, priorityClassName: 'high' });
+  onStop(w, (pod) => pod === 'app' && crash());
+  await shutDown(w);
+  await until('the restart', 10_000, async () => w.node.agent.runtimeProblem() === undefined);
+  t.ok(w.node.agent.isShuttingDown());
+  for (const pod of [app, db]) {
+    t.match(await w.runtime.inspect(containerId(pod), signal), { state: 'exited' });
+  }
+  await w.node.run('new', BATCH);
+  await w.node.podUntil('new', 'to be seen', (pod) => !!disruptionOf(pod), 10_000);
+  t.strictSame(await containersOf(w, 'new'), []);
+  w.node.agent.cancelShutdown();
+  await w.node.podUntil('app', 'to restart', isRestarted);
 });
 
 t.test('shutdown: a stop that hangs does not keep later pods running', async (t) => {

@@ -2,6 +2,7 @@
 
 import type { Test } from 'tap';
 import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import { abortableWait } from '../../../../../src/lib/async.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
@@ -23,6 +24,18 @@ export async function world(t: Test, options: Partial<TestNodeOptions> = {}): Pr
   });
   t.teardown(() => node.stop());
   return { node, runtime };
+}
+
+/** Returns a function that makes the agent that starts next fail, through its watch of `runtime`. */
+export function prepareCrash(runtime: MemoryRuntime): () => void {
+  const watch = runtime.watch.bind(runtime);
+  const crash = Promise.withResolvers<void>();
+  runtime.watch = async (label, listener, signal) => {
+    runtime.watch = watch;
+    void watch(label, listener, signal);
+    await abortableWait(crash.promise, signal);
+  };
+  return () => crash.reject(new Error('a bug'));
 }
 
 export const sleeper = shell('trap "exit 0" TERM; sleep 10000');
