@@ -6,7 +6,7 @@
 import { keyOf } from '../../src/client/keys.ts';
 import type { Client } from '../../src/client/types.ts';
 import type { IpFamily } from '../../src/lib/ip.ts';
-import type { EndpointSlice, Node, Service } from '../../src/resources/generated/kinds.ts';
+import type { EndpointSlice, Node, Service } from './kinds.ts';
 
 /** By `portKey`: true if no program of the host uses the port; absent if it was not checked yet. */
 export type FreePorts = Readonly<Record<string, boolean>>;

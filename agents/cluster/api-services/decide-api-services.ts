@@ -6,7 +6,7 @@ import type {
   APIServiceSpec,
   Endpoints,
   Service,
-} from '../../../src/resources/generated/kinds.ts';
+} from '../../common/kinds.ts';
 import { isoSeconds } from '../../common/times.ts';
 
 /** The result of a check. */

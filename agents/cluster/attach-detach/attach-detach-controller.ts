@@ -5,14 +5,19 @@ import type { Client, InformerEvent, ReconcileResult } from '../../../src/client
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { sameJson } from '../../../src/resources/common/equality.ts';
 import { claimsOf } from '../../../src/resources/common/protection.ts';
-import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
 import {
   attachedVolumes,
   attachmentName,
   requiresAttach,
   uniqueVolumeName,
 } from '../../../src/resources/storage/csi-volumes.ts';
-import type { Node, PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
+import type {
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  VolumeAttachment,
+} from '../../common/kinds.ts';
 import { isControlledBy } from '../../common/owners.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';

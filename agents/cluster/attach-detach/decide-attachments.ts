@@ -1,9 +1,8 @@
 /** Decides where one CSI volume is attached and detached. Pure. */
 
 import { leaseOf, nodeInstance } from '../../../src/resources/core/pod/fencing-lease.ts';
-import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
 import { attachedVolumes } from '../../../src/resources/storage/csi-volumes.ts';
-import type { Node, PersistentVolume, Pod } from '../../common/kinds.ts';
+import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../common/kinds.ts';
 import { TAINT_NOT_READY, TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
 
 /** A pod that needs the volume attached, and the PersistentVolume by which it does. */

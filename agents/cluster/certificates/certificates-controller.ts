@@ -7,7 +7,7 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { RequestedSubject } from '../../../src/resources/certificates/signers.ts';
-import type { CertificateSigningRequest } from '../../../src/resources/generated/kinds.ts';
+import type { CertificateSigningRequest } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {

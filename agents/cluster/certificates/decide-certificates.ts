@@ -10,7 +10,7 @@ import {
   type RequestedSubject,
   signerProblem,
 } from '../../../src/resources/certificates/signers.ts';
-import type { CertificateSigningRequest } from '../../../src/resources/generated/kinds.ts';
+import type { CertificateSigningRequest } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
 
 const HOUR_MS = 3_600_000;

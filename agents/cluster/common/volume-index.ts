@@ -8,8 +8,12 @@ import {
   SELECTED_NODE,
   storageClassOf,
 } from '../../../src/resources/core/volumes/storage.ts';
-import type { VolumeAttachment } from '../../../src/resources/generated/kinds.ts';
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  VolumeAttachment,
+} from '../../common/kinds.ts';
 import { isPodFinished } from './pods.ts';
 
 const VOLUMES = 'cluster/volumes';

@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import { decodeBase64Text } from '../../../src/lib/decode-text.ts';
 import { didYouMean } from '../../../src/lib/near-miss.ts';
-import type { Secret } from '../../../src/resources/generated/kinds.ts';
+import type { Secret } from '../../common/kinds.ts';
 import { type Naming, ownerName, TYPE_TEMPLATE } from './registry.ts';
 import type { ServerSettings } from './rfc2136/name-server.ts';
 import { isDomainName, isHostname, normalName } from './rfc2136/names.ts';

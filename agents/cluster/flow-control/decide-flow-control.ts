@@ -14,7 +14,7 @@ import type {
   FlowSchema,
   FlowSchemaCondition,
   PriorityLevelConfiguration,
-} from '../../../src/resources/generated/kinds.ts';
+} from '../../common/kinds.ts';
 
 export type FlowObject = FlowSchema | PriorityLevelConfiguration;
 

@@ -6,8 +6,8 @@
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap } from '../../../src/client/types.ts';
-import type { FlowSchema, FlowSchemaCondition } from '../../../src/resources/generated/kinds.ts';
 import { API_SERVER } from '../../common/identity.ts';
+import type { FlowSchema, FlowSchemaCondition } from '../../common/kinds.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';

@@ -5,8 +5,8 @@ import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
-import type { CustomResourceDefinition } from '../../../src/resources/generated/kinds.ts';
 import { API_SERVER } from '../../common/identity.ts';
+import type { CustomResourceDefinition } from '../../common/kinds.ts';
 import {
   type ClassState,
   isPendingClass,

@@ -1,7 +1,7 @@
 /** Decides an ingress Service. Additions of administrators stay. Pure. */
 
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
+import type { Service } from '../../common/kinds.ts';
 import { INDEPENDENT_PORTS_ANNOTATION, portKey } from '../../common/load-balancers.ts';
 import { controllerReference } from '../../common/owners.ts';
 import { type Plan, portNameOf, SHARED_KEY } from './plan.ts';

@@ -4,8 +4,7 @@
  */
 
 import { type IpFamily, nthAddress, ofFamily } from '../../../src/lib/ip.ts';
-import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
-import type { Endpoint } from '../../common/kinds.ts';
+import type { Endpoint, EndpointSlice, Service } from '../../common/kinds.ts';
 import { WEIGHT_ANNOTATION } from '../../common/load-balancers.ts';
 import { controllerReference } from '../../common/owners.ts';
 import { type Plan, type PlannedPort, portNameOf } from './plan.ts';

@@ -1,7 +1,7 @@
 /** Explains to the users of an ingress Service why their ports do not answer. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
+import type { Service } from '../../common/kinds.ts';
 import { balancerCondition, portKey } from '../../common/load-balancers.ts';
 import { PROXY_PORTS } from '../../common/routing/ingress-services.ts';
 import type { Warning } from '../../common/routing/translation.ts';

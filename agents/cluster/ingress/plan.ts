@@ -1,8 +1,8 @@
 /** Groups a translation by ingress Service. Pure. */
 
 import { formatKey } from '../../../src/client/keys.ts';
-import type { ConfigMap } from '../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
+import type { ConfigMap } from '../../common/kinds.ts';
 import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
 import { SHARED_INGRESS_SERVICE } from '../../common/routing/ingress-services.ts';
 import type { Socket, Target } from '../../common/routing/model.ts';

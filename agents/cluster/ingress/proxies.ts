@@ -2,8 +2,8 @@
 
 import { isIP } from 'node:net';
 import { canonicalIp, cidrContains } from '../../../src/lib/ip.ts';
-import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../../common/host-state.ts';
+import type { Node } from '../../common/kinds.ts';
 import { byName } from '../../common/owners.ts';
 import {
   PROXY_FAILURES,

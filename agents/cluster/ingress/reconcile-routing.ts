@@ -8,7 +8,7 @@ import {
   runReconciler,
 } from '../../../src/client/reconciler.ts';
 import type { InformerEvent, KindName } from '../../../src/client/types.ts';
-import type { Node } from '../../../src/resources/generated/kinds.ts';
+import type { Node } from '../../common/kinds.ts';
 import { addBalancerIndexes, serviceKeysOf } from '../../common/load-balancers.ts';
 import { GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
 import { PORTS_RECORD } from '../../common/routing/proxy-ports.ts';

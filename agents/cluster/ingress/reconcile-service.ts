@@ -4,7 +4,7 @@ import { ApiError, isConflict, isTransient } from '../../../src/client/errors.ts
 import { parseKey } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
-import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
+import type { EndpointSlice, Service } from '../../common/kinds.ts';
 import { slicesOf } from '../../common/load-balancers.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { decideService, isCustomized, isIngressService } from './decide-service.ts';

@@ -1,7 +1,7 @@
 /** Turns the weights of a UDP socket's backends into weights of their endpoints. Pure. */
 
 import type { IpFamily } from '../../../src/lib/ip.ts';
-import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
+import type { EndpointSlice, Service } from '../../common/kinds.ts';
 import type { Backend, Target } from '../../common/routing/model.ts';
 
 export type BackendView = {

@@ -3,9 +3,9 @@
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindMap } from '../../../src/client/types.ts';
-import type { ServiceCIDR } from '../../../src/resources/generated/kinds.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
+import type { ServiceCIDR } from '../../common/kinds.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import { apiServices, priorityClasses, serviceCidr, storageClasses } from './objects.ts';
 

@@ -7,14 +7,9 @@ import {
   DEFAULT_CLASS_ANNOTATIONS,
   LOCAL_PROVISIONER,
 } from '../../../src/resources/core/volumes/storage.ts';
-import type {
-  APIService,
-  PriorityClass,
-  ServiceCIDR,
-  StorageClass,
-} from '../../../src/resources/generated/kinds.ts';
 import { SYSTEM_PRIORITIES } from '../../../src/resources/scheduling/priority-class.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
+import type { APIService, PriorityClass, ServiceCIDR, StorageClass } from '../../common/kinds.ts';
 
 /** Groups of reviews, which are not stored, so that no kind declares them. */
 const REVIEW_GROUPS = ['authentication.k8s.io', 'authorization.k8s.io'];

@@ -1,12 +1,12 @@
 /** Reads what a Service asks for from the annotations of other load balancers too. Pure. */
 
 import { BALANCER_ALIASES } from '../../../src/resources/foreign/balancer-settings.ts';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
 import {
   ADDRESSES_ANNOTATION,
   POOL_ANNOTATION,
   SHARING_KEY_ANNOTATION,
 } from '../../common/address-pools.ts';
+import type { Service } from '../../common/kinds.ts';
 
 const ALIASES: readonly (readonly [own: string, aliases: readonly string[]])[] = [
   [ADDRESSES_ANNOTATION, BALANCER_ALIASES.addresses],

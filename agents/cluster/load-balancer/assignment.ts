@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { canonicalIp, familyOf, type IpFamily } from '../../../src/lib/ip.ts';
+import { ADDRESSES_ANNOTATION, type AddressPool, routerSlot } from '../../common/address-pools.ts';
 import type {
   EndpointSlice,
   LoadBalancerIngress,
@@ -10,8 +11,7 @@ import type {
   Node,
   Pod,
   Service,
-} from '../../../src/resources/generated/kinds.ts';
-import { ADDRESSES_ANNOTATION, type AddressPool, routerSlot } from '../../common/address-pools.ts';
+} from '../../common/kinds.ts';
 import {
   balancerCondition,
   ingressIps,

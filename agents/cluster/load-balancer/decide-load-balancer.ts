@@ -1,7 +1,7 @@
 /** Decides the addresses and the condition in a Service's status. Pure. */
 
-import type { Service } from '../../../src/resources/generated/kinds.ts';
 import { ADDRESSES_ANNOTATION } from '../../common/address-pools.ts';
+import type { Service } from '../../common/kinds.ts';
 import {
   BALANCER_CONDITION,
   balancerCondition,

@@ -3,8 +3,8 @@
 import { whyNoServiceAddress, whyNoServicePort } from '../../../src/contracts/cluster-addresses.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
 import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
-import type { LoadBalancerIngress, Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp, preferPodNetwork } from '../../common/host-state.ts';
+import type { LoadBalancerIngress, Node, Service } from '../../common/kinds.ts';
 import {
   type FreePorts,
   INDEPENDENT_PORTS_ANNOTATION,

@@ -13,7 +13,6 @@ import {
   spanContains,
 } from '../../../src/lib/address-span.ts';
 import { cidrAddress, familyOf, formatIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
 import {
   type AddressPool,
   POOL_ANNOTATION,
@@ -21,6 +20,7 @@ import {
   ROUTER_SLOTS,
   spansOf,
 } from '../../common/address-pools.ts';
+import type { Service } from '../../common/kinds.ts';
 import { poolAddressesOf } from '../../common/load-balancers.ts';
 import { sharingKeyOf } from './aliases.ts';
 import { type Assignment, addressesOfNode, CLAIM, familiesOf, type View } from './assignment.ts';

@@ -6,10 +6,10 @@ import type { Client, InformerEvent } from '../../../src/client/types.ts';
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { hostPortsOf } from '../../../src/resources/core/pod/host-ports.ts';
 import { BALANCER_FINALIZERS } from '../../../src/resources/foreign/balancer-settings.ts';
-import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { SHARE_ANNOTATION } from '../../../src/resources/networking/share-with.ts';
 import { listPools, POOL_KIND } from '../../common/address-pools.ts';
 import { isHostUp, lacksPodNetwork } from '../../common/host-state.ts';
+import type { Node, Pod, Service } from '../../common/kinds.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,

@@ -1,9 +1,9 @@
 /** Decides which Services may share a pool address, and which ports each has there. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
 import { SHARE_ANNOTATION, sharesWith } from '../../../src/resources/networking/share-with.ts';
 import { SHARING_KEY_ANNOTATION } from '../../common/address-pools.ts';
+import type { Service } from '../../common/kinds.ts';
 import { balancerCondition, poolAddressesOf, portKey } from '../../common/load-balancers.ts';
 import { sharingKeyOf, withAliasesResolved } from './aliases.ts';
 import { CLAIM, type Port, portsOf, type View, wantedAddresses } from './assignment.ts';

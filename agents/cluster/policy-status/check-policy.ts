@@ -3,11 +3,8 @@
 import { findTypeWarnings } from '../../../src/client/type-warnings.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { TypedKind } from '../../../src/resources/admissionregistration/type-checking.ts';
-import type {
-  ExpressionWarning,
-  ValidatingAdmissionPolicy,
-} from '../../../src/resources/generated/kinds.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
+import type { ExpressionWarning, ValidatingAdmissionPolicy } from '../../common/kinds.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { matchedKinds, parameterKind, type ServedKind, servedKinds } from './checked-kinds.ts';
 

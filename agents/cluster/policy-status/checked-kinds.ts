@@ -2,12 +2,12 @@
 
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import type { TypeMeta } from '../../../src/resources/common/schema.ts';
+import type { ResourceKind } from '../../../src/resources/types.ts';
 import type {
   CustomResourceDefinition,
   NamedRuleWithOperations,
   ParamKind,
-} from '../../../src/resources/generated/kinds.ts';
-import type { ResourceKind } from '../../../src/resources/types.ts';
+} from '../../common/kinds.ts';
 
 /** A kind in one group version. */
 export type ServedKind = TypeMeta & {

@@ -11,11 +11,7 @@ import {
   isReservedForPod,
   withConsumer,
 } from '../../../src/resources/common/device-claims.ts';
-import type {
-  Pod,
-  PodResourceClaim,
-  ResourceClaim,
-} from '../../../src/resources/generated/kinds.ts';
+import type { Pod, PodResourceClaim, ResourceClaim } from '../../common/kinds.ts';
 import { controllerOf, controllerReference } from '../../common/owners.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';

@@ -2,15 +2,15 @@
 
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import { matchesSelector, requirementsOf } from '../../../src/resources/common/labels.ts';
+import { uncoveredRules } from '../../../src/resources/rbac/policy-rules.ts';
+import type { ObjectMeta } from '../../../src/resources/types.ts';
 import type {
   ClusterRole,
   ClusterRoleBinding,
   PolicyRule,
   Role,
   RoleBinding,
-} from '../../../src/resources/generated/kinds.ts';
-import { uncoveredRules } from '../../../src/resources/rbac/policy-rules.ts';
-import type { ObjectMeta } from '../../../src/resources/types.ts';
+} from '../../common/kinds.ts';
 
 /** `false` on a default role or binding: it is not reconciled. */
 const AUTOUPDATE = 'rbac.authorization.kubernetes.io/autoupdate';

@@ -9,7 +9,7 @@ import type {
   Role,
   RoleBinding,
   RoleRef,
-} from '../../../src/resources/generated/kinds.ts';
+} from '../../common/kinds.ts';
 import { CLUSTER_BINDINGS, CLUSTER_ROLES, type DefaultRole } from './cluster-roles.ts';
 import { CONTROLLER_ROLES, NAMESPACED_ROLES, OWN_ROLES } from './controller-roles.ts';
 import { aggregatedRules } from './decide-roles.ts';

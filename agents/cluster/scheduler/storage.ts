@@ -14,14 +14,12 @@ import type {
   CSIDriver,
   CSINode,
   CSIStorageCapacity,
-  VolumeAttachment,
-} from '../../../src/resources/generated/kinds.ts';
-import type {
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
   Pod,
   StorageClass,
+  VolumeAttachment,
 } from '../../common/kinds.ts';
 import { isControlledBy } from '../../common/owners.ts';
 import { findVolume, isDelayed, reaches } from '../../common/volume-matching.ts';

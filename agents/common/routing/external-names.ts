@@ -6,7 +6,7 @@
 import { isIP } from 'node:net';
 import { formatKey, keyOf } from '../../../src/client/keys.ts';
 import { cidrContains, unmappedIp } from '../../../src/lib/ip.ts';
-import type { Service } from '../../../src/resources/generated/kinds.ts';
+import type { Service } from '../kinds.ts';
 import type { Backend } from './model.ts';
 import type { Unfit } from './references.ts';
 import type { RoutingView } from './translation.ts';

@@ -3,7 +3,7 @@
  * but a tenant can edit those, and would get the traffic of another ingress Service.
  */
 
-import type { ConfigMap } from '../../../src/resources/generated/kinds.ts';
+import type { ConfigMap } from '../kinds.ts';
 import { PROXY_PORTS } from './ingress-services.ts';
 import type { Socket } from './model.ts';
 

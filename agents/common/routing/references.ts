@@ -3,8 +3,8 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { decodeBase64Text } from '../../../src/lib/decode-text.ts';
-import type { Secret } from '../../../src/resources/generated/kinds.ts';
 import { estimateInstructions, patternError } from '../../../src/resources/patterns/pattern.ts';
+import type { Secret } from '../kinds.ts';
 import { cachedByVersion } from './cache.ts';
 import type { Certificate, ClientTrust } from './model.ts';
 

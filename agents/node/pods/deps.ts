@@ -4,6 +4,7 @@ import type { Client } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Slots } from '../../../src/lib/slots.ts';
+import type { Pod } from '../../common/kinds.ts';
 import type { Checkpoints } from './checkpoints/checkpoints.ts';
 import type { EventRecorder } from './common/events.ts';
 import type { PodSettings } from './common/settings.ts';
@@ -11,7 +12,6 @@ import type { Devices } from './devices/devices.ts';
 import type { Freed } from './images/collector.ts';
 import type { ImageVolumes } from './images/image-volumes.ts';
 import type { Images } from './images/images.ts';
-import type { Pod } from './kinds.ts';
 import type { KubeletMetrics } from './metrics.ts';
 import type {
   ClaimSource,

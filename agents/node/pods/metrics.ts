@@ -9,7 +9,7 @@ import {
   type Reading,
   type Series,
 } from '../../../src/lib/instruments.ts';
-import type { Pod, Volume } from './kinds.ts';
+import type { Pod, Volume } from '../../common/kinds.ts';
 import type { ContainerRuntime, ControlGroups, PullOutcome } from './ports.ts';
 import type { CheckResult } from './state/containers.ts';
 import type { PodRecord } from './state/record.ts';

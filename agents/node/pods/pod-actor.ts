@@ -4,13 +4,13 @@
  */
 
 import type { ActorContext, Behaviour, ReplyRef } from '../../../src/actors/types.ts';
+import type { Pod } from '../../common/kinds.ts';
 import { type Admission, admitPod } from './admission/pod-admitter.ts';
 import { ClockSteps } from './common/deadlines.ts';
 import { podSubject } from './common/events.ts';
 import { graceSecondsOf, uidOf } from './common/pod-spec.ts';
 import { CONTAINER_EFFECTS } from './containers/container-effects.ts';
 import type { PodScope, PodServices } from './deps.ts';
-import type { Pod } from './kinds.ts';
 import { inspectPod } from './lifecycle/adopt.ts';
 import { LIFECYCLE_EFFECTS, type LifecycleScope } from './lifecycle/lifecycle-effects.ts';
 import type { ContainerSummary } from './ports.ts';

@@ -19,7 +19,7 @@ import type {
   RuntimeClass,
   Secret,
   Service,
-} from './kinds.ts';
+} from '../../common/kinds.ts';
 
 /** A port that a pod publishes on its node. */
 export type HostPort = {

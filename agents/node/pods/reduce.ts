@@ -7,6 +7,7 @@
 import { invariant, unreachable } from '../../../src/lib/invariant.ts';
 import { isClockSet } from '../../../src/lib/unset-clock.ts';
 import { sameResources } from '../../../src/resources/core/pod/resize.ts';
+import type { Pod } from '../../common/kinds.ts';
 import type { RestartBackoffOptions } from './common/settings.ts';
 import { addContainers, shiftContainerTimes } from './containers/container-state.ts';
 import { adoptContainers, reduceContainers } from './containers/reduce-containers.ts';
@@ -23,7 +24,6 @@ import {
   syncContainers,
 } from './containers/sync-containers.ts';
 import { tearDownContainers } from './containers/termination.ts';
-import type { Pod } from './kinds.ts';
 import type { AdoptedPod } from './lifecycle/adopt.ts';
 import {
   adoptTerminalPhase,

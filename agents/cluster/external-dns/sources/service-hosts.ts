@@ -1,6 +1,6 @@
 /** The hostnames of a Service, and their targets by its type. */
 
-import type { Node, Service } from '../../../../src/resources/generated/kinds.ts';
+import type { Node, Service } from '../../../common/kinds.ts';
 import { annotationOf, listOf } from './annotations.ts';
 import { balancerTargets, type Host, type Report, type SourceView } from './source.ts';
 

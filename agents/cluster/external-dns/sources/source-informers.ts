@@ -3,9 +3,9 @@
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../../src/client/reconciler.ts';
 import type { Client, InformerEvent, KindName, ObjectKey } from '../../../../src/client/types.ts';
-import type { EndpointSlice, Node, Service } from '../../../../src/resources/generated/kinds.ts';
 import { SHARE_ANNOTATION } from '../../../../src/resources/networking/share-with.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { EndpointSlice, Node, Service } from '../../../common/kinds.ts';
 import { addBalancerIndexes, serviceKeysOf, slicesOf } from '../../../common/load-balancers.ts';
 import { GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
 import { ANNOTATION_TEXTS, listOf } from './annotations.ts';

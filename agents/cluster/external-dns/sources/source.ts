@@ -1,8 +1,8 @@
 /** What the sources share: their view of the cluster, and their result before it is checked. */
 
 import type { KindName, ObjectKey } from '../../../../src/client/types.ts';
-import type { EndpointSlice, Node, Service } from '../../../../src/resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { EndpointSlice, Node, Service } from '../../../common/kinds.ts';
 import { type Annotation, annotationOf, listOf } from './annotations.ts';
 
 export interface SourceView {

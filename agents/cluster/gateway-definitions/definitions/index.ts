@@ -6,7 +6,7 @@
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionVersion,
-} from '../../../../src/resources/generated/kinds.ts';
+} from '../../../common/kinds.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../../common/routing/gateway/kinds.ts';
 import { Gateway, GatewayClass, ListenerSet } from './gateways.ts';
 import { BackendTLSPolicy, ReferenceGrant } from './policies.ts';

@@ -1,6 +1,6 @@
 /** Constructors of OpenAPI schemas and of the CEL rules that recur in them. */
 
-import type { JSONSchemaProps, ValidationRule } from '../../../../src/resources/generated/kinds.ts';
+import type { JSONSchemaProps, ValidationRule } from '../../../common/kinds.ts';
 
 export type Schema = JSONSchemaProps;
 

@@ -1,6 +1,6 @@
 /** The names, references and statuses that several kinds of the Gateway API have. */
 
-import type { CustomResourceColumnDefinition } from '../../../../src/resources/generated/kinds.ts';
+import type { CustomResourceColumnDefinition } from '../../../common/kinds.ts';
 import { GATEWAY_GROUP } from '../../../common/routing/gateway/kinds.ts';
 import {
   about,

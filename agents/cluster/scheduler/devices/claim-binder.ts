@@ -20,7 +20,7 @@ import type {
   Pod,
   ResourceClaim,
   ResourceSlice,
-} from '../../../../src/resources/generated/kinds.ts';
+} from '../../../common/kinds.ts';
 import type { ControllerContext } from '../../common/controller.ts';
 import { type DevicePlan, type DevicePlans, type DeviceView, planDevices } from './plan-devices.ts';
 import { poolId } from './pools.ts';

@@ -2,7 +2,7 @@
 
 import { withinBudget } from '../../../../src/lib/event-loop/work-budget.ts';
 import { compileDeviceSelector } from '../../../../src/resources/cel/device-selector.ts';
-import type { DeviceSelector } from '../../../../src/resources/generated/kinds.ts';
+import type { DeviceSelector } from '../../../common/kinds.ts';
 import type { PoolDevice } from './pools.ts';
 
 export type Match = { readonly matches: boolean } | { readonly error: string };

@@ -15,7 +15,7 @@ import type {
   NodeSelector,
   Pod,
   ResourceClaim,
-} from '../../../../src/resources/generated/kinds.ts';
+} from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
 import { isControlledBy } from '../../../common/owners.ts';
 import { Matcher } from './matcher.ts';

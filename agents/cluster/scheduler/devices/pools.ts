@@ -1,12 +1,7 @@
 /** The devices that a node can reach, from ResourceSlices. Pure. */
 
 import { deviceId } from '../../../../src/resources/common/device-claims.ts';
-import type {
-  Device,
-  Node,
-  ResourceSlice,
-  ResourceSliceSpec,
-} from '../../../../src/resources/generated/kinds.ts';
+import type { Device, Node, ResourceSlice, ResourceSliceSpec } from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
 import { byName } from '../../../common/owners.ts';
 

@@ -9,11 +9,7 @@ import {
   appliesTo,
   RESULTS_MAX,
 } from '../../../../src/resources/common/device-claims.ts';
-import type {
-  DeviceClass,
-  DeviceConstraint,
-  ResourceClaim,
-} from '../../../../src/resources/generated/kinds.ts';
+import type { DeviceClass, DeviceConstraint, ResourceClaim } from '../../../common/kinds.ts';
 import type { Matcher } from './matcher.ts';
 import { attributeOf, type PoolDevice } from './pools.ts';
 

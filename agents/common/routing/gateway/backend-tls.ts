@@ -2,7 +2,7 @@
 
 import { configMapTexts, decodeBase64Text } from '../../../../src/lib/decode-text.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import type { Service } from '../../../../src/resources/generated/kinds.ts';
+import type { Service } from '../../kinds.ts';
 import type { BackendTls } from '../model.ts';
 import { authoritiesOf } from '../references.ts';
 import { fieldOf, holds, itemsOf, mergeEntries, Problem, type Stored } from './conditions.ts';

@@ -1,7 +1,7 @@
 /** Resolves the backend references of one route, and keeps what its status has to say of them. */
 
 import { keyOf } from '../../../../src/client/keys.ts';
-import type { Service } from '../../../../src/resources/generated/kinds.ts';
+import type { Service } from '../../kinds.ts';
 import { backendOf, type Destination, followExternalNames } from '../external-names.ts';
 import type { Backend } from '../model.ts';
 import type { Policies, Policy } from './backend-tls.ts';

@@ -2,7 +2,7 @@
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
-import type { LabelSelector } from '../../../../src/resources/generated/kinds.ts';
+import type { LabelSelector } from '../../kinds.ts';
 import type { Certificate, ClientTrust, HostPattern } from '../model.ts';
 import { certificateOf } from '../references.ts';
 import { fieldOf, Problem } from './conditions.ts';

@@ -5,7 +5,7 @@
 
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
-import type { ResourceQuota } from '../../../../src/resources/generated/kinds.ts';
+import type { ResourceQuota } from '../../kinds.ts';
 import type { Socket } from '../model.ts';
 import { Problem } from './conditions.ts';
 import { type Gateway, type Parent, parentsOf } from './gateways.ts';

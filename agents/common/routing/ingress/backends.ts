@@ -7,13 +7,9 @@ import {
   readForeignAnnotations,
   replacementsIn,
 } from '../../../../src/resources/foreign/ingress-annotations.ts';
-import type {
-  IngressBackend,
-  Service,
-  ServicePort,
-} from '../../../../src/resources/generated/kinds.ts';
 import type { Settings } from '../../../../src/resources/networking/ingress-annotations.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { IngressBackend, Service, ServicePort } from '../../kinds.ts';
 import { cachedByVersion } from '../cache.ts';
 import { backendOf, followExternalNames } from '../external-names.ts';
 import { type Backend, type BackendTls, RETRY_STATUSES, type Retry } from '../model.ts';

@@ -6,11 +6,6 @@ import {
   labelKeyProblems,
   labelValueProblems,
 } from '../../../../src/resources/common/names-validation.ts';
-import type {
-  ConfigMap,
-  Ingress,
-  IngressClass,
-} from '../../../../src/resources/generated/kinds.ts';
 import {
   BOOLEAN,
   CIDRS,
@@ -25,6 +20,7 @@ import {
   classNameOf,
   DEFAULT_CLASS_ANNOTATION,
 } from '../../../../src/resources/networking/ingress-class.ts';
+import type { ConfigMap, Ingress, IngressClass } from '../../kinds.ts';
 import { INGRESS_CONTROLLER, SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { Certificate } from '../model.ts';
 import { createdAt, oldestFirst } from '../precedence.ts';

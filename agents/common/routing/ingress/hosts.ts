@@ -1,7 +1,7 @@
 /** Merges the rules of all Ingresses by host and path. The host's owner, then the oldest wins. */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import type { HTTPIngressPath, IngressBackend } from '../../../../src/resources/generated/kinds.ts';
+import type { HTTPIngressPath, IngressBackend } from '../../kinds.ts';
 import {
   asksForRegex,
   EVERY_PATH,

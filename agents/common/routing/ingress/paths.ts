@@ -1,6 +1,6 @@
 /** The path matches of Ingress rules and their order, as ingress-nginx has them. */
 
-import type { HTTPIngressPath } from '../../../../src/resources/generated/kinds.ts';
+import type { HTTPIngressPath } from '../../kinds.ts';
 import type { PathMatch } from '../model.ts';
 import { whyNoRegex } from '../references.ts';
 import type { ServedIngress } from './served-ingress.ts';

@@ -4,7 +4,7 @@ import { formatKey } from '../../../../src/client/keys.ts';
 import type { ObjectKey } from '../../../../src/client/types.ts';
 import { decodeBase64Text } from '../../../../src/lib/decode-text.ts';
 import { isOneLine } from '../../../../src/lib/one-line.ts';
-import type { Secret } from '../../../../src/resources/generated/kinds.ts';
+import type { Secret } from '../../kinds.ts';
 import { cachedByVersion } from '../cache.ts';
 import type { Certificate, ClientTrust } from '../model.ts';
 import {

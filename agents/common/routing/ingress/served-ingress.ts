@@ -2,7 +2,6 @@
 
 import { keyOf } from '../../../../src/client/keys.ts';
 import type { ObjectKey } from '../../../../src/client/types.ts';
-import type { Ingress } from '../../../../src/resources/generated/kinds.ts';
 import { switchesOn } from '../../../../src/resources/networking/ingress-annotation-faults.ts';
 import {
   ANNOTATION_PREFIX,
@@ -10,6 +9,7 @@ import {
   readAnnotations,
   type Settings,
 } from '../../../../src/resources/networking/ingress-annotations.ts';
+import type { Ingress } from '../../kinds.ts';
 import { cachedByVersion } from '../cache.ts';
 import type { Owners } from '../ownership/owners.ts';
 import type { Unfit } from '../references.ts';

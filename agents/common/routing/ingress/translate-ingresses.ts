@@ -4,11 +4,8 @@
 
 import { formatKey } from '../../../../src/client/keys.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import type {
-  Ingress,
-  IngressLoadBalancerIngress,
-} from '../../../../src/resources/generated/kinds.ts';
 import { whyUnserved } from '../../../../src/resources/networking/ingress-class.ts';
+import type { Ingress, IngressLoadBalancerIngress } from '../../kinds.ts';
 import { SHARED_INGRESS_SERVICE } from '../ingress-services.ts';
 import type { Socket, VirtualHost } from '../model.ts';
 import type { Owners, Reading } from '../ownership/owners.ts';

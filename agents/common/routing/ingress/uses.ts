@@ -3,7 +3,7 @@
  */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import type { HTTPIngressPath } from '../../../../src/resources/generated/kinds.ts';
+import type { HTTPIngressPath } from '../../kinds.ts';
 import { hostName, type Name, pathName } from '../ownership/names.ts';
 import type { Use } from '../ownership/owners.ts';
 import {

@@ -4,7 +4,7 @@
  */
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import type { ConfigMap } from '../../../../src/resources/generated/kinds.ts';
+import type { ConfigMap } from '../../kinds.ts';
 import { PORTS_RECORD } from '../proxy-ports.ts';
 import type { RoutingView } from '../translation.ts';
 

@@ -10,10 +10,10 @@ import {
   hostPortsOf,
   portsClash,
 } from '../../../../src/resources/core/pod/host-ports.ts';
+import type { Node, Pod } from '../../../common/kinds.ts';
 import { admitsNode } from '../../../common/node-selectors.ts';
 import { firstUntolerated } from '../../../common/taints.ts';
 import { isStatic } from '../common/static-pods.ts';
-import type { Node, Pod } from '../kinds.ts';
 import type { ResizePending } from '../state/pod.ts';
 
 /** CPU in millicores, every other resource in its base unit. */

@@ -4,8 +4,8 @@
  */
 
 import { type QosClass, qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { isCriticalPod } from '../eviction/rank.ts';
-import type { Pod } from '../kinds.ts';
 import type { PodInfo, PredicateFailure } from './fit.ts';
 
 /** The shortfall by resource. */

@@ -5,7 +5,7 @@ import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
 import { type QosClass, qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { ControlGroups } from '../ports.ts';
 import { Hierarchies } from './hierarchies.ts';
 import {

@@ -7,8 +7,8 @@ import {
   readAmounts,
 } from '../../../../src/resources/common/amounts.ts';
 import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import type { Pod, PodSpec } from '../../../common/kinds.ts';
 import { cpuQuotaOf, cpuSharesOf } from '../common/resources.ts';
-import type { Pod, PodSpec } from '../kinds.ts';
 
 /** Absent: unchanged. 0: unlimited, except in `hugePages`, where it allows none. */
 export type GroupLimits = {

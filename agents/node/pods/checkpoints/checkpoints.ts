@@ -8,8 +8,14 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import type {
+  ConfigMap,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  Secret,
+} from '../../../common/kinds.ts';
 import { containersOf } from '../common/pod-spec.ts';
-import type { ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret } from '../kinds.ts';
 import type { ClaimSource, ObjectSource, Vault } from '../ports.ts';
 import { claimNameOf } from '../volumes/claims.ts';
 

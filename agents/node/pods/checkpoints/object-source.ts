@@ -10,7 +10,7 @@ import type {
   RuntimeClass,
   Secret,
   Service,
-} from '../kinds.ts';
+} from '../../../common/kinds.ts';
 import type { ClaimSource, ObjectSource, RuntimeClasses, TrustSource } from '../ports.ts';
 import type { SavedPod } from './checkpoints.ts';
 

@@ -1,7 +1,6 @@
 /** Reads the container statuses that a pod has in the API. */
 
-import type { ContainerStatus } from '../../../../src/resources/generated/kinds.ts';
-import type { Pod } from '../kinds.ts';
+import type { ContainerStatus, Pod } from '../../../common/kinds.ts';
 
 /** Those of regular, init and ephemeral containers. */
 export function containerStatusesOf({ status }: Pod): ContainerStatus[] {

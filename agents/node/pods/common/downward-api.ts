@@ -3,7 +3,7 @@
  */
 
 import { milliOf, quantityOf } from '../../../../src/resources/common/quantity.ts';
-import type { EnvVar, Pod } from '../kinds.ts';
+import type { EnvVar, Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containerSpec } from './pod-spec.ts';
 
 type EnvSource = NonNullable<EnvVar['valueFrom']>;

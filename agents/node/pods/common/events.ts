@@ -1,7 +1,7 @@
 /** The involvedObject of pod and node events, and the recorder interface. */
 
 import type { EventRecorder as ClientEvents, EventSubject } from '../../../../src/client/events.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 
 export type EventText = {
   readonly type: 'Normal' | 'Warning';

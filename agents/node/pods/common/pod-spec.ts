@@ -1,7 +1,7 @@
 /** Accessors for the Pod object. Pure. */
 
 import { createHash } from 'node:crypto';
-import type { Container, EphemeralContainer, Pod } from '../kinds.ts';
+import type { Container, EphemeralContainer, Pod } from '../../../common/kinds.ts';
 
 export type ContainerRole = 'init' | 'sidecar' | 'main' | 'ephemeral';
 

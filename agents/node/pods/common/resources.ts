@@ -2,7 +2,7 @@
 
 import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
-import type { Container, Pod } from '../kinds.ts';
+import type { Container, Pod } from '../../../common/kinds.ts';
 import type { ContainerLimits } from '../ports.ts';
 import type { AnyContainer } from './pod-spec.ts';
 

@@ -1,6 +1,6 @@
 /** The node's settings that apply to every pod. */
 
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { FieldContext } from './downward-api.ts';
 import type { OomSettings } from './resources.ts';
 

@@ -1,7 +1,7 @@
 /** Identifies static and mirror pods, and compares desired with running static pods. Pure. */
 
 import { MIRROR_ANNOTATION } from '../../../../src/resources/core/pod/validation/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 
 export { MIRROR_ANNOTATION };
 export const HASH_ANNOTATION = 'kubernetes.io/config.hash';

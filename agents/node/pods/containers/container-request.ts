@@ -1,11 +1,11 @@
 /** Builds the runtime request for a container (the kubelet's ContainerConfig). Pure. */
 
+import type { Pod } from '../../../common/kinds.ts';
 import { expand } from '../common/downward-api.ts';
 import { LABEL, TYPE_CONTAINER } from '../common/labels.ts';
 import { type AnyContainer, graceSecondsOf, hashOf } from '../common/pod-spec.ts';
 import { limitsOf, oomScoreAdj } from '../common/resources.ts';
 import type { NodeSettings } from '../common/settings.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRequest, RuntimeMount, RuntimeResources } from '../ports.ts';
 import { cgroupParent, podLabels, runtimeName } from '../sandbox/sandbox-request.ts';
 import { type SecurityFacts, securityOf } from '../security/security-context.ts';

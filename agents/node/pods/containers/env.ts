@@ -1,6 +1,7 @@
 /** The environment of a container: service variables, envFrom, then env in order. Pure. */
 
 import { Buffer } from 'node:buffer';
+import type { ConfigMap, EnvVar, Secret } from '../../../common/kinds.ts';
 import {
   expand,
   type FieldContext,
@@ -8,7 +9,6 @@ import {
   resourceFieldValue,
 } from '../common/downward-api.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
-import type { ConfigMap, EnvVar, Secret } from '../kinds.ts';
 import type { ObjectSource } from '../ports.ts';
 import { serviceEnv } from './service-env.ts';
 

@@ -3,13 +3,13 @@
 import { chmod, mkdir, open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sleep } from '../../../../src/lib/async.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL } from '../common/labels.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import type { PodSettings } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerInspection, RuntimeMount } from '../ports.ts';
 import type { ContainerExit } from '../state/containers.ts';
 

@@ -3,9 +3,9 @@
 import { sleep } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import { KUBERNETES_VERSION } from '../../../../src/lib/version.ts';
+import type { LifecycleHandler, Pod } from '../../../common/kinds.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { LifecycleHandler, Pod } from '../kinds.ts';
 import { httpGet, httpTarget } from './http-get.ts';
 
 export type HookResult =

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { joinHostPort } from '../../../../src/lib/ip.ts';
 import { http } from '../../../../src/lib/node-http.ts';
-import type { HttpGetAction } from '../kinds.ts';
+import type { HTTPGetAction } from '../../../common/kinds.ts';
 
 export type HttpTarget = {
   readonly host: string;
@@ -35,7 +35,7 @@ const BODY_BYTES_MAX = 10 * 1024;
 
 /** The target of an httpGet action, with defaults applied. */
 export function httpTarget(
-  action: HttpGetAction,
+  action: HTTPGetAction,
   how: { readonly podIP: string; readonly port: number },
 ): HttpTarget {
   const path = action.path || '/';

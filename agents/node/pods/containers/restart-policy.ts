@@ -3,9 +3,9 @@
  * s, reset after 10 min. Pure.
  */
 
+import type { ContainerRestartRule } from '../../../common/kinds.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
-import type { ContainerRestartRule } from '../kinds.ts';
 import type { ContainerExit, ContainerRecord, RestartBackoff } from '../state/containers.ts';
 import type { PodRecord } from '../state/record.ts';
 

@@ -1,7 +1,7 @@
 /** The Docker-link environment variables for Services (enableServiceLinks). Pure. */
 
 import { joinHostPort } from '../../../../src/lib/ip.ts';
-import type { Service } from '../kinds.ts';
+import type { Service } from '../../../common/kinds.ts';
 
 /** Injected regardless of enableServiceLinks: in-cluster clients find the API through it. */
 const MASTER_SERVICE = { namespace: 'default', name: 'kubernetes' } as const;

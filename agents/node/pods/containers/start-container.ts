@@ -1,6 +1,7 @@
 /** Starts one container of a pod: image, checks, environment, mounts, create, start, postStart. */
 
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { type AnyContainer, hashOf, podLabel, targetOf } from '../common/pod-spec.ts';
@@ -8,7 +9,6 @@ import { fieldsOf } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
 import { imageIdOf, type UsableImage } from '../images/images.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRequest } from '../ports.ts';
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';

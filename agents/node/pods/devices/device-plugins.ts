@@ -3,8 +3,8 @@
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, uidOf } from '../common/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerAllocateResponse } from '../plugins/generated/device-plugin.generated.ts';
 import { grpcMessageOf } from '../plugins/grpc.ts';
 import type { ContainerEdits } from './container-edits.ts';

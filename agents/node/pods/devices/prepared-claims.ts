@@ -2,11 +2,10 @@
 
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { claimNameOf, isReservedForPod } from '../../../../src/resources/common/device-claims.ts';
-import type { PodResourceClaim } from '../../../../src/resources/generated/kinds.ts';
+import type { Pod, PodResourceClaim } from '../../../common/kinds.ts';
 import { isControlledBy } from '../../../common/owners.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { type AnyContainer, uidOf } from '../common/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
 import type { Plugin } from '../plugins/plugin.ts';
 import {
   type ClaimReference,

@@ -4,10 +4,10 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { groupByUid, nodeFilter, ownedBy } from '../common/labels.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRuntime, ContainerSummary } from '../ports.ts';
 
 type Latest = Pick<ContainerSummary, 'createdAtMs'> & { readonly restartCount: number };

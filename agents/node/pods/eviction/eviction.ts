@@ -6,8 +6,8 @@
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { EventText } from '../common/events.ts';
-import type { Pod } from '../kinds.ts';
 import type { EvictionOrder } from '../state/pod.ts';
 import { evictionMessage, hasStorageLimit, storageExcess } from './messages.ts';
 import {

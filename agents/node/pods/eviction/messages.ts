@@ -9,7 +9,7 @@ import {
   quantityOf,
   unitsOf,
 } from '../../../../src/resources/common/quantity.ts';
-import type { Pod, Volume } from '../kinds.ts';
+import type { Pod, Volume } from '../../../common/kinds.ts';
 import { type Observations, type Starved, starvedOf } from './pressure.ts';
 import { type ContainerUse, type DiskPart, diskBytes, type PodUse } from './rank.ts';
 import { levelIn, type Threshold } from './thresholds.ts';

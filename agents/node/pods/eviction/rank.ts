@@ -3,8 +3,8 @@
 import type { FilesDetails, NodeDetails } from '../../../../src/contracts/node-details.ts';
 import { addAmounts, podAmounts, readAmounts } from '../../../../src/resources/common/amounts.ts';
 import { unitsOf } from '../../../../src/resources/common/quantity.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { isStatic } from '../common/static-pods.ts';
-import type { Pod } from '../kinds.ts';
 import type { Starved } from './pressure.ts';
 
 export type DiskUse = { readonly bytes: number; readonly inodes: number };

@@ -15,7 +15,7 @@ import {
   nodeInstance,
   requestedLeaseSeconds,
 } from '../../../../src/resources/core/pod/fencing-lease.ts';
-import type { Pod } from '../../../../src/resources/generated/kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { LABEL } from '../common/labels.ts';
 import type { ContainerRuntime } from '../ports.ts';
 import type { LeasedPod, Watchdogs } from './watchdog.ts';

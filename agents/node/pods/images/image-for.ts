@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { nameProblem } from '../../../../src/resources/core/pod/image-name.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { EventText } from '../common/events.ts';
-import type { Pod } from '../kinds.ts';
 import type { PullProgress } from '../ports.ts';
 import type { ImageOutcome, Images, UsableImage } from './images.ts';
 

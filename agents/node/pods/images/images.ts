@@ -13,7 +13,7 @@ import {
   defaultPullPolicy,
   parseImageName,
 } from '../../../../src/resources/core/pod/image-name.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type {
   ContainerRuntime,
   ImageInfo,

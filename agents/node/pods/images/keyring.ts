@@ -7,7 +7,7 @@ import { decodeBase64Text, readTextFile } from '../../../../src/lib/decode-text.
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { ObjectSource, RegistryAuth } from '../ports.ts';
 import {
   type Credential,

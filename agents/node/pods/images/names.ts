@@ -1,7 +1,7 @@
 /** The names under which the container runtime knows images. Pure. */
 
 import { parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 
 /** A tag that stands for a digest. */
 const DIGEST_TAG = /^sha256-([0-9a-f]{64})$/;

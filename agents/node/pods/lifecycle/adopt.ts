@@ -1,12 +1,12 @@
 /** Reads a pod's sandbox and containers from the runtime, after a restart of the agent or actor. */
 
+import type { Pod } from '../../../common/kinds.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { ownedBy } from '../common/labels.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import { exitOf } from '../containers/exits.ts';
 import type { AdoptedContainer } from '../containers/reduce-containers.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerInspection, ContainerSummary } from '../ports.ts';
 import { adoptSandbox } from '../sandbox/sandbox-effects.ts';
 import type { Sandbox } from '../state/pod.ts';

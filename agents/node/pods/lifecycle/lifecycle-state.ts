@@ -5,13 +5,13 @@
  */
 
 import { unreachable } from '../../../../src/lib/invariant.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
 import type { ContainersStep } from '../containers/container-state.ts';
 import { hasCompleted } from '../containers/sync-containers.ts';
 import { capStopDeadlines, markContainersTerminated } from '../containers/termination.ts';
 import { EVICTED } from '../eviction/messages.ts';
-import type { Pod } from '../kinds.ts';
 import type {
   EvictionOrder,
   LifecycleAction,

@@ -5,10 +5,10 @@ import { isNotFound } from '../../../../src/client/errors.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import type { Node } from '../../../common/kinds.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import type { Devices } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
-import type { Node } from '../kinds.ts';
 import type { ContainerRuntime } from '../ports.ts';
 import type { NodeFacts } from './facts.ts';
 import {

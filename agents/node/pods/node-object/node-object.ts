@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
+import type { Node, NodeCondition, NodeStatus } from '../../../common/kinds.ts';
 import { isoSeconds } from '../../../common/times.ts';
 import type { DeviceCounts } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
-import type { Node, NodeCondition, NodeStatus } from '../kinds.ts';
 import type { ImageSummary } from '../ports.ts';
 import { allocatableOf, capacityOf, extendedResources, type Reservations } from './allocatable.ts';
 import type { NodeFacts } from './facts.ts';

@@ -4,11 +4,11 @@ import { withDeadline } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { joinHostPort } from '../../../../src/lib/ip.ts';
 import { KUBERNETES_VERSION } from '../../../../src/lib/version.ts';
+import type { HTTPGetAction, Probe } from '../../../common/kinds.ts';
 import { expand } from '../common/downward-api.ts';
 import { type HookTarget, podIPOf, portNumber } from '../containers/hooks.ts';
 import { type HttpTarget, httpGet, httpTarget, SPEAKS_TLS, urlOf } from '../containers/http-get.ts';
 import type { PodServices } from '../deps.ts';
-import type { HttpGetAction, Probe } from '../kinds.ts';
 import type { CheckResult } from '../state/containers.ts';
 import { checkGrpc } from './grpc.ts';
 import { timeoutMs } from './thresholds.ts';
@@ -116,7 +116,7 @@ async function checkTcp(
   }
 }
 
-function httpTargetOf(services: PodServices, target: HookTarget, get: HttpGetAction): HttpTarget {
+function httpTargetOf(services: PodServices, target: HookTarget, get: HTTPGetAction): HttpTarget {
   const podIP = podIPOf(services, target);
   return httpTarget(get, { podIP, port: required(target, get.port) });
 }

@@ -2,10 +2,10 @@
 
 import type { ActorContext } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import type { Probe } from '../../../common/kinds.ts';
 import { podSubject } from '../common/events.ts';
 import { type AnyContainer, containerSpec } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { Probe } from '../kinds.ts';
 import type { ProbeRun } from '../metrics.ts';
 import type { CheckResult, ProbeKind, ProbeUpdate } from '../state/containers.ts';
 import type { PodMessage } from '../state/protocol.ts';

@@ -1,6 +1,6 @@
 /** successThreshold, failureThreshold and the probe schedule. Pure. */
 
-import type { Probe } from '../kinds.ts';
+import type { Probe } from '../../../common/kinds.ts';
 import type { CheckResult, ProbeKind } from '../state/containers.ts';
 
 /** The count of consecutive equal results. */

@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { isOneLine } from '../../../../src/lib/one-line.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { ClusterDns } from '../common/settings.ts';
-import type { Pod } from '../kinds.ts';
 
 const HEADER = '# Kubernetes-managed hosts file.\n';
 const SEARCH_MAX = 32;

@@ -3,11 +3,11 @@
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readTextFile } from '../../../../src/lib/decode-text.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { podSubject } from '../common/events.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
 import type { PodSettings } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { RuntimeMount } from '../ports.ts';
 import {
   CLUSTER_DOMAIN,

@@ -1,11 +1,11 @@
 /** Performs the actions of `sandbox-state.ts`: the pause container and its CNI attachment. */
 
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { type CallContext, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { PodScope, PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRequest, PodNetworkTarget } from '../ports.ts';
 import { verifyHostUsers } from '../security/security-context.ts';
 import type { CreatedSandbox, SandboxAction } from '../state/pod.ts';

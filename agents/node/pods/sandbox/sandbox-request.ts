@@ -2,11 +2,11 @@
 
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { parseQuantity, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { LABEL, TYPE_SANDBOX } from '../common/labels.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { NodeSettings } from '../common/settings.ts';
-import type { Pod } from '../kinds.ts';
 import type {
   ContainerRequest,
   HostPort,

@@ -6,8 +6,8 @@
 import { join } from 'node:path';
 import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
 
 export type Profile =
   | { readonly kind: 'default' }

@@ -1,8 +1,8 @@
 /** Converts the securityContext of pod and container to runtime options. Pure. */
 
 import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
 import type { RuntimeSecurity } from '../ports.ts';
 import { appArmorOf, needsAppArmor, type Profile } from './profiles.ts';
 

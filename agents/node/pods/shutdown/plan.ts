@@ -1,12 +1,11 @@
 /** Plans the stop of a node's pods: their order, their time, and which of them end. Pure. */
 
 import { isNodeReady } from '../../../common/host-state.ts';
-import type { Node } from '../../../common/kinds.ts';
+import type { Node, Pod } from '../../../common/kinds.ts';
 import { controllerOf } from '../../../common/owners.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
 import { SYSTEM_CRITICAL_PRIORITY } from '../eviction/rank.ts';
-import type { Pod } from '../kinds.ts';
 
 /** `ends`: the pod fails. `stays`: its containers stop, and restart here after the boot. */
 export type Fate = 'ends' | 'stays';

@@ -6,10 +6,10 @@ import type { ActorRef, AskResult } from '../../../../src/actors/types.ts';
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { writePrivateFile } from '../../../../src/lib/private-file.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { nodeSubject } from '../common/events.ts';
 import { graceSecondsOf, podLabel, uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import { shutdownEviction } from '../state/pod.ts';
 import type { PodMessage } from '../state/protocol.ts';
 import {

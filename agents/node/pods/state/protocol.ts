@@ -1,8 +1,8 @@
 /** The messages of a pod actor and the actions of `reduce`, composed of those of the parts. */
 
 import type { ReplyRef } from '../../../../src/actors/types.ts';
+import type { Pod, PodStatus } from '../../../common/kinds.ts';
 import type { EventText } from '../common/events.ts';
-import type { Pod, PodStatus } from '../kinds.ts';
 import type { ContainerEvent, ContainerSummary } from '../ports.ts';
 import type {
   CheckResult,

@@ -1,8 +1,8 @@
 /** The agent's state for one pod. Immutable; only `reduce.ts` produces the next version. */
 
+import type { Pod } from '../../../common/kinds.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
 import { isStatic } from '../common/static-pods.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRecord } from './containers.ts';
 import type { Lifecycle, ResizePending, Sandbox, Shutdown, Volumes } from './pod.ts';
 

@@ -9,9 +9,9 @@ import { fieldErrorsMessage } from '../../../../src/resources/common/field-error
 import { typeSchema } from '../../../../src/resources/common/schema.ts';
 import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/defaults.ts';
 import { podKind } from '../../../../src/resources/core/pod/pod.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
 import { HASH_ANNOTATION, SEEN_ANNOTATION, SOURCE_ANNOTATION } from '../common/static-pods.ts';
-import type { Pod } from '../kinds.ts';
 
 export type ManifestSource = {
   readonly path: string;

@@ -9,13 +9,13 @@ import type { Client, ReconcileResult } from '../../../../src/client/types.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import type { Random } from '../../../../src/lib/random.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import {
   MIRROR_ANNOTATION,
   mirroredUid,
   nameKey,
   type StaticState,
 } from '../common/static-pods.ts';
-import type { Pod } from '../kinds.ts';
 
 export type MirrorStep = 'create' | 'delete' | 'name-taken' | 'none';
 

@@ -1,9 +1,9 @@
 /** The pod conditions that the kubelet owns, with upstream's reasons and messages. Pure. */
 
+import type { PodCondition } from '../../../common/kinds.ts';
 import { isoSeconds } from '../../../common/times.ts';
 import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import { resizingContainers } from '../containers/resize.ts';
-import type { PodCondition } from '../kinds.ts';
 import { SHUTDOWN_MESSAGE } from '../state/pod.ts';
 import type { PodRecord } from '../state/record.ts';
 

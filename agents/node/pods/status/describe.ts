@@ -1,8 +1,8 @@
 /** Resolves container names to runtime ids for logs, exec, attach and port-forward. Pure. */
 
+import type { Pod } from '../../../common/kinds.ts';
 import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { containersOf } from '../common/pod-spec.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerRecord } from '../state/containers.ts';
 import type { ContainerDescription, PodDescription } from '../state/protocol.ts';
 import type { PodRecord } from '../state/record.ts';

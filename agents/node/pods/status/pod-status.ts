@@ -1,6 +1,12 @@
 /** Computes the PodStatus from the record: the kubelet's generateAPIPodStatus. Pure. */
 
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
+import type {
+  ContainerStatus,
+  PodStatus,
+  VolumeMount,
+  VolumeMountStatus,
+} from '../../../common/kinds.ts';
 import { isoSeconds } from '../../../common/times.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
@@ -8,7 +14,6 @@ import { isReady } from '../containers/container-state.ts';
 import { actualResources } from '../containers/resize.ts';
 import { shouldRestart } from '../containers/restart-policy.ts';
 import { taggedName } from '../images/names.ts';
-import type { ContainerStatus, PodStatus, VolumeMount, VolumeMountStatus } from '../kinds.ts';
 import type { ContainerExit, ContainerRecord } from '../state/containers.ts';
 import type { PodPhaseName } from '../state/pod.ts';
 import { type PodRecord, terminalPhase } from '../state/record.ts';

@@ -1,7 +1,7 @@
 /** The strategic merge patch from the current to the desired pod status. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { PodCondition, PodStatus } from '../kinds.ts';
+import type { PodCondition, PodStatus } from '../../../common/kinds.ts';
 
 /** The status fields that the kubelet owns. */
 const OWNED_FIELDS = [

@@ -6,7 +6,7 @@ import type {
   ContainerTarget,
 } from '../../../../src/contracts/container-streams.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { ContainerRuntime, Dialer } from '../ports.ts';
 import type { ContainerDescription, PodDescription } from '../state/protocol.ts';
 import { terminalPhase } from '../state/record.ts';

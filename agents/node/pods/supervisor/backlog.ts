@@ -4,7 +4,7 @@
  * time, and namespaces take turns. Pure.
  */
 
-import type { Pod } from '../kinds.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { ContainerSummary } from '../ports.ts';
 
 export type WaitingPod = {

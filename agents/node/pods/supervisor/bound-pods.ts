@@ -4,9 +4,9 @@
  */
 
 import type { Informer, InformerEvent, ObjectKey } from '../../../../src/client/types.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import { mirroredUid } from '../common/static-pods.ts';
-import type { Pod } from '../kinds.ts';
 import { terminalPhase } from '../state/record.ts';
 
 /** `finished` and `deleting` pods have a terminal phase; the latter a deletionTimestamp as well. */

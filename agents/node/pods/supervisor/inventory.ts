@@ -3,11 +3,11 @@
 import type { ActorContext } from '../../../../src/actors/types.ts';
 import { sleep } from '../../../../src/lib/async.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { LABEL, nodeFilter, type Owned } from '../common/labels.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import { removePodResources } from '../lifecycle/lifecycle-effects.ts';
 import type { ContainerSummary } from '../ports.ts';
 import type { Inventory, PodSource, SupervisorMessage } from './pod-source.ts';

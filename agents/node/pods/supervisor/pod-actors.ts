@@ -1,10 +1,10 @@
 /** The supervisor's children: starts pod actors, at once or from a backlog, and follows their ends. */
 
 import type { ActorContext, ActorRef } from '../../../../src/actors/types.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { PodAdmitter } from '../admission/pod-admitter.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import { podBehaviour } from '../pod-actor.ts';
 import type { ContainerSummary } from '../ports.ts';
 import type { EvictionOrder } from '../state/pod.ts';

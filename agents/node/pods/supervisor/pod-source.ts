@@ -1,12 +1,12 @@
 /** The supervisor's inputs: its messages, and the API server as a source of pods. */
 
 import { isNotFound } from '../../../../src/client/errors.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import type { SavedPod } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject, Objects } from '../checkpoints/object-source.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { uidOf } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerEvent, ContainerSummary } from '../ports.ts';
 import { type BoundPodEvent, BoundPods } from './bound-pods.ts';
 

@@ -12,6 +12,7 @@ import type {
 } from '../../../../src/actors/types.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { withResourcesOf } from '../../../../src/resources/core/pod/resize.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { referencesOf } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject } from '../checkpoints/object-source.ts';
 import { groupByUid, ownedBy } from '../common/labels.ts';
@@ -25,7 +26,6 @@ import {
   staticState,
 } from '../common/static-pods.ts';
 import type { PodServices } from '../deps.ts';
-import type { Pod } from '../kinds.ts';
 import type { ContainerSummary } from '../ports.ts';
 import type { PodMessage } from '../state/protocol.ts';
 import { terminalPhase } from '../state/record.ts';

@@ -1,7 +1,12 @@
 /** Finds the volumes that a pod uses, and resolves its claims to PersistentVolumes. Pure. */
 
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  Volume,
+} from '../../../common/kinds.ts';
 import { containersOf } from '../common/pod-spec.ts';
-import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from '../kinds.ts';
 import type { ClaimSource } from '../ports.ts';
 
 /** The volume that a claim is bound to. */

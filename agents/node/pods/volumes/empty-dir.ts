@@ -2,9 +2,9 @@
 
 import { chmod, chown, mkdir } from 'node:fs/promises';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
+import type { Pod, Volume } from '../../../common/kinds.ts';
 import type { FieldContext } from '../common/downward-api.ts';
 import { memoryBytes } from '../common/resources.ts';
-import type { Pod, Volume } from '../kinds.ts';
 import type { Mounter } from './mounter.ts';
 
 type EmptyDir = NonNullable<Volume['emptyDir']>;

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import type { Volume } from '../kinds.ts';
+import type { Volume } from '../../../common/kinds.ts';
 import { setVolumeOwnership } from './ownership.ts';
 
 type GitRepo = NonNullable<Volume['gitRepo']>;

@@ -3,9 +3,9 @@
 import { realpath } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
 import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import type { Pod, VolumeMount } from '../../../common/kinds.ts';
 import { expand } from '../common/downward-api.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
-import type { Pod, VolumeMount } from '../kinds.ts';
 import type { RuntimeDevice, RuntimeMount } from '../ports.ts';
 import type { VolumeManager } from './volume-manager.ts';
 

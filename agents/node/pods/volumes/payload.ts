@@ -1,15 +1,15 @@
 /** The files of configMap, secret, downwardAPI and projected volumes. Pure. */
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
-import { type FieldContext, fieldValue, resourceFieldValue } from '../common/downward-api.ts';
 import type {
   ClusterTrustBundle,
-  DownwardItem,
+  DownwardAPIVolumeFile,
   KeyToPath,
   Pod,
-  ProjectedSource,
   Volume,
-} from '../kinds.ts';
+  VolumeProjection,
+} from '../../../common/kinds.ts';
+import { type FieldContext, fieldValue, resourceFieldValue } from '../common/downward-api.ts';
 import type { ObjectSource, TrustSource } from '../ports.ts';
 import type { Payload, VolumeFile } from './atomic-writer.ts';
 
@@ -33,7 +33,7 @@ type Files = Map<string, VolumeFile>;
 const MODE_DEFAULT = 0o644;
 const TOKEN_MODE = 0o600;
 
-type Source = NonNullable<ProjectedSource['clusterTrustBundle']>;
+type Source = NonNullable<VolumeProjection['clusterTrustBundle']>;
 
 export type Anchors =
   | { readonly kind: 'found'; readonly pem: string }
@@ -146,7 +146,7 @@ function addKeys(
 function addDownward(
   context: PayloadContext,
   files: Files,
-  items: readonly DownwardItem[],
+  items: readonly DownwardAPIVolumeFile[],
   defaultMode = MODE_DEFAULT,
 ): string | undefined {
   for (const { path, mode, fieldRef, resourceFieldRef } of items) {
@@ -164,7 +164,7 @@ function addDownward(
 function addProjected(
   context: PayloadContext,
   files: Files,
-  source: ProjectedSource,
+  source: VolumeProjection,
   defaultMode: number | undefined,
 ): string | undefined {
   const { configMap, secret, downwardAPI, serviceAccountToken, clusterTrustBundle } = source;

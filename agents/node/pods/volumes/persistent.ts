@@ -4,9 +4,9 @@ import { mkdir, readlink, symlink, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { VOLUME_SETTINGS } from '../../../../src/resources/core/volumes/storage.ts';
+import type { PersistentVolume, Pod, Volume } from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
 import type { FieldContext } from '../common/downward-api.ts';
-import type { PersistentVolume, Pod, Volume } from '../kinds.ts';
 import type { ClaimSource } from '../ports.ts';
 import {
   claimedVolume,

@@ -1,7 +1,7 @@
 /** The token manager: caches service account tokens and refreshes them before they expire. */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
-import type { Pod, Volume } from '../kinds.ts';
+import type { Pod, Volume } from '../../../common/kinds.ts';
 import type { ServiceAccountTokens } from '../ports.ts';
 import type { Tokens } from './payload.ts';
 

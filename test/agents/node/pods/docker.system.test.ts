@@ -1,7 +1,7 @@
 /** The pod agent on a real Docker daemon: what only real processes, mounts and namespaces can show. */
 
 import t from 'tap';
-import type { Pod } from '../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { PAUSE_REAPING_COMMAND } from '../../../../agents/node/pods/runtime/sandbox-image.ts';
 import { systemMounter } from '../../../../agents/node/pods/volumes/mounter.ts';

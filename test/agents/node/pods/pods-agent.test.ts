@@ -2,8 +2,8 @@
 
 import { type AddressInfo, createServer } from 'node:net';
 import t from 'tap';
+import type { Pod } from '../../../../agents/common/kinds.ts';
 import { LABEL } from '../../../../agents/node/pods/common/labels.ts';
-import type { Pod } from '../../../../agents/node/pods/kinds.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { until } from '../../../support/dockerd.ts';
 import { MemoryImages } from './memory-images.ts';

@@ -1,8 +1,8 @@
 /** One pass of `syncPod`, as tables: a record and the actions that follow. */
 
 import t from 'tap';
+import type { Container, Pod } from '../../../../agents/common/kinds.ts';
 import { limitsOf } from '../../../../agents/node/pods/common/resources.ts';
-import type { Container, Pod } from '../../../../agents/node/pods/kinds.ts';
 import type { ContainerRecord, Resize } from '../../../../agents/node/pods/state/containers.ts';
 import type { PodAction } from '../../../../agents/node/pods/state/protocol.ts';
 import type { PodRecord } from '../../../../agents/node/pods/state/record.ts';

@@ -1,8 +1,7 @@
 /** The Secrets and service account tokens that are passed to a driver. */
 
-import type { CSIDriver, SecretReference } from '../../../../../src/resources/generated/kinds.ts';
+import type { CSIDriver, Pod, SecretReference } from '../../../../common/kinds.ts';
 import { isoSeconds } from '../../../../common/times.ts';
-import type { Pod } from '../../kinds.ts';
 import type { CsiDeps } from './types.ts';
 
 /** The `secrets` of a request. Throws if the Secret is missing. */

@@ -18,8 +18,8 @@ import {
   requiresAttach,
   uniqueVolumeName,
 } from '../../../../../src/resources/storage/csi-volumes.ts';
+import type { Node, PersistentVolumeClaim } from '../../../../common/kinds.ts';
 import { uidOf } from '../../common/pod-spec.ts';
-import type { Node, PersistentVolumeClaim } from '../../kinds.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';
 import type { Plugin } from '../../plugins/plugin.ts';
 import { mountedAt, type Outcome, setUpFailed } from '../outcome.ts';

@@ -1,9 +1,9 @@
 /** The entry to CSI volumes. It loads their code, and gRPC with it, at first use. */
 
 import { join, relative } from 'node:path';
+import type { Pod, Volume } from '../../../../common/kinds.ts';
 import { podSubject } from '../../common/events.ts';
 import { containersOf } from '../../common/pod-spec.ts';
-import type { Pod, Volume } from '../../kinds.ts';
 import type { PluginHandler } from '../../plugins/plugin.ts';
 import { namesIn } from '../mounter.ts';
 import type { Outcome } from '../outcome.ts';

@@ -6,9 +6,9 @@ import {
   quantityOf,
   unitsOf,
 } from '../../../../../src/resources/common/quantity.ts';
+import type { PersistentVolumeClaim } from '../../../../common/kinds.ts';
 import { isoSeconds } from '../../../../common/times.ts';
 import { type EventText, podSubject } from '../../common/events.ts';
-import type { PersistentVolumeClaim } from '../../kinds.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';
 import { secretsOf } from './credentials.ts';
 import { isFinalError } from './drivers.ts';

@@ -5,12 +5,11 @@ import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import { sameJson } from '../../../../../src/resources/common/equality.ts';
-import type { CSINode, CSINodeDriver } from '../../../../../src/resources/generated/kinds.ts';
 import {
   attachedVolumes,
   uniqueVolumeName,
 } from '../../../../../src/resources/storage/csi-volumes.ts';
-import type { Node } from '../../kinds.ts';
+import type { CSINode, CSINodeDriver, Node } from '../../../../common/kinds.ts';
 import type { Driver, Drivers } from './drivers.ts';
 import type { Records } from './records.ts';
 import type { CsiDeps } from './types.ts';

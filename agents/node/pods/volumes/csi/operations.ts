@@ -1,8 +1,8 @@
 /** Stage, publish and their undoing. The caller holds the volume's lock. */
 
 import { hasCode } from '../../../../../src/lib/errors.ts';
-import type { CSIDriver } from '../../../../../src/resources/generated/kinds.ts';
 import { attachmentName } from '../../../../../src/resources/storage/csi-volumes.ts';
+import type { CSIDriver } from '../../../../common/kinds.ts';
 import { uidOf } from '../../common/pod-spec.ts';
 import { performInSubprocess } from '../file-work.ts';
 import { secretsOf, tokenContextOf } from './credentials.ts';

@@ -7,9 +7,10 @@ import { invariant } from '../../../../../src/lib/invariant.ts';
 import type {
   CSIDriver,
   CSIPersistentVolumeSource,
-} from '../../../../../src/resources/generated/kinds.ts';
+  PersistentVolume,
+  Pod,
+} from '../../../../common/kinds.ts';
 import { uidOf } from '../../common/pod-spec.ts';
-import type { PersistentVolume, Pod } from '../../kinds.ts';
 import {
   VolumeCapability_AccessMode_Mode as MODE,
   type VolumeCapabilitySchema,

@@ -3,8 +3,8 @@
 import type { Client } from '../../../../../src/client/types.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../../src/lib/logger.ts';
+import type { PersistentVolume, Pod, Volume } from '../../../../common/kinds.ts';
 import type { EventRecorder } from '../../common/events.ts';
-import type { PersistentVolume, Pod, Volume } from '../../kinds.ts';
 import type { UserFiles } from '../file-work.ts';
 import type { TokenManager } from '../tokens.ts';
 

@@ -4,6 +4,7 @@
  */
 
 import t from 'tap';
+import type { Node, Pod } from '../../../../../agents/common/kinds.ts';
 import {
   failedPredicates,
   podInfoOf,
@@ -11,7 +12,6 @@ import {
   requestsOf,
 } from '../../../../../agents/node/pods/admission/fit.ts';
 import { selectVictims } from '../../../../../agents/node/pods/admission/preemption.ts';
-import type { Node, Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { readAmounts } from '../../../../../src/resources/common/amounts.ts';
 
 type Resources = Record<string, string>;

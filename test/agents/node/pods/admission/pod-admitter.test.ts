@@ -4,11 +4,11 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import {
   type AdmitterPorts,
   PodAdmitter,
 } from '../../../../../agents/node/pods/admission/pod-admitter.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
 import { isReady, NODE, type TestNode } from '../support/cluster.ts';

@@ -1,7 +1,7 @@
 /** In-place resizes against the node's allocatable, on the whole agent with the in-memory runtime. */
 
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady, NODE, type TestNode } from '../support/cluster.ts';
 import { containerId, remove, restarts, sleeper, world } from '../support/world.ts';

@@ -2,10 +2,10 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createControlGroups } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';

@@ -3,12 +3,12 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import {
   createControlGroups,
   removeControlGroups,
 } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const ROOT = `/skein-test-${process.pid}`;

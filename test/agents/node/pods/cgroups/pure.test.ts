@@ -1,6 +1,7 @@
 /** Names, figures and files of control groups, as the kernel and Docker are told them. */
 
 import t from 'tap';
+import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { filesOf, weightOf } from '../../../../../agents/node/pods/cgroups/files.ts';
 import {
   type GroupLimits,
@@ -19,7 +20,6 @@ import {
   podGroup,
   rootGroup,
 } from '../../../../../agents/node/pods/cgroups/tree.ts';
-import type { Container, Pod } from '../../../../../agents/node/pods/kinds.ts';
 
 const UID = '8a61ce2a-1f0b';
 const OPTIONS = { podPidsMax: 0, hugePageSizes: [] };

@@ -3,11 +3,11 @@
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createControlGroups } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { CONTAINER_EFFECTS } from '../../../../../agents/node/pods/containers/container-effects.ts';
 import type { PodScope } from '../../../../../agents/node/pods/deps.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { started } from '../support/records.ts';

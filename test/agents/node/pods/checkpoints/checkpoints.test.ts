@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import type { Pod, Secret } from '../../../../../agents/common/kinds.ts';
 import { Checkpoints } from '../../../../../agents/node/pods/checkpoints/checkpoints.ts';
-import type { Pod, Secret } from '../../../../../agents/node/pods/kinds.ts';
 import { ValueCipher } from '../../../../../src/encryption/value-cipher.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 

@@ -1,6 +1,7 @@
 /** A container's environment, downward API values, resources and restart backoff. */
 
 import t from 'tap';
+import type { Container, Pod, Service } from '../../../../../agents/common/kinds.ts';
 import {
   expand,
   fieldValue,
@@ -15,7 +16,6 @@ import {
   restartBackoffUpTo,
 } from '../../../../../agents/node/pods/containers/restart-policy.ts';
 import { serviceEnv } from '../../../../../agents/node/pods/containers/service-env.ts';
-import type { Container, Pod, Service } from '../../../../../agents/node/pods/kinds.ts';
 import { qosClassOf } from '../../../../../src/resources/core/pod/qos.ts';
 import { pod } from '../support/records.ts';
 

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
+import type { HTTPGetAction } from '../../../../../agents/common/kinds.ts';
 import { httpGet, httpTarget } from '../../../../../agents/node/pods/containers/http-get.ts';
-import type { HttpGetAction } from '../../../../../agents/node/pods/kinds.ts';
 
 const server = createServer(({ url, headers }, response) => {
   if (url === '/long') return response.end('x'.repeat(20_000));
@@ -15,7 +15,7 @@ await once(server, 'listening');
 t.teardown(() => server.close());
 const { port } = server.address() as AddressInfo;
 
-async function get(action: Omit<HttpGetAction, 'port'>): Promise<string> {
+async function get(action: Omit<HTTPGetAction, 'port'>): Promise<string> {
   const target = httpTarget({ ...action, port }, { podIP: '127.0.0.1', port });
   const result = await httpGet(target, { userAgent: 'test', signal: new AbortController().signal });
   return result.kind === 'answered' ? result.body : result.message;

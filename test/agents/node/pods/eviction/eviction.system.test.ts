@@ -2,8 +2,8 @@
 
 import { totalmem } from 'node:os';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';

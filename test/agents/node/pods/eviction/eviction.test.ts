@@ -1,6 +1,7 @@
 /** The actor that looks after a node, over a world in memory. */
 
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import {
   type EvictionPorts,
   evictionBehaviour,
@@ -8,7 +9,6 @@ import {
 import type { Observations } from '../../../../../agents/node/pods/eviction/pressure.ts';
 import type { PodUse } from '../../../../../agents/node/pods/eviction/rank.ts';
 import { readThresholds } from '../../../../../agents/node/pods/eviction/thresholds.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import type { EvictionOrder } from '../../../../../agents/node/pods/state/pod.ts';
 import { createActorSystem } from '../../../../../src/actors/system.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';

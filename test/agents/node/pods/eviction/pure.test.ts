@@ -1,6 +1,7 @@
 /** When a node is short of something, who goes for it, and what is said. */
 
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { LABEL, TYPE_CONTAINER } from '../../../../../agents/node/pods/common/labels.ts';
 import { removeDeadContainers } from '../../../../../agents/node/pods/eviction/dead-containers.ts';
 import { pressureRefusal } from '../../../../../agents/node/pods/eviction/eviction-manager.ts';
@@ -28,7 +29,6 @@ import {
   readThresholds,
   type Signal,
 } from '../../../../../agents/node/pods/eviction/thresholds.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import type { ContainerSummary } from '../../../../../agents/node/pods/ports.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';

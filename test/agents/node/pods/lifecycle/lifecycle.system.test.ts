@@ -3,7 +3,7 @@
 import { mkdir, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';

@@ -3,7 +3,7 @@
 import { createServer as createHttp } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';

@@ -1,8 +1,8 @@
 /** What Docker is asked for, where the machine of the system tests cannot show the effect. */
 
 import t from 'tap';
+import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { containerRequest } from '../../../../../agents/node/pods/containers/container-request.ts';
-import type { Container, Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
 import { sandboxRequest } from '../../../../../agents/node/pods/sandbox/sandbox-request.ts';
 import { pod } from '../support/records.ts';

@@ -2,8 +2,8 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import {
   hostsFile,
   resolvConf,

@@ -2,7 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';

@@ -3,7 +3,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Container, Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';

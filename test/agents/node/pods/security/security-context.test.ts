@@ -3,8 +3,8 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { AnyContainer } from '../../../../../agents/node/pods/common/pod-spec.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
 import {
   appArmorOf,

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import {
   allowanceOf,
   fateOf,

@@ -2,7 +2,7 @@
 
 import t, { type Test } from 'tap';
 import { podCondition } from '../../../../../agents/cluster/common/pods.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../../agents/node/pods/shutdown/plan.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady, NODE } from '../support/cluster.ts';

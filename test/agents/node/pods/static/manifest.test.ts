@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import {
   compareStatic,
   isStatic,
@@ -9,7 +10,6 @@ import {
   type StaticState,
   staticState,
 } from '../../../../../agents/node/pods/common/static-pods.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { readManifests } from '../../../../../agents/node/pods/static/directory.ts';
 import { readManifest } from '../../../../../agents/node/pods/static/manifest.ts';
 import { decideMirror, mirrorOf } from '../../../../../agents/node/pods/static/mirrors.ts';

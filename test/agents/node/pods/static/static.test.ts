@@ -3,7 +3,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady, NODE } from '../support/cluster.ts';
 import { CutClient } from '../support/cut-client.ts';

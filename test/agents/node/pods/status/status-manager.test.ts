@@ -1,7 +1,7 @@
 /** The status in the API converges on the node's record, even after writes by others. */
 
 import t from 'tap';
-import type { Pod, PodStatus } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod, PodStatus } from '../../../../../agents/common/kinds.ts';
 import type { Client } from '../../../../../src/client/types.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { interceptClient } from '../../../../support/intercept-client.ts';

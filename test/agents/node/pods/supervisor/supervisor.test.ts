@@ -3,8 +3,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { Checkpoints } from '../../../../../agents/node/pods/checkpoints/checkpoints.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import { SLOT_MS, SLOTS } from '../../../../../agents/node/pods/supervisor/backlog.ts';
 import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { PodsAgentDeps, PodsAgentOptions } from '../../../../../agents/node/pods/options.ts';
 import { createPodsAgent, type PodsAgent } from '../../../../../agents/node/pods/pods-agent.ts';
 import type {

@@ -1,8 +1,8 @@
 /** Pods and records for the tables of the pure parts. */
 
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { updateContainer } from '../../../../../agents/node/pods/containers/container-state.ts';
 import { RESTART_BACKOFF_DEFAULTS } from '../../../../../agents/node/pods/containers/restart-policy.ts';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
 import {
   initialRecord,
   type ReducedRecord,

@@ -12,7 +12,7 @@ import type {
   PersistentVolumeClaim,
   Pod,
   Secret,
-} from '../../../../../agents/node/pods/kinds.ts';
+} from '../../../../../agents/common/kinds.ts';
 import type {
   ClaimSource,
   ObjectSource,

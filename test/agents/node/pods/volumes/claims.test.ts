@@ -7,7 +7,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   Pod,
-} from '../../../../../agents/node/pods/kinds.ts';
+} from '../../../../../agents/common/kinds.ts';
 import type { NfsShare } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { pod } from '../support/records.ts';
 import {

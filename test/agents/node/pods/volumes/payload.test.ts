@@ -1,7 +1,7 @@
 /** clusterTrustBundle projections. */
 
 import t from 'tap';
-import type { ClusterTrustBundle } from '../../../../../agents/node/pods/kinds.ts';
+import type { ClusterTrustBundle } from '../../../../../agents/common/kinds.ts';
 import { trustAnchors } from '../../../../../agents/node/pods/volumes/payload.ts';
 
 const certificate = (text: string) =>

@@ -12,7 +12,7 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { TokenRequest } from '../../../../../agents/node/pods/ports.ts';
 import { writeAtomically } from '../../../../../agents/node/pods/volumes/atomic-writer.ts';
 import { hugePageSize } from '../../../../../agents/node/pods/volumes/empty-dir.ts';

@@ -3,7 +3,7 @@
 import { mkdir, readdir, readFile, statfs, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Pod } from '../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import { UserFiles } from '../../../../../agents/node/pods/volumes/file-work.ts';

@@ -3,7 +3,7 @@
 import { mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Test } from 'tap';
-import type { Pod } from '../../../../../../agents/node/pods/kinds.ts';
+import type { Pod } from '../../../../../../agents/common/kinds.ts';
 import { Node } from '../../../../../../agents/node/pods/plugins/generated/csi.generated.ts';
 import { type GrpcServer, serveGrpc } from '../../../../../../agents/node/pods/plugins/grpc.ts';
 import { type Clock, systemClock } from '../../../../../../src/lib/clock.ts';
