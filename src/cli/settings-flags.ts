@@ -3,8 +3,8 @@
  * the configuration file.
  */
 
-import { access } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { exists } from '../lib/missing-files.ts';
 import { nameAsGiven, resolveConfig, settingOf } from '../settings/config.ts';
 import { readConfigFile } from '../settings/config-file.ts';
 import {
@@ -67,9 +67,3 @@ async function settledName(dataDir: string): Promise<string | undefined> {
   const file = await readClusterFile(dataPaths(dataDir).cluster).catch(() => undefined);
   return file?.node;
 }
-
-const exists = (path: string): Promise<boolean> =>
-  access(path).then(
-    () => true,
-    () => false,
-  );

@@ -1,9 +1,10 @@
 /** Finds what k3s, Podman and others have left on a host, which a user may expect Skein to read. */
 
-import { access, readdir, readlink } from 'node:fs/promises';
+import { readdir, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readConfig } from '../../agents/node/network/cni.ts';
 import { readTextFile } from '../lib/decode-text.ts';
+import { exists } from '../lib/missing-files.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type Leftover = { readonly what: string; readonly remedy: string };
@@ -139,13 +140,6 @@ async function networkRows({ cniConfDir }: Settings, root: string): Promise<Row[
       remedy: "delete Flannel's file there, and the built-in network applies",
     },
   ];
-}
-
-function exists(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
 }
 
 function hasEntry(name: RegExp): (path: string) => Promise<boolean> {

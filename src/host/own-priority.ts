@@ -7,10 +7,11 @@
  * same (`skein service`), and the cgroup is not changed.
  */
 
-import { access, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PROCESS_NICE, raiseProcessPriority } from '../lib/linux/thread-priority.ts';
 import type { Logger } from '../lib/logger.ts';
+import { exists } from '../lib/missing-files.ts';
 
 /** As a kubelet's: only processes that must never be killed come later. */
 export const OOM_SCORE_ADJUST = -999;
@@ -157,11 +158,4 @@ async function isOurs(group: string): Promise<boolean> {
 async function readWeight(path: string): Promise<number | undefined> {
   const text = await readFile(path, 'utf8').catch(() => undefined);
   return text === undefined ? undefined : Number(/\d+/.exec(text)?.[0]);
-}
-
-function exists(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
 }

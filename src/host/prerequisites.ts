@@ -3,8 +3,8 @@
  * its remedy.
  */
 
-import { access, constants } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
+import { exists } from '../lib/missing-files.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type Prerequisite = {
@@ -22,13 +22,6 @@ const PROGRAMS = [
   { name: 'busybox', package: 'busybox-static' },
 ];
 const CNI_PLUGINS = ['ptp', 'host-local'];
-
-async function exists(path: string, mode = constants.F_OK): Promise<boolean> {
-  return access(path, mode).then(
-    () => true,
-    () => false,
-  );
-}
 
 async function findIn(directories: readonly string[], name: string): Promise<boolean> {
   for (const directory of directories) if (await exists(`${directory}/${name}`)) return true;

@@ -1,9 +1,10 @@
 /** Access to a lab's hosts: terminal, logs and the event loop stalls in them, images. */
 
 import { createReadStream } from 'node:fs';
-import { access, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
 import type { StallFacts } from '../lib/event-loop/loop-watch.ts';
+import { exists } from '../lib/missing-files.ts';
 import { execInHost, pathInHost } from './host.ts';
 import { hostOf } from './plan.ts';
 import { isAlive } from './processes.ts';
@@ -31,7 +32,7 @@ export async function labExec(
 export async function labLogFile(name: string, hostName: string): Promise<string> {
   const { plan } = await openLab(name);
   const path = `${hostOf(plan, hostName).dir}/skein.log`;
-  if (await isReadable(path)) return path;
+  if (await exists(path)) return path;
   throw new SkeinError(
     'config-invalid',
     `host ${hostName} has no log yet: Skein was never started there; see: skein lab status${nameFlag(name)}`,
@@ -46,7 +47,7 @@ export async function labLoadImage(name: string, source: string, report: Report)
   const lab = await openLab(name);
   const { default: Docker } = await import('dockerode');
   const { dockerAt } = await import('../lib/docker-client.ts');
-  const isFile = await isReadable(source);
+  const isFile = await exists(source);
   const open = async (): Promise<NodeJS.ReadableStream> => {
     if (isFile) return createReadStream(source);
     try {
@@ -69,12 +70,6 @@ export async function labLoadImage(name: string, source: string, report: Report)
     }),
   );
 }
-
-const isReadable = (path: string): Promise<boolean> =>
-  access(path).then(
-    () => true,
-    () => false,
-  );
 
 type ImageLoader = {
   loadImage(stream: NodeJS.ReadableStream): Promise<NodeJS.ReadableStream>;

@@ -4,10 +4,11 @@
  * state: a fault remains when the process ends, like that of a broken disk.
  */
 
-import { access, mkdir, open, readFile, rename } from 'node:fs/promises';
+import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
+import { exists } from '../lib/missing-files.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 
@@ -126,11 +127,7 @@ export async function buildShim(plan: LabPlan): Promise<void> {
  */
 export async function shimEnvironment(plan: LabPlan, host: HostPlan): Promise<string[]> {
   const path = blockFile(host);
-  const there = await access(path).then(
-    () => true,
-    () => false,
-  );
-  if (!there) {
+  if (!(await exists(path))) {
     await mkdir(host.dir, { recursive: true, mode: 0o700 });
     const block = Buffer.alloc(BLOCK_BYTES);
     encodeFaults(NO_FAULTS).copy(block);

@@ -3,8 +3,9 @@
  * lab's state.
  */
 
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { runCommand } from '../lib/linux/command.ts';
+import { exists } from '../lib/missing-files.ts';
 import { labRoot } from './state.ts';
 
 /**
@@ -69,12 +70,9 @@ async function processes(name: string): Promise<readonly string[]> {
 
 async function files(name: string): Promise<readonly string[]> {
   const path = `${labRoot()}/${name}`;
-  const exists = await stat(path).then(
-    () => true,
-    () => false,
-  );
+  const isThere = await exists(path);
   const mounts = (await readFile('/proc/self/mountinfo', 'utf8'))
     .split('\n')
     .filter((line) => line.includes(`${path}/`));
-  return [...(exists ? [`directory ${path}`] : []), ...mounts.map((line) => `mount ${line}`)];
+  return [...(isThere ? [`directory ${path}`] : []), ...mounts.map((line) => `mount ${line}`)];
 }

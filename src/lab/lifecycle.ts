@@ -3,11 +3,11 @@
  * state and does the rest, so that an interrupted command can be run again.
  */
 
-import { access } from 'node:fs/promises';
 import { awaitProgress } from '../control/await-progress.ts';
 import { callControl, DEFAULT_DATA_DIR } from '../control/client.ts';
 import { observeStart } from '../control/start-progress.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { exists } from '../lib/missing-files.ts';
 import { cgroupOf, killHost, removeCgroups, startInit, waitForInit } from './host.ts';
 import { buildShim, shimEnvironment } from './host-faults.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
@@ -237,10 +237,7 @@ async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
 
 /** True once the host has been part of a cluster: then `skein up` suffices to start it. */
 async function hasJoined(host: HostPlan): Promise<boolean> {
-  return access(`${host.dir}/root${DEFAULT_DATA_DIR}/cluster.json`).then(
-    () => true,
-    () => false,
-  );
+  return exists(`${host.dir}/root${DEFAULT_DATA_DIR}/cluster.json`);
 }
 
 /** Starts the host's Skein process unless it runs, and waits until it answers. */

@@ -21,6 +21,7 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
+import { ifMissing } from '../lib/missing-files.ts';
 import type { Random } from '../lib/random.ts';
 import type { HostPlan } from './plan.ts';
 
@@ -185,7 +186,8 @@ export async function loseFrom(
   }
   // The directory may have been removed; removals of directories are not in the journal, and not
   // reverted.
-  for (const record of loss.names) await revertName(record, place.outside).catch(ignoreMissing);
+  for (const record of loss.names)
+    await revertName(record, place.outside).catch(ifMissing(undefined));
   await rm(place.journal, { force: true });
   return { writes: loss.writes.length, names: loss.names.length };
 }
@@ -251,10 +253,6 @@ async function filesByInode(directory: string): Promise<Map<number, string>> {
     found.set((await stat(path)).ino, path);
   }
   return found;
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): void {
-  if (error.code !== 'ENOENT') throw error;
 }
 
 const inodeOf = (path: string): Promise<number | undefined> =>

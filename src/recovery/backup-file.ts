@@ -4,9 +4,10 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { access, type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { SkeinError } from '../lib/errors.ts';
+import { exists } from '../lib/missing-files.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SnapshotSurvey, surveySnapshot } from '../store/snapshot.ts';
 import { type BackupHeader, BackupReader } from './backup-format.ts';
@@ -73,11 +74,9 @@ export async function writeBackupFile(
 
 /** Rejects with config-invalid when `path` exists. */
 export async function refuseExisting(path: string): Promise<void> {
-  const exists = await access(path).then(
-    () => true,
-    () => false,
-  );
-  if (exists) throw new SkeinError('config-invalid', `${path} exists already; choose another name`);
+  if (await exists(path)) {
+    throw new SkeinError('config-invalid', `${path} exists already; choose another name`);
+  }
 }
 
 export type OpenBackup = {

@@ -5,6 +5,7 @@
  */
 
 import { type FileHandle, open } from 'node:fs/promises';
+import { ifMissing } from '../missing-files.ts';
 import { koffi } from './ffi.ts';
 
 export interface FileLock {
@@ -46,9 +47,7 @@ export async function lockFile(path: string): Promise<LockOutcome> {
  * outcome is a lock as well.
  */
 export async function shareLock(path: string): Promise<LockOutcome> {
-  const file = await open(path, 'r').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-  });
+  const file = await open(path, 'r').catch(ifMissing(undefined));
   return file ? take(file, LOCK_SHARED) : locked(undefined);
 }
 

@@ -3,6 +3,7 @@
 import { readdir, realpath, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SkeinError } from '../errors.ts';
+import { ifMissing } from '../missing-files.ts';
 import { runCommand } from './command.ts';
 import { pointsWithin, readMounts } from './mounts.ts';
 
@@ -49,8 +50,5 @@ export async function removeTree(directory: string): Promise<void> {
 }
 
 function realDirectory(path: string): Promise<string | undefined> {
-  return realpath(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined;
-    throw error;
-  });
+  return realpath(path).catch(ifMissing(undefined));
 }

@@ -2,6 +2,7 @@
 
 import { access, mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { exists } from '../../../../src/lib/missing-files.ts';
 import { fieldsOf } from '../usage/cgroup.ts';
 import { parseCgroup } from '../usage/parse.ts';
 import { CONTAINER_FILES, filesOf, type GroupFile } from './files.ts';
@@ -34,10 +35,7 @@ export class Hierarchies {
   /** True if the cgroup exists in the cpu hierarchy. */
   async has(path: string): Promise<boolean> {
     const directory = await this.#directory('cpu', path);
-    return access(directory).then(
-      () => true,
-      () => false,
-    );
+    return exists(directory);
   }
 
   /** Creates the cgroup and its parents. Idempotent. */

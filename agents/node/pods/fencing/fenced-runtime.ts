@@ -2,10 +2,10 @@
 
 import { readdir } from 'node:fs/promises';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { LABEL } from '../common/labels.ts';
 import type { ContainerRuntime } from '../ports.ts';
 import { LeaseKeeper, type LeaseKeeperComponents } from './lease-keeper.ts';
-import { emptyIfMissing } from './watchdog.ts';
 
 export type FencingComponents = Omit<LeaseKeeperComponents, 'runtime' | 'hasCheckpoint'> & {
   readonly runtime: ContainerRuntime;
@@ -23,7 +23,7 @@ export async function startFencing(
   { nodeName, root }: { readonly nodeName: string; readonly root: string },
 ): Promise<Fencing> {
   const hasCheckpoint = async (uid: string) =>
-    (await readdir(`${root}/pods/${uid}`).catch(emptyIfMissing)).length > 0;
+    (await readdir(`${root}/pods/${uid}`).catch(ifMissing([]))).length > 0;
   const keeper = new LeaseKeeper({ ...components, hasCheckpoint }, nodeName);
   await keeper.start();
   return { runtime: fencedRuntime(components, keeper), stop: () => keeper.stop() };

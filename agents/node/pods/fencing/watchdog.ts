@@ -17,6 +17,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { LEAVE_CGROUP_SCRIPT } from '../../common/daemon.ts';
 import { groupPath, podGroup, rootGroup } from '../cgroups/tree.ts';
 
@@ -137,7 +138,7 @@ export class ProcessWatchdogs implements Watchdogs {
   }
 
   async recorded(): Promise<readonly LeasedPod[]> {
-    const files = await readdir(this.#records).catch(emptyIfMissing);
+    const files = await readdir(this.#records).catch(ifMissing([]));
     const uids = files.filter((file) => !file.endsWith('.new'));
     const read = async (uid: string) =>
       JSON.parse(await readFile(join(this.#records, uid), 'utf8')) as LeasedPod;
@@ -208,12 +209,6 @@ export class ProcessWatchdogs implements Watchdogs {
   }
 }
 
-/** Handles the rejection of `readdir`: a missing directory is empty, other errors are thrown. */
-export function emptyIfMissing(error: NodeJS.ErrnoException): never[] {
-  if (error.code !== 'ENOENT') throw error;
-  return [];
-}
-
 /** Compares the command line, since the process id may have been reused. */
 function isRunning(directory: string): boolean {
   try {
@@ -235,7 +230,7 @@ async function cgroupsOf(uid: string, cgroupRoot: string): Promise<string[]> {
     }
   }
   const search = async (directory: string): Promise<void> => {
-    for (const entry of await readdir(directory, { withFileTypes: true }).catch(emptyIfMissing)) {
+    for (const entry of await readdir(directory, { withFileTypes: true }).catch(ifMissing([]))) {
       if (!entry.isDirectory()) continue;
       const owner = /pod([\da-f_-]{32,36})(\.slice)?$/.exec(entry.name)?.[1];
       if (owner === undefined) await search(join(directory, entry.name));

@@ -19,6 +19,7 @@ import { basename, dirname, join } from 'node:path';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { LABEL } from '../common/labels.ts';
 import type { ContainerRuntime, ImageInfo } from '../ports.ts';
 import type { ImageStore } from './store.ts';
@@ -196,11 +197,12 @@ export class ImageVolumes {
     });
   }
 
+  /** Throws for errors other than a missing file, which must not make files look unused. */
   async #linked(): Promise<ReadonlySet<string>> {
     const linked = new Set<string>();
     for (const uid of await this.uids()) {
       for (const volume of await namesIn(join(this.#pods, uid))) {
-        linked.add(await readlink(this.pathOf(uid, volume)).catch(ifAbsent('')));
+        linked.add(await readlink(this.pathOf(uid, volume)).catch(ifMissing('')));
       }
     }
     return linked;
@@ -209,12 +211,4 @@ export class ImageVolumes {
 
 const containerName = (directory: string): string => `skein_export_${basename(directory)}`;
 
-const namesIn = (path: string): Promise<string[]> => readdir(path).catch(ifAbsent([]));
-
-/** Any other error must not make files look unused. */
-function ifAbsent<T>(fallback: T): (error: NodeJS.ErrnoException) => T {
-  return (error) => {
-    if (error.code !== 'ENOENT') throw error;
-    return fallback;
-  };
-}
+const namesIn = (path: string): Promise<string[]> => readdir(path).catch(ifMissing([]));

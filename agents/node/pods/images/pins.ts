@@ -5,6 +5,7 @@
 
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { writePrivateFile } from '../../../../src/lib/private-file.ts';
 import { canonicalName } from './names.ts';
 import type { StoredImage } from './store.ts';
@@ -64,10 +65,7 @@ export class ImagePins {
 
   async #load(): Promise<Pins> {
     // A file that cannot be read now may be whole, and holds pins that cannot be inferred.
-    const text = await readFile(this.#path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
-      return '';
-    });
+    const text = await readFile(this.#path, 'utf8').catch(ifMissing(''));
     try {
       return new Map(JSON.parse(text) as Pin[]);
     } catch {

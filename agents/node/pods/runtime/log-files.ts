@@ -8,6 +8,7 @@ import { type FileHandle, mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createGunzip } from 'node:zlib';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { endsLine } from './log-entries.ts';
 
 export type LogFile = {
@@ -32,7 +33,8 @@ export async function openLogFiles(path: string): Promise<LogFile[]> {
   for (let age = 0, missing = 0; missing < MISSING_MAX; age++) {
     const name = age === 0 ? path : `${path}.${age}`;
     const handle =
-      (await unlessMissing(open(name, 'r'))) ?? (await unlessMissing(openCompressed(`${name}.gz`)));
+      (await open(name, 'r').catch(ifMissing(undefined))) ??
+      (await openCompressed(`${name}.gz`).catch(ifMissing(undefined)));
     if (handle === undefined) {
       missing++;
       continue;
@@ -116,15 +118,6 @@ async function* entriesBackwards({
     const { bytesRead } = await handle.read(block, 0, block.length, from);
     bytes = Buffer.concat([block.subarray(0, bytesRead), bytes]);
     position = from;
-  }
-}
-
-async function unlessMissing(file: Promise<FileHandle>): Promise<FileHandle | undefined> {
-  try {
-    return await file;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
   }
 }
 

@@ -15,6 +15,7 @@ import type {
 } from '../../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { upperDirOfRoot } from '../../../../src/lib/linux/mounts.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
 import type { ContainerInspection, ContainerRuntime } from '../ports.ts';
 import { type GroupFiles, groupFiles, readGroup, readIoByDevice } from './cgroup.ts';
@@ -186,7 +187,8 @@ export class DetailsCollector {
     const { root } = this.#options;
     const { dev: disk } = await stat(root);
     const places = [join(root, 'pods', uid, 'volumes'), join(root, 'memory', uid)];
-    const names = await Promise.all(places.map((place) => readdir(place).catch(noneIfAbsent)));
+    // A pod without volumes has no directory. Other errors must not be cached as an empty list.
+    const names = await Promise.all(places.map((place) => readdir(place).catch(ifMissing([]))));
     const all = places.flatMap((place, at) =>
       (names[at] ?? []).map((name) => ({ name, path: join(place, name) })),
     );
@@ -266,15 +268,6 @@ function layerPathOf({ kept, pid }: ContainerInspection): string {
 /** A hostNetwork pod has no interfaces of its own. */
 function podInterfaces(pid: number): PodDetails['interfaces'] {
   return sharesNetwork(pid) ? [] : interfacesOf(kernelTextOrNone(`/proc/${pid}/net/dev`));
-}
-
-/**
- * A pod without volumes has no directory for them. Other errors must not be cached as an empty
- * list.
- */
-function noneIfAbsent(error: NodeJS.ErrnoException): string[] {
-  if (error.code !== 'ENOENT') throw error;
-  return [];
 }
 
 /** All files of a rotated log. */

@@ -12,6 +12,7 @@ import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { backendOf, externalMounts } from './external-mounts.ts';
 import type { Mounter } from './mounter.ts';
 import { type ChangePolicy, setVolumeOwnership } from './ownership.ts';
@@ -113,9 +114,7 @@ async function prepareLocal(
   group: FsGroup | undefined,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-  });
+  const found = await stat(path).catch(ifMissing(undefined));
   if (found === undefined) return `path "${path}" does not exist`;
   if (!found.isDirectory()) {
     return `path "${path}" is not a directory; this node mounts directories only`;

@@ -4,11 +4,12 @@
  * or submodules, and only over HTTP(S) and git://. The files are then copied into the volume.
  */
 
-import { access, chmod, chown, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { chmod, chown, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { exists } from '../../../../src/lib/missing-files.ts';
 import type { Volume } from '../../../common/kinds.ts';
 import { setVolumeOwnership } from './ownership.ts';
 
@@ -118,11 +119,4 @@ function lastLine(error: unknown): string {
 /** Strips credentials from URLs, because the text goes into an event. */
 function withoutSecrets(text: string): string {
   return text.replace(/(:\/\/)[^/@\s]*@/g, '$1');
-}
-
-function exists(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
 }

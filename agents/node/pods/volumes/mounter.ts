@@ -1,11 +1,12 @@
 /** Mounts through mount(8), and safe removal of mount points. */
 
-import { access, readdir, rmdir, unlink } from 'node:fs/promises';
+import { readdir, rmdir, unlink } from 'node:fs/promises';
 import { release } from 'node:os';
 import { join } from 'node:path';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 
 export type NfsShare = {
   readonly server: string;
@@ -102,13 +103,6 @@ function knowsNoswap(kernel: string): boolean {
   return major > 6 || (major === 6 && minor >= 4);
 }
 
-function exists(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
-}
-
 async function isMounted(path: string): Promise<boolean> {
   return (await readMounts()).some(({ point }) => point === path);
 }
@@ -134,8 +128,5 @@ export async function removeMountPoints(path: string, depth: number): Promise<vo
 
 /** Names in a directory; none if there is no such directory. */
 export function namesIn(path: string): Promise<string[]> {
-  return readdir(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
+  return readdir(path).catch(ifMissing([]));
 }

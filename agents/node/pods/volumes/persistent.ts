@@ -3,6 +3,7 @@
 import { mkdir, readlink, symlink, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { VOLUME_SETTINGS } from '../../../../src/resources/core/volumes/storage.ts';
 import type { PersistentVolume, Pod, Volume } from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
@@ -255,8 +256,5 @@ export class Holders {
 
 /** Undefined if the lock was just released. */
 function holderAt(path: string): Promise<string | undefined> {
-  return readlink(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-    return undefined;
-  });
+  return readlink(path).catch(ifMissing(undefined));
 }

@@ -6,6 +6,7 @@
 
 import { chmod, constants, type FileHandle, mkdir, open, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../../../src/lib/missing-files.ts';
 
 /**
  * Missing from Node's constants. It does not open for reading, so devices and FIFOs cannot block.
@@ -95,7 +96,7 @@ async function divide(
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
   let existing = base;
   for (const [index, name] of parts.entries()) {
-    const next = await realpath(join(existing, name)).catch(ignoreMissing);
+    const next = await realpath(join(existing, name)).catch(ifMissing(undefined));
     if (next === undefined) return { existing, missing: parts.slice(index) };
     existing = next;
   }
@@ -111,8 +112,4 @@ function partsBelow(base: string, target: string): readonly string[] {
 
 function ignoreExisting(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EEXIST') throw error;
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error;
 }
