@@ -9,10 +9,9 @@ import { type Passphrase, readPassphrase } from '../recovery/passphrase-file.ts'
 import type { Restored } from '../recovery/restore.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { humanBytes } from './describe-recovery.ts';
+import { say, sayAside } from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 /**
  * Deadline for the first byte: the node waits for a leader, and derives a key from the passphrase.

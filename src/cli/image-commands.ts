@@ -11,9 +11,8 @@ import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { RemovalOnNode } from '../node/agents/cluster-images.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { describeImages, type ImagesReport, onlyPinned } from './describe-images.ts';
+import { say, sayAside } from './output.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 
 /** Includes the time for nodes that do not answer. */

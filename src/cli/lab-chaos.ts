@@ -7,8 +7,7 @@ import type { FaultKind } from '../chaos/fault-kinds.ts';
 import type { Step } from '../chaos/schedule.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { oneOf, wholeNumber } from './arguments.ts';
-
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+import { say } from './output.ts';
 
 type Options = {
   minutes: number;

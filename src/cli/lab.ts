@@ -7,10 +7,8 @@ import type { HostFaults, LabFamilies, LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, oneOf, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
-import { formatTable, printSecret } from './output.ts';
+import { formatTable, printSecret, say, sayAside } from './output.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const sayProgress = (line: string): void => void process.stderr.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 const LOG_LINES_SHOWN = 200;
 
@@ -100,7 +98,7 @@ function addLifeCommands(lab: Command): void {
         name,
         nodes,
         program,
-        report: sayProgress,
+        report: sayAside,
         docker: docker.stockDocker ? 'stock' : 'bare',
         dockerds: docker.dockerd,
         containerdStores: docker.containerdStore,
@@ -112,7 +110,7 @@ function addLifeCommands(lab: Command): void {
     });
   sub(lab, 'down', 'stop a lab and remove everything it created').action(
     async ({ name }: Named) => {
-      await (await load()).labDown(name, sayProgress);
+      await (await load()).labDown(name, sayAside);
     },
   );
   sub(lab, 'status', 'show what runs on each host, and its view of the cluster')
@@ -183,7 +181,7 @@ function addFaultCommands(lab: Command): void {
       const { name, wholeHost = false } = options;
       const killed = await labKill({ name, host, wholeHost });
       say(killed.host);
-      if (killed.lost) sayProgress(describeLoss(killed.lost));
+      if (killed.lost) sayAside(describeLoss(killed.lost));
     });
   addHostFaultCommands(lab);
   sub(lab, 'cut <a> <b>', 'cut the link between two hosts')
@@ -261,14 +259,14 @@ function addAccessCommands(lab: Command): void {
   ).action(async ({ name }: Named) => {
     const { text, path } = await (await load()).labKubeconfig(name);
     printSecret(text);
-    sayProgress(`written to ${path}`); // Not to standard output, which may be redirected to a file.
+    sayAside(`written to ${path}`); // Not to standard output, which may be redirected to a file.
   });
   sub(
     lab,
     'load-image <archive|image>',
     'put a docker-archive file, or a local image, on every host',
   ).action(async (source: string, { name }: Named) => {
-    await (await load()).labLoadImage(name, source, sayProgress);
+    await (await load()).labLoadImage(name, source, sayAside);
   });
   sub(
     lab,

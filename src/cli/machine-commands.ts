@@ -5,7 +5,7 @@ import type { ManifestStatus } from '../contracts/manifests.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf } from './arguments.ts';
-import { formatTable, printSecret } from './output.ts';
+import { formatTable, printSecret, say, sayAside } from './output.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 
 type KubeconfigFlags = {
@@ -16,9 +16,6 @@ type KubeconfigFlags = {
 };
 type OutputFlags = { readonly output: 'text' | 'json' };
 type UninstallFlags = SettingFlags & Partial<Record<'yes' | 'force' | 'keepData', boolean>>;
-
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const report = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Adds the commands to `program`. */
 export function addMachineCommands(program: Command): void {
@@ -126,7 +123,7 @@ async function runUninstall(flags: UninstallFlags): Promise<void> {
     force,
     isDefaultNode: !(settings.dataDir || settings.config || SKEIN_DATA_DIR || SKEIN_CONFIG),
     confirm: async (consequences) => (yes ? undefined : askToGoOn(consequences)),
-    report,
+    report: sayAside,
   });
   if (!found) say(`There is no node in ${config.dataDir}; if it is elsewhere, give --data-dir.`);
   else if (keepData) say(`The node is stopped; skein up brings it back from ${config.dataDir}.`);
@@ -134,7 +131,7 @@ async function runUninstall(flags: UninstallFlags): Promise<void> {
 }
 
 async function askToGoOn(consequences: readonly string[]): Promise<void> {
-  report(consequences.join('\n'));
+  sayAside(consequences.join('\n'));
   if (!process.stdin.isTTY) throw new SkeinError('aborted', 'nothing was changed; add --yes');
   const { createInterface } = await import('node:readline');
   process.stderr.write('Type yes to go on: ');

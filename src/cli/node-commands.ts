@@ -11,12 +11,11 @@ import { hasCode, SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
-import { formatTable, printSecret } from './output.ts';
+import { formatTable, printSecret, say } from './output.ts';
 import { isServiceDefault, PROGRAM, pendingJoinToken, serviceUnit } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 import { faultsIn } from './status-verdict.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 
 /** Exit codes of `skein status`, for scripts and service managers. */

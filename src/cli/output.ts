@@ -45,7 +45,12 @@ export function printSecret(text: string): void {
   process.stdout.write(text);
 }
 
-/** Prints a line about a wait; standard output is for results. */
-export function showProgress(line: string): void {
+/** Prints a line of the result to standard output. */
+export function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+/** Prints progress or a warning to standard error; standard output is for results. */
+export function sayAside(line: string): void {
   process.stderr.write(`${line}\n`);
 }

@@ -6,9 +6,8 @@ import { SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { verifyBackupFile } from './backup-commands.ts';
 import { describeDataDir, describePlan } from './describe-recovery.ts';
+import { say, sayAside } from './output.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const sayProgress = (line: string): void => void process.stderr.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 
 /** Adds the commands to `program`. */
@@ -97,7 +96,7 @@ function addRecover(program: Command): void {
       }
       const { clusterId, revision, kept } = await recoverNode(dataDir, {
         nowMs: Date.now(),
-        onStep: (step) => sayProgress(STEPS[step]),
+        onStep: (step) => sayAside(STEPS[step]),
       });
       if (json) return say(JSON.stringify({ node: plan.node, clusterId, revision, kept }, null, 2));
       say(

@@ -13,7 +13,7 @@ import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { withSettingsSaved } from '../settings/config-file.ts';
 import { type NodeConfig, SETTING_KEYS, variableOf } from '../settings/settings.ts';
 import { awaitService, type Invocation } from './await-service.ts';
-import { showProgress } from './output.ts';
+import { sayAside } from './output.ts';
 import { JOIN_TOKEN_FILE, PROGRAM, serviceUnit } from './service-unit.ts';
 import { DEFAULT_CONFIG_FILE, type SettingFlags } from './settings-flags.ts';
 import { welcome } from './welcome.ts';
@@ -172,7 +172,7 @@ async function startService(
     ? runCommand('systemctl', ['restart', UNIT], { deadlineMs: TIMEOUT_MS_MAX, signal })
     : Promise.resolve();
   try {
-    await awaitService({ dataDir, started: job.then(invocation), signal, show: showProgress });
+    await awaitService({ dataDir, started: job.then(invocation), signal, show: sayAside });
   } catch (error) {
     // The token stays with a node that is still starting: without it, it would make a cluster.
     if (hasCode(error, 'deadline-exceeded')) throw error;

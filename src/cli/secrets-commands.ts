@@ -7,10 +7,8 @@ import type { SecretsStatus } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
 import { describeSecrets } from './describe.ts';
-import { printSecret } from './output.ts';
+import { printSecret, say, sayAside } from './output.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
-const sayAside = (line: string): void => void process.stderr.write(`${line}\n`);
 const outputFormat = oneOf('text', 'json');
 
 /** A change waits for a quorum, and a status for nodes that do not answer. */

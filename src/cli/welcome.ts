@@ -9,7 +9,7 @@ import { hasSystemd, nodeProcess, serviceProcess } from '../host/node-process.ts
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import type { NodeConfig } from '../settings/settings.ts';
-import { showProgress } from './output.ts';
+import { sayAside } from './output.ts';
 
 /** A node without a quorum or without Docker runs, and may stay so for long. */
 const READY_PATIENCE: Patience = { quietMs: 15_000, stepMsMax: 300_000 };
@@ -73,7 +73,7 @@ async function waitUntilReady(dataDir: string, pid: number): Promise<NodeStatusR
     const progress = await observeNode();
     return progress ? { ...progress, step: 'waiting for the node to become Ready' } : 'ended';
   };
-  const { kind } = await awaitProgress({ observe, show: showProgress, patience: READY_PATIENCE });
+  const { kind } = await awaitProgress({ observe, show: sayAside, patience: READY_PATIENCE });
   if (kind !== 'ended' && status !== undefined) return status;
   throw new SkeinError('command-failed', 'the node ended before it was Ready; its log says why');
 }
