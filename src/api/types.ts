@@ -5,7 +5,7 @@
  * unchanged.
  */
 
-import type { KubeObject, ResourceKind, ServedVersion } from '../resources/types.ts';
+import type { ResourceKind, ServedVersion } from '../resources/types.ts';
 import type { Revision, StoredObject } from '../store/types.ts';
 
 /** The authenticated user. */
@@ -81,8 +81,6 @@ export type SelectorOptions = {
   readonly labelSelector?: string | undefined;
   readonly fieldSelector?: string | undefined;
 };
-
-export type ResourceVersionMatch = 'Exact' | 'NotOlderThan';
 
 export type ListOptions = SelectorOptions & {
   readonly limit?: number;
@@ -264,6 +262,3 @@ export type IssuedToken = {
   readonly expirationTimestamp: string;
   readonly audiences: readonly string[];
 };
-
-/** A body before the structural check, as far as the verbs rely on it. */
-export type Body = KubeObject;

@@ -4,10 +4,8 @@
  * shared and must not be modified: copy first (`structuredClone`).
  */
 
-import type { Clock } from '../lib/clock.ts';
 import type { Instruments } from '../lib/instruments.ts';
 import type { KindMap } from '../resources/generated/kinds.ts';
-import type { KubeObject } from '../resources/types.ts';
 
 export type { KindMap };
 /**
@@ -172,19 +170,6 @@ export type SubscribeOptions = {
   readonly changesOnly?: boolean;
 };
 
-/** The Status of a failed API call, as sent by the server. */
-export interface ApiStatus {
-  readonly kind: 'Status';
-  readonly apiVersion: 'v1';
-  readonly metadata: object;
-  readonly status: 'Success' | 'Failure';
-  readonly message: string;
-  /** NotFound, AlreadyExists, Conflict, Invalid, Forbidden, ServiceUnavailable, Timeout, ... */
-  readonly reason: string;
-  readonly code: number;
-  readonly details?: object;
-}
-
 /** The result of reconciling a key. */
 export type ReconcileResult =
   | { readonly kind: 'done' }
@@ -193,6 +178,3 @@ export type ReconcileResult =
   | { readonly kind: 'retry'; readonly reason: string }
   /** An error until the object changes; logged, not requeued. */
   | { readonly kind: 'terminal'; readonly reason: string };
-
-export type ReconcilerDeps = { readonly client: Client; readonly clock: Clock };
-export type AnyObject = KubeObject;

@@ -11,7 +11,8 @@ import {
 import { DRAPlugin } from '../../agents/node/pods/plugins/generated/dra.generated.ts';
 import { DRAPlugin as BetaPlugin } from '../../agents/node/pods/plugins/generated/dra-v1beta1.generated.ts';
 import { Registration as Registry } from '../../agents/node/pods/plugins/generated/registration.generated.ts';
-import { dialGrpc, type GrpcServer, serveGrpc } from '../../agents/node/pods/plugins/grpc.ts';
+import { dialGrpc } from '../../agents/node/pods/plugins/grpc.ts';
+import { type GrpcServer, serveGrpc } from './grpc-server.ts';
 
 export const WIDGET = 'example.com/widget';
 export const DRIVER = 'dra.example.com';

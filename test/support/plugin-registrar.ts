@@ -1,7 +1,7 @@
 /** A plugin's side of the registration, as node-driver-registrar serves it. */
 
 import { Registration } from '../../agents/node/pods/plugins/generated/registration.generated.ts';
-import { type GrpcServer, serveGrpc } from '../../agents/node/pods/plugins/grpc.ts';
+import { type GrpcServer, serveGrpc } from './grpc-server.ts';
 
 type Info = { type: string; name: string; endpoint?: string; supportedVersions?: string[] };
 

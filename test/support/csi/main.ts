@@ -7,7 +7,8 @@ import {
   Identity,
   Node,
 } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
-import { dialGrpc, serveGrpc } from '../../../agents/node/pods/plugins/grpc.ts';
+import { dialGrpc } from '../../../agents/node/pods/plugins/grpc.ts';
+import { serveGrpc } from '../grpc-server.ts';
 import { serveRegistration } from '../plugin-registrar.ts';
 import { controllerService, type DriverOptions, nodeService } from './driver.ts';
 import { lead } from './leader-election.ts';

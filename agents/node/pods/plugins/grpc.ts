@@ -1,8 +1,6 @@
 /** gRPC over Unix sockets. Load it with `import()`: most nodes never need it. */
 
-import { once } from 'node:events';
-import { chmod, rm } from 'node:fs/promises';
-import { createServer, type Http2Server, type ServerHttp2Session } from 'node:http2';
+import { createServer, type Http2Server } from 'node:http2';
 import { connect } from 'node:net';
 import type { DescService } from '@bufbuild/protobuf';
 import {
@@ -24,11 +22,6 @@ export type GrpcChannel = {
   client<S extends DescService>(service: S): Client<S>;
   /** Ends the connection and fails its open calls. */
   close(): void;
-};
-
-export type GrpcServer = {
-  /** Ends all connections and removes the socket. */
-  close(): Promise<void>;
 };
 
 /** The authority that Go's clients send over Unix sockets. */
@@ -65,29 +58,6 @@ export function createGrpcServer(routes: (router: ConnectRouter) => void): Http2
       readMaxBytes: MESSAGE_BYTES_MAX,
     }),
   );
-}
-
-/** Serves at `socketPath`, with mode 0600, replacing a stale socket. Rejects with system errors. */
-export async function serveGrpc(
-  socketPath: string,
-  routes: (router: ConnectRouter) => void,
-): Promise<GrpcServer> {
-  const server = createGrpcServer(routes);
-  const sessions = new Set<ServerHttp2Session>();
-  server.on('session', (session) => {
-    sessions.add(session);
-    session.once('close', () => sessions.delete(session));
-  });
-  await rm(socketPath, { force: true });
-  await once(server.listen({ path: socketPath }), 'listening');
-  await chmod(socketPath, 0o600);
-  return {
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        for (const session of sessions) session.destroy();
-      }),
-  };
 }
 
 /** The message of any error; that of a gRPC status as Go prints it, which users search for. */

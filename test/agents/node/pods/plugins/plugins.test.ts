@@ -2,16 +2,13 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import t, { type Test } from 'tap';
 import { DevicePlugin } from '../../../../../agents/node/pods/plugins/generated/device-plugin.generated.ts';
-import {
-  dialGrpc,
-  grpcMessageOf,
-  serveGrpc,
-} from '../../../../../agents/node/pods/plugins/grpc.ts';
+import { dialGrpc, grpcMessageOf } from '../../../../../agents/node/pods/plugins/grpc.ts';
 import type { Plugin, PluginHandler } from '../../../../../agents/node/pods/plugins/plugin.ts';
 import { watchPlugins } from '../../../../../agents/node/pods/plugins/plugin-watcher.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { serveGrpc } from '../../../../support/grpc-server.ts';
 import { serveRegistration } from '../../../../support/plugin-registrar.ts';
 
 const until = (what: string, holds: () => boolean) =>

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import type { Test } from 'tap';
 import type { Pod } from '../../../../../../agents/common/kinds.ts';
 import { Node } from '../../../../../../agents/node/pods/plugins/generated/csi.generated.ts';
-import { type GrpcServer, serveGrpc } from '../../../../../../agents/node/pods/plugins/grpc.ts';
 import { type Clock, systemClock } from '../../../../../../src/lib/clock.ts';
 import { pointsWithin, readMounts } from '../../../../../../src/lib/linux/mounts.ts';
 import { removeTree } from '../../../../../../src/lib/linux/remove-tree.ts';
@@ -19,6 +18,7 @@ import {
 } from '../../../../../../src/resources/storage/csi-volumes.ts';
 import { nodeService } from '../../../../../support/csi/driver.ts';
 import { until as untilWithin } from '../../../../../support/dockerd.ts';
+import { type GrpcServer, serveGrpc } from '../../../../../support/grpc-server.ts';
 import { serveRegistration } from '../../../../../support/plugin-registrar.ts';
 import { claim, referenceTo, volume } from '../../../../cluster/persistent-volumes/objects.ts';
 import { isReady, NODE, type TestNode } from '../../support/cluster.ts';
