@@ -4,6 +4,7 @@
  */
 
 import { invariant } from '../../../src/lib/invariant.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { milliOf, quantityOf } from '../../../src/resources/common/quantity.ts';
 import type {
   HorizontalPodAutoscalerBehavior,
@@ -12,7 +13,6 @@ import type {
   Pod,
 } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
-import { podCondition } from '../common/pods.ts';
 
 /** Usage of a pod's containers by name, in thousandths of the resource's unit. */
 export type PodFigures = {
@@ -201,7 +201,7 @@ export function groupPods(
 
 /** True while a pod's CPU metrics cover its initialization, or are missing. */
 function isStarting(pod: Pod, { figures, nowMs }: Measured): boolean {
-  const ready = podCondition(pod, 'Ready');
+  const ready = findCondition(pod, 'Ready');
   const startMs = sinceMs(pod, pod.status?.startTime, nowMs);
   if (ready === undefined || Number.isNaN(startMs)) return true;
   const turnedMs = sinceMs(pod, ready.lastTransitionTime, nowMs) || startMs;

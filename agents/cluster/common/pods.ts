@@ -3,18 +3,14 @@
  * Pure.
  */
 
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject, OwnerReference } from '../../../src/resources/types.ts';
-import type { Pod, PodCondition, PodTemplateSpec } from '../../common/kinds.ts';
+import type { Pod, PodTemplateSpec } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
-
-/** The pod's condition of the given type, if reported. */
-export function podCondition(pod: Pod, type: string): PodCondition | undefined {
-  return pod.status?.conditions?.find((condition) => condition.type === type);
-}
 
 /** True when the pod's Ready condition is True. */
 export function isPodReady(pod: Pod): boolean {
-  return podCondition(pod, 'Ready')?.status === 'True';
+  return findCondition(pod, 'Ready')?.status === 'True';
 }
 
 /** A node reports a new pod as not ready within this time. */
@@ -25,12 +21,12 @@ const FIRST_REPORT_MS = 60_000;
  * reported it.
  */
 export function hasBeenReady(pod: Pod): boolean {
-  const ready = podCondition(pod, 'Ready');
+  const ready = findCondition(pod, 'Ready');
   if (ready?.status === 'True') return true;
   const { startTime = '' } = pod.status ?? {};
   const lostMs = Date.parse(ready?.lastTransitionTime ?? '');
   // The first report sets both times; only a restarted pod is initialized later, and that is late.
-  const initialized = podCondition(pod, 'Initialized')?.lastTransitionTime;
+  const initialized = findCondition(pod, 'Initialized')?.lastTransitionTime;
   return (
     lostMs > Date.parse(initialized ?? startTime) ||
     lostMs > Date.parse(startTime) + FIRST_REPORT_MS
@@ -57,7 +53,7 @@ export function msUntilAvailable(
   minReadySeconds: number,
   nowMs: number,
 ): number | undefined {
-  const ready = podCondition(pod, 'Ready');
+  const ready = findCondition(pod, 'Ready');
   if (ready?.status !== 'True') return undefined;
   if (minReadySeconds === 0) return 0;
   const readyMs = sinceMs(pod, ready.lastTransitionTime, nowMs);

@@ -9,7 +9,8 @@ import { type Reconciler, runReconciler } from '../../../src/client/reconciler.t
 import type { KindMap, ReconcileResult } from '../../../src/client/types.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
-import { isTrue, withCondition } from '../../../src/resources/apiextensions/names.ts';
+import { withCondition } from '../../../src/resources/apiextensions/names.ts';
+import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import { isoSeconds } from '../../common/times.ts';
@@ -64,7 +65,7 @@ function waitingIn(definition: Definition): string[] {
 }
 
 function isWaiting({ metadata, status }: Definition): boolean {
-  return metadata.deletionTimestamp === undefined && !isTrue(status?.conditions, 'NamesAccepted');
+  return metadata.deletionTimestamp === undefined && !isConditionTrue({ status }, 'NamesAccepted');
 }
 
 async function reconcile(context: ControllerContext, name: string): Promise<ReconcileResult> {
@@ -117,7 +118,7 @@ async function deleteInstances(
   const { client } = context;
   const { kind } = customKindOf(definition);
   // A definition that was never Established has no objects.
-  if (!isTrue(definition.status?.conditions, 'Established')) return true;
+  if (!isConditionTrue(definition, 'Established')) return true;
   const informer = metadataInformer(client, kind);
   const isWaiting = ({ metadata }: KubeObject) => metadata.deletionTimestamp === undefined;
   const waiting = await runInSharedBudget(context, collect(informer.scan(), isWaiting));

@@ -4,13 +4,14 @@
  * once none of its pods runs and all are counted. Pure.
  */
 
+import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { Job, JobCondition, JobStatus, Pod } from '../../common/kinds.ts';
 import { isoSeconds, pastMs, sinceMs } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
 import { isPodReady } from '../common/pods.ts';
 import { type Count, countedStatus, countPods } from './count.ts';
 import { earlierFailures, endedMs, indexOf, isOver, jobPod } from './job-pod.ts';
-import { deadlineOf, decideOutcome, holds } from './outcome.ts';
+import { deadlineOf, decideOutcome } from './outcome.ts';
 
 export type JobDecision = {
   readonly create: readonly Pod[];
@@ -35,7 +36,7 @@ export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDec
   const active = alive.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const terminating = alive.length - active.length;
   const base = { create: [], delete: [], release: count.release, expired: false };
-  if (holds(job, 'Complete') || holds(job, 'Failed')) {
+  if (isConditionTrue(job, 'Complete') || isConditionTrue(job, 'Failed')) {
     const leftMs = keptMs(job, nowMs);
     const status = job.status ?? {};
     const againMs = leftMs === undefined || leftMs <= 0 ? undefined : leftMs;

@@ -16,11 +16,6 @@ export type Outcome =
 const OPEN: Outcome = { kind: 'open' };
 const DONE = 'CompletionsReached';
 
-/** True for a condition with status True. */
-export function holds({ status }: Job, type: string): boolean {
-  return status?.conditions?.some((one) => one.type === type && one.status === 'True') === true;
-}
-
 /** The outcome of a Job that is not decided yet; `active` are its pods that have not finished. */
 export function decideOutcome(
   job: Job,

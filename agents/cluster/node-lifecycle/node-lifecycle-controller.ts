@@ -12,6 +12,7 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { journalSubject } from '../../../src/contracts/journal.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
@@ -26,7 +27,7 @@ import {
   openContext,
 } from '../common/controller.ts';
 import { addNodeIndex, allPodsOn, podsOn } from '../common/pod-index.ts';
-import { isPodReady, podCondition } from '../common/pods.ts';
+import { isPodReady } from '../common/pods.ts';
 import { mustEndFirst } from '../common/single-writer.ts';
 import {
   decideConditions,
@@ -287,7 +288,7 @@ class NodeLifecycle {
   async #markNotReady(pod: Pod, node: string): Promise<void> {
     const { client, clock, events } = this.#context;
     const { namespace = '', name, uid, resourceVersion } = pod.metadata;
-    const ready = podCondition(pod, 'Ready');
+    const ready = findCondition(pod, 'Ready');
     const lastTransitionTime = isoSeconds(clock.nowMs());
     const condition = { ...ready, type: 'Ready', status: 'False', lastTransitionTime };
     const body = {

@@ -4,10 +4,11 @@
  */
 
 import { collect, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../../common/kinds.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
-import { isPodReady, msUntilAvailable, podCondition } from '../common/pods.ts';
+import { isPodReady, msUntilAvailable } from '../common/pods.ts';
 
 export type ReplicaDecision =
   | { readonly kind: 'enough' }
@@ -51,7 +52,7 @@ export function* rankForDeletion(
 function rank(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): number[] {
   const phases: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
   const ready = isPodReady(pod);
-  const readySince = ready ? podCondition(pod, 'Ready')?.lastTransitionTime : undefined;
+  const readySince = ready ? findCondition(pod, 'Ready')?.lastTransitionTime : undefined;
   const restarts = Math.max(
     0,
     ...(pod.status?.containerStatuses ?? []).map((status) => status.restartCount),

@@ -1,9 +1,9 @@
 /** The scheduler's entries in the journal. Each line of details begins with a node's name. */
 
 import { DETAILS_MAX, journalSubject } from '../../../src/contracts/journal.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod } from '../../common/kinds.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { podCondition } from '../common/pods.ts';
 import type { Decision } from './decide-placement.ts';
 
 type Context = Pick<ControllerContext, 'journal'>;
@@ -32,7 +32,7 @@ export function recordRefusal(
   pod: Pod,
   { message, refused }: Decision & { kind: 'unschedulable' },
 ): void {
-  if (podCondition(pod, 'PodScheduled')?.message?.startsWith(message)) return;
+  if (findCondition(pod, 'PodScheduled')?.message?.startsWith(message)) return;
   journal?.record({
     topic: 'scheduling',
     subject: journalSubject('v1', 'Pod', pod.metadata),

@@ -1,11 +1,11 @@
 /** The writes for a pod that fits on no node. */
 
 import { journalSubject } from '../../../src/contracts/journal.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod } from '../../common/kinds.ts';
 import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
-import { podCondition } from '../common/pods.ts';
 import type { Preemption } from './preemption.ts';
 import type { PodInfo } from './requests.ts';
 
@@ -30,7 +30,7 @@ async function report(
 ): Promise<void> {
   const { client, clock } = context;
   const { namespace = '', name } = pod.metadata;
-  const before = podCondition(pod, 'PodScheduled');
+  const before = findCondition(pod, 'PodScheduled');
   const same = before?.status === 'False' && before.message === message;
   if (same && (nominated === undefined || nominated === pod.status?.nominatedNodeName)) return;
   const now = isoSeconds(clock.nowMs());

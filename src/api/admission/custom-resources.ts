@@ -4,7 +4,8 @@
  * created while its definition is unchanged.
  */
 
-import { decideNames, isTrue } from '../../resources/apiextensions/names.ts';
+import { decideNames } from '../../resources/apiextensions/names.ts';
+import { isConditionTrue } from '../../resources/common/conditions.ts';
 import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
 import { internalKey, objectKey } from '../../store/keys.ts';
 import { definitionOutlines, outlineOf } from '../custom/outline.ts';
@@ -65,7 +66,7 @@ export const customResourceLifecycle: AdmissionPlugin = {
     const stored = verbs.store.get(key);
     if (stored === undefined) throw notFound(subjectOf(target), object.metadata.name);
     const { status } = outlineOf(stored);
-    if (isTrue(status?.conditions, 'Terminating')) {
+    if (isConditionTrue({ status }, 'Terminating')) {
       const text = 'create not allowed while custom resource definition is terminating';
       throw failure(405, 'MethodNotAllowed', text);
     }

@@ -1,11 +1,7 @@
 /** `kube_pod_*`. */
 
-import type {
-  Container,
-  ContainerStatus,
-  Pod,
-  PodCondition,
-} from '../../resources/generated/kinds.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
+import type { Container, ContainerStatus, Pod } from '../../resources/generated/kinds.ts';
 import {
   amount,
   type Families,
@@ -74,14 +70,14 @@ export const PODS = stateResource<Pod>({
     status_qos_class: ({ status }) =>
       oneOf('qos_class', ['BestEffort', 'Burstable', 'Guaranteed'], status?.qosClass),
     status_reason: ({ status }) => oneOf('reason', REASONS, status?.reason ?? ''),
-    status_ready: (pod) => statusRows('condition', conditionOf(pod, 'Ready')),
+    status_ready: (pod) => statusRows('condition', findCondition(pod, 'Ready')),
     status_ready_time: trueSince('Ready'),
     status_initialized_time: trueSince('Initialized'),
     status_container_ready_time: trueSince('ContainersReady'),
-    status_scheduled: (pod) => statusRows('condition', conditionOf(pod, 'PodScheduled')),
+    status_scheduled: (pod) => statusRows('condition', findCondition(pod, 'PodScheduled')),
     status_scheduled_time: trueSince('PodScheduled'),
     status_unschedulable: (pod) =>
-      conditionOf(pod, 'PodScheduled')?.status === 'False' || undefined,
+      findCondition(pod, 'PodScheduled')?.status === 'False' || undefined,
     ...containerFamilies('container'),
     ...containerFamilies('init_container'),
     container_state_started: perStatus('container', ({ state }) =>
@@ -156,13 +152,9 @@ function perStatus(
     });
 }
 
-function conditionOf({ status }: Pod, type: string): PodCondition | undefined {
-  return status?.conditions?.find((one) => one.type === type);
-}
-
 function trueSince(type: string): (pod: Pod) => Value {
   return (pod) => {
-    const condition = conditionOf(pod, type);
+    const condition = findCondition(pod, type);
     return condition?.status === 'True' ? seconds(condition.lastTransitionTime) : undefined;
   };
 }

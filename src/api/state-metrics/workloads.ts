@@ -1,6 +1,7 @@
 /** The metrics of workloads, their autoscalers and their disruption budgets. */
 
 import { parseSchedule } from '../../resources/batch/schedule.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 import type {
   CronJob,
   DaemonSet,
@@ -124,15 +125,15 @@ export const WORKLOADS: readonly StateResource[] = [
     families: {
       info: () => 1,
       owner: ownerRows,
-      complete: (job) => statusRows('condition', jobCondition(job, 'Complete')),
-      failed: (job) => statusRows('condition', jobCondition(job, 'Failed')),
+      complete: (job) => statusRows('condition', findCondition(job, 'Complete')),
+      failed: (job) => statusRows('condition', findCondition(job, 'Failed')),
       spec_parallelism: ({ spec }) => spec.parallelism,
       spec_completions: ({ spec }) => spec.completions,
       spec_active_deadline_seconds: ({ spec }) => spec.activeDeadlineSeconds,
       status_active: ({ status }) => status?.active ?? 0,
       status_succeeded: ({ status }) => status?.succeeded ?? 0,
       status_failed(job) {
-        const { reason = '' } = jobCondition(job, 'Failed') ?? {};
+        const { reason = '' } = findCondition(job, 'Failed') ?? {};
         const { failed = 0 } = job.status ?? {};
         return failed > 0 && JOB_FAILURES.includes(reason)
           ? oneOf('reason', JOB_FAILURES, reason)
@@ -200,10 +201,6 @@ function rollingLimit({ spec }: Deployment, field: 'maxSurge' | 'maxUnavailable'
   if (typeof limit !== 'string') return limit;
   const pods = (Number.parseInt(limit, 10) * (spec.replicas ?? 0)) / 100;
   return field === 'maxSurge' ? Math.ceil(pods) : Math.floor(pods);
-}
-
-function jobCondition({ status }: Job, type: string) {
-  return status?.conditions?.find((one) => one.type === type);
 }
 
 /** The first time after the last run: it lies in the past if the CronJob is late. */

@@ -4,6 +4,7 @@
  * disruption.
  */
 
+import { isConditionTrue } from '../../resources/common/conditions.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
@@ -138,10 +139,7 @@ function spendBudget(verbs: ApiContext, pod: Pod, plan: Plan): Plan {
  * unhealthyPodEvictionPolicy.
  */
 function mayEvictUnready({ spec, status }: Budget, pod: Pod): boolean {
-  const ready = pod.status?.conditions?.some(
-    (condition) => condition.type === 'Ready' && condition.status === 'True',
-  );
-  if (ready === true) return false;
+  if (isConditionTrue(pod, 'Ready')) return false;
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;
   const { currentHealthy = 0, desiredHealthy = 0 } = status ?? {};
   return desiredHealthy > 0 && currentHealthy >= desiredHealthy;

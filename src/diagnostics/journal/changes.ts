@@ -1,23 +1,16 @@
 /** The journal's line for a change of an object; undefined if it is not worth one. Pure. */
 
-import { podCondition } from '../../../agents/cluster/common/pods.ts';
 import { REVISION, REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
-import type {
-  Deployment,
-  DeploymentCondition,
-  Node,
-  NodeCondition,
-  Pod,
-  ReplicaSet,
-} from '../../../agents/common/kinds.ts';
+import type { Deployment, Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
 import type { KindMap } from '../../client/types.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
 
 type Autoscaler = KindMap['HorizontalPodAutoscaler'];
 
 /** A node was lost, or is back. */
 export function nodeChange(node: Node, previous: Node): string | undefined {
   const { name } = node.metadata;
-  const [ready, before] = [conditionOf(node, 'Ready'), conditionOf(previous, 'Ready')];
+  const [ready, before] = [findCondition(node, 'Ready'), findCondition(previous, 'Ready')];
   if (ready === undefined || ready.status === before?.status) return undefined;
   if (ready.status === 'True')
     return `${name} is ${before?.status === 'Unknown' ? 'back' : 'ready'}`;
@@ -29,10 +22,11 @@ export function nodeChange(node: Node, previous: Node): string | undefined {
 export function deploymentChange(deployment: Deployment, previous: Deployment): string | undefined {
   const { name, annotations } = deployment.metadata;
   const revision = annotations?.[REVISION];
-  const progress = conditionOf(deployment, 'Progressing');
+  const progress = findCondition(deployment, 'Progressing');
   const isNew = revision !== previous.metadata.annotations?.[REVISION];
   if (revision === undefined) return undefined;
-  if (!isNew && progress?.reason === conditionOf(previous, 'Progressing')?.reason) return undefined;
+  if (!isNew && progress?.reason === findCondition(previous, 'Progressing')?.reason)
+    return undefined;
   if (progress?.status === 'False' && !isNew) {
     return `${name} failed to roll out revision ${revision}: ${progress.message}`;
   }
@@ -66,8 +60,8 @@ export function isRolledOut(set: KindMap['StatefulSet'] | KindMap['DaemonSet']):
 
 /** The pod's node evicted it: under pressure, or for a critical pod. */
 export function podChange(pod: Pod, previous: Pod): string | undefined {
-  const target = podCondition(pod, 'DisruptionTarget');
-  if (target?.status !== 'True' || podCondition(previous, 'DisruptionTarget')?.status === 'True') {
+  const target = findCondition(pod, 'DisruptionTarget');
+  if (target?.status !== 'True' || findCondition(previous, 'DisruptionTarget')?.status === 'True') {
     return undefined;
   }
   const { metadata, spec } = pod;
@@ -89,9 +83,4 @@ function obstacleOf(autoscaler: Autoscaler) {
     conditions.find(({ reason }) => reason?.endsWith('Stabilized')) ??
     conditions.find(({ type, status }) => type === 'ScalingLimited' && status === 'True')
   );
-}
-
-function conditionOf({ status }: Node | Deployment, type: string) {
-  const conditions: readonly (NodeCondition | DeploymentCondition)[] = status?.conditions ?? [];
-  return conditions.find((condition) => condition.type === type);
 }

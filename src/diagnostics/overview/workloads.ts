@@ -3,6 +3,7 @@
 import type { Client, KindMap, KindName } from '../../client/types.ts';
 import type { WorkloadCount } from '../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { isConditionTrue } from '../../resources/common/conditions.ts';
 import type { ReadAccess } from '../types.ts';
 import { refTo } from '../why/common/refs.ts';
 
@@ -26,18 +27,17 @@ export function* countWorkloads(
   const hasReplicas = ({ spec, status }: KindMap['Deployment' | 'StatefulSet']) =>
     (status?.readyReplicas ?? 0) >= (spec.replicas ?? 1);
   return [
-    yield* count('Pod', (pod) => pod.status?.phase === 'Succeeded' || holds(pod, 'Ready')),
+    yield* count(
+      'Pod',
+      (pod) => pod.status?.phase === 'Succeeded' || isConditionTrue(pod, 'Ready'),
+    ),
     yield* count('Deployment', hasReplicas),
     yield* count('StatefulSet', hasReplicas),
     yield* count(
       'DaemonSet',
       ({ status }) => status !== undefined && status.numberReady >= status.desiredNumberScheduled,
     ),
-    yield* count('Job', (job) => !holds(job, 'Failed')),
+    yield* count('Job', (job) => !isConditionTrue(job, 'Failed')),
     yield* count('CronJob', ({ spec }) => spec.suspend !== true),
   ].filter(({ total }) => total > 0);
-}
-
-function holds({ status }: KindMap['Pod' | 'Job'], type: string): boolean {
-  return status?.conditions?.some((one) => one.type === type && one.status === 'True') ?? false;
 }

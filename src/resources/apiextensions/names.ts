@@ -2,6 +2,8 @@
  * `status.acceptedNames` of CustomResourceDefinitions. If two definitions of one group request the
  * same name, the first keeps it, and the other is not served until the name is free.
  */
+
+import { isConditionTrue } from '../common/conditions.ts';
 import { sameJson } from '../common/equality.ts';
 import type {
   CustomResourceDefinition,
@@ -59,16 +61,8 @@ export function decideNames(
 }
 
 /** True if the definition is Established: its objects are served. */
-export function isEstablished({ status }: CustomResourceDefinition): boolean {
-  return isTrue(status?.conditions, 'Established');
-}
-
-/** True if the condition is present with status True. */
-export function isTrue(
-  conditions: readonly CustomResourceDefinitionCondition[] | undefined,
-  type: string,
-): boolean {
-  return conditions?.some((one) => one.type === type && one.status === 'True') ?? false;
+export function isEstablished(definition: CustomResourceDefinition): boolean {
+  return isConditionTrue(definition, 'Established');
 }
 
 /** Sets a condition; lastTransitionTime changes only with its status. */
@@ -88,7 +82,7 @@ export function withCondition(
 
 /** An Established definition stays established: its objects must remain accessible. */
 function established(before: Status, conflict: Said | undefined): Said {
-  if (conflict === undefined || isTrue(before.conditions, 'Established')) {
+  if (conflict === undefined || isConditionTrue({ status: before }, 'Established')) {
     const message = 'the initial names have been accepted';
     return { status: 'True', reason: 'InitialNamesAccepted', message };
   }

@@ -1,4 +1,6 @@
 /** Validation of Jobs, and of the Job templates of CronJobs. */
+
+import { isConditionTrue } from '../common/conditions.ts';
 import { sameMeaning } from '../common/equality.ts';
 import {
   invalid,
@@ -127,8 +129,7 @@ export function validateJobStatus({ status }: Job, { status: old }: Job): FieldE
   for (const name of ['active', 'succeeded', 'failed', 'ready', 'terminating'] as const) {
     errors.push(...validateNonNegative(status?.[name], `status.${name}`));
   }
-  const holds = (from: Job['status'], type: string) =>
-    from?.conditions?.some((one) => one.type === type && one.status === 'True') === true;
+  const holds = (from: Job['status'], type: string) => isConditionTrue({ status: from }, type);
   const refuse = (why: string) => errors.push(invalidWithoutValue('status.conditions', why));
   if (holds(status, 'Complete') && holds(status, 'Failed')) {
     refuse('cannot set Complete=True and Failed=true conditions');

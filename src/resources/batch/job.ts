@@ -8,6 +8,7 @@ import {
   templateCells,
   wideColumn,
 } from '../common/columns.ts';
+import { isConditionTrue } from '../common/conditions.ts';
 import { declareKind, specAndStatus } from '../common/declare-kind.ts';
 import { humanDuration } from '../common/human-duration.ts';
 import { formatLabelSelector } from '../common/labels.ts';
@@ -123,12 +124,10 @@ function selectOwnPods({ metadata, spec }: Job): void {
   spec.selector = { ...spec.selector, matchLabels: { [own]: uid, ...spec.selector?.matchLabels } };
 }
 
-function stateOf({ metadata, status }: Job): string {
-  const holds = (type: string) =>
-    status?.conditions?.some((one) => one.type === type && one.status === 'True') === true;
-  const state = STATES.find(holds);
+function stateOf(job: Job): string {
+  const state = STATES.find((type) => isConditionTrue(job, type));
   const ended = state === 'Complete' || state === 'Failed';
-  if (!ended && metadata.deletionTimestamp !== undefined) return 'Terminating';
+  if (!ended && job.metadata.deletionTimestamp !== undefined) return 'Terminating';
   return state ?? 'Running';
 }
 

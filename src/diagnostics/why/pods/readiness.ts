@@ -1,6 +1,6 @@
 /** Explains a pod whose containers run, and that is not ready. */
 
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import { type Finding, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { listOf } from '../common/refs.ts';
 import { type ContainerCase, containerCases, type PodCase } from './pod-case.ts';
@@ -35,9 +35,9 @@ function isOverdue({ world, spec, status }: ContainerCase): boolean {
 
 function explainGates(of: PodCase): Finding | undefined {
   const { world, pod, title } = of;
-  const containers = podCondition(pod, 'ContainersReady');
+  const containers = findCondition(pod, 'ContainersReady');
   const gates = (pod.spec.readinessGates ?? []).map(({ conditionType }) => conditionType);
-  const closed = gates.filter((type) => podCondition(pod, type)?.status !== 'True');
+  const closed = gates.filter((type) => findCondition(pod, type)?.status !== 'True');
   if (containers?.status !== 'True' || closed.length === 0) return undefined;
   const open = pod.spec.readinessGates?.filter(
     ({ conditionType }) => !closed.includes(conditionType),

@@ -1,7 +1,7 @@
 /** Explains a pod that has a node, and containers that have not started. */
 
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import { kubectl } from '../common/commands.ts';
 import { type Finding, fine, msSince } from '../common/diagnosis.ts';
 import { eventEvidence } from '../common/lookups.ts';
@@ -30,7 +30,7 @@ const EVENTS_SHOWN_MAX = 3;
 /** The finding of a pod whose volumes or sandbox fail. Only Events tell of these. */
 export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
   const { world, pod, title } = of;
-  if (podCondition(pod, 'PodReadyToStartContainers')?.status !== 'False') return undefined;
+  if (findCondition(pod, 'PodReadyToStartContainers')?.status !== 'False') return undefined;
   const mounts = of.events.filter(
     ({ reason }) => reason === 'FailedMount' || reason === 'FailedAttachVolume',
   );
@@ -108,7 +108,7 @@ export function explainStarting(of: PodCase): Finding {
   );
   if (done && !pending)
     return fine('Finishing', `${title} is not ready, because ${done.noun} has completed`);
-  const since = podCondition(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp;
+  const since = findCondition(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp;
   const isLate = msSince(world, since) >= START_PATIENCE_MS;
   const isRunning = pending?.status.state?.running !== undefined;
   const logs = pending && isRunning ? [readLogs(pending)] : [];

@@ -1,10 +1,10 @@
 /** Explains a pod that has no node. */
 
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
 import { type PodInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
 import { claimsFor } from '../../../../agents/cluster/scheduler/storage.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import { patching } from '../common/commands.ts';
 import { causedBy, type Finding, fine, isNew, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
@@ -23,7 +23,7 @@ const NODES_LISTED_MAX = 20;
 /** The finding of a pod without `spec.nodeName`. */
 export function* explainUnscheduled(of: PodCase): Steps<Finding> {
   const { world, pod, title } = of;
-  const scheduled = podCondition(pod, 'PodScheduled');
+  const scheduled = findCondition(pod, 'PodScheduled');
   if (scheduled?.reason !== 'Unschedulable') return yield* explainUndecided(of);
   const nominated = pod.status?.nominatedNodeName;
   if (nominated && msSince(world, scheduled.lastTransitionTime) < PATIENCE_MS) {

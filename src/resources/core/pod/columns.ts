@@ -3,6 +3,7 @@
  * the READY count, and restarts with the time since the last.
  */
 
+import { isConditionTrue } from '../../common/conditions.ts';
 import { ageOf } from '../../common/human-duration.ts';
 import type { ContainerStatus, Pod } from '../../generated/kinds.ts';
 
@@ -28,7 +29,7 @@ export function summarizePod(pod: Pod, nowMs: number): PodSummary {
   const init = initProgress(pod, sidecars);
   let tally = init.tally;
   let status = init.reason ?? phaseReason(pod);
-  if (init.reason === undefined || hasCondition(pod, 'Initialized')) {
+  if (init.reason === undefined || isConditionTrue(pod, 'Initialized')) {
     // Restarts of init containers no longer count once all have completed; those of sidecars do.
     tally = init.sidecarTally;
     status = mainStatus(pod, status, tally);
@@ -99,7 +100,7 @@ function mainStatus(pod: Pod, initial: string, tally: Tally): string {
   }
   // One container has completed while another runs: the pod is Running.
   if (status === 'Completed' && running) {
-    return hasCondition(pod, 'Ready') ? 'Running' : 'NotReady';
+    return isConditionTrue(pod, 'Ready') ? 'Running' : 'NotReady';
   }
   return status;
 }
@@ -122,10 +123,4 @@ function countRestarts(container: ContainerStatus, tally: Tally): void {
   tally.restarts += container.restartCount ?? 0;
   const finished = container.lastState?.terminated?.finishedAt ?? '';
   if (finished > tally.lastRestart) tally.lastRestart = finished;
-}
-
-function hasCondition(pod: Pod, type: string): boolean {
-  return (pod.status?.conditions ?? []).some(
-    (condition) => condition.type === type && condition.status === 'True',
-  );
 }

@@ -1,6 +1,7 @@
 /** Pods. The spec is immutable but for a few fields; the node that runs a pod writes its status. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN, wideColumn } from '../../common/columns.ts';
+import { isConditionTrue } from '../../common/conditions.ts';
 import { assignOptional, PROXY_VERBS } from '../../common/declare-kind.ts';
 import type { Pod } from '../../generated/kinds.ts';
 import type { ResourceKind } from '../../types.ts';
@@ -148,10 +149,6 @@ function graceOf(pod: Pod, requested: number | undefined): number {
 function readinessGates(pod: Pod): string {
   const gates = pod.spec?.readinessGates ?? [];
   if (gates.length === 0) return NONE;
-  const open = gates.filter((gate) =>
-    (pod.status?.conditions ?? []).some(
-      (condition) => condition.type === gate.conditionType && condition.status === 'True',
-    ),
-  );
+  const open = gates.filter((gate) => isConditionTrue(pod, gate.conditionType));
   return `${open.length}/${gates.length}`;
 }

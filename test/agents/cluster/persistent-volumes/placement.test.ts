@@ -1,8 +1,8 @@
 /** Scheduler, binder and nodes together: pods run where their volumes are. */
 
 import t, { type Test } from 'tap';
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
 import type { StatefulSet } from '../../../../agents/common/kinds.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { affinityTo, nodeOfLocalVolume } from '../../../../src/resources/core/volumes/storage.ts';
 import { pod, TestCluster } from '../support.ts';
 import { startLocalNodes, WHILE_DELETING_MS } from './local-nodes.ts';
@@ -69,7 +69,7 @@ t.test(
     }
     const last = names.map(one).find((found) => found && !found.spec.nodeName);
     t.match(
-      last && podCondition(last, 'PodScheduled')?.message,
+      last && findCondition(last, 'PodScheduled')?.message,
       /^0\/3 nodes are available: 3 node\(s\) didn't find available persistent volumes to bind\./,
     );
   },
@@ -163,7 +163,7 @@ t.test(
     await client.delete('Pod', key, { gracePeriodSeconds: 0 });
     await cluster.until('it waits for its data', () => {
       const pod = one('db-1');
-      const why = pod && podCondition(pod, 'PodScheduled')?.message;
+      const why = pod && findCondition(pod, 'PodScheduled')?.message;
       return why?.includes('2 node(s) had volume node affinity conflict') ?? false;
     });
     await client.delete('PersistentVolumeClaim', { ...key, name: 'data-db-1' });

@@ -1,7 +1,7 @@
 /** The scheduler and the PersistentVolume controller with volumes of a CSI driver. */
 
 import t, { type Test } from 'tap';
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
 import { claim, storageClass, volume } from '../persistent-volumes/objects.ts';
 import { node, pod, TestCluster } from '../support.ts';
@@ -21,7 +21,7 @@ async function start(t: Test, zones: readonly string[]) {
   const outcome = async (name: string) => {
     await cluster.pass(1500);
     const found = await client.get('Pod', key(name));
-    return found.spec.nodeName ?? podCondition(found, 'PodScheduled')?.message;
+    return found.spec.nodeName ?? findCondition(found, 'PodScheduled')?.message;
   };
   const run = async (name: string, claimName: string) => {
     await client.create(

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { countingClient } from '../counting-client.ts';
 import { FakeNodes, node, pod, podAsking, TestCluster } from '../support.ts';
 
@@ -54,10 +54,10 @@ t.test(
       cluster.client.informer('Pod').get({ namespace: 'default', name: 'second' });
     await cluster.until('it is refused', () => {
       const current = second();
-      return current !== undefined && podCondition(current, 'PodScheduled')?.status === 'False';
+      return current !== undefined && findCondition(current, 'PodScheduled')?.status === 'False';
     });
     const refused = second();
-    t.match(refused && podCondition(refused, 'PodScheduled'), {
+    t.match(refused && findCondition(refused, 'PodScheduled'), {
       reason: 'Unschedulable',
       message:
         '0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod.',

@@ -9,7 +9,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { CLUSTER_FENCE } from '../../../../agents/cluster/common/controller.ts';
-import { podCondition } from '../../../../agents/cluster/common/pods.ts';
 import { createSchedulerController } from '../../../../agents/cluster/scheduler/scheduler-controller.ts';
 import { createActorSystem } from '../../../../src/actors/system.ts';
 import { kubeconfigText } from '../../../../src/api/auth/kubeconfig.ts';
@@ -18,6 +17,7 @@ import type { Client } from '../../../../src/client/types.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
+import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { AllocationResult, ResourceClaim } from '../../../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { type Harness, startServer } from '../../../api/http/harness.ts';
@@ -110,7 +110,7 @@ async function outcomeOf(
   one: DeviceCase,
 ): Promise<{ allocations: (AllocationResult | undefined)[]; text: string }> {
   const condition = async () =>
-    podCondition(await client.get('Pod', { namespace, name: one.name }), 'PodScheduled');
+    findCondition(await client.get('Pod', { namespace, name: one.name }), 'PodScheduled');
   await until(`a decision on ${one.name}`, 120_000, async () => (await condition()) !== undefined);
   const allocations = claimNames(one).map(
     (name) => client.informer('ResourceClaim').get({ namespace, name })?.status?.allocation,

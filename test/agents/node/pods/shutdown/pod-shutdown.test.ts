@@ -1,9 +1,9 @@
 /** A whole pod agent on the in-memory runtime, whose machine shuts down and boots again. */
 
 import t, { type Test } from 'tap';
-import { podCondition } from '../../../../../agents/cluster/common/pods.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../../agents/node/pods/shutdown/plan.ts';
+import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady, NODE } from '../support/cluster.ts';
 import { CutClient } from '../support/cut-client.ts';
@@ -29,7 +29,7 @@ const REPLICA = {
 };
 const DISRUPTED = { status: 'True', reason: 'TerminationByKubelet' };
 
-const disruptionOf = (pod: Pod | undefined) => pod && podCondition(pod, 'DisruptionTarget');
+const disruptionOf = (pod: Pod | undefined) => pod && findCondition(pod, 'DisruptionTarget');
 const isRestarted = (pod: Pod | undefined) => isReady(pod) && restarts(pod) === 1;
 const hasFailed = (pod: Pod | undefined) => pod?.status?.phase === 'Failed';
 
