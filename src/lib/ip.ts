@@ -177,3 +177,10 @@ function ipv6Value(address: string): bigint {
     `0x${[...front, ...zeros, ...back].map((group) => group.padStart(4, '0')).join('')}`,
   );
 }
+
+/** The port that `text` gives in decimal digits, 1 to 65535; otherwise undefined. */
+export function parsePort(text: string): number | undefined {
+  if (!/^\d{1,5}$/.test(text)) return undefined;
+  const port = Number(text);
+  return port >= 1 && port <= 65_535 ? port : undefined;
+}

@@ -4,11 +4,7 @@
  */
 
 import { type Amounts, podAmounts, readAmounts } from '../../resources/common/amounts.ts';
-import {
-  compareQuantities,
-  formatQuantity,
-  type Quantity,
-} from '../../resources/common/quantity.ts';
+import { exceeds, formatQuantity, type Quantity } from '../../resources/common/quantity.ts';
 import type {
   Container,
   LimitRange,
@@ -126,7 +122,7 @@ function claimViolations(claim: PersistentVolumeClaim, { spec }: LimitRange): st
       const text = `maximum ${name} usage per ${item.type} is ${formatQuantity(max)}`;
       const request = requests.get(name);
       if (request === undefined) return [`${text}.  No request is specified`];
-      return isMore(request, max) ? [`${text}, but request is ${formatQuantity(request)}`] : [];
+      return exceeds(request, max) ? [`${text}, but request is ${formatQuantity(request)}`] : [];
     }),
   ]);
 }
@@ -148,8 +144,8 @@ function belowMinimum(item: LimitRangeItem, { requests, limits }: Requirements):
     const request = requests.get(name);
     const limit = limits.get(name);
     if (request === undefined) return [`${text}.  No request is specified`];
-    if (isMore(min, request)) return [`${text}, but request is ${formatQuantity(request)}`];
-    return isMore(min, limit) ? [`${text}, but limit is ${textOf(limit)}`] : [];
+    if (exceeds(min, request)) return [`${text}, but request is ${formatQuantity(request)}`];
+    return exceeds(min, limit) ? [`${text}, but limit is ${textOf(limit)}`] : [];
   });
 }
 
@@ -159,8 +155,8 @@ function aboveMaximum(item: LimitRangeItem, { requests, limits }: Requirements):
     const request = requests.get(name);
     const limit = limits.get(name);
     if (limit === undefined) return [`${text}.  No limit is specified`];
-    if (isMore(limit, max)) return [`${text}, but limit is ${formatQuantity(limit)}`];
-    return isMore(request, max) ? [`${text}, but request is ${textOf(request)}`] : [];
+    if (exceeds(limit, max)) return [`${text}, but limit is ${formatQuantity(limit)}`];
+    return exceeds(request, max) ? [`${text}, but request is ${textOf(request)}`] : [];
   });
 }
 
@@ -175,11 +171,6 @@ function beyondRatio(item: LimitRangeItem, { requests, limits }: Requirements): 
     const allowed = Number(ratio.nanos) / 1e9;
     return found > allowed ? [`${text}, but provided ratio is ${found.toFixed(6)}`] : [];
   });
-}
-
-/** False if either is absent. */
-function isMore(a: Quantity | undefined, b: Quantity | undefined): boolean {
-  return a !== undefined && b !== undefined && compareQuantities(a, b) > 0;
 }
 
 function textOf(quantity: Quantity | undefined): string {

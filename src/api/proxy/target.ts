@@ -3,6 +3,7 @@
  */
 
 import { messageOf } from '../../lib/errors.ts';
+import { parsePort } from '../../lib/ip.ts';
 import type { Endpoints, Pod, Service } from '../../resources/generated/kinds.ts';
 import type { KindCatalog } from '../discovery/catalog.ts';
 import { unknownPath } from '../http/errors.ts';
@@ -45,7 +46,7 @@ export async function podTarget(
   const { scheme, name, port } = parseName(at.name);
   const pod = await objectAt<Pod>(components, exchange, 'pods', { ...at, name });
   const declared = pod.spec.containers.flatMap(({ ports }) => ports ?? [])[0]?.containerPort;
-  const number = port === '' ? (declared ?? DEFAULT_PORTS[scheme]) : portNumber(port);
+  const number = port === '' ? (declared ?? DEFAULT_PORTS[scheme]) : parsePort(port);
   if (number === undefined) {
     throw badRequest(
       `invalid port "${port}" of pod "${name}": must be a number between 1 and 65535`,
@@ -87,17 +88,11 @@ export async function serviceTarget(
 }
 
 function servicePortName({ metadata, spec }: Service, port: string): string {
-  const number = portNumber(port);
+  const number = parsePort(port);
   if (number === undefined) return port;
   const found = spec.ports?.find((one) => one.port === number);
   if (found !== undefined) return found.name ?? '';
   throw unavailable(`no service port ${number} found for service "${metadata.name}"`);
-}
-
-function portNumber(text: string): number | undefined {
-  if (!/^\d{1,5}$/.test(text)) return undefined;
-  const port = Number(text);
-  return port >= 1 && port <= 65_535 ? port : undefined;
 }
 
 /** An object of the core group. Rejects with ApiError, 404 among others. */

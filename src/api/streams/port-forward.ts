@@ -9,6 +9,7 @@ import type { WebSocket } from 'ws';
 import type { ByteDuplex } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { parsePort } from '../../lib/ip.ts';
 import { badRequest } from '../status.ts';
 import { ByteChannel } from './byte-channel.ts';
 import { SpdyConnection, type SpdyStream } from './spdy/connection.ts';
@@ -45,7 +46,7 @@ export async function serveSpdyPortForward(
   const { clock, pod, closed } = components;
   const waiting = new Map<string, PendingStreamPair>();
   const onStream = (stream: SpdyStream) => {
-    const port = portOf(stream.headers.get('port') ?? '');
+    const port = parsePort(stream.headers.get('port') ?? '');
     const type = stream.headers.get('streamtype');
     if (port === undefined || (type !== 'data' && type !== 'error')) {
       stream.reset();
@@ -137,16 +138,10 @@ export function portsOf(values: readonly string[]): readonly number[] {
     throw badRequest(`query parameter "port" is required, at most ${PORTS_MAX} times`);
   }
   return texts.map((text) => {
-    const port = portOf(text);
+    const port = parsePort(text);
     if (port === undefined) throw badRequest(`port "${text}" must be between 1 and 65535`);
     return port;
   });
-}
-
-function portOf(text: string): number | undefined {
-  if (!/^\d{1,5}$/.test(text)) return undefined;
-  const port = Number(text);
-  return port >= 1 && port <= 65_535 ? port : undefined;
 }
 
 /**

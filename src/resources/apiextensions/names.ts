@@ -4,6 +4,7 @@
  */
 
 import { isConditionTrue } from '../common/conditions.ts';
+import { assignOptional } from '../common/declare-kind.ts';
 import { sameJson } from '../common/equality.ts';
 import type {
   CustomResourceDefinition,
@@ -42,10 +43,10 @@ export function decideNames(
     (name) => !(had.shortNames ?? []).includes(name) && taken.resources.has(name),
   );
   if (inUse.length > 0) conflict = refusal('shortNames', inUse);
-  else assign(names, 'shortNames', asked.shortNames);
+  else assignOptional(names, 'shortNames', asked.shortNames);
   give('kind', taken.kinds);
   give('listKind', taken.kinds);
-  assign(names, 'categories', asked.categories);
+  assignOptional(names, 'categories', asked.categories);
   const accepted: Said = conflict ?? {
     status: 'True',
     reason: 'NoConflicts',
@@ -110,13 +111,4 @@ function refusal(field: string, names: readonly string[]): Said {
   const sentences = names.map((name) => `${JSON.stringify(name)} is already in use`);
   const message = sentences.length === 1 ? (sentences[0] ?? '') : `[${sentences.join(', ')}]`;
   return { status: 'False', reason, message };
-}
-
-function assign(
-  names: CustomResourceDefinitionNames,
-  field: 'shortNames' | 'categories',
-  value: string[] | undefined,
-): void {
-  if (value === undefined) delete names[field];
-  else names[field] = value;
 }

@@ -183,3 +183,8 @@ function ceilDivide(value: bigint, by: bigint): bigint {
   const quotient = value / by;
   return value % by > 0n ? quotient + 1n : quotient;
 }
+
+/** True if `a` is more than `b`; false if either is absent. */
+export function exceeds(a: Quantity | undefined, b: Quantity | undefined): boolean {
+  return a !== undefined && b !== undefined && compareQuantities(a, b) > 0;
+}

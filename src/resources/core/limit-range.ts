@@ -6,6 +6,7 @@ import { duplicate, forbidden, invalid, required } from '../common/field-errors.
 import { labelKeyProblems } from '../common/names-validation.ts';
 import {
   compareQuantities,
+  exceeds,
   parseQuantity,
   type Quantity,
   quantityFromUnits,
@@ -157,8 +158,4 @@ function ratioErrors(
     errors.push(invalid(at, text, why));
   }
   return errors;
-}
-
-function exceeds(a: Quantity | undefined, b: Quantity | undefined): boolean {
-  return a !== undefined && b !== undefined && compareQuantities(a, b) > 0;
 }
