@@ -3,7 +3,7 @@
  * updates of one object, where all losers of a race would have to retry.
  */
 
-import { abortError } from './async.ts';
+import { abortableWait } from './async.ts';
 
 export class KeyedMutex {
   /** Per key, the promise of the last waiter's release. */
@@ -29,7 +29,7 @@ export class KeyedMutex {
     };
     if (before === undefined) return end;
     try {
-      await unlessAborted(before, signal);
+      await abortableWait(before, signal);
     } catch (error) {
       // The waiters behind this one still wait for those before it.
       resolve();
@@ -38,17 +38,4 @@ export class KeyedMutex {
     }
     return end;
   }
-}
-
-function unlessAborted(wait: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-  if (signal === undefined) return wait;
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(abortError(signal));
-    if (signal.aborted) return onAbort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    void wait.then(() => {
-      signal.removeEventListener('abort', onAbort);
-      resolve();
-    });
-  });
 }
