@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { isRecord } from '../objects/json.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { V2Part } from '../openapi/document-writer.ts';
 import { record } from '../openapi/gnostic-writer.ts';
 import { encodeV2 } from '../openapi/v2-protobuf.ts';

@@ -4,10 +4,10 @@
  */
 
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import { LEAF } from '../../resources/common/merge-types.ts';
 import type { KeyedMerge, MergeType } from '../../resources/schema-types.ts';
-import { isRecord } from '../objects/json.ts';
 import { asMember, type FieldSet, MEMBER, type MutableFieldSet, NOTHING } from './field-set.ts';
 import { fieldType, isDeclared, nodeOf } from './ownership.ts';
 import { fieldStep, itemStep, valueStep } from './path-element.ts';

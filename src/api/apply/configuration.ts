@@ -3,13 +3,13 @@
  * type exactly, since an unknown field could not be owned.
  */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { statusParts } from '../../resources/common/declare-kind.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { requireFewListed } from '../objects/bulk.ts';
 import { apiVersionOf } from '../objects/encode.ts';
-import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type { Target } from '../types.ts';
 import { fieldStep, itemStep, pathText, valueStep } from './path-element.ts';

@@ -6,11 +6,11 @@
 
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { parseJson } from '../../lib/exact-json.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { decodeObject } from '../objects/body.ts';
 import { apiVersionOf } from '../objects/encode.ts';
-import { isRecord } from '../objects/json.ts';
 import type { RequestContext, Target } from '../types.ts';
 import { Change } from './change.ts';
 import { difference, type FieldSet, NOTHING, outside } from './field-set.ts';

@@ -1,9 +1,9 @@
 /** The entries of metadata.managedFields: manager, operation, subresource, version and fields. */
 
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { isRecord } from '../objects/json.ts';
 import { type FieldSet, isBare, MEMBER, type MutableFieldSet, union } from './field-set.ts';
 import { canonicalStep } from './path-element.ts';
 

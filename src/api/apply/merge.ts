@@ -4,8 +4,9 @@
  */
 
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
-import { cloneJson, isRecord } from '../objects/json.ts';
+import { cloneJson } from '../objects/json.ts';
 import { setMember } from '../patch/merge-patch.ts';
 import { fieldType } from './ownership.ts';
 import { itemStep, valueStep } from './path-element.ts';

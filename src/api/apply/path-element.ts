@@ -10,8 +10,8 @@
  */
 
 import { parseJson } from '../../lib/exact-json.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { KeyedMerge } from '../../resources/schema-types.ts';
-import { isRecord } from '../objects/json.ts';
 
 /** The path element of a field. */
 export function fieldStep(name: string): string {

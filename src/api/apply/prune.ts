@@ -1,8 +1,8 @@
 /** Removes fields that their last owner no longer applies. */
 
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { KeyedMerge, MergeType } from '../../resources/schema-types.ts';
-import { isRecord } from '../objects/json.ts';
 import { type FieldSet, isMember, NOTHING } from './field-set.ts';
 import { fieldType, isDeclared } from './ownership.ts';
 import { fieldStep, itemStep, valueStep } from './path-element.ts';

@@ -6,9 +6,9 @@
 import { systemClock } from '../../lib/clock.ts';
 import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { parseJsonInSteps } from '../../lib/exact-json.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { jsonError } from '../../lib/json-error.ts';
 import { jsonType } from '../../resources/common/decode.ts';
-import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type { PatchType } from '../types.ts';
 import { badFieldsIn, checkDecoded, type DecodeOptions } from './decode.ts';

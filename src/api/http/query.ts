@@ -1,8 +1,8 @@
 /** Query parameters as options of the verbs. Malformed values are a 400 with upstream's message. */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { checkStructure } from '../../resources/common/decode.ts';
 import { parseInt64 } from '../../resources/common/int64.ts';
-import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import type {
   DeleteOptions,

@@ -4,6 +4,7 @@
  * version. Validation follows after admission.
  */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { checkStructure, decodeFailure } from '../../resources/common/decode.ts';
 import { meaningOf, repeats } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
@@ -16,7 +17,6 @@ import { isBulky, requireFewListed, requireStorable } from './bulk.ts';
 import type { ApiRequest } from './context.ts';
 import { warnOnce } from './context.ts';
 import { apiVersionOf } from './encode.ts';
-import { isRecord } from './json.ts';
 
 export type DecodeOptions = {
   /** Creates the error for a body that cannot be decoded. Default: 400 that names the kind. */

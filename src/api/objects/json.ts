@@ -1,5 +1,6 @@
 /** Helpers for plain JSON values, faster than general ones. */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { badRequest } from '../status.ts';
 
 /**
@@ -35,11 +36,6 @@ function define(target: Record<string, unknown>, key: string, value: unknown): v
     configurable: true,
     writable: true,
   });
-}
-
-/** True for a JSON object. */
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 const isContainer = (value: unknown): value is object =>

@@ -3,8 +3,8 @@
  * places.
  */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { identityOf, sameJson } from '../../resources/common/equality.ts';
-import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 
 /** The identity of items: a merge key, or the whole scalar. */

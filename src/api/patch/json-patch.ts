@@ -5,9 +5,10 @@
  */
 
 import { messageOf } from '../../lib/errors.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { jsonType } from '../../resources/common/decode.ts';
 import { sameJson } from '../../resources/common/equality.ts';
-import { cloneJson, isRecord, requireShallow } from '../objects/json.ts';
+import { cloneJson, requireShallow } from '../objects/json.ts';
 import { badRequest, failure } from '../status.ts';
 import { setMember } from './merge-patch.ts';
 

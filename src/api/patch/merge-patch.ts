@@ -1,7 +1,8 @@
 /** JSON merge patch (RFC 7386). */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { jsonType } from '../../resources/common/decode.ts';
-import { cloneJson, isRecord } from '../objects/json.ts';
+import { cloneJson } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 
 /**

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import { Answers } from '../http/answers.ts';
@@ -20,7 +21,6 @@ import { deleteOptions, getOptions, listOptions, watchOptions } from '../http/qu
 import { SendBacklog } from '../http/send-backlog.ts';
 import { streamWatch } from '../http/watch-stream.ts';
 import { dryRunOfDelete, writeOptions } from '../http/write-options.ts';
-import { isRecord } from '../objects/json.ts';
 import { badRequest } from '../status.ts';
 import { includeObjectOf } from '../table/table.ts';
 import type { ApiVerbs, Patch, PatchType, Target } from '../types.ts';

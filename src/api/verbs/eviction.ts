@@ -4,6 +4,7 @@
  * disruption.
  */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { isConditionTrue } from '../../resources/common/conditions.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
@@ -16,7 +17,7 @@ import { decodeTyped } from '../objects/body.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { apiVersionOf, encodeObject } from '../objects/encode.ts';
-import { cloneJson, isRecord } from '../objects/json.ts';
+import { cloneJson } from '../objects/json.ts';
 import { badRequest, failure } from '../status.ts';
 import type { DeleteOptions, ObjectAnswer } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';

@@ -5,11 +5,11 @@
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../lib/invariant.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { withoutEntries } from '../apply/managers.ts';
 import { decodeObject } from '../objects/body.ts';
-import { isRecord } from '../objects/json.ts';
 import { requiredName } from '../objects/keys.ts';
 import { servedObject } from '../objects/versions.ts';
 import { applyJsonPatch } from '../patch/json-patch.ts';

@@ -5,6 +5,7 @@
 
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import { type ScaleForm, scaleFormOf, scaleInForm } from '../../resources/apps/scale-forms.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { Scale } from '../../resources/generated/kinds.ts';
@@ -16,7 +17,7 @@ import { entriesIn } from '../apply/managers.ts';
 import { managerOf, trackChange } from '../apply/track.ts';
 import { type DecodeOptions, decodeTyped } from '../objects/body.ts';
 import { nowIso } from '../objects/context.ts';
-import { cloneJson, isRecord } from '../objects/json.ts';
+import { cloneJson } from '../objects/json.ts';
 import { requiredName } from '../objects/keys.ts';
 import { currentObject } from '../objects/versions.ts';
 import { invalid, methodNotSupported, subjectOf } from '../status.ts';

@@ -3,6 +3,7 @@
  * a version lacks, so that reading and writing back an object loses nothing.
  */
 
+import { isRecord } from '../../lib/is-record.ts';
 import { takeAnnotation } from '../common/declare-kind.ts';
 import { checkStructure } from '../common/decode.ts';
 import { olderVersion } from '../common/older-version.ts';
@@ -185,10 +186,6 @@ function isMetric(value: FlatMetric): boolean {
   return (
     isRecord(value) && Object.values(value).every((one) => typeof one === 'string' || isRecord(one))
   );
-}
-
-function isRecord(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isProcessorShare({ type, resource }: MetricSpec): boolean {

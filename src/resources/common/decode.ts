@@ -6,6 +6,7 @@
  */
 
 import { INT64_MAX, INT64_MIN, isJsonNumber } from '../../lib/exact-json.ts';
+import { isRecord } from '../../lib/is-record.ts';
 import type { StructureProblem } from '../schema-types.ts';
 import { isPointer, isZero, keepsZero } from './pointers.ts';
 import { canonicalQuantity, QUANTITY_SYNTAX_MESSAGE } from './quantity.ts';
@@ -76,7 +77,7 @@ export function checkStructure(
 ): readonly StructureProblem[] {
   const walk = new Walk(options.onUnknown !== 'keep');
   const type = compiledSchema(schemaName);
-  if (!isObject(object)) {
+  if (!isRecord(object)) {
     walk.addType(
       '',
       `json: cannot unmarshal ${jsonType(object)} into Go value of type ${type.name}`,
@@ -163,7 +164,7 @@ class Walk {
         }
         return;
       case 'object':
-        if (!isObject(value)) this.#mismatch(value, field, position);
+        if (!isRecord(value)) this.#mismatch(value, field, position);
         else if (field.ref !== undefined)
           this.object(value, compiledSchema(field.ref), position.path);
         return;
@@ -172,7 +173,7 @@ class Walk {
         else this.#array(value, field.items, position);
         return;
       case 'map':
-        if (!isObject(value)) this.#mismatch(value, field, position);
+        if (!isRecord(value)) this.#mismatch(value, field, position);
         else this.#map(value, field.values, position);
         return;
       case 'any':
@@ -304,10 +305,6 @@ function isNothing(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return isZero(value);
   for (const _member in value) return false;
   return true;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function join(path: string, key: string): string {

@@ -3,6 +3,7 @@
  * against a definition, but users may install an older, a newer or an experimental one.
  */
 
+import { isRecord } from '../../../../src/lib/is-record.ts';
 import { portNumberProblems } from '../../../../src/resources/common/names-validation.ts';
 import { Problem } from './conditions.ts';
 
@@ -69,7 +70,7 @@ export function struct<Required extends Fields, Optional extends Fields>(
   const shapes = new Map(Object.entries<Shape<unknown>>({ ...required, ...optional }));
   const names = Object.keys(required);
   return (value) => {
-    if (!isObject(value)) return ' must be an object';
+    if (!isRecord(value)) return ' must be an object';
     for (const name of names) if (value[name] === undefined) return `.${name} is required`;
     for (const name in value) {
       const fault = (shapes.get(name) ?? absent)(value[name]);
@@ -87,7 +88,7 @@ export const flag: Shape<boolean> = (value) =>
 export const portNumber: Shape<number> = (value) =>
   portNumberProblems(value as number).length === 0 ? undefined : ' must be a port number';
 export const textMap: Shape<Readonly<Record<string, string>>> = (value) =>
-  isObject(value) && textValues(Object.values(value)) === undefined
+  isRecord(value) && textValues(Object.values(value)) === undefined
     ? undefined
     : ` must be a map of at most ${MAP_ENTRIES_MAX} strings`;
 
@@ -96,7 +97,3 @@ export const REFERENCE_FIELDS = { group: text, kind: text, namespace: text };
 
 const textValues = listOf(text, MAP_ENTRIES_MAX);
 const absent: Shape<never> = () => ' is not supported: remove it';
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}

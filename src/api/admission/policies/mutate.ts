@@ -6,6 +6,7 @@
 
 import { messageOf } from '../../../lib/errors.ts';
 import { atOnce, TimeBudget } from '../../../lib/event-loop/time-budget.ts';
+import { isRecord } from '../../../lib/is-record.ts';
 import { mergeTypeOf } from '../../../resources/common/merge-types.ts';
 import type {
   MutatingAdmissionPolicy,
@@ -17,7 +18,6 @@ import { mergeConfiguration } from '../../apply/merge.ts';
 import { fieldType } from '../../apply/ownership.ts';
 import { evaluateExpressions } from '../../evaluation/evaluate.ts';
 import { asFailed } from '../../evaluation/thread.ts';
-import { isRecord } from '../../objects/json.ts';
 import { patchIfTestsHold } from '../../patch/json-patch.ts';
 import { ApiError } from '../../status.ts';
 import { objectsOf } from '../look-up.ts';

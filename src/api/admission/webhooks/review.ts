@@ -1,7 +1,7 @@
 /** AdmissionReview: the request to a webhook and the meaning of its response. Pure. */
 
 import { parseJson } from '../../../lib/exact-json.ts';
-import { isRecord } from '../../objects/json.ts';
+import { isRecord } from '../../../lib/is-record.ts';
 import type { StatusCause } from '../../types.ts';
 import { type Form, formsOf, objectIn, type Subject } from './subject.ts';
 

@@ -3,6 +3,7 @@
  * mutations of it, and their permission checks.
  */
 
+import { isRecord } from '../../../lib/is-record.ts';
 import type { AskPermission } from '../../../resources/cel/library/authorizer.ts';
 import type { KubeObject, ServedVersion } from '../../../resources/types.ts';
 import type { Attributes } from '../../auth/authorizer.ts';
@@ -11,7 +12,7 @@ import { toVersion } from '../../custom/conversion.ts';
 import { decodeObject, decodeTyped } from '../../objects/body.ts';
 import type { ApiContext } from '../../objects/context.ts';
 import { apiVersionOf } from '../../objects/encode.ts';
-import { cloneJson, isRecord } from '../../objects/json.ts';
+import { cloneJson } from '../../objects/json.ts';
 import { servedObject } from '../../objects/versions.ts';
 import { badRequest, toApiError } from '../../status.ts';
 import type { Connection, RequestContext, Target, UserInfo } from '../../types.ts';
