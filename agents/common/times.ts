@@ -1,4 +1,4 @@
-/** Timestamps of API objects: formatting, and parsing that tolerates a clock that was wrong. */
+/** Parses timestamps of API objects, and tolerates a clock that was wrong. */
 
 import { isClockSet } from '../../src/lib/unset-clock.ts';
 import type { KubeObject } from '../../src/resources/types.ts';
@@ -9,11 +9,6 @@ const CLOCK_SKEW_MS_MAX = 60_000;
 const NOTICED_MAX = 10_000;
 
 const noticed = new Map<string, number>();
-
-/** RFC 3339 with seconds, of wall time in milliseconds since the epoch. */
-export function isoSeconds(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
-}
 
 /**
  * Parses a timestamp of `object` to milliseconds since the epoch; NaN if it is invalid. One in the

@@ -9,6 +9,7 @@ import { sleep } from '../lib/async.ts';
 import { BoundedQueue } from '../lib/bounded-queue.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { isoSeconds } from '../lib/iso-seconds.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { KubeObject } from '../resources/types.ts';
 import { isForbidden, isNotFound, isTransient } from './errors.ts';
@@ -267,8 +268,4 @@ function remember<V>(map: Map<string, V>, key: string, value: V, limit: number):
   if (map.size <= limit) return;
   const [oldest] = map.keys();
   if (oldest !== undefined) map.delete(oldest);
-}
-
-function isoSeconds(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }

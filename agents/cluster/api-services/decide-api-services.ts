@@ -1,5 +1,6 @@
 /** The conditions of an APIService, with upstream's reasons. Pure. */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { NAMESPACED_OBJECTS } from '../../../src/resources/apiregistration/api-service.ts';
 import type {
   APIServiceCondition,
@@ -7,7 +8,6 @@ import type {
   Endpoints,
   Service,
 } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 
 /** The result of a check. */
 export type Availability = {

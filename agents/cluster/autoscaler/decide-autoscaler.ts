@@ -3,12 +3,12 @@
  * upstream's messages. Pure.
  */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type {
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerCondition,
   HorizontalPodAutoscalerStatus,
 } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { bound, changed, type History } from './behavior.ts';
 import { type Fetched, proposeCustom } from './custom-metrics.ts';
 import { type Measured, propose } from './measure.ts';

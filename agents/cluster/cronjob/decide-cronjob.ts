@@ -3,10 +3,11 @@
  * Pure.
  */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { parseSchedule, type Schedule } from '../../../src/resources/batch/schedule.ts';
 import type { CronJob, Job } from '../../common/kinds.ts';
 import { controllerReference } from '../../common/owners.ts';
-import { isoSeconds, sinceMs } from '../../common/times.ts';
+import { sinceMs } from '../../common/times.ts';
 
 const SCHEDULED_AT = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 const MINUTE_MS = 60_000;

@@ -3,13 +3,14 @@
  * Pure.
  */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type {
   Deployment,
   DeploymentCondition,
   DeploymentStatus,
   ReplicaSet,
 } from '../../common/kinds.ts';
-import { deadlineStartMs, isoSeconds } from '../../common/times.ts';
+import { deadlineStartMs } from '../../common/times.ts';
 
 export type Conditions = readonly DeploymentCondition[];
 type News = Pick<DeploymentCondition, 'type' | 'status'> & { reason: string; message: string };

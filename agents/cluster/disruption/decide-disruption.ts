@@ -1,10 +1,11 @@
 /** Computes the disruptionsAllowed of a PodDisruptionBudget. Pure. */
 
 import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../../common/kinds.ts';
-import { isoSeconds, sinceMs } from '../../common/times.ts';
+import { sinceMs } from '../../common/times.ts';
 import { isPodReady } from '../common/pods.ts';
 
 /** An entry in disruptedPods expires after this time if its pod was not deleted. */

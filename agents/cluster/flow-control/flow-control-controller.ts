@@ -6,9 +6,9 @@
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap } from '../../../src/client/types.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { FlowSchema, FlowSchemaCondition } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { danglingCondition, LEVELS, maintain, SCHEMAS } from './decide-flow-control.ts';

@@ -3,6 +3,7 @@
 import { isAlreadyExists } from '../../../src/client/errors.ts';
 import { runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, InformerEvent, KindMap, KindName } from '../../../src/client/types.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isEstablished } from '../../../src/resources/apiextensions/names.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import { API_SERVER } from '../../common/identity.ts';
@@ -15,7 +16,6 @@ import {
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../common/routing/gateway/kinds.ts';
 import { CLASS_NAME, GATEWAY_CONTROLLER } from '../../common/routing/ingress-services.ts';
 import { untilIngressEnabled } from '../../common/routing/needed.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import type { GatewayKind } from './definitions/index.ts';
 

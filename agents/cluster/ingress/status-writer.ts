@@ -5,10 +5,10 @@ import { keyOf } from '../../../src/client/keys.ts';
 import { type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { KindMap, KindName, ReconcileResult } from '../../../src/client/types.ts';
 import { runYielding, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { sameMeaning } from '../../../src/resources/common/equality.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { StatusUpdate } from '../../common/routing/translation.ts';
-import { isoSeconds } from '../../common/times.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { withTransitionTimes } from './transition-times.ts';
 

@@ -4,9 +4,10 @@
  * once none of its pods runs and all are counted. Pure.
  */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { Job, JobCondition, JobStatus, Pod } from '../../common/kinds.ts';
-import { isoSeconds, pastMs, sinceMs } from '../../common/times.ts';
+import { pastMs, sinceMs } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
 import { isPodReady } from '../common/pods.ts';
 import { type Count, countedStatus, countPods } from './count.ts';

@@ -1,5 +1,6 @@
 /** Decides the addresses and the condition in a Service's status. Pure. */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { ADDRESSES_ANNOTATION } from '../../common/address-pools.ts';
 import type { Service } from '../../common/kinds.ts';
 import {
@@ -9,7 +10,6 @@ import {
   isManaged,
   PORTS_ANNOTATION,
 } from '../../common/load-balancers.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { aliasesOf, withAliasesResolved } from './aliases.ts';
 import {
   type Assignment,

@@ -1,8 +1,8 @@
 /** The conditions of a terminating namespace about its remaining objects. Pure. */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { NamespaceCondition } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 
 /** The finalizer in spec.finalizers that this controller removes when the namespace is empty. */
 export const FINALIZER = 'kubernetes';

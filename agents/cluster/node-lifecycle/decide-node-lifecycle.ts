@@ -1,5 +1,6 @@
 /** Conditions, taints and evictions that follow from a node's heartbeats and reports. Pure. */
 
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import {
@@ -9,7 +10,7 @@ import {
   TAINT_UNSCHEDULABLE,
   tolerates,
 } from '../../common/taints.ts';
-import { deadlineStartMs, isoSeconds } from '../../common/times.ts';
+import { deadlineStartMs } from '../../common/times.ts';
 import type { ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {

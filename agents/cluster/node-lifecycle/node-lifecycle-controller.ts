@@ -12,12 +12,12 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { journalSubject } from '../../../src/contracts/journal.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
 import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { inBatches } from '../common/batches.ts';
 import {

@@ -4,9 +4,9 @@
  */
 
 import { collect, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
 import { isPodReady, msUntilAvailable } from '../common/pods.ts';
 

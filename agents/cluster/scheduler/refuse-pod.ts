@@ -1,9 +1,9 @@
 /** The writes for a pod that fits on no node. */
 
 import { journalSubject } from '../../../src/contracts/journal.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod } from '../../common/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import type { Preemption } from './preemption.ts';

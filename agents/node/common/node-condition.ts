@@ -4,9 +4,9 @@ import type { EventRecorder } from '../../../src/client/events.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
-import { isoSeconds } from '../../common/times.ts';
 
 export type ConditionWriter = {
   /** Acts as the node. */

@@ -10,6 +10,7 @@ import type { TLSSocket } from 'node:tls';
 import { X509Certificate } from '@peculiar/x509';
 import type { Clock } from '../../lib/clock.ts';
 import type { Instruments, Metric, Series } from '../../lib/instruments.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
 import type { UserInfo } from '../types.ts';
 
@@ -66,13 +67,12 @@ export class ClientCertificates {
     const nowMs = this.#clock.nowMs();
     if (typeof verdict === 'string' || isInPeriod(verdict, nowMs)) return undefined;
     const { user, notBeforeMs, notAfterMs } = verdict;
-    const time = (ms: number) => `${new Date(ms).toISOString().slice(0, 19)}Z`;
     const fault =
       notAfterMs <= nowMs
-        ? `expired at ${time(notAfterMs)}`
-        : `is not valid before ${time(notBeforeMs)}`;
+        ? `expired at ${isoSeconds(notAfterMs)}`
+        : `is not valid before ${isoSeconds(notBeforeMs)}`;
     const remedy = user.groups.includes('system:masters') ? ADMIN_REMEDY : USER_REMEDY;
-    return `the client certificate ${fault}, and this node's clock shows ${time(nowMs)}; ${remedy}`;
+    return `the client certificate ${fault}, and this node's clock shows ${isoSeconds(nowMs)}; ${remedy}`;
   }
 
   #verdictOf(socket: TLSSocket): Verdict {

@@ -1,6 +1,7 @@
 /** Answers requests of both metrics APIs from the pages of the pods in the request's namespace. */
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import {
   matchesSelector,
   parseLabelSelector,
@@ -159,7 +160,7 @@ export class PodPagesAdapter {
 
   #valueOf({ metric }: MetricName, measurements: readonly Measurement[]) {
     return {
-      timestamp: `${new Date(this.#components.clock.nowMs()).toISOString().slice(0, 19)}Z`,
+      timestamp: isoSeconds(this.#components.clock.nowMs()),
       window: Math.round(Math.max(...measurements.map(({ windowMs }) => windowMs)) / 1000),
       value: formatMilli(combine(metric, measurements) * 1000),
     };

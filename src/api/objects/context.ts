@@ -3,6 +3,7 @@
 import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';
@@ -122,7 +123,7 @@ let lastSecond = { seconds: Number.NaN, text: '' };
 export function nowIso(clock: Clock): string {
   const seconds = Math.floor(clock.nowMs() / 1_000);
   if (seconds !== lastSecond.seconds) {
-    lastSecond = { seconds, text: `${new Date(seconds * 1_000).toISOString().slice(0, 19)}Z` };
+    lastSecond = { seconds, text: isoSeconds(seconds * 1_000) };
   }
   return lastSecond.text;
 }

@@ -1,6 +1,7 @@
 /** The kinds of metrics.k8s.io, as metrics-server serves them. */
 
 import type { ClusterUsage, NodeUsage, Usage } from '../../contracts/usage.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { customKind } from '../../resources/custom/kind.ts';
 import type { JSONSchemaProps } from '../../resources/generated/kinds.ts';
 import type { Column, KubeObject, ResourceKind } from '../../resources/types.ts';
@@ -141,13 +142,9 @@ function amounts({ cpuNanocores, memoryBytes }: Usage): Amounts {
 }
 
 function creationTime({ atMs }: NodeUsage): { readonly creationTimestamp: string } {
-  return { creationTimestamp: seconds(atMs) };
+  return { creationTimestamp: isoSeconds(atMs) };
 }
 
 function times({ atMs, windowMs }: NodeUsage): Pick<Measured, 'timestamp' | 'window'> {
-  return { timestamp: seconds(atMs), window: `${Math.round(windowMs) / 1000}s` };
-}
-
-function seconds(atMs: number): string {
-  return `${new Date(atMs).toISOString().slice(0, 19)}Z`;
+  return { timestamp: isoSeconds(atMs), window: `${Math.round(windowMs) / 1000}s` };
 }

@@ -5,6 +5,7 @@
  */
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { nextCount } from '../../resources/common/int64.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { Check, Operation, StoredObject } from '../../store/types.ts';
@@ -239,7 +240,7 @@ function markNamespace(kind: ResourceKind, object: KubeObject): void {
 }
 
 function later(iso: string, seconds: number): string {
-  return `${new Date(Date.parse(iso) + seconds * 1_000).toISOString().slice(0, 19)}Z`;
+  return isoSeconds(Date.parse(iso) + seconds * 1_000);
 }
 
 /** The target narrowed to one object, for the members of a collection. */

@@ -7,6 +7,7 @@
 
 import { INT64_MAX, INT64_MIN, isJsonNumber } from '../../lib/exact-json.ts';
 import { isRecord } from '../../lib/is-record.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { StructureProblem } from '../schema-types.ts';
 import { isPointer, isZero, keepsZero } from './pointers.ts';
 import { canonicalQuantity, QUANTITY_SYNTAX_MESSAGE } from './quantity.ts';
@@ -400,7 +401,7 @@ function canonicalTime(value: string, type: string): string {
   if (type === 'time') {
     // Fast path: the value is canonical already.
     if (value.length === 20 && value.endsWith('Z')) return value;
-    return `${new Date(value).toISOString().slice(0, 19)}Z`;
+    return isoSeconds(Date.parse(value));
   }
   if (value.length === 27 && value.endsWith('Z')) return value;
   const digits = /\.(\d+)/.exec(value)?.[1] ?? '';

@@ -1,6 +1,6 @@
 /** Events as client-go's recorder writes them: created once, then counted by patches. */
 
-import { isoSeconds } from '../../../agents/common/times.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { call, patch } from './api.ts';
 

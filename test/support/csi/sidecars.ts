@@ -4,11 +4,11 @@
  */
 
 import type { Client } from '@connectrpc/connect';
-import { isoSeconds } from '../../../agents/common/times.ts';
 import {
   type Controller,
   VolumeCapability_AccessMode_Mode as MODE,
 } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { quantityOf, unitsOf } from '../../../src/resources/common/quantity.ts';
 import type {
   PersistentVolumeClaim as Claim,

@@ -1,8 +1,8 @@
 /** Stand-ins for snapshot-controller and external-snapshotter, for dynamic snapshots with the policy Delete. */
 
 import type { Client } from '@connectrpc/connect';
-import { isoSeconds } from '../../../agents/common/times.ts';
 import type { Controller } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
+import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,

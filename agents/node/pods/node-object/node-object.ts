@@ -1,9 +1,9 @@
 /** Computes the desired Node object and its status patch. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
 import type { Node, NodeCondition, NodeStatus } from '../../../common/kinds.ts';
-import { isoSeconds } from '../../../common/times.ts';
 import type { DeviceCounts } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
 import type { ImageSummary } from '../ports.ts';

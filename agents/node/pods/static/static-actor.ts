@@ -6,8 +6,8 @@
 import type { FSWatcher } from 'node:fs';
 import type { ActorContext, Behaviour } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import type { Pod } from '../../../common/kinds.ts';
-import { isoSeconds } from '../../../common/times.ts';
 import type { EventRecorder } from '../common/events.ts';
 import { nameKey } from '../common/static-pods.ts';
 import { type ManifestFile, readManifests, watchManifests } from './directory.ts';

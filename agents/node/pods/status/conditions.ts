@@ -1,7 +1,7 @@
 /** The pod conditions that the kubelet owns, with upstream's reasons and messages. Pure. */
 
+import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import type { PodCondition } from '../../../common/kinds.ts';
-import { isoSeconds } from '../../../common/times.ts';
 import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import { resizingContainers } from '../containers/resize.ts';
 import { SHUTDOWN_MESSAGE } from '../state/pod.ts';

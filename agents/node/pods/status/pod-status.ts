@@ -1,5 +1,6 @@
 /** Computes the PodStatus from the record: the kubelet's generateAPIPodStatus. Pure. */
 
+import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type {
   ContainerStatus,
@@ -7,7 +8,6 @@ import type {
   VolumeMount,
   VolumeMountStatus,
 } from '../../../common/kinds.ts';
-import { isoSeconds } from '../../../common/times.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
 import { isReady } from '../containers/container-state.ts';

@@ -3,6 +3,7 @@
  * its state. agents/node/pods/fencing/README.md has the protocol. Pure.
  */
 
+import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import { forbidden, invalid } from '../../common/field-errors.ts';
 import type { Node, Pod, PodTemplateSpec } from '../../generated/kinds.ts';
 import type { FieldError } from '../../types.ts';
@@ -50,7 +51,7 @@ export function leasePatch(pod: Pod, lease: Omit<FencingLease, 'revision'>, nowM
     status: lease.state === 'Armed' ? 'True' : 'False',
     reason: lease.state,
     message: `seconds=${lease.seconds} instance=${lease.instance} revision=${resourceVersion}`,
-    lastTransitionTime: `${new Date(nowMs).toISOString().slice(0, 19)}Z`,
+    lastTransitionTime: isoSeconds(nowMs),
   };
   const body = { metadata: { uid, resourceVersion }, status: { conditions: [condition] } };
   return { type: 'strategic', body } as const;

@@ -1,7 +1,7 @@
 /** The Secrets and service account tokens that are passed to a driver. */
 
+import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
 import type { CSIDriver, Pod, SecretReference } from '../../../../common/kinds.ts';
-import { isoSeconds } from '../../../../common/times.ts';
 import type { CsiDeps } from './types.ts';
 
 /** The `secrets` of a request. Throws if the Secret is missing. */

@@ -1,13 +1,13 @@
 /** The node's part of a volume expansion, after external-resizer has expanded the PersistentVolume. */
 
 import { Code } from '@connectrpc/connect';
+import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
 import {
   compareQuantities,
   quantityOf,
   unitsOf,
 } from '../../../../../src/resources/common/quantity.ts';
 import type { PersistentVolumeClaim } from '../../../../common/kinds.ts';
-import { isoSeconds } from '../../../../common/times.ts';
 import { type EventText, podSubject } from '../../common/events.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';
 import { secretsOf } from './credentials.ts';
