@@ -2,9 +2,9 @@
 
 import { createActorSystem } from '../../src/actors/system.ts';
 import type { ActorContext, ActorSystem, Behaviour } from '../../src/actors/types.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 export type World = { readonly system: ActorSystem; readonly clock: VirtualClock };
 

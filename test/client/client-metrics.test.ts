@@ -1,9 +1,9 @@
 import t from 'tap';
 import { QueueMetrics } from '../../src/client/client-metrics.ts';
 import { WorkQueue } from '../../src/client/work-queue.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { Instruments } from '../../src/lib/instruments.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test('workqueue metrics: they follow a key, and the gauges end with the queue', async (t) => {
   const clock = new VirtualClock();

@@ -2,13 +2,13 @@
 
 import { createVerbs } from '../../src/api/verbs/index.ts';
 import { createLocalClient, type LocalClient } from '../../src/client/local-client.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { ConfigMap, Pod } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Store } from '../../src/store/types.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 export type ClientHarness = {
   readonly client: LocalClient;

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { WorkQueue } from '../../src/client/work-queue.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 function setUp() {
   const clock = new VirtualClock();

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { asTerm, type RaftStatus } from '../../raft/types.ts';
 import { ElectionCauses } from '../../src/consensus/election-causes.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { Cluster } from '../raft/support/cluster.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** The member `a`, whose connection to the leader `c` of term 1 broke, and which won term 2. */
 function winner() {

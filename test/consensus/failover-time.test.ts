@@ -7,10 +7,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { timingOf } from '../../src/consensus/consensus-options.ts';
 import type { Election } from '../../src/consensus/types.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
 import { put } from '../support/store-values.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 type Loss = {
   readonly what: string;

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { FastCampaign } from '../../src/consensus/fast-campaign.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** A voter that lost its leader; returns the times of its campaigns, in milliseconds. */
 function bench(options: { seed?: number; promisedMs?: number } = {}) {

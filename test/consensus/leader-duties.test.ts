@@ -8,9 +8,9 @@ import { timingOf } from '../../src/consensus/consensus-options.ts';
 import { LeaderDuties, StallWatch } from '../../src/consensus/leader-duties.ts';
 import type { MembershipOptions } from '../../src/consensus/membership.ts';
 import { QuorumProbe } from '../../src/consensus/quorum-probe.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { bytes, Cluster } from '../raft/support/cluster.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const STALL_MS = 5_000;
 

@@ -20,7 +20,6 @@ import {
   parseLevels,
 } from '../../src/consensus/versions.ts';
 import { sleep } from '../../src/lib/async.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import type { Mesh } from '../../src/mesh/types.ts';
@@ -28,6 +27,7 @@ import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
 import { pacedClock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const range = (min: number, max: number): LevelRange => ({ min, max });
 

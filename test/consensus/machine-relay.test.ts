@@ -3,10 +3,10 @@ import { asIndex, asTerm } from '../../raft/types.ts';
 import { MachineRelay } from '../../src/consensus/relay/machine-relay.ts';
 import { serveMachine } from '../../src/consensus/relay/machine-server.ts';
 import type { ChunkOptions, StateMachine } from '../../src/consensus/types.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { connectedPorts } from '../support/connected-ports.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /**
  * A state machine that is a list of texts. `refusal`: the error of a restore at its second chunk.

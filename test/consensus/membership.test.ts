@@ -10,10 +10,10 @@ import {
   removalFault,
   votersTarget,
 } from '../../src/consensus/membership.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { bytes, Cluster } from '../raft/support/cluster.ts';
 import { holds } from '../raft/support/holds.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const limits = { votersMax: 5, promotionStableMs: 1000, voterGoneMs: 60_000 };
 

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { asIndex } from '../../raft/types.ts';
 import { ReadBarrier } from '../../src/consensus/read-barrier.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { type Random, seededRandom } from '../../src/lib/random.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 function bench(random: Random = seededRandom(1)) {
   const clock = new VirtualClock();

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { Ticker } from '../../src/consensus/clocks.ts';
 import type { Clock } from '../../src/lib/clock.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** A clock whose timers wait while the process is paused, and fire once when it continues. */
 function pausable(): { clock: Clock; run(ms: number): void; pause(ms: number): void } {

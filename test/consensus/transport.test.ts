@@ -1,10 +1,10 @@
 import t from 'tap';
 import { asIndex, asTerm, type Entry, type Message } from '../../raft/types.ts';
 import { Transport } from '../../src/consensus/transport.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { MemoryNetwork } from '../support/memory-mesh.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 type Append = Extract<Message, { type: 'append' }>;
 

@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import t from 'tap';
 import { FreeSpace } from '../../src/data-directory/free-space.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const MIB = 1024 ** 2;
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve));

@@ -4,8 +4,8 @@ import t from 'tap';
 import type { LogIndex } from '../../raft/types.ts';
 import type { ConsensusStatus } from '../../src/consensus/types.ts';
 import { IdleDetector, keepIdleMemoryLow, releaseAfterStart } from '../../src/host/idle-memory.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test(
   'memory: released once after it has grown, when the node has been idle for long',

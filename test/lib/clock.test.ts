@@ -1,5 +1,6 @@
 import t from 'tap';
-import { chainTimers, systemClock, TIMEOUT_MS_MAX, VirtualClock } from '../../src/lib/clock.ts';
+import { chainTimers, systemClock, TIMEOUT_MS_MAX } from '../../src/lib/clock.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const DAY_MS = 86_400_000;
 

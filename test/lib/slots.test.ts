@@ -2,8 +2,8 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { Slots } from '../../src/lib/slots.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const signal = new AbortController().signal;
 

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { followOutOfReach } from '../../src/membership/out-of-reach.ts';
 import { createLocalStore } from '../../src/store/replicated-store.ts';
 import { FakeInformers } from '../support/fake-informers.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test(
   'out of reach: nodes without their pod network, and for such a node all others',

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { followReach, placesOf, ReachTracker } from '../../src/membership/reach.ts';
 import type { PeerEvent, PeerInfo } from '../../src/mesh/types.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** Returns how often the set of unreachable members changes while a link is up and down in turn. */
 function changesWhile(upMs: number, downMs: number, forMs: number): number {

@@ -2,12 +2,12 @@ import t from 'tap';
 import { nodeAgent } from '../../agents/node/common/node-agent.ts';
 import { followSite } from '../../agents/node/network/site.ts';
 import type { SiteNetwork } from '../../agents/node/network/site-networks.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
 import { SiteOverlaps } from '../../src/membership/site-overlaps.ts';
 import { completeCidrs, freeCidrs } from '../../src/settings/cluster-cidrs.ts';
 import { agentDeps } from '../agents/node/common/agent-deps.ts';
 import { FakeInformers } from '../support/fake-informers.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test("new cluster: default ranges avoid the site's networks, given ones stay", async (t) => {
   for (const [given, used, expected] of [

@@ -1,7 +1,6 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import t, { type Test } from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { AddressBook } from '../../src/mesh/address-book.ts';
 import {
@@ -13,6 +12,7 @@ import { createIdentity, type Identity } from '../../src/mesh/identity.ts';
 import { LocalDiscovery, type OpenBeacon } from '../../src/mesh/local-discovery.ts';
 import type { JoinableMesh } from '../../src/mesh/mesh.ts';
 import { until } from '../support/until.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 import { startNode } from './support.ts';
 
 const HERE = ['/ip4/10.0.0.1/tcp/7946'];

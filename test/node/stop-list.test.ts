@@ -1,7 +1,7 @@
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { STOP_PART_MS, StopList } from '../../src/node/stop-list.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test('stop-list: parts stop one after the other, the newest first', async (t) => {
   const stops = new StopList(silentLogger, new VirtualClock());

@@ -1,7 +1,7 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { chooseIpv4, watchAddress } from '../../src/settings/default-address.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** A machine that announced `announced`, and has other addresses now. */
 function machine(announced: string, ...first: string[]) {

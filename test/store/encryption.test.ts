@@ -2,7 +2,6 @@ import t from 'tap';
 import { asIndex, asTerm } from '../../raft/types.ts';
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { type EncryptionRecord, encodeRecord } from '../../src/encryption/record.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { type CommandResult, encodeCommand } from '../../src/store/commands.ts';
 import { ENCRYPTION_RECORD_KEY } from '../../src/store/encryption.ts';
@@ -10,6 +9,7 @@ import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-s
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
 import { put } from '../support/store-values.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const WORD = 'correct-horse-battery-staple';
 const SECRET = '/core/secrets/default/words';

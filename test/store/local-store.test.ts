@@ -1,8 +1,8 @@
 import t from 'tap';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Revision, Store, StoredObject, StoreEvent } from '../../src/store/types.ts';
 import { del, put } from '../support/store-values.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 const at = (revision: number) => revision as Revision;
 

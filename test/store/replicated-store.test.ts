@@ -1,10 +1,10 @@
 import t from 'tap';
 import type { ProposeResult } from '../../src/consensus/types.ts';
-import { VirtualClock } from '../../src/lib/clock.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { put } from '../support/store-values.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 type Fate = 'applied' | 'dropped' | 'no-leader' | 'lost-before' | 'lost-after';
 

@@ -5,7 +5,8 @@
  * one, loses no leader and misses no deadline. It stands still while no timer waits.
  */
 
-import { type Clock, VirtualClock } from '../../src/lib/clock.ts';
+import type { Clock } from '../../src/lib/clock.ts';
+import { VirtualClock } from './virtual-clock.ts';
 
 const TICK_MS = 4;
 const STEP_MS_MAX = 5;

@@ -23,7 +23,7 @@ import { createLocalClient, type LocalClient } from '../../../src/client/local-c
 import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
 import type { Journal } from '../../../src/contracts/journal.ts';
 import { createJournalController } from '../../../src/diagnostics/journal/journal-controller.ts';
-import { type Clock, VirtualClock } from '../../../src/lib/clock.ts';
+import type { Clock } from '../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { memberAuthorizer } from '../../../src/membership/member-permissions.ts';
@@ -31,6 +31,7 @@ import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 export const CA = '-----BEGIN CERTIFICATE-----\ntest\n-----END CERTIFICATE-----\n';
 

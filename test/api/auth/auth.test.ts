@@ -14,8 +14,9 @@ import {
 } from '../../../src/api/auth/service-account-tokens.ts';
 import { readTokenFile } from '../../../src/api/auth/static-tokens.ts';
 import { fixedTokenKeys } from '../../../src/api/auth/token-keys.ts';
-import { systemClock, VirtualClock } from '../../../src/lib/clock.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
 import type { StoredObject } from '../../../src/store/types.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { startServer } from '../http/harness.ts';
 
 const DAY_MS = 86_400_000;

@@ -3,7 +3,7 @@ import type { TLSSocket } from 'node:tls';
 import t from 'tap';
 import { ClientCertificates } from '../../../src/api/auth/client-certificate.ts';
 import { createAuthority, issueClient } from '../../../src/api/auth/pki.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 t.test('client certificates: each is verified once, and only until it expires', async (t) => {
   const [ours, foreign] = [await createAuthority(), await createAuthority()];

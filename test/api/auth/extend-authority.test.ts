@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:tls';
 import t from 'tap';
 import { maybeExtendAuthority } from '../../../src/api/auth/extend-authority.ts';
 import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 /** As release 0.3.0 made it. */
 const formerAuthority = (atMs: number) =>

@@ -6,8 +6,9 @@ import { AuditLog } from '../../../src/api/audit/audit-log.ts';
 import { readAuditPolicy } from '../../../src/api/audit/policy.ts';
 import { issueClient } from '../../../src/api/auth/pki.ts';
 import { rotateTokenKey } from '../../../src/api/auth/token-keys.ts';
-import { systemClock, VirtualClock } from '../../../src/lib/clock.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { type Ask, type Harness, type HarnessOptions, startServer } from '../http/harness.ts';
 import { listen, podOn } from '../proxy/fake-pod.ts';
 

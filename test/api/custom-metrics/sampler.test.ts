@@ -4,9 +4,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import { combine } from '../../../src/api/custom-metrics/measurement.ts';
 import { Sampler } from '../../../src/api/custom-metrics/sampler.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import type { Selector } from '../../../src/resources/common/labels.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const podOf = (uid: string, namespace = 'a'): Pod => ({
   metadata: { name: uid, uid, namespace },

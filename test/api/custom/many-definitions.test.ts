@@ -12,7 +12,6 @@ import type { Document } from '../../../src/api/discovery/documents.ts';
 import { OpenApiDocuments } from '../../../src/api/openapi/documents.ts';
 import type { KindMap, KindName } from '../../../src/client/types.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
@@ -20,6 +19,7 @@ import { TestCluster } from '../../agents/cluster/support.ts';
 import { putDefaultPolicy } from '../../support/default-policy.ts';
 import { charactersParsed, objectsRead } from '../../support/reading-cost.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const definitions = sampleDefinitions({ count: 40, bytesMax: 100_000 });
 const textOf = (value: unknown) => JSON.stringify(value).length;

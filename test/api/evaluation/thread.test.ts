@@ -8,9 +8,9 @@ import {
   EvaluationThread,
   evaluationThread,
 } from '../../../src/api/evaluation/thread.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { spend, withinBudget } from '../../../src/lib/event-loop/work-budget.ts';
 import type { AskPermission } from '../../../src/resources/cel/library/authorizer.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const MET = { kind: 'met' };
 const ask: AskPermission = ({ verb }) => {

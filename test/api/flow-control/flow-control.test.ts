@@ -3,9 +3,9 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { FlowControl, type Pass } from '../../../src/api/flow-control/flow-control.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
 import type { StoredObject, StoreReader } from '../../../src/store/types.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const SCHEMA = {
   metadata: { name: 'all' },

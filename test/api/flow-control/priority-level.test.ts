@@ -7,7 +7,7 @@ import {
   PriorityLevel,
   type Ticket,
 } from '../../../src/api/flow-control/priority-level.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const QUEUING = { queues: 64, handSize: 6, queueLengthLimit: 50 };
 

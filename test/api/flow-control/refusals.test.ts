@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { Refusals } from '../../../src/api/flow-control/refusals.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 t.test('refusals: the first are sent at once, further ones at a limited rate', async (t) => {
   const clock = new VirtualClock();

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import t from 'tap';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { everyKind } from '../../support/every-kind.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { startServer } from './harness.ts';
 
 const CM = '/api/v1/namespaces/default/configmaps';

@@ -8,9 +8,9 @@ import { ProtobufObjects } from '../../../src/api/http/protobuf-objects.ts';
 import { SendBacklog, type SendBacklogOptions } from '../../../src/api/http/send-backlog.ts';
 import { FrameEncoder, streamWatch, type WatchView } from '../../../src/api/http/watch-stream.ts';
 import type { Target, WatchEvent, WatchHandle } from '../../../src/api/types.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { StoredVersion } from '../../../src/store/stored-version.ts';
 import type { Revision, StoredObject } from '../../../src/store/types.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const EVENT_BYTES = 100_000;
 const DEADLINE_MS = 10_000;

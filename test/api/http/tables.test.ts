@@ -9,7 +9,7 @@ import { parsePath } from '../../../src/api/http/path.ts';
 import { deleteOptions, listOptions, Query, watchOptions } from '../../../src/api/http/query.ts';
 import { addWarnings } from '../../../src/api/http/respond.ts';
 import { ApiError } from '../../../src/api/status.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { startServer } from './harness.ts';
 import { SAMPLES } from './samples.ts';
 

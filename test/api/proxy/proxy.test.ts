@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import WebSocket, { WebSocketServer } from 'ws';
 import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { type Harness, startServer } from '../http/harness.ts';
 import { listen, podOn } from './fake-pod.ts';
 

@@ -4,7 +4,6 @@ import type { VerbsComponents, VerbsOptions } from '../../../src/api/objects/con
 import { ApiError } from '../../../src/api/status.ts';
 import type { ApiVerbs, RequestContext, Target, WatchEvent } from '../../../src/api/types.ts';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { parseJson } from '../../../src/lib/exact-json.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -13,6 +12,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { createKindRegistry } from '../../resources/kind-registry.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 export const NOW_ISO = '2020-01-01T00:00:00Z';
 

@@ -9,7 +9,7 @@ import { SendBacklog } from '../../../src/api/http/send-backlog.ts';
 import { FrameEncoder, type WatchView } from '../../../src/api/http/watch-stream.ts';
 import type { WatchHandle } from '../../../src/api/types.ts';
 import { WakeQueue } from '../../../src/api/verbs/wake-queue.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { configMap, type Harness, setUp } from './harness.ts';
 
 const WATCHES = 10_000;

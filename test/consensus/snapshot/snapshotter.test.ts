@@ -2,8 +2,8 @@ import t from 'tap';
 import { emptyConfState } from '../../../raft/config-change.ts';
 import { asIndex, asTerm, type LogIndex } from '../../../raft/types.ts';
 import { Snapshotter } from '../../../src/consensus/snapshot/snapshotter.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { createMemoryStorage, MemoryDisk } from '../memory-storage.ts';
 
 /** Takes one snapshot at `index`; returns the first index of the log afterwards. */

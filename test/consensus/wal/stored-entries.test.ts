@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry } from '../../../raft/types.ts';
 import { createFileStorage, walDirectory } from '../../../src/consensus/file-storage.ts';
 import { StoredEntries } from '../../../src/consensus/wal/stored-entries.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const entry = (index: number, { size = 1000, term = 1 } = {}): Entry => ({
   index: asIndex(index),

@@ -13,8 +13,8 @@ import {
 import { Ring } from '../../../src/diagnostics/history/ring.ts';
 import { startSampler } from '../../../src/diagnostics/history/sampler.ts';
 import { type Counters, POD_METRICS, Track } from '../../../src/diagnostics/history/track.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const STEP = 15_000;
 const ALL_PODS: HistoryQuestion = {

@@ -8,7 +8,7 @@ import { OverviewFeed } from '../../../src/diagnostics/overview/feed.ts';
 import { Surveys } from '../../../src/diagnostics/overview/surveys.ts';
 import type { ReadAccess } from '../../../src/diagnostics/types.ts';
 import { sleep } from '../../../src/lib/async.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const inNamespace = (own: string): ReadAccess => ({
   mayRead: ({ namespace }) => namespace === own,

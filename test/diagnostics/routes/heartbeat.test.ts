@@ -3,7 +3,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { heartbeats } from '../../../src/diagnostics/routes/heartbeat.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 t.test('heartbeat: streams beat together, tell of the quorum, and end', async (t) => {
   const clock = new VirtualClock();

@@ -15,9 +15,9 @@ import {
   removeMergedContexts,
 } from '../../../src/host/kubeconfig/user-kubeconfig.ts';
 import { readWrittenContexts } from '../../../src/host/kubeconfig/written-contexts.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { maybeRenewKubeconfigs } from '../../../src/node/serving/kubeconfig-renewal.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const DAY_MS = 86_400_000;
 const ADMIN = { name: 'skein-admin', groups: ['system:masters'] };

@@ -1,9 +1,9 @@
 import t from 'tap';
 import { GracefulShutdown, type Init } from '../../../src/host/shutdown/graceful-shutdown.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const LIMIT_MS = 60_000;
 const RUNNING = { locked: true, pods: 'running', announces: true, leads: true, drains: 0 };

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import {
   issueToken,
   listTokens,
@@ -7,6 +6,7 @@ import {
   tokenSecret,
 } from '../../../src/membership/joining/join-tokens.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const SECOND = 1000;
 

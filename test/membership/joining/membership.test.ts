@@ -8,7 +8,6 @@ import {
   type MemberRecord,
   readClusterFile,
 } from '../../../src/data-directory/data-dir.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -22,6 +21,7 @@ import type { Mesh, PeerEvent, RequestHandler } from '../../../src/mesh/types.ts
 import { resolveConfig } from '../../../src/settings/config.ts';
 import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import { until } from '../../support/until.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const OWN: MemberRecord = {
   peer: 'p1',

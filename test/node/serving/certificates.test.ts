@@ -3,7 +3,6 @@ import t from 'tap';
 import { parse } from 'yaml';
 import { createAuthority } from '../../../src/api/auth/pki.ts';
 import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
-import { VirtualClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import {
   CHECK_MS,
@@ -11,6 +10,7 @@ import {
   startRenewal,
 } from '../../../src/node/serving/certificate-renewal.ts';
 import { adminKubeconfig, servingCertificate } from '../../../src/node/serving/certificates.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 async function clusterFile(): Promise<ClusterFile> {
   const { certificatePem, keyPem } = await createAuthority();

@@ -3,10 +3,10 @@ import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { syncQueue } from '../../../../agents/node/common/sync-queue.ts';
 import { runReconciler } from '../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../src/client/types.ts';
-import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { settle } from '../../../client/harness.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { agentDeps } from './agent-deps.ts';
 
 /** An agent whose runs end when the test says so. */

@@ -3,8 +3,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { sleep } from '../../../../src/lib/async.ts';
-import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { MemoryRuntime } from './memory-runtime.ts';
 import { NODE, TestNode } from './support/cluster.ts';
 import { memoryMounter } from './support/volumes.ts';

@@ -11,10 +11,11 @@ import {
   createPodNetwork,
   type NetworkTarget,
 } from '../../../../agents/node/network/pod-network.ts';
-import { systemClock, VirtualClock } from '../../../../src/lib/clock.ts';
+import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { type HostName, networkOf } from '../../../support/two-hosts.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { processAgentDeps } from '../common/agent-deps.ts';
 import { CLUSTER_CIDRS, loadWorld, PROXY_UID, type World } from './world.ts';
 

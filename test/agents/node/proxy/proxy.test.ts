@@ -4,7 +4,6 @@ import { observeTable } from '../../../../agents/node/common/nftables/observed.t
 import type { NftListing } from '../../../../agents/node/common/nftables/port.ts';
 import type { ProxyOptions } from '../../../../agents/node/proxy/proxy.ts';
 import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
-import { VirtualClock } from '../../../../src/lib/clock.ts';
 import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
@@ -16,6 +15,7 @@ import type {
   Service,
 } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { agentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
 import { testProxy } from './test-proxy.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { TableSyncer } from '../../../../../agents/node/common/nftables/table-syncer.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { MemoryNftables } from './memory-nftables.ts';
 
 function fragmentOf(length: number) {

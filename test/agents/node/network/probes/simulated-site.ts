@@ -5,10 +5,10 @@ import { type CallableAgent, nodeAgent } from '../../../../../agents/node/common
 import { Prober, type ProberDeps } from '../../../../../agents/node/network/probes/prober.ts';
 import type { TunnelSettings } from '../../../../../agents/node/network/probes/verdict.ts';
 import { sleep } from '../../../../../src/lib/async.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import type { Node, NodeCondition } from '../../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { agentDeps } from '../../common/agent-deps.ts';
 
 type Fault = (from: number, to: number) => boolean;

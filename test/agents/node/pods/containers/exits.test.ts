@@ -8,7 +8,7 @@ import {
 } from '../../../../../agents/node/pods/containers/exits.ts';
 import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
 import { pod } from '../support/records.ts';
 

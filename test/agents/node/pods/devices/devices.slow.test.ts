@@ -12,7 +12,6 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { DraDrivers } from '../../../../../agents/node/pods/devices/dra-drivers.ts';
 import { listenForPlugins } from '../../../../../agents/node/pods/devices/kubelet-socket.ts';
 import type { ContainerRequest } from '../../../../../agents/node/pods/ports.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { withConsumer } from '../../../../../src/resources/common/device-claims.ts';
 import {
@@ -22,6 +21,7 @@ import {
   WitnessPlugin,
 } from '../../../../support/device-witnesses.ts';
 import { until } from '../../../../support/dockerd.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { isReady, NODE } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 import {

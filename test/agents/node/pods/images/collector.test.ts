@@ -8,9 +8,9 @@ import {
   type CollectionPolicy,
   removalOrder,
 } from '../../../../../agents/node/pods/images/gc-policy.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { until } from '../../../../support/until.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { MemoryImages } from '../memory-images.ts';
 
 const never = new AbortController().signal;

@@ -5,7 +5,7 @@ import type {
   ImageOutcome,
   Images,
 } from '../../../../../agents/node/pods/images/images.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { pod } from '../support/records.ts';
 
 const image = { id: 'sha256:1', sizeBytes: 42, user: '', digests: [], reference: 'app:1' };

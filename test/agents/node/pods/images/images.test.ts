@@ -16,7 +16,7 @@ import type {
   PullOutcome,
   RegistryAuth,
 } from '../../../../../agents/node/pods/ports.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { pod } from '../support/records.ts';
 
 const HEX = 'a'.repeat(64);

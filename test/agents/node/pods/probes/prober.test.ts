@@ -6,8 +6,8 @@ import { countResult, NO_RESULTS } from '../../../../../agents/node/pods/probes/
 import type { PodMessage } from '../../../../../agents/node/pods/state/protocol.ts';
 import type { PodRecord } from '../../../../../agents/node/pods/state/record.ts';
 import type { ActorContext } from '../../../../../src/actors/types.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { newRecord, pod, running, withPhase } from '../support/records.ts';
 
 t.test('probes: periods count from start to start, and a warning becomes an event', async (t) => {

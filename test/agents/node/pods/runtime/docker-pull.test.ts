@@ -3,7 +3,7 @@ import type Docker from 'dockerode';
 import t from 'tap';
 import { isRegistryUnreachable } from '../../../../../agents/node/pods/runtime/docker-errors.ts';
 import { pullImage } from '../../../../../agents/node/pods/runtime/docker-pull.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 

@@ -3,8 +3,8 @@
 import t from 'tap';
 import type { Pod, PodStatus } from '../../../../../agents/common/kinds.ts';
 import type { Client } from '../../../../../src/client/types.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { interceptClient } from '../../../../support/intercept-client.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { isReady } from '../support/cluster.ts';
 import {
   containerId,

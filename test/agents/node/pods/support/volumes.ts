@@ -21,8 +21,8 @@ import type {
 import type { Mounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { TokenManager } from '../../../../../agents/node/pods/volumes/tokens.ts';
 import { VolumeManager } from '../../../../../agents/node/pods/volumes/volume-manager.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 export const signal = new AbortController().signal;
 

@@ -13,7 +13,7 @@ import {
   processCount,
   processOf,
 } from '../../../../../agents/node/pods/usage/machine.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 t.test('details: a group is found, and read, in both versions', async (t) => {
   const first = groupFiles('4:pids:/x/abc\n3:cpu,cpuacct:/x/abc\n2:memory:/x/abc\n0::/\n', 'abc');

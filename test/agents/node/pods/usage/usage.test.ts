@@ -9,7 +9,7 @@ import {
   parseCgroup,
   parseMachine,
 } from '../../../../../agents/node/pods/usage/parse.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 t.test('usage: a container is found in control groups of both versions', async (t) => {
   const first = '5:memory:/docker/abc\n2:cpu,cpuacct:/docker/abc/init.scope\n0::/\n';

@@ -20,7 +20,7 @@ import { checkHostPath } from '../../../../../agents/node/pods/volumes/file-work
 import { mountsOf } from '../../../../../agents/node/pods/volumes/mounts.ts';
 import { payloadOf } from '../../../../../agents/node/pods/volumes/payload.ts';
 import { TokenManager } from '../../../../../agents/node/pods/volumes/tokens.ts';
-import { VirtualClock } from '../../../../../src/lib/clock.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { pod } from '../support/records.ts';
 import { directory, fields, mounting, nodeVolumes, Objects, signal } from '../support/volumes.ts';
 
