@@ -21,7 +21,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/mesh': ['raft', 'src/lib', 'src/contracts'],
   'src/consensus': ['raft', 'src/lib', 'src/mesh'],
   'src/encryption': ['src/lib'],
-  'src/store': ['raft', 'src/lib', 'src/consensus', 'src/encryption'],
+  'src/store': ['src/lib', 'src/consensus', 'src/encryption'],
   'src/resources': ['src/lib'],
   'src/api': ['src/lib', 'src/contracts', 'src/store', 'src/resources'],
   'src/client': ['src/lib', 'src/store', 'src/resources', 'src/api'],

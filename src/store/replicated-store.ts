@@ -5,7 +5,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { asIndex, asTerm } from '../../raft/types.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { abortError, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
@@ -15,7 +14,7 @@ import { InFlightMap } from '../lib/in-flight-map.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
 import { type CommandResult, encodeCommand, transactionFault } from './commands.ts';
 import { SESSION_RESULTS_MAX } from './sessions.ts';
-import { StoreState, type StoreStateOptions } from './state.ts';
+import type { StoreState } from './state.ts';
 import type { Revision, Store, Transaction, TransactionResult, TransactOptions } from './types.ts';
 import { waitForLocal } from './waiting.ts';
 import { growthOf, type WriteGate } from './write-gate.ts';
@@ -54,11 +53,6 @@ const REMAKES_MAX = 3;
 type CommandBody =
   | { readonly kind: 'transaction'; readonly transaction: Parameters<Store['transact']>[0] }
   | { readonly kind: 'claim'; readonly name: string; readonly term: number };
-
-type LocalStoreOptions = StoreStateOptions & {
-  /** Clock for deadlines. Default: the system clock. */
-  readonly clock?: Clock;
-};
 
 /** Creates a store over `components`. It reads from `state`. */
 export function createReplicatedStore(
@@ -279,26 +273,4 @@ function unknownOutcome(reason: string): SkeinError {
 
 function unexpected(result: CommandResult): SkeinError {
   return new SkeinError('outcome-unknown', `the write was answered with ${result.kind}`);
-}
-
-/**
- * A store without a cluster: the same state machine, commands and writer, with a counter instead of
- * a log. For benchmarks and tests. A transaction is applied before `transact` returns its promise.
- */
-export function createLocalStore(options: LocalStoreOptions = {}): Store {
-  const state = new StoreState(options);
-  const { clock = systemClock } = options;
-  return createReplicatedStore({ state, consensus: applyAtOnce(state), clock });
-}
-
-/** Consensus with a single member, without durability. */
-export function applyAtOnce(state: StoreState): Pick<Consensus, 'propose' | 'readBarrier'> {
-  return {
-    propose(data) {
-      const index = asIndex(state.appliedIndex + 1);
-      const [result] = state.apply([{ index, term: asTerm(1), data }]);
-      return Promise.resolve({ kind: 'applied', index, result });
-    },
-    readBarrier: () => Promise.resolve(),
-  };
 }

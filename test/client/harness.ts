@@ -6,8 +6,8 @@ import { type Logger, silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { ConfigMap, Pod } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Store } from '../../src/store/types.ts';
+import { createLocalStore } from '../support/local-store.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 export type ClientHarness = {

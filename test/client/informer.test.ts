@@ -6,13 +6,10 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { ConfigMap } from '../../src/resources/generated/kinds.ts';
 import { encodeCommand } from '../../src/store/commands.ts';
-import {
-  applyAtOnce,
-  createLocalStore,
-  createReplicatedStore,
-} from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
+import { applyAtOnce, createLocalStore } from '../support/local-store.ts';
 import { del, put } from '../support/store-values.ts';
 import { configMap, pod, settle, setUp } from './harness.ts';
 

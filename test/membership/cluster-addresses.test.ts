@@ -2,7 +2,7 @@ import t from 'tap';
 import { whyNoHostPort, whyNoServicePort } from '../../src/contracts/cluster-addresses.ts';
 import { clusterAddressesOf } from '../../src/membership/cluster-addresses.ts';
 import { putMember } from '../../src/membership/members.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 t.test(
   'cluster addresses: settings say it of this node, member records of the others',

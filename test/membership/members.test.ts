@@ -9,8 +9,8 @@ import {
   putMember,
   readMembers,
 } from '../../src/membership/members.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Store } from '../../src/store/types.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 const record = (peer: string, node: string, address = '10.0.0.1'): MemberRecord => ({
   peer,

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { followOutOfReach } from '../../src/membership/out-of-reach.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
 import { FakeInformers } from '../support/fake-informers.ts';
+import { createLocalStore } from '../support/local-store.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test(

@@ -5,7 +5,7 @@ import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { putMember, readMembers } from '../../src/membership/members.ts';
 import { REMOVED_METHOD, removeNode } from '../../src/membership/removal.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 type World = {
   /** The calls, in order. */

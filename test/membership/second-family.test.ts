@@ -6,7 +6,7 @@ import {
   refuseOtherCidrs,
   restartAdvice,
 } from '../../src/membership/second-family.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 const IPV4 = { clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' };
 const DUAL = {

@@ -3,7 +3,7 @@ import { emptyConfState } from '../../raft/config-change.ts';
 import type { DiskShortage } from '../../src/data-directory/free-space.ts';
 import { memberKey } from '../../src/membership/members.ts';
 import { neededForQuorum, VotersFreeSpace } from '../../src/membership/voters-free-space.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 const SHORT = { freeMib: 40, reserveMib: 128 };
 const GROWTH = { bytes: 5_000, essential: false };

@@ -14,9 +14,10 @@ import { readOfflineNode, rebuildState } from '../../src/recovery/offline-node.t
 import { restoreBackup } from '../../src/recovery/restore.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { cidrsOf } from '../../src/settings/cluster-cidrs.ts';
-import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { backup, configOf, PASSPHRASE } from '../support/backup-source.ts';
 import { scratch } from '../support/data-dir.ts';
+import { applyAtOnce } from '../support/local-store.ts';
 
 type Stored = {
   readonly kind: string;

@@ -9,7 +9,7 @@ import {
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { acceptJoin, parseGrant } from '../../src/membership/joining/join-grant.ts';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 const FIRST_RELEASE: ClusterFile = {
   clusterId: 'c',

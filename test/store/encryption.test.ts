@@ -5,9 +5,10 @@ import { type EncryptionRecord, encodeRecord } from '../../src/encryption/record
 import { seededRandom } from '../../src/lib/random.ts';
 import { type CommandResult, encodeCommand } from '../../src/store/commands.ts';
 import { ENCRYPTION_RECORD_KEY } from '../../src/store/encryption.ts';
-import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
+import { applyAtOnce } from '../support/local-store.ts';
 import { put } from '../support/store-values.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 

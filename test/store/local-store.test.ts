@@ -1,6 +1,6 @@
 import t from 'tap';
-import { createLocalStore } from '../../src/store/replicated-store.ts';
 import type { Revision, Store, StoredObject, StoreEvent } from '../../src/store/types.ts';
+import { createLocalStore } from '../support/local-store.ts';
 import { del, put } from '../support/store-values.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 

@@ -11,9 +11,10 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { allKinds } from '../../src/resources/registry.ts';
-import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { type Harness, setUp } from '../api/verbs/harness.ts';
+import { applyAtOnce } from '../support/local-store.ts';
 import { measureTurns } from '../support/longest-turn.ts';
 
 const PODS = 10_000;

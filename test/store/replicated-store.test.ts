@@ -1,8 +1,9 @@
 import t from 'tap';
 import type { ProposeResult } from '../../src/consensus/types.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { StoreState } from '../../src/store/state.ts';
+import { applyAtOnce } from '../support/local-store.ts';
 import { put } from '../support/store-values.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 

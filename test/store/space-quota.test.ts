@@ -1,8 +1,9 @@
 import t from 'tap';
-import { applyAtOnce, createReplicatedStore } from '../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../src/store/replicated-store.ts';
 import { SpaceQuota } from '../../src/store/space-quota.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';
+import { applyAtOnce } from '../support/local-store.ts';
 import { del, put } from '../support/store-values.ts';
 
 const QUOTA_BYTES = 100_000;

@@ -24,7 +24,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { resourcePrefix } from '../../../src/store/keys.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../../test/support/local-store.ts';
 import { sampleDefinitions } from '../../lib/sample-definitions.ts';
 
 const PODS = Number(process.argv[2] ?? 9_000);

@@ -9,9 +9,9 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createFileStorage } from '../../../src/consensus/file-storage.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { TestCluster, type TestMember } from '../../../test/support/consensus-cluster.ts';
+import { createLocalStore } from '../../../test/support/local-store.ts';
 import { put } from '../../../test/support/store-values.ts';
 
 const seconds = Number(process.argv[2] ?? 2);

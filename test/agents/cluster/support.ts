@@ -29,8 +29,8 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { memberAuthorizer } from '../../../src/membership/member-permissions.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 export const CA = '-----BEGIN CERTIFICATE-----\ntest\n-----END CERTIFICATE-----\n';

@@ -51,9 +51,9 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { Registry } from '../../../src/lib/metrics.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { putDefaultPolicy } from '../../support/default-policy.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { until } from '../../support/until.ts';
 import { type Http2Client, http2Client } from './http2-client.ts';
 

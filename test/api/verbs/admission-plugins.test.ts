@@ -1,6 +1,6 @@
 import t from 'tap';
 import { createPermissions } from '../../../src/api/auth/authorization-modes.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import {
   configMap,
   failing,

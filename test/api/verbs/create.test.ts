@@ -1,6 +1,6 @@
 import t from 'tap';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { configMap, failing, NOW_ISO, parse, pod, setUp } from './harness.ts';
 
 t.test('create: the server sets uid, creation time, namespace and resourceVersion', async (t) => {

@@ -9,9 +9,9 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { createKindRegistry } from '../../resources/kind-registry.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 export const NOW_ISO = '2020-01-01T00:00:00Z';

@@ -2,9 +2,9 @@ import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
 import type { ListOptions } from '../../../src/api/types.ts';
 import type { ResourceKind } from '../../../src/resources/types.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store } from '../../../src/store/types.ts';
 import { createKindRegistry } from '../../resources/kind-registry.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { configMap, failing, type Harness, names, pod, setUp } from './harness.ts';
 
 async function withMaps(harness: Harness, count: number): Promise<void> {

@@ -1,14 +1,11 @@
 import t from 'tap';
 import { diskSilence } from '../../../src/consensus/read-barrier.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import {
-  applyAtOnce,
-  createLocalStore,
-  createReplicatedStore,
-} from '../../../src/store/replicated-store.ts';
+import { createReplicatedStore } from '../../../src/store/replicated-store.ts';
 import { SpaceQuota } from '../../../src/store/space-quota.ts';
 import { StoreState } from '../../../src/store/state.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { applyAtOnce, createLocalStore } from '../../support/local-store.ts';
 import { configMap, failing, names, setUp } from './harness.ts';
 
 /** A store whose quorum can be taken away. */

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { encodeObject } from '../../../src/api/objects/encode.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
 import type { Store, StoredObject } from '../../../src/store/types.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { configMap, failing, parse, pod, setUp } from './harness.ts';
 
 const MODIFIED =

@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { WatchEvent, WatchHandle, WatchOptions } from '../../../src/api/types.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { configMap, failing, type Harness, setUp, shown } from './harness.ts';
 
 /** Reads a watch in the background; `next(n)` waits until n events in all have come. */

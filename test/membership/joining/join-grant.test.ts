@@ -11,7 +11,7 @@ import {
   readMembers,
 } from '../../../src/membership/members.ts';
 import { addFamily } from '../../../src/membership/second-family.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 
 const MEMBER = { peer: 'p1', node: 'node1', api: '10.0.0.1:6443', addresses: ['/ip4/10.0.0.1'] };
 const GRANT = {

@@ -5,7 +5,7 @@ import {
   revokeToken,
   tokenSecret,
 } from '../../../src/membership/joining/join-tokens.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const SECOND = 1000;

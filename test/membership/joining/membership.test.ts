@@ -19,7 +19,7 @@ import { addFamily } from '../../../src/membership/second-family.ts';
 import type { JoinableMesh } from '../../../src/mesh/mesh.ts';
 import type { Mesh, PeerEvent, RequestHandler } from '../../../src/mesh/types.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 

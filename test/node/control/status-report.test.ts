@@ -8,7 +8,7 @@ import { type HealthSources, NodeHealthChecks } from '../../../src/node/control/
 import { reportStatus } from '../../../src/node/control/status-report.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
 import { objectKey } from '../../../src/store/keys.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 
 const record = (number: number): MemberRecord => ({
   peer: `p${number}`,

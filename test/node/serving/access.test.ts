@@ -7,7 +7,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { permissionsOf, tokenLookups } from '../../../src/node/serving/access.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
-import { createLocalStore } from '../../../src/store/replicated-store.ts';
+import { createLocalStore } from '../../support/local-store.ts';
 
 const parts = { store: createLocalStore(), clock: systemClock, log: silentLogger };
 const configOf = (flags: Record<string, unknown>) =>

@@ -15,8 +15,8 @@ import {
   runKvLoad,
 } from '../../../../scripts/benchmarks/consensus/kv-client.ts';
 import { serveKv } from '../../../../scripts/benchmarks/consensus/kv-server.ts';
-import { createLocalStore } from '../../../../src/store/replicated-store.ts';
 import type { Key, Store } from '../../../../src/store/types.ts';
+import { createLocalStore } from '../../../support/local-store.ts';
 
 async function start(t: Test, store: Store = createLocalStore()) {
   const status = (): KvStatus => ({ member: 2, leader: 3 });

@@ -25,8 +25,8 @@ import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { allKinds } from '../../../../../src/resources/registry.ts';
-import { createLocalStore } from '../../../../../src/store/replicated-store.ts';
 import { until } from '../../../../support/dockerd.ts';
+import { createLocalStore } from '../../../../support/local-store.ts';
 
 export const NODE = 'node-a';
 export const VAULT = new ValueCipher(Buffer.alloc(32, 1), 'test');
