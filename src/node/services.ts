@@ -80,6 +80,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     health: health.checks,
     diagnostics: diagnostics.apiRoutes,
   });
+  pods.advertisePort(api.kubeletPort);
 
   await begin('network');
   for (const agent of agents) {

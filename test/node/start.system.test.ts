@@ -1,6 +1,7 @@
 /** A failed start ends with a clear error, soon, and leaves nothing behind. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { observeStart, START_STEPS, STEP_FILE } from '../../src/control/start-progress.ts';
@@ -99,6 +100,27 @@ t.test('start: one that fails half-way leaves no process, no port and no lock', 
   t.notOk((await readdir(dir)).includes(STEP_FILE), 'a node that is up is at no step');
   again.child.kill('SIGTERM');
   t.equal((await again.ended).code, 0, 'and the next start succeeds');
+});
+
+t.test('start: if the kubelet port is taken, the Node names the one in use', async (t) => {
+  const net = `--net=/run/netns/${dockerd.netns}`;
+  const hold = "net.createServer().listen(10250, () => console.log('listening'))";
+  const other = spawn('nsenter', [net, process.execPath, '-e', hold]);
+  t.teardown(() => void other.kill());
+  await once(other.stdout, 'data');
+  const dir = `${dockerd.directory}/taken`;
+  const run = skein(dir, ['up']);
+  t.teardown(() => run.child.kill('SIGTERM') && run.ended);
+  await until('the node to be up', START_DEADLINE_MS, () => run.said().includes('the node is up'));
+  const kubectl = ['kubectl', `--kubeconfig=${dir}/admin.kubeconfig`, `--cache-dir=${dir}/cache`];
+  const output = '--output=jsonpath={..kubeletEndpoint.Port}';
+  let port = '';
+  await until('the Node', START_DEADLINE_MS, async () => {
+    port = await runCommand('nsenter', [net, ...kubectl, 'get', 'nodes', output]);
+    return port !== '';
+  });
+  const listener = await runCommand('nsenter', [net, 'ss', '-Hltnp', `sport = :${port}`]);
+  t.match(listener, `pid=${run.child.pid},`);
 });
 
 t.test('join: unreachable members are reported with their addresses', async (t) => {

@@ -45,6 +45,8 @@ import { VolumeManager } from './volumes/volume-manager.ts';
 /** The `runtimeProblem` until the first call to the runtime has succeeded or failed. */
 export const RUNTIME_UNTRIED = 'the container runtime has not answered yet';
 
+type KubeletOptions = PodsAgentOptions & { readonly kubeletPort: number };
+
 /** With what outlives a restart. */
 type KubeletDeps = PodsAgentDeps & {
   readonly metrics: KubeletMetrics;
@@ -60,10 +62,10 @@ export class Kubelet {
   problem: string | undefined = RUNTIME_UNTRIED;
   readonly #agent: NodeAgentContext;
   readonly #deps: KubeletDeps;
-  readonly #options: PodsAgentOptions;
+  readonly #options: KubeletOptions;
   #node: ActorRef<NodeMessage> | undefined;
 
-  constructor(agent: NodeAgentContext, deps: KubeletDeps, options: PodsAgentOptions) {
+  constructor(agent: NodeAgentContext, deps: KubeletDeps, options: KubeletOptions) {
     this.#agent = agent;
     this.#deps = { ...deps, client: agent.client };
     this.#options = options;

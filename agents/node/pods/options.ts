@@ -53,8 +53,6 @@ export type PodsAgentOptions = ResourceOptions & {
   readonly version: string;
   /** Additional Node labels. Default none. */
   readonly nodeLabels?: Readonly<Record<string, string>>;
-  /** Default 0: the kubelet API is not served. */
-  readonly kubeletPort?: number;
   /** The kubelet's maxPods. Default 110. */
   readonly podsMax?: number;
   /** Default local: an image that is present is used when no registry answers. */

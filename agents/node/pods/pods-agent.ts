@@ -20,6 +20,8 @@ export interface PodsAgent extends NodeAgent {
   /** True from `shutDown` until `cancelShutdown`. */
   isShuttingDown(): boolean;
   readonly streams: ContainerStreams;
+  /** Before `start`: the port on which the kubelet API listens, for the Node. Default 0, none. */
+  advertisePort(port: number): void;
   /** These images became available: pods that need them skip their pull backoff. */
   imagesArrived(images: readonly string[]): void;
   /** Measures the node and its pods, with CSI volumes as their drivers last reported them. */
@@ -39,9 +41,10 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   const runtime = metrics.runtime(deps.runtime);
   const log = deps.log.child({ agent: 'pods' });
   let isShuttingDown = false;
+  let kubeletPort = 0;
   const agent = nodeAgent({ ...deps, nodeName: options.nodeName }, AGENT, async (context) => {
     const own = { runtime, metrics, log, details, isShuttingDown: () => isShuttingDown };
-    const kubelet = new Kubelet(context, { ...deps, ...own }, options);
+    const kubelet = new Kubelet(context, { ...deps, ...own }, { ...options, kubeletPort });
     await kubelet.start();
     return kubelet;
   });
@@ -75,6 +78,9 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
           deadlineMs: DESCRIBE_DEADLINE_MS,
         }),
     }),
+    advertisePort(port) {
+      kubeletPort = port;
+    },
     imagesArrived(images) {
       for (const { metadata } of agent.current?.supervisor?.pods() ?? []) {
         actorOf(metadata.uid ?? '')?.tell({ kind: 'objects-changed', images });

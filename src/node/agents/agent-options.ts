@@ -69,7 +69,6 @@ function podsOptions(
   const paths = dataPaths(config.dataDir);
   return {
     nodeName: config.nodeName,
-    kubeletPort: config.kubeletPort,
     hostIPs: nodeAddresses,
     root: paths.pods,
     kubeletDir: kubeletDirOf(config),

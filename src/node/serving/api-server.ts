@@ -37,6 +37,8 @@ export type ApiSources = {
 export type NodeApi = {
   readonly aggregator: Aggregator;
   readonly customMetrics: CustomMetrics;
+  /** 0 if the kubelet API is off; another port than `--kubelet-port` if that was taken. */
+  readonly kubeletPort: number;
   /** Uses a fresh serving certificate for new connections. */
   renewCertificate(): Promise<void>;
 };
@@ -89,6 +91,7 @@ export async function startApi(
   return {
     aggregator,
     customMetrics: createMetricsClient(served),
+    kubeletPort: kubelet?.address.port ?? 0,
     async renewCertificate() {
       const tls = await issueTls();
       for (const listener of listeners) listener.renew(tls);
