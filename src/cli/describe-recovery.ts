@@ -32,7 +32,7 @@ export function describeDataDir(report: DataDirReport): string {
         `at term ${snapshot.term}, index ${snapshot.index}: ${humanBytes(snapshot.bytes)}`,
       ),
     standing?.firstIndex !== undefined
-      ? line('entries', `${standing.firstIndex} to ${standing.lastIndex} behind the snapshot`)
+      ? line('entries', `${standing.firstIndex} to ${standing.lastIndex} follow the snapshot`)
       : undefined,
     ...(standing ? describeStanding(standing) : []),
     state && line('revision', String(state.revision)),

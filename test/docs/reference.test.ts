@@ -11,7 +11,8 @@ const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
 const distinct = (names: readonly string[] | null) => [...new Set(names)].sort();
 
 t.test('docs: the generated reference is up to date', async (t) => {
-  process.env['SKEIN_DATA_DIR'] = '/not/the/default'; // The pages must not depend on it.
+  // The pages must not depend on the environment.
+  t.intercept(process, 'env', { value: { ...process.env, SKEIN_DATA_DIR: '/not/the/default' } });
   for (const { path, text } of await referencePages()) {
     const remedy = 'if not, run: node scripts/generate-reference.ts';
     t.ok(readFileSync(path, 'utf8') === text, `${basename(path)} is up to date; ${remedy}`);

@@ -38,7 +38,7 @@ t.test("source positions: the table agrees with Node's reading of the source map
   const wrong: string[] = [];
   let compared = 0;
   for (const [line, text] of code.split('\n').entries()) {
-    for (let column = 0; column < text.length; column += 7) {
+    for (let column = 0; column < text.length; column += 3) {
       const entry = twin.findEntry(line, column);
       if (!('originalSource' in entry) || entry.generatedLine !== line) continue;
       const expected = `${entry.originalSource}:${entry.originalLine + 1}`;

@@ -18,7 +18,7 @@ const COPIED = [
   'agents',
   'test/raft',
   'test/consensus',
-  'test/node',
+  'test/membership',
 ];
 const DEADLINE_MS = 60_000;
 

@@ -1,8 +1,8 @@
 /** A whole pod agent on the in-memory runtime, with query helpers. */
 
 import type { Test } from 'tap';
-import { abortableWait } from '../../../../../src/lib/async.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import { abortableWait } from '../../../../../src/lib/async.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
