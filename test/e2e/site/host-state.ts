@@ -25,13 +25,15 @@ mkdir -p ${USER.home} && chown ${USER.uid} ${USER.home}
 echo ada:x:${USER.uid}:${USER.uid}::${USER.home}:/bin/sh >> /etc/passwd
 `;
 
+const MOUNTS = `awk '{ print "mount", $5 }' /proc/self/mountinfo`;
+
 const describe = (lab: string): string => `
 ip -o link | cut -d: -f2 | cut -d@ -f1
 ip -o address | awk '!/fe80/ { print $2, $4 }'
 ip -4 route show table all; ip rule
 nft --stateless list ruleset 2> /dev/null
 grep -r . /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf/*/rp_filter /proc/sys/net/ipv4/conf/*/route_localnet
-awk '{ print "mount", $5 }' /proc/self/mountinfo
+${MOUNTS}
 ss -Hlntu
 docker ps -aq; docker volume ls -q; docker images -q 'skein/*'
 find /sys/fs/cgroup -maxdepth 3 -type d -path "*/skein-lab-${lab}-$(hostname)/*" 2> /dev/null
@@ -43,8 +45,10 @@ true`;
 export async function recordingProgram(directory: string, lab: string): Promise<string> {
   await writeFile(`${directory}/describe`, describe(lab));
   const script = `#!/bin/sh -e
-if [ ! -e /run/layers ]; then ${PREPARE} fi
 before="${directory}/$(hostname)"
+if [ ! -e /run/layers ]; then ${PREPARE}
+  ${MOUNTS} > "$before.mounts"
+fi
 if [ ! -e "$before" ]; then
   echo 2 > /proc/sys/net/ipv4/conf/all/rp_filter
   (set +e; eval "$(cat "${directory}/describe")") > "$before"
@@ -63,8 +67,9 @@ export async function changesOn(
   const before = new Set((await readFile(`${directory}/${host}`, 'utf8')).split('\n'));
   before.delete('recorder');
   const now = new Set((await cluster.onHost(host, ['sh', `${directory}/describe`])).split('\n'));
-  const added = [...now].filter((line) => !before.has(line));
-  // A host inherits the machine's mounts, which other tests remove.
+  // At each boot a host inherits the machine's mounts, which other tests add and remove.
+  const atBoot = new Set((await readFile(`${directory}/${host}.mounts`, 'utf8')).split('\n'));
+  const added = [...now].filter((line) => !before.has(line) && !atBoot.has(line));
   const gone = [...before].filter((line) => !now.has(line) && !line.startsWith('mount '));
   return [...added.map((line) => `+${line}`), ...gone.map((line) => `-${line}`)];
 }
