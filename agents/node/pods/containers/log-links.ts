@@ -21,7 +21,10 @@ export type LogLinksDeps = {
 };
 
 type Container = Pick<ContainerSummary, 'id' | 'labels'>;
-/** `flat` is in /var/log/containers and points to `nested` in /var/log/pods. */
+/**
+ * `flat` is in /var/log/containers and points to `nested` in /var/log/pods. It is created first and
+ * removed last, since `nested` is found by it after a crash.
+ */
 type Names = { readonly flat: string; readonly nested: string };
 
 /** Managed symlinks end in a Docker id; other files are left alone. */
@@ -71,24 +74,21 @@ export class LogLinks {
 
   async #add(container: Container, signal: AbortSignal): Promise<void> {
     const names = this.#namesOf(container);
-    if (names === undefined || (await exists(names.flat))) return;
+    if (names === undefined) return;
+    if ((await exists(names.flat)) && (await exists(names.nested))) return;
     const { runtime, clock } = this.#deps;
     const info = await withTimeout('inspect', { clock, signal }, (inner) =>
       runtime.inspect(container.id, inner),
     );
     const target = info?.kept?.logPath;
     if (!target) return;
-    await mkdir(dirname(names.nested), { recursive: true, mode: 0o755 });
-    await mkdir(dirname(names.flat), { recursive: true, mode: 0o755 });
-    await link(target, names.nested);
     await link(names.nested, names.flat);
+    await link(target, names.nested);
   }
 
   async #remove(container: Container): Promise<void> {
     const names = this.#namesOf(container);
-    if (names === undefined) return;
-    await rm(names.flat, { force: true });
-    await removeNested(names.nested);
+    if (names !== undefined) await removeLinks(names);
   }
 
   /** Undefined for sandboxes and unmanaged containers. */
@@ -119,21 +119,21 @@ export async function removeLogLinks(
     if (!MANAGED_LINK.test(name) || alive.has(name.slice(-ID_END, -SUFFIX.length))) continue;
     const flat = join(directory, name);
     const nested = await readlink(flat).catch(() => undefined);
-    if (!nested?.startsWith(join(root, 'pods/'))) continue;
-    await rm(flat, { force: true });
-    await removeNested(nested);
+    if (nested?.startsWith(join(root, 'pods/'))) await removeLinks({ flat, nested });
   }
 }
 
 /** Also removes the container and pod directories once they are empty. */
-async function removeNested(path: string): Promise<void> {
-  await rm(path, { force: true });
-  await rmdir(dirname(path)).catch(() => {});
-  await rmdir(dirname(dirname(path))).catch(() => {});
+async function removeLinks({ flat, nested }: Names): Promise<void> {
+  await rm(nested, { force: true });
+  await rmdir(dirname(nested)).catch(() => {});
+  await rmdir(dirname(dirname(nested))).catch(() => {});
+  await rm(flat, { force: true });
 }
 
 /** An older link of that name is replaced. */
 async function link(target: string, path: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   await rm(path, { force: true });
   await symlink(target, path);
 }

@@ -1,8 +1,8 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/common/labels.ts';
-import { LogLinks } from '../../../../../agents/node/pods/containers/log-links.ts';
+import { LogLinks, removeLogLinks } from '../../../../../agents/node/pods/containers/log-links.ts';
 import type {
   ContainerInspection,
   ContainerSummary,
@@ -11,8 +11,10 @@ import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const never = new AbortController().signal;
+const app = { [LABEL.container]: 'app', [LABEL.restartCount]: '0' };
+const flat = (letter: string) => `web_default_app-${letter.repeat(64)}.log`;
 
-t.test('log links: the symlinks in /var/log exist as long as their containers', async (t) => {
+async function setUp(t: Test) {
   const directory = await mkdtemp(`${tmpdir()}/skein-log-links-`);
   t.teardown(() => rm(directory, { recursive: true }));
   const root = `${directory}/log`;
@@ -41,12 +43,15 @@ t.test('log links: the symlinks in /var/log exist as long as their containers', 
     containers.set(id, { id, labels, state: 'running', createdAtMs: 0 });
     return { id, labels };
   };
-  const app = { [LABEL.container]: 'app', [LABEL.restartCount]: '0' };
+  return { root, containers, links, start };
+}
+
+t.test('log links: the symlinks in /var/log exist as long as their containers', async (t) => {
+  const { root, containers, links, start } = await setUp(t);
   const first = await start('a', app);
   links.onEvent({ kind: 'started', ...first }, never);
   links.onEvent({ kind: 'started', ...(await start('b', { [LABEL.type]: TYPE_SANDBOX })) }, never);
   await links.drained();
-  const flat = (letter: string) => `web_default_app-${letter.repeat(64)}.log`;
   t.same(await readdir(`${root}/containers`), [flat('a')]);
   t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
   t.equal(await readFile(`${root}/pods/default_web_uid/app/0.log`, 'utf8'), 'log of a');
@@ -66,4 +71,28 @@ t.test('log links: the symlinks in /var/log exist as long as their containers', 
   await links.drained();
   t.same(await readdir(`${root}/containers`), ['of-somebody-else.log', flat('c')]);
   t.same(await readdir(`${root}/pods/default_web_uid/app`), ['1.log']);
+});
+
+t.test('log links: a creation that ends half-way is removed, or completed', async (t) => {
+  for (const blocked of ['containers', 'pods']) {
+    const { root, links, start } = await setUp(t);
+    const container = await start('a', app);
+    // A file in the place of a directory ends the work there, as a kill of the node would.
+    const interrupt = async () => {
+      await rm(root, { recursive: true, force: true });
+      await mkdir(root);
+      await writeFile(`${root}/${blocked}`, '');
+      links.onEvent({ kind: 'started', ...container }, never);
+      await links.drained();
+      await rm(`${root}/${blocked}`);
+    };
+    await interrupt();
+    await removeLogLinks(root);
+    const left = (await readdir(root, { recursive: true })).filter((path) => path.includes('/'));
+    t.same(left, [], `nothing stays after a failure in ${blocked}`);
+    await interrupt();
+    links.resync('any', never);
+    await links.drained();
+    t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
+  }
 });
