@@ -1,14 +1,25 @@
 import { spawn } from 'node:child_process';
-import { open, rename, writeFile } from 'node:fs/promises';
+import { open, readFile, rename, writeFile } from 'node:fs/promises';
 import { SourceMap } from 'node:module';
 import { createInterface } from 'node:readline';
-import { build } from 'esbuild';
+import { build, type Plugin } from 'esbuild';
 import t from 'tap';
 import { positionRows } from '../../scripts/lib/package/position-rows.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { encodeTable, lookUp, TABLE_SUFFIX } from '../../src/lib/position-table.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
+
+/** Gives each module the URL that it would have below `out`, as the product's build does. */
+const ownUrls = (out: string): Plugin => ({
+  name: 'own-urls',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const url = JSON.stringify(`file://${out}/${path.slice(ROOT.length)}`);
+      const source = await readFile(path, 'utf8');
+      return { contents: source.replaceAll('import.meta.url', url), loader: 'ts' };
+    }),
+});
 
 /** Builds the program with two watched loops like the product, as if for the folder `out`. */
 async function buildProgram(out: string) {
@@ -21,7 +32,7 @@ async function buildProgram(out: string) {
     format: 'esm',
     platform: 'node',
     banner: { js: `const require = process.getBuiltinModule('module').createRequire('${out}/');` },
-    define: { 'import.meta.url': `"file://${out}/src/lib/entry.js"` },
+    plugins: [ownUrls(out)],
     sourcemap: 'external',
     minifyWhitespace: true,
     lineLimit: 200,
@@ -60,7 +71,7 @@ t.test(
     const out = t.testdir({
       'package.json': '{"type":"module"}',
       lib: {},
-      src: { lib: { 'entry.js': `import '../../lib/loops.js';` } },
+      test: { support: { 'watched-loops.ts': `import '../../lib/loops.js';` } },
     });
     const { code, table } = await buildProgram(out);
     await writeFile(`${out}/lib/loops.js`, code);
