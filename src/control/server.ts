@@ -8,6 +8,7 @@ import { chmod, rm } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { isRecord } from '../lib/is-record.ts';
 import type { Logger } from '../lib/logger.ts';
 import { http } from '../lib/node-http.ts';
 
@@ -154,8 +155,7 @@ async function readBody(request: IncomingMessage): Promise<Record<string, unknow
   if (bytes === 0) return {};
   try {
     const value: unknown = JSON.parse(Buffer.concat(chunks).toString('utf8'));
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-    if (isObject) return value as Record<string, unknown>;
+    if (isRecord(value)) return value;
   } catch {
     // Falls through to the error below.
   }

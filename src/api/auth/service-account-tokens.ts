@@ -16,6 +16,7 @@ import {
 } from 'jose';
 import type { Clock } from '../../lib/clock.ts';
 import { invariant } from '../../lib/invariant.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { isClockSet, OUTLASTING_MS } from '../../lib/unset-clock.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -206,7 +207,7 @@ async function issue(
     .setExpirationTime(isExtended ? nowSeconds + extendedSeconds : expires)
     .setJti(randomUUID())
     .sign(key.privateKey);
-  const expirationTimestamp = new Date(expires * 1000).toISOString().replace('.000Z', 'Z');
+  const expirationTimestamp = isoSeconds(expires * 1000);
   return { token, expirationTimestamp, audiences };
 }
 

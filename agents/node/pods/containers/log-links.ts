@@ -75,7 +75,7 @@ export class LogLinks {
   async #add(container: Container, signal: AbortSignal): Promise<void> {
     const names = this.#namesOf(container);
     if (names === undefined) return;
-    if ((await exists(names.flat)) && (await exists(names.nested))) return;
+    if ((await linkExists(names.flat)) && (await linkExists(names.nested))) return;
     const { runtime, clock } = this.#deps;
     const info = await withTimeout('inspect', { clock, signal }, (inner) =>
       runtime.inspect(container.id, inner),
@@ -138,7 +138,8 @@ async function link(target: string, path: string): Promise<void> {
   await symlink(target, path);
 }
 
-function exists(path: string): Promise<boolean> {
+/** True also for a link whose target is gone. */
+function linkExists(path: string): Promise<boolean> {
   return lstat(path).then(
     () => true,
     () => false,
