@@ -23,6 +23,7 @@ export const LEVELS: Readonly<
       'entries of the group itself (the level), snapshots that say their level, encrypted values, ids of removed members',
   },
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
+  4: { release: '0.4', brings: 'liveness without the gossiped heartbeat' },
 };
 
 /** The level from which on values may be encrypted in the log and in snapshots. */
@@ -38,7 +39,7 @@ export const IPV6_LEVEL = 3;
 export const GATEWAY_LEVEL = 3;
 
 /** The levels that this release supports. */
-export const OUR_LEVELS: LevelRange = { min: 1, max: 3 };
+export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };
 
 /** The levels of a member that does not serve LEVELS_METHOD: the first release had none. */
 export const FIRST_LEVELS: LevelRange = { min: 1, max: 1 };

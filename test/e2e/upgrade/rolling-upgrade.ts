@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
 import type { LoadReport } from '../network/load-program.ts';
@@ -58,7 +59,7 @@ spec:
 
 /** Installs the package of this checkout. */
 export async function installCheckout(): Promise<Release> {
-  return { version: VERSION, program: await installTarball(), level: 3 };
+  return { version: VERSION, program: await installTarball(), level: OUR_LEVELS.max };
 }
 
 /** Starts the lab `name` with the release `from`, and the workload; both end with `t`. */
