@@ -19,7 +19,9 @@ import { saveResults } from './benchmarks/common/page.ts';
 import { type Row, rowsTable } from './benchmarks/common/report.ts';
 import { measureConsensus } from './benchmarks/consensus/compare.ts';
 import { consensusSection } from './benchmarks/consensus/table.ts';
+import { benchEveryday } from './benchmarks/everyday/index.ts';
 import { benchFailover, FAILOVER_PARTS } from './benchmarks/failover/index.ts';
+import { benchIdle } from './benchmarks/idle/index.ts';
 import { benchIngress } from './benchmarks/ingress/index.ts';
 import { compareWithKubernetes } from './benchmarks/kubernetes/compare.ts';
 import { findKubePrograms } from './benchmarks/kubernetes/kube-apiserver.ts';
@@ -30,11 +32,10 @@ import {
   PEER_PROGRAMS,
   type PeerProgram,
 } from './benchmarks/network/part.ts';
-import { benchIdle } from './benchmarks/node/idle.ts';
 import { benchPressure } from './benchmarks/node/pressure.ts';
 import { benchPods } from './benchmarks/pods/startup.ts';
 
-const HELP = `scripts/bench [--save] [--quick] [idle] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
+const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
   all parts without a name; exits with 1 if a figure misses its limit
   failover [${Object.keys(FAILOVER_PARTS).join('] [')}]
   console  the web console in chromium; takes --quick, too
@@ -43,14 +44,16 @@ const HELP = `scripts/bench [--save] [--quick] [idle] [api] [pods] [start] [fail
   --kube-proxy=PATH, --coredns=PATH
            network: programs to compare with, or KUBE_PROXY and COREDNS; else those of the search path
   --kube-apiserver=PATH, --etcd=PATH
-           kubernetes: programs to compare with, or KUBE_APISERVER and ETCD; else those of the search path
+           kubernetes, idle, everyday: programs to compare with, or KUBE_APISERVER and ETCD; else those of the
+           search path. kube-scheduler and kube-controller-manager are taken from beside kube-apiserver
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
   --save   writes the tables, without the goals, to docs/reference/benchmarks.md
-  --quick  consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
+  --quick  idle, everyday, consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
 
 const PARTS = [
   'idle',
+  'everyday',
   'api',
   'pods',
   'start',
@@ -92,6 +95,7 @@ const save = args.includes('--save') && !quick;
 const wants = (part: string) => parts.length === 0 || parts.includes(part);
 
 if (wants('idle')) await benchAlone('Idle node', 'idle', benchIdle);
+if (wants('everyday')) await benchAlone('Everyday work', 'everyday', benchEveryday);
 if (wants('api')) await benchProduct();
 if (wants('pods')) await benchNode();
 if (wants('start')) {

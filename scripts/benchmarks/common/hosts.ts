@@ -9,6 +9,7 @@ import { labDown } from '../../../src/lab/index.ts';
 import { ensureHostLink, ensureSwitch } from '../../../src/lab/network.ts';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { createState, planOf } from '../../../src/lab/state.ts';
+import { parseCpuTicks } from '../../../src/lib/linux/process-stat.ts';
 import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
 
 const CLOCK_TICKS_PER_SECOND = 100;
@@ -81,14 +82,10 @@ export function withPriorityOfNode(command: readonly string[]): string[] {
   return ['setsid', 'sh', '-c', script, 'sh', ...command];
 }
 
-/** Seconds that processes have computed so far, as the kernel counts them: in hundredths. */
+/** Seconds that processes and the programs they ran have computed so far, as the kernel counts them: in hundredths. */
 export async function cpuSecondsOf(pids: readonly number[]): Promise<number> {
   let ticks = 0;
-  for (const pid of pids) {
-    const text = await readFile(`/proc/${pid}/stat`, 'utf8');
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-    ticks += Number(fields[11]) + Number(fields[12]);
-  }
+  for (const pid of pids) ticks += parseCpuTicks(await readFile(`/proc/${pid}/stat`, 'utf8'));
   return ticks / CLOCK_TICKS_PER_SECOND;
 }
 

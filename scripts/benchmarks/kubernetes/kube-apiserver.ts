@@ -22,11 +22,22 @@ export type KubePrograms = {
 
 export type KubeApiServer = {
   readonly target: LoadTarget;
-  /** Of kube-apiserver and etcd. */
+  /** Of kube-apiserver, etcd and the programs that were added. */
   readonly pids: readonly number[];
+  /** Paths of a directory that ends with the server, of the CA's certificate and of the key of tokens. */
+  readonly files: { readonly directory: string; readonly ca: string; readonly key: string };
+  /** Starts a further program beside the server, which ends with it. */
+  add(program: string, command: readonly string[]): Promise<void>;
   /** Rejects when one of them ends by itself, with the end of its log. */
   readonly failed: Promise<never>;
   end(): Promise<void>;
+};
+
+export type KubeApiServerOptions = {
+  /** Where the API listens. Default: the host's loopback. */
+  readonly address?: string;
+  /** Default: below the host's directory. */
+  readonly etcdDirectory?: string | undefined;
 };
 
 const HOST = '127.0.0.1';
@@ -62,12 +73,13 @@ export async function findKubePrograms(
 export async function startKubeApiServer(
   host: HostPlan,
   { apiServer, etcd }: KubePrograms,
+  { address = HOST, etcdDirectory }: KubeApiServerOptions = {},
 ): Promise<KubeApiServer> {
   const directory = `${host.dir}/kubernetes`;
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { mode: 0o700 });
   const authority = await createAuthority();
-  const addresses = [HOST];
+  const addresses = [address];
   const serving = await issueServing(authority, { nodeName: 'kubernetes', addresses });
   const client = await issueClient(authority, { name: 'admin', groups: ['system:masters'] });
   const fileOf = async (name: string, text: string): Promise<string> => {
@@ -83,50 +95,53 @@ export async function startKubeApiServer(
   const failed = Promise.withResolvers<never>();
   failed.promise.catch(() => {});
   let ending = false;
-  const start = async (program: string, command: readonly string[]): Promise<Running> => {
+  const running: Running[] = [];
+  const add = async (program: string, command: readonly string[]): Promise<void> => {
     const one = await startOnHost(host, program, withPriorityOfNode(command));
     void one.ended.then(async () => {
       if (ending) return;
       const log = await readFile(`${host.dir}/${program}.log`, 'utf8');
       failed.reject(new Error(`${program} ended:\n${log.trim().split('\n').slice(-5).join('\n')}`));
     });
-    return one;
+    running.push(one);
   };
-  const running: Running[] = [
-    await start('etcd', [
-      etcd,
-      `--data-dir=${directory}/etcd`,
-      `--listen-client-urls=${ETCD.client}`,
-      `--advertise-client-urls=${ETCD.client}`,
-      `--listen-peer-urls=${ETCD.peer}`,
-      `--initial-advertise-peer-urls=${ETCD.peer}`,
-      `--initial-cluster=default=${ETCD.peer}`,
-    ]),
-    await start('kube-apiserver', [
-      apiServer,
-      `--etcd-servers=${ETCD.client}`,
-      `--bind-address=${HOST}`,
-      `--advertise-address=${host.address}`,
-      `--secure-port=${API_PORT}`,
-      `--client-ca-file=${ca}`,
-      `--tls-cert-file=${certificate}`,
-      `--tls-private-key-file=${key}`,
-      `--service-account-issuer=https://${HOST}:${API_PORT}`,
-      `--service-account-key-file=${issuer}`,
-      `--service-account-signing-key-file=${key}`,
-      '--service-cluster-ip-range=10.97.0.0/16',
-      '--authorization-mode=Node,RBAC',
-    ]),
-  ];
+  await add('etcd', [
+    etcd,
+    `--data-dir=${etcdDirectory ?? directory}/etcd`,
+    `--listen-client-urls=${ETCD.client}`,
+    `--advertise-client-urls=${ETCD.client}`,
+    `--listen-peer-urls=${ETCD.peer}`,
+    `--initial-advertise-peer-urls=${ETCD.peer}`,
+    `--initial-cluster=default=${ETCD.peer}`,
+  ]);
+  await add('kube-apiserver', [
+    apiServer,
+    `--etcd-servers=${ETCD.client}`,
+    `--bind-address=${address}`,
+    `--advertise-address=${host.address}`,
+    `--secure-port=${API_PORT}`,
+    `--client-ca-file=${ca}`,
+    `--tls-cert-file=${certificate}`,
+    `--tls-private-key-file=${key}`,
+    `--service-account-issuer=https://${HOST}:${API_PORT}`,
+    `--service-account-key-file=${issuer}`,
+    `--service-account-signing-key-file=${key}`,
+    '--service-cluster-ip-range=10.97.0.0/16',
+    '--authorization-mode=Node,RBAC',
+  ]);
   return {
     target: {
-      host: HOST,
+      host: address,
       port: API_PORT,
       ca: authority.certificatePem,
       cert: client.certificatePem,
       key: client.keyPem,
     },
-    pids: running.map(({ pid }) => pid),
+    get pids() {
+      return running.map(({ pid }) => pid);
+    },
+    files: { directory, ca, key },
+    add,
     failed: failed.promise,
     async end() {
       ending = true;

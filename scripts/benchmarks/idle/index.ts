@@ -1,0 +1,182 @@
+/** `scripts/bench idle`: what nodes without pods cost, beside release 0.3.0 and Kubernetes' servers. */
+
+import { readdir, readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+import { DEFAULT_DATA_DIR } from '../../../src/control/client.ts';
+import { labDown, labRoot, labStart, labStop } from '../../../src/lab/index.ts';
+import type { HostPlan } from '../../../src/lab/plan.ts';
+import { installRelease } from '../../../test/e2e/support/releases.ts';
+import { resident } from '../api/memory.ts';
+import { buildProgram } from '../common/built-program.ts';
+import { cpuSecondsOf, startBenchHosts } from '../common/hosts.ts';
+import { type BenchLabOptions, startBenchLab } from '../common/lab.ts';
+import type { Row } from '../common/report.ts';
+import { checkRoles, type Roles, rolesOf } from '../common/roles.ts';
+import {
+  type ControlPlanePrograms,
+  findControlPlane,
+  startControlPlane,
+} from '../kubernetes/control-plane.ts';
+import type { NetworkBenchOptions } from '../network/part.ts';
+import { type CountedDisk, mountCountedDisk, unmountDisk } from './counted-disk.ts';
+import {
+  type Counters,
+  idleRows,
+  meanUsage,
+  parseSentBytes,
+  parseSleeps,
+  type Trio,
+  type Usage,
+  usageBetween,
+} from './usage.ts';
+
+/** Processes of one host, and the disk of their data. */
+type Subject = { readonly pids: readonly number[]; readonly disk: CountedDisk };
+type IdleLab = { readonly name: string; subject(host: string): Promise<Subject> };
+type Timing = { readonly settleMs: number; readonly windowMs: number };
+
+/** A node has released the memory of its start after 75 s. */
+const FULL: Timing = { settleMs: 75_000, windowMs: 180_000 };
+const QUICK: Timing = { settleMs: 15_000, windowMs: 30_000 };
+
+/** Builds dist/ and measures it. Throws if Kubernetes' programs are missing. */
+export async function benchIdle({ quick, pathOf }: NetworkBenchOptions): Promise<Row[]> {
+  const timing = quick ? QUICK : FULL;
+  const programs = await findControlPlane(pathOf);
+  const old = await installRelease('0.3.0');
+  const program = await buildProgram();
+  const [current, release, kubernetes] = await withEnds(async (ends) => {
+    const ours = await startIdleLab(ends, 'benchidle', { nodes: 3, program });
+    const theirs = await startIdleLab(ends, 'benchidle-r', { nodes: 3, program: old.program });
+    const servers = await startKubernetes(ends, programs);
+    await pause(timing.settleMs);
+    return Promise.all([
+      measureTrio(ours, timing),
+      measureTrio(theirs, timing),
+      measure(servers, timing),
+    ]);
+  });
+  // Not lost if the second half fails.
+  console.log(JSON.stringify({ current, release, kubernetes }));
+  const others = await withEnds((ends) => measureLearners(ends, program, timing));
+  return idleRows({
+    current: { ...current, ...others },
+    release,
+    kubernetes,
+    names: { release: old.version, kubernetes: `Kubernetes' four servers (${programs.versions})` },
+  });
+}
+
+/** Runs `work`, and then ends all that it has started, the last first. */
+async function withEnds<T>(work: (ends: AsyncDisposableStack) => Promise<T>): Promise<T> {
+  const ends = new AsyncDisposableStack();
+  try {
+    return await work(ends);
+  } finally {
+    await ends.disposeAsync();
+  }
+}
+
+/** A lab whose hosts have their data directories on disks of their own. */
+async function startIdleLab(
+  ends: AsyncDisposableStack,
+  name: string,
+  { nodes, ...options }: BenchLabOptions & { readonly nodes: number },
+): Promise<IdleLab> {
+  const hosts = Array.from({ length: nodes }, (_, index) => `node${index + 1}`);
+  const dataOf = (host: string) => `${labRoot()}/${name}/${host}/root${DEFAULT_DATA_DIR}`;
+  const end = async () => {
+    for (const host of hosts) await unmountDisk(dataOf(host));
+    await labDown(name, () => {});
+  };
+  await end();
+  ends.defer(end);
+  const disks = new Map<string, CountedDisk>();
+  for (const host of hosts) disks.set(host, await mountCountedDisk(dataOf(host)));
+  const lab = await startBenchLab(name, nodes, options);
+  const subject = async (host: string) => ({
+    pids: [await lab.skeinPid(host)],
+    disk: disks.get(host) as CountedDisk,
+  });
+  return { name, subject };
+}
+
+async function startKubernetes(
+  ends: AsyncDisposableStack,
+  programs: ControlPlanePrograms,
+): Promise<Subject> {
+  const name = 'benchidle-k';
+  const directory = `${labRoot()}/${name}/disk`;
+  await unmountDisk(directory);
+  const { hosts, end } = await startBenchHosts(name, 1);
+  ends.defer(end);
+  const disk = await mountCountedDisk(directory);
+  ends.defer(disk.unmount);
+  const servers = await startControlPlane(hosts[0] as HostPlan, programs, directory);
+  ends.defer(servers.end);
+  return { pids: servers.pids, disk };
+}
+
+async function measureTrio(lab: IdleLab, timing: Timing): Promise<Trio> {
+  const roles = await rolesOf(lab.name);
+  const hosts = [roles.leader, ...roles.voters];
+  const [leader, ...voters] = await measureHosts(lab, { roles, hosts }, timing);
+  return { leader: leader as Usage, voter: meanUsage(voters) };
+}
+
+/** In a cluster of their own: they add to the work of the leader. */
+async function measureLearners(ends: AsyncDisposableStack, program: string, timing: Timing) {
+  const options = { nodes: 5, program, flags: ['--voters-max=3'] };
+  const lab = await startIdleLab(ends, 'benchidle', options);
+  const hosts = (await rolesOf(lab.name)).learners;
+  const [, host] = hosts;
+  if (host === undefined) throw new Error('five nodes with three voters have no two learners');
+  await labStop(lab.name, host);
+  await labStart({ name: lab.name, host, flags: ['--link=metered'] });
+  await pause(timing.settleMs);
+  const roles = await rolesOf(lab.name);
+  if (hosts.some((one) => !roles.learners.includes(one))) throw new Error('a learner was promoted');
+  const [learner, metered] = (await measureHosts(lab, { roles, hosts }, timing)) as [Usage, Usage];
+  return { learner, metered };
+}
+
+async function measureHosts(
+  lab: IdleLab,
+  { roles, hosts }: { readonly roles: Roles; readonly hosts: readonly string[] },
+  timing: Timing,
+): Promise<Usage[]> {
+  const usages = await Promise.all(
+    hosts.map(async (host) => measure(await lab.subject(host), timing)),
+  );
+  await checkRoles(lab.name, roles);
+  return usages;
+}
+
+async function measure(subject: Subject, { windowMs }: Timing): Promise<Usage> {
+  // The questions for the roles, here and in the other labs, are not to be counted.
+  await pause(2000);
+  const first = await readCounters(subject);
+  await pause(windowMs);
+  return usageBetween(first, await readCounters(subject));
+}
+
+async function readCounters({ pids, disk }: Subject): Promise<Counters> {
+  const writtenBytes = await disk.writtenBytes();
+  const sleeps = new Map<string, number>();
+  let residentMib = 0;
+  for (const pid of pids) {
+    residentMib += (await resident(pid)).nowMib;
+    for (const thread of await readdir(`/proc/${pid}/task`)) {
+      const status = await readFile(`/proc/${pid}/task/${thread}/status`, 'utf8').catch(() => '');
+      sleeps.set(thread, parseSleeps(status));
+    }
+  }
+  return {
+    atMs: performance.now(),
+    cpuSeconds: await cpuSecondsOf(pids),
+    sleeps,
+    sentBytes: parseSentBytes(await readFile(`/proc/${pids[0]}/net/dev`, 'utf8'), 'eth0'),
+    writtenBytes,
+    residentMib,
+  };
+}
