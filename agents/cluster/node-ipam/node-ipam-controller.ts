@@ -72,8 +72,9 @@ async function reconcile(
     if (handedOut.size > HANDED_OUT_MAX) handedOut.delete([...handedOut.keys()][0] ?? '');
   }
   if (exhausted === undefined) return { kind: 'done' };
-  const text = `Node ${name} status is now: CIDRNotAvailable`;
+  const reason = `all pod subnets of ${exhausted} are taken`;
+  const text = `Node ${name} status is now: CIDRNotAvailable: ${reason}; free one with "skein remove", or create the cluster with a larger --cluster-cidr`;
   const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };
   events.event(subject, 'Normal', 'CIDRNotAvailable', text);
-  return { kind: 'retry', reason: `all pod subnets of ${exhausted} are taken` };
+  return { kind: 'retry', reason };
 }
