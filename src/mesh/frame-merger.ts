@@ -5,14 +5,16 @@
  * updates are delayed here until they are large enough, as in other implementations of yamux.
  */
 
-import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
+import type { FrameSink } from './frame-scheduler.ts';
+import {
+  decodeHeader,
+  encodeHeader,
+  FRAME_TYPE,
+  isPlainWindowUpdate,
+  type YamuxFrame,
+} from './yamux-frames.ts';
 
-type Chunk = Uint8Array | Uint8ArrayList<ArrayBufferLike>;
-
-/** The header of a yamux frame: version, type, flags (2), stream (4), length (4). */
-const HEADER_BYTES = 12;
-const TYPE_WINDOW_UPDATE = 1;
 /** Pending bytes that are sent at once, before the turn ends. */
 const MERGED_BYTES_MAX = 256 * 1024;
 /**
@@ -26,62 +28,43 @@ const WITHHELD_BYTES_MAX = 64 * 1024;
  */
 const WITHHELD_STREAMS_MAX = 256;
 
-/** Makes `connection.send` merge frames. Call on the connection that a muxer is created for. */
-export function mergeFrames(connection: MessageStream): void {
-  const send = connection.send.bind(connection);
-  const close = connection.close.bind(connection);
+/** Returns a sink that passes its frames to `write`, merged. */
+export function mergeFrames(write: (bytes: Uint8Array) => void): FrameSink {
   const withheld = new Map<number, number>();
   let merged: Uint8ArrayList<ArrayBufferLike> | undefined;
-  const flush = (): boolean => {
-    if (merged === undefined) return true;
+  const flush = (): void => {
+    if (merged === undefined) return;
     const whole = merged.subarray();
     merged = undefined;
-    return send(whole);
+    write(whole);
   };
-  const add = (chunk: Chunk): void => {
+  const add = (frame: YamuxFrame): void => {
     if (merged === undefined) {
       merged = new Uint8ArrayList();
       queueMicrotask(flush);
     }
-    merged.append(chunk);
+    merged.append(frame);
+    if (merged.byteLength >= MERGED_BYTES_MAX) flush();
   };
-  connection.send = (chunk) => {
-    const update = windowUpdateOf(chunk);
-    if (update === undefined) add(chunk);
-    else {
-      const bytes = (withheld.get(update.stream) ?? 0) + update.bytes;
-      withheld.set(update.stream, bytes);
-      if (bytes >= WITHHELD_BYTES_MAX) {
-        withheld.delete(update.stream);
-        add(windowUpdate(update.stream, bytes));
-      } else if (withheld.size > WITHHELD_STREAMS_MAX) {
-        for (const [stream, rest] of withheld) add(windowUpdate(stream, rest));
-        withheld.clear();
-      }
+  const send = (frame: YamuxFrame): void => {
+    const header = decodeHeader(frame);
+    if (!isPlainWindowUpdate(header)) {
+      add(frame);
+      return;
     }
-    if (merged !== undefined && merged.byteLength >= MERGED_BYTES_MAX) return flush();
-    // False promises a drain event, so only the connection's own state may say it.
-    return !connection.writableNeedsDrain;
+    const bytes = (withheld.get(header.stream) ?? 0) + header.length;
+    withheld.set(header.stream, bytes);
+    if (bytes >= WITHHELD_BYTES_MAX) {
+      withheld.delete(header.stream);
+      add(windowUpdate(header.stream, bytes));
+    } else if (withheld.size > WITHHELD_STREAMS_MAX) {
+      for (const [stream, rest] of withheld) add(windowUpdate(stream, rest));
+      withheld.clear();
+    }
   };
-  connection.close = (options) => {
-    flush();
-    return close(options);
-  };
+  return { send, flush };
 }
 
-/** Parses a chunk that is only a window update: one with flags also opens or closes its stream. */
-function windowUpdateOf(chunk: Chunk): { stream: number; bytes: number } | undefined {
-  if (!(chunk instanceof Uint8Array) || chunk.byteLength !== HEADER_BYTES) return undefined;
-  if (chunk[1] !== TYPE_WINDOW_UPDATE || chunk[2] !== 0 || chunk[3] !== 0) return undefined;
-  const view = new DataView(chunk.buffer, chunk.byteOffset, HEADER_BYTES);
-  return { stream: view.getUint32(4), bytes: view.getUint32(8) };
-}
-
-function windowUpdate(stream: number, bytes: number): Uint8Array {
-  const frame = new Uint8Array(HEADER_BYTES);
-  const view = new DataView(frame.buffer);
-  frame[1] = TYPE_WINDOW_UPDATE;
-  view.setUint32(4, stream);
-  view.setUint32(8, bytes);
-  return frame;
+function windowUpdate(stream: number, length: number): Uint8Array {
+  return encodeHeader({ type: FRAME_TYPE.windowUpdate, flags: 0, stream, length });
 }

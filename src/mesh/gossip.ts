@@ -17,6 +17,7 @@ import {
   type Topology,
 } from '@libp2p/interface';
 import type { Libp2pOptions } from 'libp2p';
+import type { Clock, Timer } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { MeshLimits } from './limits.ts';
@@ -28,8 +29,9 @@ type Handler = (data: Uint8Array, from: PeerId) => void;
 type Neighbour = {
   readonly id: Libp2pPeerId;
   readonly connection: Connection;
-  /** Consecutive heartbeats without an outgoing gossip stream to this peer. */
-  missing: number;
+  readonly repair: Timer;
+  /** True until `repair` fires: the outgoing gossip stream may still be opening. */
+  isOpening: boolean;
 };
 
 /** Satisfies libp2p's dependency check for identify: our handshake replaces it. */
@@ -37,9 +39,22 @@ export const identifyCapability = () => ({ [serviceCapabilities]: ['@libp2p/iden
 
 /** Most topics one node may be subscribed to. */
 const TOPICS_MAX = 256;
+/**
+ * Interval of gossipsub's upkeep, which rebalances the peers that messages are forwarded to. Its
+ * default of a second would wake an idle node, and neither a message nor a new peer waits for it.
+ */
+const UPKEEP_MS = 30_000;
+/**
+ * Largest frame of a peer. One may hold several messages, or the 5,000 message ids of an IHAVE of
+ * release 0.3.0; a frame over the limit ends all gossip from that peer.
+ */
+const FRAME_BYTES_MAX = 1024 * 1024;
+/** A new peer's gossip stream is open after this long, unless gossipsub lost the peer. */
+const REPAIR_MS = 2000;
 
 export class Gossip {
   readonly #log: Logger;
+  readonly #clock: Clock;
   readonly #limits: MeshLimits;
   readonly #isMember: (peer: PeerId) => boolean;
   readonly #handlers = new Map<string, Set<Handler>>();
@@ -50,10 +65,12 @@ export class Gossip {
 
   constructor(options: {
     readonly log: Logger;
+    readonly clock: Clock;
     readonly limits: MeshLimits;
     readonly isMember: (peer: PeerId) => boolean;
   }) {
     this.#log = options.log;
+    this.#clock = options.clock;
     this.#limits = options.limits;
     this.#isMember = options.isMember;
   }
@@ -70,11 +87,15 @@ export class Gossip {
       ignoreDuplicatePublishError: true,
       tagMeshPeers: false,
       seenTTL: 60_000,
-      maxInboundDataLength: this.#limits.gossipBytesMax + 1024,
+      heartbeatInterval: UPKEEP_MS,
+      // No IHAVE: its size grows with the cluster, and a hint is worthless when it comes that late.
+      mcacheGossip: 0,
+      mcacheLength: 1,
+      maxInboundDataLength: FRAME_BYTES_MAX,
       maxOutboundBufferSize: 4 * 1024 * 1024,
       maxTopicBytesPerPeer: TOPICS_MAX * 2048,
       // Members share addresses behind one router, and in the lab: do not score IP colocation.
-      scoreParams: { IPColocationFactorWeight: 0 },
+      scoreParams: { IPColocationFactorWeight: 0, decayInterval: UPKEEP_MS },
     })({
       privateKey: components.privateKey,
       peerId: components.peerId,
@@ -87,18 +108,27 @@ export class Gossip {
       if (detail.type !== 'signed') return;
       this.#deliver(detail.topic, detail.data, detail.from.toString());
     });
-    service.addEventListener('gossipsub:heartbeat', () => this.#repair());
+    service.addEventListener('gossipsub:heartbeat', () => {
+      for (const neighbour of [...this.#active.values()]) this.#repair(neighbour);
+    });
+    clearTimerAtStop(service);
     this.#gossipsub = service;
     return service;
   }
 
   /** Adds a peer to gossipsub on `connection`. */
   connected(id: Libp2pPeerId, connection: Connection): void {
-    this.#active.set(id.toString(), { id, connection, missing: 0 });
+    const repair = this.#clock.after(REPAIR_MS, () => {
+      neighbour.isOpening = false;
+      this.#repair(neighbour);
+    });
+    const neighbour: Neighbour = { id, connection, repair, isOpening: true };
+    this.#active.set(id.toString(), neighbour);
     for (const topology of this.#topologies) void topology.onConnect?.(id, connection);
   }
 
   disconnected(id: Libp2pPeerId): void {
+    this.#active.get(id.toString())?.repair.cancel();
     this.#active.delete(id.toString());
     for (const topology of this.#topologies) void topology.onDisconnect?.(id);
   }
@@ -133,25 +163,20 @@ export class Gossip {
   }
 
   /**
-   * Adds peers again that gossipsub lost. History: (1) a connection breaks, (2) its successor is
+   * Adds a peer again that gossipsub lost. History: (1) a connection breaks, (2) its successor is
    * added, (3) the read error of the old stream arrives late and makes gossipsub remove the peer.
    */
-  #repair(): void {
-    for (const neighbour of [...this.#active.values()]) {
-      const { id, connection } = neighbour;
-      const present = connection.streams.some(
-        ({ direction, protocol }) => direction === 'outbound' && protocol.startsWith('/meshsub/'),
-      );
-      neighbour.missing = present ? 0 : neighbour.missing + 1;
-      // After one heartbeat the stream may still be opening.
-      if (neighbour.missing < 2) continue;
-      this.disconnected(id);
-      this.connected(id, connection);
-    }
+  #repair({ id, connection, isOpening }: Neighbour): void {
+    const present = connection.streams.some(
+      ({ direction, protocol }) => direction === 'outbound' && protocol.startsWith('/meshsub/'),
+    );
+    if (present || isOpening) return;
+    this.disconnected(id);
+    this.connected(id, connection);
   }
 
   #deliver(topic: string, data: Uint8Array, from: PeerId): void {
-    if (!this.#isMember(from)) return;
+    if (!this.#isMember(from) || data.byteLength > this.#limits.gossipBytesMax) return;
     for (const handler of this.#handlers.get(topic) ?? []) {
       try {
         handler(data, from);
@@ -186,4 +211,17 @@ export class Gossip {
       getTopologies: () => [...this.#topologies],
     };
   }
+}
+
+/** Gossipsub leaves the timer of its next upkeep running, which would keep the process alive. */
+function clearTimerAtStop(service: GossipSub): void {
+  const inside = service as unknown as {
+    readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
+    stop(): Promise<void>;
+  };
+  const stop = inside.stop.bind(inside);
+  inside.stop = () => {
+    clearTimeout(inside.status.heartbeatTimeout);
+    return stop();
+  };
 }

@@ -5,24 +5,22 @@
  */
 
 import { noise } from '@chainsafe/libp2p-noise';
-import { yamux } from '@chainsafe/libp2p-yamux';
 import type {
   ComponentLogger,
   ConnectionEncrypter,
   Libp2p,
   Logger as Libp2pLogger,
   MessageStream,
-  StreamMuxerFactory,
 } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p } from 'libp2p';
-import type { Uint8ArrayList } from 'uint8arraylist';
+import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
-import { mergeFrames } from './frame-merger.ts';
 import { type Gossip, identifyCapability } from './gossip.ts';
 import type { Identity } from './identity.ts';
 import type { MeshLimits } from './limits.ts';
+import { createMuxerFactory } from './muxer.ts';
 import { prepareKeys } from './noise-ciphers.ts';
 
 export type HostOptions = {
@@ -33,13 +31,8 @@ export type HostOptions = {
   readonly admission: Admission;
   readonly gossip: Gossip;
   readonly log: Logger;
+  readonly clock: Clock;
 };
-
-/** Yamux's limit of bytes in flight per stream; must fit the read buffer. */
-const STREAM_WINDOW_BYTES_MAX = 1024 * 1024;
-const READ_BUFFER_BYTES_MAX = 4 * 1024 * 1024;
-/** Open streams per connection and direction. */
-const STREAMS_MAX = 4096;
 
 /** Creates and starts the libp2p node. Throws if it cannot listen. */
 export function createHost(options: HostOptions): Promise<Libp2p> {
@@ -51,29 +44,22 @@ export function createHost(options: HostOptions): Promise<Libp2p> {
     transports: [
       tcp({
         maxConnections: limits.connectionsMax,
-        dialOpts: { noDelay: true },
-        listenOpts: { noDelay: true },
+        // The link, not the socket, decides when a silent connection is closed.
+        inboundSocketInactivityTimeout: 0,
+        outboundSocketInactivityTimeout: 0,
+        dialOpts: { noDelay: true, keepAlive: false },
+        listenOpts: { noDelay: true, keepAlive: false },
       }),
     ],
     connectionEncrypters: [(components) => adaptEncrypter(noise()(components))],
-    streamMuxers: [
-      () =>
-        adaptMuxer(
-          yamux({
-            enableKeepAlive: true,
-            maxInboundStreams: STREAMS_MAX,
-            maxOutboundStreams: STREAMS_MAX,
-            maxEarlyStreams: 64,
-            streamOptions: {
-              maxStreamWindowSize: STREAM_WINDOW_BYTES_MAX,
-              maxReadBufferLength: READ_BUFFER_BYTES_MAX,
-            },
-          })(),
-        ),
-    ],
+    streamMuxers: [() => createMuxerFactory(options.clock)],
     connectionGater: admission.gater(),
     connectionManager: {
       maxConnections: limits.connectionsMax,
+      // The peer table has at most one dial per member. In libp2p's queue a live member would wait
+      // behind dead ones until its own deadline has passed, and from the 501st on be refused.
+      maxParallelDials: limits.connectionsMax,
+      maxDialQueueLength: limits.connectionsMax,
       dialTimeout: limits.dialMs,
       addressDialTimeout: limits.dialAddressMs,
       inboundUpgradeTimeout: limits.handshakeMs,
@@ -108,46 +94,6 @@ function flat<C extends MessageStream>(connection: C): C {
   const send = connection.send.bind(connection);
   connection.send = (data) => send(data.subarray());
   return connection;
-}
-
-/**
- * Yamux sends window updates and resets from microtasks and event listeners, where an exception
- * because the connection just closed would end the process. So a closed connection ignores writes.
- */
-function adaptMuxer(muxer: StreamMuxerFactory): StreamMuxerFactory {
-  const createStreamMuxer = muxer.createStreamMuxer.bind(muxer);
-  muxer.createStreamMuxer = (connection) => {
-    const send = connection.send.bind(connection);
-    connection.send = (data) => {
-      try {
-        return send(data);
-      } catch {
-        return false;
-      }
-    };
-    mergeFrames(connection);
-    spareExceptions(connection);
-    return createStreamMuxer(connection);
-  };
-  return muxer;
-}
-
-/**
- * The longest message of noise: returned as the length of one, it means that the message is
- * incomplete.
- */
-const NOISE_MESSAGE_BYTES_MAX = 65_535;
-
-/**
- * Noise detects an incomplete message by an exception, once per packet, whose stack trace costs as
- * much as decrypting the packet. Returning an impossible length instead of throwing makes it wait
- * as well.
- */
-function spareExceptions(connection: MessageStream): void {
-  const { decoder } = connection as { decoder?: { lengthDecoder?: unknown } };
-  if (typeof decoder?.lengthDecoder !== 'function') return;
-  decoder.lengthDecoder = (received: Uint8ArrayList<ArrayBufferLike>) =>
-    received.byteLength < 2 ? NOISE_MESSAGE_BYTES_MAX : received.get(0) * 256 + received.get(1);
 }
 
 /** libp2p formats a log line for every frame; only its errors reach our log, at debug level. */

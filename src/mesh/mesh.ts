@@ -117,7 +117,7 @@ class Libp2pMesh implements MeshNode {
     this.#log = components.logger.child({ part: 'mesh' });
     this.#admission = new Admission(identity.id, limits, components.clock);
     const isMember = (peer: PeerId) => this.#admission.isMember(peer);
-    this.#gossip = new Gossip({ log: this.#log, limits, isMember });
+    this.#gossip = new Gossip({ log: this.#log, clock: components.clock, limits, isMember });
     this.#peerAddresses = new PeerAddresses(
       {
         identity,
@@ -143,6 +143,7 @@ class Libp2pMesh implements MeshNode {
       limits: this.#limits,
       admission: this.#admission,
       gossip: this.#gossip,
+      clock,
       log: this.#log,
     }).catch((cause: unknown) => {
       const text = cause instanceof Error ? cause.message : String(cause);

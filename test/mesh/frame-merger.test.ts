@@ -1,4 +1,3 @@
-import type { MessageStream } from '@libp2p/interface';
 import t from 'tap';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { atTurnEnd } from '../../src/lib/event-loop/turn-end.ts';
@@ -20,15 +19,7 @@ function frame(type: number, stream: number, length: number, flags = 0): Uint8Ar
 
 function connect() {
   const sent: Uint8Array[] = [];
-  const connection = {
-    writableNeedsDrain: false,
-    send(data: Uint8Array | Uint8ArrayList) {
-      sent.push(data.subarray());
-      return true;
-    },
-    close: () => Promise.resolve(),
-  };
-  mergeFrames(connection as unknown as MessageStream);
+  const connection = mergeFrames((bytes) => sent.push(bytes));
   return { connection, sent };
 }
 

@@ -1,6 +1,8 @@
 import t from 'tap';
+import { sleep } from '../../src/lib/async.ts';
+import { pacedClock } from '../support/paced-clock.ts';
 import { until } from '../support/until.ts';
-import { startCluster, startNode } from './support.ts';
+import { admitAll, startCluster, startNode } from './support.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -60,4 +62,42 @@ t.test('gossip: it resumes with the connection', async (t) => {
 t.test('gossip: a node alone may publish', async (t) => {
   const a = await startNode(t);
   t.doesNotThrow(() => a.publish('news', bytes('nobody hears')));
+});
+
+t.test("gossip: a frame as large as an old member's IHAVE does not end it", async (t) => {
+  const a = await startNode(t, { limits: { gossipBytesMax: 256 * 1024 } });
+  const b = await startNode(t);
+  admitAll([a, b]);
+  const got: string[] = [];
+  b.subscribe('news', (data) => got.push(new TextDecoder().decode(data)));
+  await until(() => {
+    a.publish('news', bytes('first'));
+    return got.length > 0;
+  });
+  a.publish('news', new Uint8Array(220 * 1024));
+  // Signing is asynchronous, so wait until one message after the large one has passed, twice.
+  for (const text of ['second', 'third']) {
+    a.publish('news', bytes(text));
+    await until(() => got.includes(text));
+  }
+  t.strictSame(new Set(got), new Set(['first', 'second', 'third']), 'the large one is dropped');
+});
+
+t.test('gossip: a third node forwards without waiting for the periodic upkeep', async (t) => {
+  // Neither end listens, so they cannot connect to each other.
+  const a = await startNode(t, { listen: [] });
+  const c = await startNode(t, { listen: [] });
+  const between = await startNode(t);
+  let got = 0;
+  a.subscribe('news', () => {});
+  between.subscribe('news', () => {});
+  c.subscribe('news', () => got++);
+  // The first upkeep, 100 ms after the start, must find no peer.
+  await sleep(300, pacedClock);
+  admitAll([a, between, c]);
+  const forwarded = () => {
+    a.publish('news', bytes('hello'));
+    return got > 0;
+  };
+  await t.resolves(until(forwarded, 'a forwarded message', { deadlineMs: 8000, pollMs: 100 }));
 });

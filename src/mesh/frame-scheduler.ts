@@ -1,0 +1,141 @@
+/**
+ * Orders the frames that yamux sends, so that small messages overtake bulk data. Nothing overtakes
+ * bytes that TCP has taken, so bulk data waits here, in a queue per stream, for the connection's
+ * send window. The queues take turns, a slice each. A stream with little in flight does not wait.
+ *
+ * Only the sender takes part: the peer sees ordinary data frames and pings. Yamux's window of each
+ * stream bounds its queue.
+ */
+
+import { Uint8ArrayList } from 'uint8arraylist';
+import type { Clock } from '../lib/clock.ts';
+import { SendWindow } from './send-window.ts';
+import {
+  decodeHeader,
+  encodeHeader,
+  FLAG_SYN,
+  FRAME_TYPE,
+  HEADER_BYTES,
+  isPlainWindowUpdate,
+  type YamuxFrame,
+} from './yamux-frames.ts';
+
+/** The connection below the scheduler. */
+export type FrameSink = {
+  send(frame: YamuxFrame): void;
+  /** Ends the encrypted message: the peer can read none of it before its last byte. */
+  flush(): void;
+};
+
+/** A stream may have this many bytes in flight although the window is full. */
+const OVERTAKING_BYTES_MAX = 4 * 1024;
+
+export class FrameScheduler {
+  readonly #sink: FrameSink;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #window: SendWindow;
+  /** The waiting frames by stream, never empty, in the order of the streams' turns. */
+  readonly #queues = new Map<number, YamuxFrame[]>();
+
+  constructor(sink: FrameSink, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#sink = sink;
+    this.#clock = clock;
+    this.#window = new SendWindow(clock.monotonicMs());
+  }
+
+  /** Sends a frame now or later. The data and the end of one stream keep their order. */
+  send(frame: YamuxFrame): void {
+    const header = decodeHeader(frame);
+    const { stream } = header;
+    const queue = isPlainWindowUpdate(header) ? undefined : this.#queues.get(stream);
+    if (queue !== undefined) queue.push(frame);
+    else if (header.type !== FRAME_TYPE.data) this.#sink.send(frame);
+    else {
+      this.#window.maybeRestart(this.#clock.monotonicMs());
+      if (this.#mayPass(stream, frame.byteLength)) this.#transmit(stream, frame);
+      else {
+        this.#queues.set(stream, [frame]);
+        this.#fillWindow();
+      }
+    }
+  }
+
+  /** Takes the answer to a ping. Returns its round trip, or undefined if none was expected. */
+  answered(pingId: number): number | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    const rttMs = this.#window.answered(pingId, nowMs);
+    if (rttMs === undefined || this.#queues.size === 0) return rttMs;
+    this.#ping(this.#window.maybeMeasureBase(nowMs));
+    this.#fillWindow();
+    return rttMs;
+  }
+
+  /** Sends all waiting frames, before the connection is closed. */
+  sendAll(): void {
+    for (const queue of this.#queues.values()) for (const frame of queue) this.#sink.send(frame);
+    this.#queues.clear();
+  }
+
+  #mayPass(stream: number, bytes: number): boolean {
+    const window = this.#window;
+    if (window.hasRoom && bytes <= window.sliceBytes) return true;
+    return window.inFlightOf(stream) + bytes <= OVERTAKING_BYTES_MAX;
+  }
+
+  #fillWindow(): void {
+    // A Map's iterator also visits the entries that are set again meanwhile.
+    for (const [stream, queue] of this.#queues) {
+      if (!this.#window.hasRoom) return;
+      const slice = takeSlice(queue, this.#window.sliceBytes);
+      this.#queues.delete(stream);
+      if (queue.length > 0) this.#queues.set(stream, queue);
+      for (const frame of slice) this.#transmit(stream, frame);
+    }
+  }
+
+  #transmit(stream: number, frame: YamuxFrame): void {
+    const bytes = frame.byteLength;
+    this.#sink.send(frame);
+    this.#ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs()));
+  }
+
+  #ping(id: number | undefined): void {
+    if (id === undefined) return;
+    this.#sink.send(
+      encodeHeader({ type: FRAME_TYPE.ping, flags: FLAG_SYN, stream: 0, length: id }),
+    );
+    this.#sink.flush();
+  }
+}
+
+/** Removes frames with about `bytesMax` bytes from the front of `queue`, splitting the last one. */
+function takeSlice(queue: YamuxFrame[], bytesMax: number): YamuxFrame[] {
+  const slice: YamuxFrame[] = [];
+  for (let room = bytesMax; room > 0; ) {
+    const frame = queue.shift();
+    if (frame === undefined) break;
+    if (frame.byteLength - HEADER_BYTES <= room) slice.push(frame);
+    else {
+      const [first, rest] = splitData(frame, room);
+      slice.push(first);
+      queue.unshift(rest);
+    }
+    room -= frame.byteLength;
+  }
+  return slice;
+}
+
+/** Splits a data frame after `bytes` of its payload. Its flags open the stream, so they go first. */
+function splitData(frame: YamuxFrame, bytes: number): [YamuxFrame, YamuxFrame] {
+  const header = decodeHeader(frame);
+  const whole = new Uint8ArrayList(frame);
+  const end = HEADER_BYTES + bytes;
+  const restHeader = encodeHeader({ ...header, flags: 0, length: header.length - bytes });
+  return [
+    new Uint8ArrayList(
+      encodeHeader({ ...header, length: bytes }),
+      whole.sublist(HEADER_BYTES, end),
+    ),
+    new Uint8ArrayList(restHeader, whole.sublist(end)),
+  ];
+}

@@ -1,0 +1,47 @@
+/** The frame format of yamux, for the layers between it and noise. */
+
+import type { Uint8ArrayList } from 'uint8arraylist';
+
+/** One whole frame, as yamux passes it to the connection. */
+export type YamuxFrame = Uint8Array | Uint8ArrayList<ArrayBufferLike>;
+
+export type YamuxHeader = {
+  readonly type: number;
+  readonly flags: number;
+  /** 0 for a frame of the connection: a ping, its answer, or go-away. */
+  readonly stream: number;
+  /** Bytes of the payload or of the window update; the id of a ping. */
+  readonly length: number;
+};
+
+/** Version, type, flags (2), stream (4), length (4). */
+export const HEADER_BYTES = 12;
+export const FRAME_TYPE = { data: 0, windowUpdate: 1, ping: 2 } as const;
+export const FLAG_SYN = 1;
+
+/** Reads the header at the start of `frame`. */
+export function decodeHeader(frame: YamuxFrame): YamuxHeader {
+  const bytes = frame.subarray(0, HEADER_BYTES);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
+  return {
+    type: view.getUint8(1),
+    flags: view.getUint16(2),
+    stream: view.getUint32(4),
+    length: view.getUint32(8),
+  };
+}
+
+/** Returns the bytes of a header; all but a data frame consist of nothing else. */
+export function encodeHeader({ type, flags, stream, length }: YamuxHeader): Uint8Array {
+  const bytes = Buffer.alloc(HEADER_BYTES);
+  bytes[1] = type;
+  bytes.writeUInt16BE(flags, 2);
+  bytes.writeUInt32BE(stream, 4);
+  bytes.writeUInt32BE(length, 8);
+  return bytes;
+}
+
+/** True for a frame that only extends a window: one with flags also opens or closes its stream. */
+export function isPlainWindowUpdate(header: YamuxHeader): boolean {
+  return header.type === FRAME_TYPE.windowUpdate && header.flags === 0;
+}
