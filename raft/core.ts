@@ -85,6 +85,8 @@ export type Core = {
 
   electionElapsed: number;
   heartbeatElapsed: number;
+  /** Heartbeats in a row that leave out an idle learner; see resting.ts. */
+  learnerRestHeartbeats: number;
   /** Minimum election timeout in ticks; adapted by the driver. */
   electionTicks: number;
   /**
@@ -156,6 +158,7 @@ export function createCore(options: RaftOptions, initial: InitialState): Core {
     pendingConfigs: [],
     electionElapsed: 0,
     heartbeatElapsed: 0,
+    learnerRestHeartbeats: 0,
     electionTicks: settings.electionTicks,
     jitter: settings.random(),
     lease: { promiseElapsed: 0, sent: [], timeoutNowSent: false },

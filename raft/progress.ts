@@ -39,6 +39,10 @@ export class Progress {
   /** Context and commit index of the last heartbeat sent. */
   heartbeatContext = 0;
   heartbeatCommit = 0 as LogIndex;
+  /** Context of the first heartbeat with that commit index; 0: none was sent. See resting.ts. */
+  commitContext = 0;
+  /** Periodic heartbeats that may still be left out. */
+  restHeartbeats = 0;
   /** End of the peer's lease promise, on the driver's clock; see lease.ts. */
   promisedUntilMs = 0;
   /** The highest commit index the peer is known to have received. */
@@ -142,6 +146,12 @@ export class Progress {
     this.#waiting = true;
   }
 
+  /** Ends a rest: the peer gets every heartbeat until it has answered a new one. */
+  wake(): void {
+    this.restHeartbeats = 0;
+    this.commitContext = 0;
+  }
+
   status(): ProgressStatus {
     const { node, state, match, next, recentlyActive, learner, inflights } = this;
     return { node, state, match, next, recentlyActive, learner, inflight: inflights.count };
@@ -152,5 +162,6 @@ export class Progress {
     this.#waiting = false;
     this.pendingSnapshot = 0 as LogIndex;
     this.inflights.reset();
+    this.wake();
   }
 }

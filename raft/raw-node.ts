@@ -14,6 +14,7 @@ import { propose } from './proposals.ts';
 import { readIndex } from './read-index.ts';
 import { hasReady, persisted, takeReady } from './ready.ts';
 import { reportSnapshot, reportUnreachable } from './replication.ts';
+import { isResting } from './resting.ts';
 import { step, tick } from './step.ts';
 import { maybeCampaignAfterTimeoutNow, transferLeadership } from './transfer.ts';
 import type {
@@ -69,6 +70,11 @@ export interface RaftNode {
    * that measures the latency of messages and syncs.
    */
   adaptElectionTicks(ticks: number): void;
+  /**
+   * Lets `heartbeats` periodic heartbeats in a row leave out a learner that lacks nothing. For a
+   * driver that reports every broken connection; see resting.ts. Initially 0.
+   */
+  restLearners(heartbeats: number): void;
   hasReady(): boolean;
   /**
    * Hands out a batch. `nowMs` is the current time on a clock that neither goes back nor stands
@@ -177,6 +183,10 @@ class CoreNode implements RaftNode {
     core.electionTicks = Math.max(core.settings.electionTicks, Math.ceil(ticks));
   }
 
+  restLearners(heartbeats: number): void {
+    this.#core.learnerRestHeartbeats = heartbeats;
+  }
+
   ready(nowMs?: number): Ready {
     return takeReady(this.#core, nowMs);
   }
@@ -244,7 +254,9 @@ class CoreNode implements RaftNode {
       firstIndex: core.log.firstIndex,
       confState: core.confState,
       transferTarget: core.transferTarget,
-      progress: [...core.peers.values()].map((progress) => progress.status()),
+      progress: [...core.peers.values()].map((progress) =>
+        isResting(core, progress) ? { ...progress.status(), resting: true } : progress.status(),
+      ),
     };
   }
 }

@@ -11,6 +11,7 @@ import { entryBytes } from './log-tail.ts';
 import type { Progress } from './progress.ts';
 import { committedIndex } from './quorum.ts';
 import { releaseHeldReads } from './read-index.ts';
+import { isResting, maybeBeginRest } from './resting.ts';
 import type { Entry, LogIndex, Message, NodeId } from './types.ts';
 
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
@@ -102,6 +103,8 @@ export function broadcastHeartbeat(
     const commit = Math.min(progress.match, core.log.commit) as LogIndex;
     const { id: from, term } = core;
     core.messages.push({ type: 'heartbeat', from, to: progress.node, term, commit, readContext });
+    if (commit !== progress.heartbeatCommit) progress.wake();
+    progress.commitContext ||= readContext;
     progress.heartbeatContext = readContext;
     progress.heartbeatCommit = commit;
   }
@@ -192,6 +195,7 @@ export function noteHeartbeatResponse(core: Core, progress: Progress, readContex
   progress.recentlyActive = true;
   if (readContext > 0 && readContext === progress.heartbeatContext)
     progress.knownCommit = progress.heartbeatCommit;
+  maybeBeginRest(core, progress, readContext);
   progress.release();
   if (progress.match < core.log.lastIndex || progress.state === 'probe')
     requestAppend(core, progress);
@@ -233,6 +237,6 @@ export function quorumIsActive(core: Core): boolean {
   const heard = (node: NodeId): boolean =>
     node === core.id || core.peers.get(node)?.recentlyActive === true;
   const active = committedIndex(core.confState, (node) => (heard(node) ? 1 : 0)) === 1;
-  for (const progress of core.peers.values()) progress.recentlyActive = false;
+  for (const progress of core.peers.values()) progress.recentlyActive = isResting(core, progress);
   return active;
 }

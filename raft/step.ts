@@ -30,6 +30,7 @@ import {
   noteHeartbeatResponse,
   quorumIsActive,
 } from './replication.ts';
+import { mayBeginRest, takeHeartbeatPeers } from './resting.ts';
 import { becomeFollower } from './roles.ts';
 import { abortTransfer, beginTransfer, handleTimeoutNow } from './transfer.ts';
 import type { Message } from './types.ts';
@@ -47,6 +48,8 @@ export function step(core: Core, message: Message): void {
     core.settings.trace?.('misrouted', { type: message.type, from: message.from, to: message.to });
     return;
   }
+  // A demoted voter may campaign before it has applied that change, and knows no leader then.
+  if (message.type === 'pre-vote') core.peers.get(message.from)?.wake();
   if (!adaptTerm(core, message)) return;
   switch (message.type) {
     case 'vote':
@@ -238,5 +241,11 @@ function tickLeader(core: Core): void {
   if (core.heartbeatElapsed < core.settings.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
   if (core.leavingIndex !== undefined) announceLeaving(core);
-  else broadcastHeartbeat(core, heartbeatContext(core));
+  else sendPeriodicHeartbeat(core);
+}
+
+function sendPeriodicHeartbeat(core: Core): void {
+  const peers = takeHeartbeatPeers(core);
+  const context = mayBeginRest(core, peers) ? ++core.reads.context : heartbeatContext(core);
+  broadcastHeartbeat(core, context, peers);
 }

@@ -188,6 +188,8 @@ export type ProgressStatus = {
   readonly next: LogIndex;
   readonly recentlyActive: boolean;
   readonly learner: boolean;
+  /** Present while most heartbeats leave this learner out; see resting.ts. */
+  readonly resting?: true;
   readonly inflight: number;
 };
 

@@ -81,6 +81,7 @@ export class Autopilot {
     return {
       node,
       zone: facts?.zone,
+      metered: facts?.metered === true,
       stale: facts === undefined && directory.size > 0,
       // 1. a leader dies; 2. the next one counts the dead voter as present, and demotes a live one;
       //    3. no majority is left.

@@ -24,10 +24,13 @@ const LEAP_MS = 20;
  * read its peers' messages yet, so it must not count them as silent. Missed ticks are never caught
  * up, and a late one of a member that does not lead is skipped, so that pending messages are read
  * first; but never two in a row, or a machine that is always late would never start an election.
+ *
+ * An idle member defers ticks (`defer`), and takes them together when the last of them is due.
  */
 export class Ticker {
   readonly #clock: Clock;
-  readonly #tick: () => void;
+  /** Takes `count` ticks. */
+  readonly #tick: (count: number) => void;
   /** True if a late tick may be skipped. */
   readonly #lenient: () => boolean;
   readonly #tickMs: number;
@@ -35,8 +38,16 @@ export class Ticker {
   readonly #onStall: ((lateMs: number) => void) | undefined;
   #timer: Timer | undefined;
   #leftOut = false;
+  /** The time of the last tick, and the number of ticks from it to the timer. */
+  #lastMs = 0;
+  #planned = 1;
 
-  constructor(clock: Clock, tick: () => void, lenient: () => boolean, options: TickerOptions = {}) {
+  constructor(
+    clock: Clock,
+    tick: (count: number) => void,
+    lenient: () => boolean,
+    options: TickerOptions = {},
+  ) {
     this.#clock = clock;
     this.#tick = tick;
     this.#lenient = lenient;
@@ -46,20 +57,58 @@ export class Ticker {
   }
 
   start(): void {
-    const dueMs = this.#clock.monotonicMs() + this.#tickMs;
-    this.#timer = this.#clock.after(this.#tickMs, () => {
-      const lateMs = this.#clock.monotonicMs() - dueMs;
-      this.start();
-      this.#onLate?.(Math.max(0, lateMs));
-      const stalled = lateMs > this.#tickMs * (STALL_PERIODS - 1);
-      if (stalled) this.#onStall?.(lateMs);
-      this.#leftOut = stalled && !this.#leftOut && this.#lenient();
-      if (!this.#leftOut) this.#tick();
-    });
+    this.#lastMs = this.#clock.monotonicMs();
+    this.#plan(1);
+  }
+
+  /** The next `count` ticks may be taken together; a smaller count than before shortens the wait. */
+  defer(count: number): void {
+    if (this.#timer === undefined) return;
+    const planned =
+      count >= this.#planned ? count : Math.min(this.#planned, this.#passed() + count);
+    if (planned !== this.#planned) this.#plan(planned);
+  }
+
+  /**
+   * Takes the deferred ticks whose time has passed. Must precede an input that restarts a timeout
+   * of the core: they would shorten it, and a lease promise with it.
+   */
+  catchUp(): void {
+    if (this.#timer === undefined) return;
+    const passed = this.#passed();
+    const count = Math.min(passed, this.#planned - 1);
+    // Ticks missed in a stall are dropped: the next deferred ones would otherwise be due too early.
+    this.#lastMs += passed * this.#tickMs;
+    this.#planned -= count;
+    if (count > 0) this.#tick(count);
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #passed(): number {
+    return Math.floor((this.#clock.monotonicMs() - this.#lastMs) / this.#tickMs);
+  }
+
+  #plan(count: number): void {
+    const dueMs = this.#lastMs + count * this.#tickMs;
+    this.#planned = count;
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(
+      Math.max(0, Math.round(dueMs - this.#clock.monotonicMs())),
+      () => {
+        const lateMs = this.#clock.monotonicMs() - dueMs;
+        const planned = this.#planned;
+        this.start();
+        this.#onLate?.(Math.max(0, lateMs));
+        const stalled = lateMs > this.#tickMs * (STALL_PERIODS - 1);
+        if (stalled) this.#onStall?.(lateMs);
+        this.#leftOut = stalled && !this.#leftOut && this.#lenient();
+        if (!this.#leftOut) this.#tick(planned);
+      },
+    );
   }
 }
 

@@ -5,6 +5,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
+import type { Roles } from '../mesh/link-pace.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { LevelOptions } from './level-keeper.ts';
 import type { MembershipOptions } from './membership.ts';
@@ -24,6 +25,8 @@ export type ConsensusComponents = {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics?: Registry;
+  /** Called from QUIET_LEVEL on with the leader and the voters, and at each change of them. */
+  readonly onRoles?: (roles: Roles) => void;
   /** Creates the core. Default: raft's own; the simulator wraps it with an observer. */
   readonly createCore?: typeof createRaftNode;
 };

@@ -5,6 +5,7 @@
  */
 
 import { rememberingContext } from '../../raft/config-change.ts';
+import { isVoter } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type {
   Entry,
@@ -36,10 +37,12 @@ import { ProposalRouter } from './proposal-router.ts';
 import { type LocalOutcome, Proposals } from './proposals.ts';
 import { QuorumProbe } from './quorum-probe.ts';
 import { diskSilence, ReadBarrier } from './read-barrier.ts';
+import { SilenceNotice } from './silence-notice.ts';
 import type { SnapshotVerdict } from './snapshot/receiver.ts';
 import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
 import { SnapshotTransfer } from './snapshot/transfer.ts';
 import type { OldestStored } from './storage.ts';
+import { ticksToDefer } from './tick-plan.ts';
 import { Transport } from './transport.ts';
 import {
   type ConsensusMember,
@@ -50,10 +53,12 @@ import {
   STATUS_METHOD,
 } from './types.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
-import { FIRST_LEVELS, OUR_LEVELS, REMEMBERING_LEVEL } from './versions.ts';
+import { FIRST_LEVELS, OUR_LEVELS, QUIET_LEVEL, REMEMBERING_LEVEL } from './versions.ts';
 
 const READ_DEADLINE_MS = 5_000;
 const RAISE_AFTER_MS = 30_000;
+/** Interval of heartbeats to an idle learner. */
+const LEARNER_HEARTBEAT_MS = 30_000;
 
 type MemberComponents = ConsensusComponents & { readonly stateMachine: VersionedMachine };
 
@@ -79,7 +84,13 @@ export class Member implements ConsensusMember {
   readonly #control: Control;
   readonly #ticker: Ticker;
   readonly #metrics: ConsensusMetrics;
+  readonly #timing: Timing;
+  readonly #silenceNotice: SilenceNotice;
   #status: RaftStatus;
+  /** The applied index at the last tick, and whether a leader was heard since. */
+  #lastTick = { applied: 0, heardLeader: false };
+  /** The status whose roles were passed on; undefined below QUIET_LEVEL. */
+  #rolesOf: RaftStatus | undefined;
   #stopped = false;
   #forgetPeers: () => void = () => {};
   #notifyStatus: () => void = () => {};
@@ -101,9 +112,11 @@ export class Member implements ConsensusMember {
     this.#leadership = new Leadership(logger);
     this.#causes = new ElectionCauses(clock);
     const timing = timingOf(options);
+    this.#timing = timing;
+    this.#silenceNotice = new SilenceNotice(mesh);
     this.#engine = this.#createEngine(snapshotIndex, timing);
     this.#transport = new Transport(
-      components,
+      { ...components, anonymous: () => stateMachine.level >= QUIET_LEVEL },
       {
         onMessage: (message) => this.#step(message),
         onUnreachable: (peer) => this.#whileRunning((core) => core.reportUnreachable(peer)),
@@ -227,7 +240,7 @@ export class Member implements ConsensusMember {
     const { clock, logger } = this.#components;
     return new Ticker(
       clock,
-      () => this.#tick(),
+      (count) => this.#tick(count),
       () => this.#status.role !== 'leader',
       {
         tickMs,
@@ -367,6 +380,13 @@ export class Member implements ConsensusMember {
   }
 
   #step(message: Message): void {
+    const { role, term, confState } = this.#status;
+    if (role !== 'leader' || message.term > term) this.#ticker.catchUp();
+    if ((message.type === 'heartbeat' || message.type === 'append') && message.term >= term) {
+      this.#lastTick.heardLeader = true;
+      // The pauses between a learner's heartbeats are no lateness.
+      if (!isVoter(confState, this.nodeId)) this.#duties.electionTimeout.forget(message.from);
+    }
     this.#whileRunning((core) => {
       if (message.type === 'heartbeat') {
         // The core would fail an invariant as well, but without a remedy.
@@ -449,18 +469,46 @@ export class Member implements ConsensusMember {
     this.#metrics.observe(status, this.#proposals.pending);
     if (changed.leader || was.role !== status.role || was.term !== status.term)
       this.#notifyStatus();
+    this.#followRoles(status);
+    this.#planTicks(status);
   }
 
-  #tick(): void {
+  #followRoles(status: RaftStatus): void {
+    const { stateMachine, onRoles } = this.#components;
+    const { leader, confState } = status;
+    const was = this.#rolesOf;
+    if (stateMachine.level < QUIET_LEVEL) return;
+    if (was?.confState === confState && was.leader === leader) return;
+    this.#rolesOf = status;
+    const { tickMs, heartbeatTicks } = this.#timing;
+    this.#raft.restLearners(Math.floor(LEARNER_HEARTBEAT_MS / (tickMs * heartbeatTicks)));
+    onRoles?.({ leader, voters: [...new Set([...confState.voters, ...confState.votersOutgoing])] });
+  }
+
+  #planTicks(status: RaftStatus): void {
+    const { applied, heardLeader } = this.#lastTick;
+    const pending =
+      this.#proposals.pending > 0 || this.#barrier.busy || this.#engine.writeAgeMs > 0;
+    const busy = pending || applied !== status.applied;
+    this.#ticker.defer(ticksToDefer({ status, busy, heardLeader }, this.#timing));
+  }
+
+  #tick(count: number): void {
+    // Before the core's tick, whose quorum check marks all peers inactive for a round trip.
+    this.#notifyStatus();
+    this.#lastTick = { applied: this.#status.applied, heardLeader: false };
     this.#duties.tick();
-    this.#whileRunning((core) => core.tick());
+    this.#whileRunning((core) => {
+      for (let left = count; left > 0; left--) core.tick();
+    });
+    this.#silenceNotice.observe(this.#status.leader, this.#components.stateMachine.silentMs());
     this.#levels.observe(this.#status);
     this.#proposals.sweep();
     this.#barrier.sweep();
-    this.#notifyStatus();
   }
 
   #onPeer(event: PeerEvent): void {
+    if (this.#status.role !== 'leader') this.#ticker.catchUp();
     if (event.kind === 'connected') this.#levels.connected(event.peer);
     else {
       this.#levels.disconnected(event.peer);

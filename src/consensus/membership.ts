@@ -35,6 +35,8 @@ export type MemberFacts = {
    * own.
    */
   readonly zone?: string | undefined;
+  /** True if the member pays for its traffic: it votes only where there are no three others. */
+  readonly metered?: boolean;
 };
 
 /** The limits, with their defaults. */
@@ -46,6 +48,7 @@ export type MembershipLimits = Required<
 export type MemberView = {
   readonly node: NodeId;
   readonly zone: string | undefined;
+  readonly metered?: boolean;
   /** True if the cluster has no record of the member. */
   readonly stale: boolean;
   /** How long it has been caught up and answering; 0 if it is not. */
@@ -72,6 +75,8 @@ export type MembershipDecision = {
 
 /** Shorter silence is the resolution of the observations, not absence. */
 export const PRESENT_MS = 2_000;
+/** The fewest voters that survive the loss of one. */
+const VOTERS_FOR_FAILOVER = 3;
 
 /**
  * Returns how many of `members` should vote: an odd number, as two of two is less available than
@@ -140,8 +145,10 @@ class MembershipRules {
       (one) => !one.stale && this.#isPresent(one) && one.healthyMs >= limits.promotionStableMs,
     );
     // Learners that are gone, or never arrived, must not delay the group.
-    const lasting = this.#learners.filter((member) => !this.#isGone(member)).length;
-    this.#target = votersTarget(this.#voters.length + lasting, limits.votersMax);
+    const lasting = [...this.#voters, ...this.#learners.filter((member) => !this.#isGone(member))];
+    const unmetered = lasting.filter(({ metered }) => !metered).length;
+    const eligible = Math.max(unmetered, Math.min(lasting.length, VOTERS_FOR_FAILOVER));
+    this.#target = votersTarget(eligible, limits.votersMax);
   }
 
   /** Removes members without a record after long silence; learners first. */
@@ -154,8 +161,8 @@ class MembershipRules {
   }
 
   /**
-   * Demotes surplus voters: gone ones first, then silent ones, then those in the zone with most
-   * voters; never the leader.
+   * Demotes surplus voters: gone ones first, then silent ones, then metered ones, then those in the
+   * zone with most voters; never the leader.
    */
   demoteSurplus(): MembershipDecision | undefined {
     if (this.#voters.length <= this.#target) return undefined;
@@ -164,6 +171,7 @@ class MembershipRules {
     const node =
       others.find((voter) => this.#isGone(voter)) ??
       others.find((voter) => !this.#isPresent(voter)) ??
+      others.find(({ metered }) => metered) ??
       others.reduce<MemberView | undefined>(
         (worst, voter) =>
           worst !== undefined && crowding(worst) > crowding(voter) ? worst : voter,
@@ -188,21 +196,32 @@ class MembershipRules {
     while (chosen.length < wanted) {
       const crowding = zonesOf([...this.#voters, ...chosen]);
       const left = this.#ready.filter((member) => !chosen.includes(member));
-      const best = left.reduce((a, b) => (crowding(b) < crowding(a) ? b : a));
+      const unmetered = left.filter(({ metered }) => !metered);
+      const best = (unmetered.length > 0 ? unmetered : left).reduce((a, b) =>
+        crowding(b) < crowding(a) ? b : a,
+      );
       chosen.push(best);
     }
     if (!this.#canCarry(chosen)) return undefined;
     return promote(chosen, `${this.#voters.length} vote and ${this.#target} should`);
   }
 
-  /** Promotes a learner in a zone with too few voters; the next round demotes the surplus voter. */
+  /**
+   * Promotes a learner in place of a metered voter, or in a zone with too few voters; the next round
+   * demotes the surplus voter.
+   */
   rebalance(): MembershipDecision | undefined {
     if (this.#voters.length !== this.#target || !this.#voters.every((one) => this.#isPresent(one)))
       return undefined;
     const crowding = zonesOf(this.#voters);
     const others = this.#voters.filter(({ node }) => node !== this.#self);
     const most = Math.max(0, ...others.map(crowding));
-    const better = this.#ready.find((learner) => most - crowding(learner) >= 2);
+    const unmetered = this.#ready.filter(({ metered }) => !metered);
+    const [relief] = others.some(({ metered }) => metered) ? unmetered : [];
+    if (relief !== undefined && this.#canCarry([relief])) {
+      return promote([relief], 'a voter is on a metered link');
+    }
+    const better = unmetered.find((learner) => most - crowding(learner) >= 2);
     if (better === undefined || !this.#canCarry([better])) return undefined;
     return promote([better], `${most} of ${this.#voters.length} voters are in one zone`);
   }

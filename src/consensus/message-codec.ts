@@ -38,13 +38,16 @@ const MEMBERS_MAX = 10_000;
 /** Thrown while decoding only; never leaves this file. */
 class Malformed extends Error {}
 
-/** Encodes one frame. */
-export function encodeMessages(messages: readonly Message[]): Buffer {
+/**
+ * Encodes one frame. `anonymous` omits the ids of sender and receiver, which the connection implies
+ * and which are most of a heartbeat; it needs QUIET_LEVEL.
+ */
+export function encodeMessages(messages: readonly Message[], anonymous = false): Buffer {
   return packr.pack(
     messages.map((message) => [
       TYPES.indexOf(message.type),
-      message.from,
-      message.to,
+      anonymous ? null : message.from,
+      anonymous ? null : message.to,
       message.term,
       ...bodyOf(message),
     ]),
@@ -119,8 +122,8 @@ function decodeMessage(raw: readonly unknown[], peer: NodeId, self: NodeId): Mes
   const [code, rawFrom, rawTo, rawTerm, ...body] = raw;
   const type = TYPES[count(code)];
   if (type === undefined) throw new Malformed(`message type ${String(code)} is not known`);
-  const from = nodeId(rawFrom);
-  const to = nodeId(rawTo);
+  const from = rawFrom === null ? peer : nodeId(rawFrom);
+  const to = rawTo === null ? self : nodeId(rawTo);
   if (from !== peer) throw new Malformed(`a message claims to come from ${from}`);
   if (to !== self) throw new Malformed(`a message is meant for ${to}`);
   const envelope = { from, to, term: asTerm(count(rawTerm)) };

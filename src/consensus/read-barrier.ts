@@ -101,6 +101,11 @@ export class ReadBarrier {
     this.#begin();
   }
 
+  /** True while a reader waits. */
+  get busy(): boolean {
+    return this.#round !== undefined || this.#next.length > 0;
+  }
+
   /** Ends readers past their deadline and retries rounds. Called at every tick. */
   sweep(): void {
     const nowMs = this.#components.clock.monotonicMs();

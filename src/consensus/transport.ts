@@ -24,6 +24,8 @@ export type TransportComponents = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** True if frames may omit the ids; see `encodeMessages`. Default: never. */
+  readonly anonymous?: () => boolean;
 };
 
 export type TransportOptions = {
@@ -45,7 +47,7 @@ export type TransportOptions = {
 export type TransportEvents = {
   /** A validated message from a peer. */
   onMessage(message: Message): void;
-  /** Messages to `peer` were dropped. */
+  /** Messages to `peer` were dropped, or its stream has ended. */
   onUnreachable(peer: NodeId): void;
 };
 
@@ -239,7 +241,7 @@ class Channel {
         const stream = await this.#connect();
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
-        await stream.send(encodeMessages(batch));
+        await stream.send(encodeMessages(batch, this.#components.anonymous?.()));
         this.#failures = 0;
       }
     } catch (error) {
@@ -256,6 +258,10 @@ class Channel {
       signal: this.#shutdown.signal,
     });
     if (this.#shutdown.signal.aborted) this.#stream.abort();
+    // A resting learner is sent nothing that could fail, and may have lost its leader with the stream.
+    this.#stream.closed.addEventListener('abort', () => {
+      if (!this.#shutdown.signal.aborted) this.#events.onUnreachable(this.#peer);
+    });
     return this.#stream;
   }
 

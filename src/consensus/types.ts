@@ -81,6 +81,12 @@ export type ProposeResult =
 /** The RPC method that returns a member's status. */
 export const STATUS_METHOD = 'consensus.status';
 
+/** The RPC method by which a member has the leader ask for its state again; its body is a Doubt. */
+export const DOUBT_METHOD = 'liveness.doubt';
+
+/** `silentMs`: for how long the member's main thread has given no sign of life. */
+export type Doubt = { readonly silentMs: number };
+
 export type ConsensusStatus = {
   readonly nodeId: NodeId;
   readonly role: Role;

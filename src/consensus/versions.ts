@@ -38,6 +38,12 @@ export const IPV6_LEVEL = 3;
 /** From this level on every member can compile the CEL rules of the Gateway API's definitions. */
 export const GATEWAY_LEVEL = 3;
 
+/**
+ * From this level on no member needs periodic messages from every other, and Raft's messages omit
+ * the ids of sender and receiver.
+ */
+export const QUIET_LEVEL = 4;
+
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };
 

@@ -1,7 +1,7 @@
 /**
- * Node heartbeats without consensus: every node gossips one twice a second, so that each knows
- * which others are alive; and reports to the leader's node-lifecycle actor, which alone writes, and
- * only on changes.
+ * The heartbeats that release 0.3.0 expects, sent below feature level 4 (see liveness/README.md):
+ * every node gossips one twice a second, so that each knows which others are alive, and reports to
+ * the leader's node-lifecycle actor.
  */
 
 import { loadavg } from 'node:os';
@@ -18,20 +18,20 @@ import type { Clock } from '../lib/clock.ts';
 import { kernelAnswers } from '../lib/kernel-answers.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
-import type { Store } from '../store/types.ts';
+import type { StoreReader } from '../store/types.ts';
 import { readMembers } from './members.ts';
 import type { VotersFreeSpace } from './voters-free-space.ts';
 
 const TOPIC = 'skein/beat/1';
 
 export type HeartbeatComponents = {
-  readonly store: Store;
-  readonly consensus: Consensus;
+  readonly store: StoreReader;
+  readonly consensus: Pick<Consensus, 'status' | 'levels' | 'onLeadership'>;
   /** Adds the state of the disks to the heartbeats. */
   readonly votersFreeSpace: Pick<VotersFreeSpace, 'beat' | 'recordBeat'>;
   readonly mesh: Pick<Mesh, 'publish' | 'subscribe'>;
   readonly clock: Clock;
-  readonly actors: ActorSystem;
+  readonly actors: Pick<ActorSystem, 'resolve'>;
   /** Returns the node's own readiness problems. */
   readonly readiness: () => ReportedReadiness | 'starting' | undefined;
 };
@@ -78,7 +78,7 @@ export function startHeartbeats(components: HeartbeatComponents, nodeName: strin
 }
 
 /** Resolves with true if the kernel of a member's host accepts or refuses a TCP connection. */
-export function probeHost(store: Store, nodeName: string): Promise<boolean> {
+export function probeHost(store: StoreReader, nodeName: string): Promise<boolean> {
   const api = readMembers(store).find(({ node }) => node === nodeName)?.api ?? '';
   const { host, port } = splitHostPort(api);
   if (port === undefined) return Promise.resolve(false);

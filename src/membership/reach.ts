@@ -27,6 +27,12 @@ export type ReachLimits = {
 const DEFAULTS = { lostMs: 2500, trialMs: 2000, trialMsMax: 60_000 } as const;
 /** A link that has held this many times as long starts again with `trialMs`. */
 const TRIALS_TO_FORGET = 5;
+/**
+ * A closely watched link closes after this much silence. A rarely probed one takes longer, which
+ * counts towards `lostMs`, except for the time that a new dial needs.
+ */
+const LINK_SILENCE_MS = 1750;
+const REDIAL_MS = 1000;
 
 type Link = {
   connected: boolean;
@@ -47,8 +53,11 @@ export class ReachTracker {
     this.#limits = { ...DEFAULTS, ...limits };
   }
 
-  /** Records whether there is a link with `peer`. A new member has `lostMs` to connect. */
-  see(peer: PeerId, connected: boolean, nowMs: number): void {
+  /**
+   * Records whether there is a link with `peer`. A new member has `lostMs` to connect. `silentMs`:
+   * the silence after which the link was closed.
+   */
+  see(peer: PeerId, connected: boolean, nowMs: number, silentMs = 0): void {
     const link = this.#links.get(peer);
     if (link === undefined) {
       const brokenMs = connected ? undefined : nowMs;
@@ -61,7 +70,8 @@ export class ReachTracker {
     if (!connected) {
       const heldMs = nowMs - link.sinceMs;
       if (heldMs >= TRIALS_TO_FORGET * link.trialMs) link.trialMs = this.#limits.trialMs;
-      link.brokenMs ??= nowMs;
+      const overdueMs = Math.min(silentMs - LINK_SILENCE_MS, this.#limits.lostMs - REDIAL_MS);
+      link.brokenMs ??= nowMs - Math.max(0, overdueMs);
     }
     link.connected = connected;
     link.sinceMs = nowMs;
@@ -126,7 +136,10 @@ export function followReach(
     known = lost.join();
     changed(lost);
   };
-  const unfollow = mesh.onPeer(look);
+  const unfollow = mesh.onPeer(({ peer, silentMs }) => {
+    if (silentMs !== undefined) tracker.see(peer, false, clock.monotonicMs(), silentMs);
+    look();
+  });
   look();
   return () => {
     unfollow();

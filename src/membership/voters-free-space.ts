@@ -1,7 +1,8 @@
 /**
  * Free space on the disks of the voters. Every write ends up on all of them: when those with free
- * space are no quorum, all nodes refuse new objects. Members gossip a shortage with their
- * heartbeats; the check uses the last known values, before a write is proposed.
+ * space are no quorum, all nodes refuse new objects. Members tell each other of a shortage when
+ * it changes (below feature level 4: with their heartbeats); the check uses the last known values,
+ * before a write is proposed.
  */
 
 import type { ConsensusStatus } from '../consensus/types.ts';
@@ -13,7 +14,7 @@ import type { Growth, WriteGate } from '../store/write-gate.ts';
 import { memberOfPeer } from './members.ts';
 
 export type VotersFreeSpaceComponents = {
-  readonly mesh: Pick<Mesh, 'self' | 'peers'>;
+  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
   readonly consensus: { status(): Pick<ConsensusStatus, 'confState'> };
   readonly store: StoreReader;
   readonly freeSpace: { shortage(): DiskShortage | undefined };
@@ -28,14 +29,37 @@ export type VoterFreeSpace = {
 
 /** First byte of a heartbeat; earlier releases ignore the rest. */
 const BEAT = 1;
+/** The RPC method that carries the same payload. */
+const FREE_SPACE_METHOD = 'members.free-space';
+const DEADLINE_MS = 5_000;
 
 /** The disks of the other members, as known to one node. */
 export class VotersFreeSpace implements WriteGate {
   readonly #components: VotersFreeSpaceComponents;
   readonly #shortages = new Map<PeerId, DiskShortage>();
+  /** The payload that each peer has got on its present connection, or is being sent. */
+  readonly #told = new Map<PeerId, Buffer>();
 
   constructor(components: VotersFreeSpaceComponents) {
     this.#components = components;
+    components.mesh.onPeer(({ peer }) => this.#told.delete(peer));
+    components.mesh.serve(FREE_SPACE_METHOD, async (body, from) => {
+      if (!(body instanceof Uint8Array)) throw new SkeinError('config-invalid', 'bytes expected');
+      this.recordBeat(body, from);
+    });
+  }
+
+  /** Sends this node's state to the peers that lack it. Call it regularly: that also retries. */
+  tellPeers(): void {
+    const { mesh } = this.#components;
+    const beat = Buffer.from(this.beat());
+    for (const { peer, connected } of mesh.peers()) {
+      if (!connected || this.#told.get(peer)?.equals(beat)) continue;
+      this.#told.set(peer, beat);
+      mesh
+        .request(peer, FREE_SPACE_METHOD, beat, { deadlineMs: DEADLINE_MS })
+        .catch(() => this.#told.delete(peer));
+    }
   }
 
   /** Returns the payload of this node's heartbeat. */

@@ -85,7 +85,10 @@ export class FrameScheduler {
   #fillWindow(): void {
     // A Map's iterator also visits the entries that are set again meanwhile.
     for (const [stream, queue] of this.#queues) {
-      if (!this.#window.hasRoom) return;
+      if (!this.#window.hasRoom) {
+        this.#ping(this.#window.maybeUnblock(this.#clock.monotonicMs()));
+        return;
+      }
       const slice = takeSlice(queue, this.#window.sliceBytes);
       this.#queues.delete(stream);
       if (queue.length > 0) this.#queues.set(stream, queue);

@@ -21,6 +21,8 @@ export type FramedStreamOptions = {
   readonly limits: MeshLimits;
   /** Called when bytes arrive: they show that the peer is alive. */
   readonly onTraffic?: () => void;
+  /** Called when a frame is queued. */
+  readonly onSend?: () => void;
 };
 
 /** Frames up to this size are copied into one write; larger ones are passed by reference. */
@@ -113,6 +115,7 @@ export class FramedStream implements MeshStream {
         ),
       );
     }
+    this.#options.onSend?.();
     this.#outgoing.push(frame);
     this.#outgoingBytes += frame.byteLength + FRAME_HEADER_BYTES;
     if (this.#outgoingBytes >= BATCH_BYTES_MAX) this.#flush();

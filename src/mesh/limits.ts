@@ -34,9 +34,9 @@ export type MeshLimits = {
   readonly connectionsMax: number;
   /** New connections per second and source address. Default 100. */
   readonly connectionsPerSecond: number;
-  /** Interval of heartbeats on every connection. Default 500 ms. */
+  /** Silence after which a closely watched link is probed; see link-pace.ts. Default 500 ms. */
   readonly heartbeatMs: number;
-  /** A peer is dead after this long without traffic, counted in heartbeats. Default 1500 ms. */
+  /** Such a link is closed after this much silence, and up to a heartbeat more. Default 1500 ms. */
   readonly silenceMs: number;
   /** Deadline of the exchange of hello messages on a new connection. Default 3 s. */
   readonly helloMs: number;

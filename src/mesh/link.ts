@@ -1,7 +1,7 @@
 /**
  * One connection with a member. It counts only after both sides exchanged hello messages on the
  * control stream: each admits the other and knows which start (incarnation) of it this is. Then the
- * control stream carries heartbeats, because TCP does not report a machine that dies silently.
+ * control stream carries the probes of link-watch.ts.
  *
  *   handshake --hello both ways--> up --close, silence, abort--> down
  *       \---------- deadline, refusal, close ------------------^
@@ -22,10 +22,11 @@ import { SkeinError } from '../lib/errors.ts';
 import { FramedStream } from './framed-stream.ts';
 import { parseRefusal, type Refusal, refusalFrame } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
+import { type LinkPace, LinkWatch } from './link-watch.ts';
 import { RpcClient } from './rpc-client.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
-/** Carries hello messages and heartbeats; opened by the dialling side. */
+/** Carries hello messages and probes; opened by the dialling side. */
 export const CONTROL_PROTOCOL = '/skein/control/1';
 /** Carries requests; each side opens a stream for its own. */
 export const RPC_PROTOCOL = '/skein/rpc/1';
@@ -40,6 +41,8 @@ export type Hello = {
   readonly sequence: number;
   /** Addresses at which the sender can be dialled. */
   readonly addresses: readonly string[];
+  /** True if the sender pays for its traffic. */
+  readonly metered: boolean;
 };
 
 export type LinkOptions = {
@@ -50,6 +53,10 @@ export type LinkOptions = {
   readonly check: (link: Link, remote: Hello) => Promise<Refusal | undefined>;
   /** The peer refused our hello message. */
   readonly onRefused: (refusal: Refusal) => void;
+  /** Returns the pace at which this link is watched. */
+  readonly pace: (remote: Hello) => LinkPace;
+  /** The peer has lost `suspect` to silence. */
+  readonly onSuspect: (suspect: PeerId) => void;
   readonly onUp: (link: Link) => void;
   readonly onDown: (link: Link, reason: string) => void;
 };
@@ -66,6 +73,7 @@ type Phase =
       readonly kind: 'up';
       readonly control: FramedStream;
       readonly remote: Hello;
+      readonly watch: LinkWatch;
       /** Probes that wait for the peer's `alive`. */
       readonly probes: ((alive: boolean) => void)[];
       /** The sides that have sent `leave`. */
@@ -80,6 +88,7 @@ type Rpc =
   | { readonly kind: 'opening'; readonly opened: Promise<RpcClient> }
   | { readonly kind: 'open'; readonly client: RpcClient };
 
+/** Answered with ALIVE. Release 0.3.0 does not answer it, but sends one twice a second. */
 const HEARTBEAT = new Uint8Array(0);
 const LEAVE = encode('leave');
 const PROBE = encode('probe');
@@ -102,10 +111,8 @@ export class Link {
   readonly dialledByUs: boolean;
   /** Resolves when the handshake is complete; rejects with peer-unreachable. */
   readonly ready: Promise<void>;
-  /** True once bytes arrived from the peer, on any stream, since this was last set to false. */
-  heard = true;
-  /** Consecutive heartbeats without traffic from the peer. */
-  silentBeats = 0;
+  /** Set when the link is closed because the peer fell silent: for how long it had been. */
+  silentMs: number | undefined;
   /** When this link became surplus: another one with the same peer is in use. */
   surplusSinceMs: number | undefined;
   /** Streams that we opened on this link, besides control and requests. */
@@ -177,7 +184,9 @@ export class Link {
       protocol: stream.protocol,
       frameBytesMax,
       limits: this.#options.limits,
-      onTraffic: this.#onTraffic,
+      ...(stream.protocol === CONTROL_PROTOCOL
+        ? { onTraffic: () => this.#watch?.heard() }
+        : { onTraffic: () => this.#watch?.received(), onSend: () => this.#watch?.sent() }),
     });
   }
 
@@ -206,14 +215,20 @@ export class Link {
     return this.#openRpc().then((client) => client.request(method, body, options));
   }
 
-  /** Sends a heartbeat, and counts a silent one if the peer sent nothing since the last. */
-  heartbeat(): void {
-    if (this.#phase.kind !== 'up') return;
-    this.silentBeats = this.heard ? 0 : this.silentBeats + 1;
-    this.heard = false;
-    this.#phase.control.send(HEARTBEAT).catch(() => {
-      // A control stream that cannot send is closing; its read loop takes the link down.
-    });
+  /** Applies a change of the result of `pace`. */
+  adaptPace(): void {
+    if (this.#phase.kind === 'up')
+      this.#phase.watch.setPace(this.#options.pace(this.#phase.remote));
+  }
+
+  /** Probes the peer now; the link closes if it does not answer. */
+  check(): void {
+    this.#watch?.check();
+  }
+
+  /** Tells the peer that `suspect` fell silent, so that it checks its own link. */
+  tellSuspect(suspect: PeerId): void {
+    if (this.#phase.kind === 'up') this.#phase.control.send(encode({ suspect })).catch(() => {});
   }
 
   /** True if the process at the other end answers within `contestMs`. */
@@ -245,9 +260,23 @@ export class Link {
     this.connection.abort(new SkeinError('peer-unreachable', reason));
   }
 
-  readonly #onTraffic = (): void => {
-    this.heard = true;
-  };
+  get #watch(): LinkWatch | undefined {
+    return this.#phase.kind === 'up' ? this.#phase.watch : undefined;
+  }
+
+  #startWatch(control: FramedStream, remote: Hello): LinkWatch {
+    // A control stream that cannot send is closing; its read loop takes the link down.
+    const sending = (frame: Uint8Array) => () => void control.send(frame).catch(() => {});
+    const onDead = (silentMs: number) => {
+      this.silentMs = silentMs;
+      this.close('the peer fell silent');
+    };
+    const { clock, pace } = this.#options;
+    return new LinkWatch(
+      { clock, probe: sending(HEARTBEAT), answer: sending(ALIVE), onDead },
+      pace(remote),
+    );
+  }
 
   async #openControl(): Promise<void> {
     try {
@@ -267,7 +296,10 @@ export class Link {
   async #readControl(control: FramedStream): Promise<void> {
     try {
       for await (const frame of control.frames) {
-        if (frame.byteLength === HEARTBEAT.byteLength) continue;
+        if (frame.byteLength === HEARTBEAT.byteLength) {
+          this.#watch?.answer();
+          continue;
+        }
         const value = decode(frame);
         const refusal = parseRefusal(value);
         if (refusal !== undefined) return this.#refusedByPeer(refusal);
@@ -277,6 +309,7 @@ export class Link {
         else if (phase.kind === 'up') {
           if (value === 'leave') phase.left.add('peer');
           else if (value === 'alive') for (const resolve of phase.probes.splice(0)) resolve(true);
+          else if (isSuspicion(value)) this.#options.onSuspect(value.suspect);
         }
       }
       this.close('the peer ended the connection');
@@ -310,7 +343,8 @@ export class Link {
       return;
     }
     if (!this.dialledByUs) this.#sendHello(control);
-    this.#phase = { kind: 'up', control, remote, probes: [], left: new Set() };
+    const watch = this.#startWatch(control, remote);
+    this.#phase = { kind: 'up', control, remote, watch, probes: [], left: new Set() };
     phase.deadline.cancel();
     this.#options.onUp(this);
     phase.ready.resolve();
@@ -350,6 +384,7 @@ export class Link {
       phase.deadline.cancel();
       phase.ready.reject(error);
     } else {
+      phase.watch.stop();
       for (const resolve of phase.probes) resolve(false);
     }
     if (this.#rpc.kind === 'open') {
@@ -359,9 +394,13 @@ export class Link {
   }
 }
 
+function isSuspicion(value: unknown): value is { readonly suspect: PeerId } {
+  return typeof (value as { suspect?: unknown } | null)?.suspect === 'string';
+}
+
 function parseHello(value: unknown): Hello | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
-  const { incarnation, sequence, addresses, start } = value as Partial<
+  const { incarnation, sequence, addresses, start, metered } = value as Partial<
     Record<keyof Hello, unknown>
   >;
   if (typeof incarnation !== 'string' || typeof sequence !== 'number') return undefined;
@@ -373,6 +412,7 @@ function parseHello(value: unknown): Hello | undefined {
     start: Number.isSafeInteger(start) ? (start as number) : 0,
     sequence,
     addresses: known.slice(0, ADDRESSES_MAX),
+    metered: metered === true,
   };
 }
 

@@ -20,6 +20,7 @@ import { type Introduction, type Refusal, refusalFrame, UNINTRODUCED } from './i
 import { createHost } from './libp2p-host.ts';
 import { MESH_LIMITS, type MeshLimits } from './limits.ts';
 import { CONTROL_PROTOCOL, type Link, RPC_PROTOCOL } from './link.ts';
+import type { Roles } from './link-pace.ts';
 import { type MeshFacts, registerMeshMetrics } from './mesh-metrics.ts';
 import { PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';
 import { PeerTable } from './peer-table.ts';
@@ -51,6 +52,8 @@ export type MeshOptions = PeerAddressesOptions & {
   readonly listen?: readonly string[];
   /** Multiaddrs that others dial, if they differ from the listen addresses. Default: those. */
   readonly announce?: readonly string[];
+  /** True if this node pays for its traffic: its links are probed less often. Default false. */
+  readonly metered?: boolean;
   /** Overrides of MESH_LIMITS. */
   readonly limits?: Partial<MeshLimits>;
 };
@@ -77,6 +80,8 @@ export interface MeshNode extends JoinableMesh {
    * `admit`.
    */
   introduce(introduction: Introduction): void;
+  /** From now on links are watched by the roles of their ends; before, all are watched closely. */
+  followRoles(roles: Roles): void;
 }
 
 /** Starts a mesh node. Throws config-invalid if an address cannot be listened on. */
@@ -134,7 +139,7 @@ class Libp2pMesh implements MeshNode {
     this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from));
   }
 
-  async start({ listen = [], announce = [] }: MeshOptions): Promise<void> {
+  async start({ listen = [], announce = [], metered = false }: MeshOptions): Promise<void> {
     const { clock, random } = this.#components;
     const host = await createHost({
       identity: this.#identity,
@@ -159,6 +164,7 @@ class Libp2pMesh implements MeshNode {
       log: this.#log,
       limits: this.#limits,
       incarnation: this.incarnation,
+      metered,
       introduction: () => this.#introduction,
       metrics: registerMeshMetrics(this.#components.metrics, () => this.#facts()),
       onActive: (peer, link, previous) => this.#onActive(peer, link, previous),
@@ -186,6 +192,10 @@ class Libp2pMesh implements MeshNode {
 
   introduce(introduction: Introduction): void {
     this.#introduction = introduction;
+  }
+
+  followRoles(roles: Roles): void {
+    this.#started?.table.followRoles(roles);
   }
 
   handle(protocol: string, handler: StreamHandler, options: StreamOptions = {}): void {

@@ -28,7 +28,7 @@ const NOISE_MESSAGE_BYTES_MAX = 65_535;
 /** Returns libp2p's stream multiplexer. */
 export function createMuxerFactory(clock: Clock): StreamMuxerFactory {
   const factory: StreamMuxerFactory = yamux({
-    // The link's heartbeats detect a dead peer, and the scheduler's pings measure the round trip.
+    // The link's probes detect a dead peer, and the scheduler's pings measure the round trip.
     enableKeepAlive: false,
     maxInboundStreams: STREAMS_MAX,
     maxOutboundStreams: STREAMS_MAX,

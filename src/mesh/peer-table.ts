@@ -1,6 +1,6 @@
 /**
  * Keeps one working connection with every member: dials with backoff, chooses between simultaneous
- * connections, closes silent ones, and reports peers as connected or not.
+ * connections, sets the pace at which each is watched, and reports peers as connected or not.
  */
 
 import type { Connection, Libp2p } from '@libp2p/interface';
@@ -14,6 +14,7 @@ import type { Random } from '../lib/random.ts';
 import type { Introduction, Refusal } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
 import { chooseLink, type Hello, Link } from './link.ts';
+import { decideLinkPace, type Roles } from './link-pace.ts';
 import type { MeshMetrics } from './mesh-metrics.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 
@@ -26,6 +27,8 @@ export type PeerTableOptions = {
   readonly limits: MeshLimits;
   /** Identifies this start of the process. */
   readonly incarnation: string;
+  /** True if this node pays for its traffic. */
+  readonly metered: boolean;
   /** Returns the current introduction: our start, and the checks of others'. */
   readonly introduction: () => Introduction;
   readonly metrics: MeshMetrics;
@@ -41,6 +44,8 @@ type Entry = {
   learned: readonly string[];
   /** Addresses from the peer's newest signed record. */
   signed: readonly string[];
+  /** From the peer's last hello message. */
+  metered: boolean;
   readonly links: Set<Link>;
   active: Link | undefined;
   dialling: Promise<void> | undefined;
@@ -56,12 +61,13 @@ export class PeerTable {
   readonly #entries = new Map<PeerId, Entry>();
   readonly #listeners = new Set<(event: PeerEvent) => void>();
   #dials = 0;
-  #ticker: Timer | undefined;
+  #roles: Roles | undefined;
+  /** Runs while there are surplus links. */
+  #draining: Timer | undefined;
   #stopped = false;
 
   constructor(options: PeerTableOptions) {
     this.#options = options;
-    this.#scheduleTick();
   }
 
   /** Updates the set of members: dials new ones, closes the connections of former ones. */
@@ -79,6 +85,13 @@ export class PeerTable {
         if (entry.active === undefined) this.#scheduleDial(entry, 0);
       }
     }
+    for (const link of this.#links()) link.adaptPace();
+  }
+
+  /** Watches each link as closely as the roles of its ends require; see link-pace.ts. */
+  followRoles(roles: Roles): void {
+    this.#roles = roles;
+    for (const link of this.#links()) link.adaptPace();
   }
 
   /** Adds addresses of a member; dials it at once if it is not connected. */
@@ -97,13 +110,19 @@ export class PeerTable {
       connection.abort(new SkeinError('not-admitted', 'the peer is no member'));
       return;
     }
-    const { clock, limits } = this.#options;
+    const { self, clock, limits, metered } = this.#options;
     const link = new Link(connection, {
       clock,
       limits,
       hello: this.#hello(connection.direction === 'outbound' ? ++this.#dials : 0),
       check: (_link, remote) => this.#checkHello(entry, remote),
       onRefused: (refusal) => this.#options.introduction().onRefused(entry.peer, refusal),
+      pace: (remote) => {
+        const group = { roles: this.#roles, members: this.#entries.size + 1 };
+        const ends = { self, peer: entry.peer, metered: metered || remote.metered };
+        return decideLinkPace({ ...group, ...ends }, limits);
+      },
+      onSuspect: (suspect) => this.active(suspect)?.check(),
       onUp: () => this.#onUp(entry, link),
       onDown: (_link, reason) => this.#onDown(entry, link, reason),
     });
@@ -151,6 +170,7 @@ export class PeerTable {
     return [...this.#entries.values()].map((entry) => ({
       peer: entry.peer,
       connected: entry.active !== undefined,
+      ...(entry.metered && { metered: true }),
       addresses: [...new Set([...entry.signed, ...entry.hints, ...entry.learned])],
     }));
   }
@@ -170,9 +190,13 @@ export class PeerTable {
 
   stop(): void {
     this.#stopped = true;
-    this.#ticker?.cancel();
+    this.#draining?.cancel();
     for (const entry of [...this.#entries.values()]) this.#remove(entry);
     this.#listeners.clear();
+  }
+
+  #links(): Link[] {
+    return [...this.#entries.values()].flatMap(({ links }) => [...links]);
   }
 
   #add(peer: PeerId, hints: readonly string[]): void {
@@ -181,6 +205,7 @@ export class PeerTable {
       hints,
       learned: [],
       signed: [],
+      metered: false,
       links: new Set(),
       active: undefined,
       dialling: undefined,
@@ -210,7 +235,8 @@ export class PeerTable {
   #hello(sequence: number): Hello {
     const addresses = this.#options.host.getMultiaddrs().map(String);
     const { start } = this.#options.introduction();
-    return { incarnation: this.#options.incarnation, start, sequence, addresses };
+    const { incarnation, metered } = this.#options;
+    return { incarnation, start, sequence, addresses, metered };
   }
 
   /** A process is a copy if another incarnation of the same peer still answers. */
@@ -292,10 +318,14 @@ export class PeerTable {
     entry.redial?.cancel();
     entry.redial = undefined;
     entry.learned = link.remote?.addresses ?? [];
+    entry.metered = link.remote?.metered === true;
     // Links of an earlier incarnation lead to a process that has ended.
     for (const other of [...entry.links]) {
       if (other.up && other.remote?.incarnation !== link.remote?.incarnation) {
         other.close('the peer started anew');
+      } else if (other !== link) {
+        // The peer may have dialled because it lost that link, which we have not noticed.
+        other.check();
       }
     }
     this.#selectLink(entry);
@@ -306,8 +336,22 @@ export class PeerTable {
     const { log } = this.#options;
     log.debug({ peer: entry.peer, reason }, 'a connection ended');
     this.#selectLink(entry);
+    if (entry.active === undefined && link.silentMs !== undefined)
+      this.#spreadSuspicion(entry.peer);
     if (entry.active === undefined && entry.redial === undefined && entry.dialling === undefined) {
       this.#scheduleDial(entry, this.#deferMs(entry.peer) + this.#backoffMs(entry));
+    }
+  }
+
+  /**
+   * Only the leader's links are all watched closely. It tells the others whom it has lost; a node
+   * that loses the leader may have lost more, and checks all its links.
+   */
+  #spreadSuspicion(silent: PeerId): void {
+    const leader = this.#roles?.leader;
+    for (const link of this.#links()) {
+      if (leader === this.#options.self) link.tellSuspect(silent);
+      else if (leader === undefined || leader === silent) link.check();
     }
   }
 
@@ -318,13 +362,19 @@ export class PeerTable {
     const nowMs = this.#options.clock.monotonicMs();
     for (const link of entry.links) {
       if (link === next) link.surplusSinceMs = undefined;
-      else if (link.up) link.surplusSinceMs ??= nowMs;
+      else if (link.up) {
+        link.surplusSinceMs ??= nowMs;
+        this.#scheduleDrain();
+      }
     }
     if (next === previous) return;
     entry.active = next;
     this.#options.onActive(entry.peer, next, previous);
     const sameLife = next?.remote?.incarnation === previous?.remote?.incarnation;
-    if (previous !== undefined && !sameLife) this.#emit({ kind: 'disconnected', peer: entry.peer });
+    if (previous !== undefined && !sameLife) {
+      const { silentMs } = previous;
+      this.#emit({ kind: 'disconnected', peer: entry.peer, ...(silentMs && { silentMs }) });
+    }
     if (next !== undefined && !sameLife) this.#emit({ kind: 'connected', peer: entry.peer });
   }
 
@@ -340,32 +390,24 @@ export class PeerTable {
     }
   }
 
-  #scheduleTick(): void {
+  #scheduleDrain(): void {
     const { clock, limits } = this.#options;
-    this.#ticker = clock.after(limits.heartbeatMs, () => {
-      this.#tick();
-      this.#scheduleTick();
+    if (this.#stopped) return;
+    this.#draining ??= clock.after(limits.heartbeatMs, () => {
+      this.#draining = undefined;
+      this.#drain();
     });
   }
 
-  /**
-   * Silence is counted in our own heartbeats, not in time: after a stall of this process everything
-   * that peers sent meanwhile is still unread, and the stall counts as one heartbeat.
-   */
-  #tick(): void {
+  /** Closes the surplus links that both sides have left, or whose time is up. */
+  #drain(): void {
     const { clock, limits } = this.#options;
-    const nowMs = clock.monotonicMs();
-    const silentBeatsMax = Math.max(1, Math.ceil(limits.silenceMs / limits.heartbeatMs));
-    for (const entry of this.#entries.values()) {
-      for (const link of [...entry.links]) {
-        link.heartbeat();
-        if (link.silentBeats >= silentBeatsMax) link.close('the peer fell silent');
-        else if (link.surplusSinceMs !== undefined) {
-          link.leave();
-          const late = nowMs - link.surplusSinceMs > limits.surplusStayMs;
-          if (link.left || late) link.close('another connection took over');
-        }
-      }
+    for (const link of this.#links()) {
+      if (link.surplusSinceMs === undefined) continue;
+      link.leave();
+      const late = clock.monotonicMs() - link.surplusSinceMs > limits.surplusStayMs;
+      if (link.left || late) link.close('another connection took over');
+      else this.#scheduleDrain();
     }
   }
 }

@@ -120,6 +120,14 @@ export class SendWindow {
     return this.#ping(nowMs, true);
   }
 
+  /**
+   * Returns the id of a ping to send if the window has shrunk below the bytes that no ping follows:
+   * no answer would open it again. Call when data waits.
+   */
+  maybeUnblock(nowMs: number): number | undefined {
+    return this.hasRoom || this.#pings.length > 0 ? undefined : this.#ping(nowMs, false);
+  }
+
   #ping(nowMs: number, measuresBase: boolean): number {
     const id = this.#nextPingId;
     this.#nextPingId = (id + 1) >>> 0;

@@ -39,11 +39,18 @@ export type RequestOptions = { readonly deadlineMs: number; readonly signal?: Ab
  */
 export type RequestHandler = (body: unknown, from: PeerId, signal: AbortSignal) => Promise<unknown>;
 
-export type PeerEvent = { readonly kind: 'connected' | 'disconnected'; readonly peer: PeerId };
+export type PeerEvent = {
+  readonly kind: 'connected' | 'disconnected';
+  readonly peer: PeerId;
+  /** For a link that was closed because the peer fell silent: for how long it had been. */
+  readonly silentMs?: number;
+};
 
 export type PeerInfo = {
   readonly peer: PeerId;
   readonly connected: boolean;
+  /** Present if the peer's last hello message said that it pays for its traffic. */
+  readonly metered?: true;
   readonly addresses: readonly string[];
 };
 

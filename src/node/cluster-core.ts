@@ -89,6 +89,7 @@ export async function openCluster(
     listen: meshListenAddresses(config),
     announce: meshAddresses(config),
     addressBook: paths.addresses,
+    metered: config.link === 'metered',
     discoverAt:
       config.localDiscovery === 'off'
         ? undefined

@@ -10,6 +10,7 @@ import { createConsensus } from '../consensus/consensus.ts';
 import { observeGroupCommits } from '../consensus/consensus-metrics.ts';
 import type { ConsensusOptions } from '../consensus/consensus-options.ts';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
+import type { MemberFacts } from '../consensus/membership.ts';
 import { relayConsensus } from '../consensus/relay/consensus-relay.ts';
 import { MachineRelay } from '../consensus/relay/machine-relay.ts';
 import type { ConsensusMember } from '../consensus/types.ts';
@@ -46,6 +47,8 @@ export type MeshStart = {
   readonly addressBook?: string | undefined;
   /** Address of the interface for local discovery. Default: off. */
   readonly discoverAt?: string | undefined;
+  /** True if this node pays for its traffic. Default false. */
+  readonly metered?: boolean;
 };
 
 /** The members' zones, as sent between the threads. */
@@ -74,16 +77,19 @@ flushCompileCache();
 raiseThreadPriority();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
-let zones: ReadonlyMap<string, { readonly zone: string | undefined }> = new Map();
+let isMetered = false;
+let zones: Zones = [];
 
 calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   const { identity, listen, announce, addressBook, discoverAt } = settings as MeshStart;
+  isMetered = (settings as MeshStart).metered === true;
   const started = await createMesh(
     { logger, clock, random, metrics },
     {
       identity,
       listen,
       addressBook,
+      metered: isMetered,
       ...(announce && { announce }),
       discovery:
         discoverAt === undefined
@@ -96,11 +102,12 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   return { self: started.self, incarnation: started.incarnation, addresses: started.addresses() };
 });
 calls.listen('zones', ([now]) => {
-  zones = new Map((now as Zones).map(([peer, zone]) => [peer, { zone }]));
+  zones = now as Zones;
 });
 calls.serve('start.consensus', async ([settings]) => {
   const { root, directory, clusterId, product, votersMax, ...options } = settings as ConsensusStart;
   if (mesh === undefined) throw new SkeinError('aborted', 'the mesh has not been started');
+  const started = mesh;
   const { self } = mesh;
   const stored = new StoredEntries(walDirectory(directory), clock);
   let member: ConsensusMember;
@@ -120,11 +127,12 @@ calls.serve('start.consensus', async ([settings]) => {
           onCommit: observeGroupCommits(metrics),
         }),
         stateMachine: new MachineRelay(calls, clock, stored),
+        onRoles: (roles) => started.followRoles(roles),
       },
       {
         ...options,
         levels: { product },
-        membership: { ...(votersMax && { votersMax }), directory: () => zones },
+        membership: { ...(votersMax && { votersMax }), directory: () => memberFacts(started) },
         onFatal: (error) => tellFatal(unusable(root, error)),
       },
     );
@@ -137,6 +145,12 @@ calls.serve('start.consensus', async ([settings]) => {
 });
 calls.listen('memory.release', () => void releaseMemory({ clock, log: logger }));
 calls.serve('metrics', () => [...metrics.own.read()]);
+
+function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
+  const metered = new Set(started.peers().flatMap((one) => (one.metered ? [one.peer] : [])));
+  if (isMetered) metered.add(started.self);
+  return new Map(zones.map(([peer, zone]) => [peer, { zone, metered: metered.has(peer) }]));
+}
 
 function tellFatal(error: unknown): void {
   const { code, retryable } = error instanceof SkeinError ? error : {};

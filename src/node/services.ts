@@ -13,10 +13,10 @@ import type { Client } from '../client/types.ts';
 import { serveControl } from '../control/server.ts';
 import type { Diagnostics } from '../diagnostics/index.ts';
 import { VERSION } from '../lib/version.ts';
-import { startHeartbeats } from '../membership/heartbeats.ts';
 import { acceptJoin } from '../membership/joining/join-grant.ts';
 import { tokenSecret } from '../membership/joining/join-tokens.ts';
 import { serveLeaving } from '../membership/leaving.ts';
+import { Liveness } from '../membership/liveness/liveness.ts';
 import { memberOfNode } from '../membership/members.ts';
 import { answers, removeNode } from '../membership/removal.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
@@ -96,7 +96,14 @@ export async function startServices(context: NodeContext): Promise<Services> {
   signal.throwIfAborted();
   const { aggregator, customMetrics } = api;
   const { authorizer } = local.permissions;
+  const readiness = () => health.reportedReadiness();
+  const liveness = new Liveness(
+    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness },
+    config.nodeName,
+  );
+  stops.add('liveness', async () => liveness.stop());
   startControllers(context, {
+    liveness,
     actors,
     client,
     authorizer,
@@ -105,12 +112,6 @@ export async function startServices(context: NodeContext): Promise<Services> {
     usage,
     customMetrics,
   });
-  const readiness = () => health.reportedReadiness();
-  const endHeartbeats = startHeartbeats(
-    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness },
-    config.nodeName,
-  );
-  stops.add('heartbeats', async () => endHeartbeats());
   serveJoining(context, client);
   await serveControlSocket(context, { actors, secrets, images, client, diagnostics }, health);
   const renewal = { clock, random, log, core, api, client };

@@ -83,6 +83,7 @@ export type NodeConfig = PartsConfig & {
   readonly disableAdmissionPlugins: readonly string[];
   readonly votersMax: number;
   readonly reads: 'quorum' | 'lease';
+  readonly link: 'normal' | 'metered';
   /** Failure domain of the machine; empty: that of the Node's label. */
   readonly zone: string;
   /**
@@ -290,6 +291,13 @@ export const SETTINGS = {
     shownDefault: 'quorum',
     fallback: () => 'quorum',
     read: oneOf('quorum', 'lease'),
+  },
+  link: {
+    describe:
+      'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. It becomes a voter only if the cluster has no three other nodes, and saves nothing while it is one',
+    shownDefault: 'normal',
+    fallback: () => 'normal',
+    read: oneOf('normal', 'metered'),
   },
   zone: {
     describe:

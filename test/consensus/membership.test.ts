@@ -293,3 +293,19 @@ t.test('membership: a removal must leave a reachable majority', async (t) => {
   t.match(fault('a', 'b', 'a', 'b'), /only voter/);
   t.equal(fault('a', 'b', 'b', ''), undefined, 'a learner may always go');
 });
+
+t.test('membership: a metered member votes only where there are no three others', async (t) => {
+  const metered = (names: string, of: MembershipView) =>
+    steps({
+      ...of,
+      members: of.members.map((one) => ({ ...one, metered: names.includes(one.node) })),
+    });
+  t.strictSame(metered('b', view('a', 'bc')), ['add-voter c', 'add-voter b']);
+  t.strictSame(metered('b', view('a', 'bcd')), ['add-voter c', 'add-voter d']);
+  t.strictSame(metered('e', view('abc', 'de')), []);
+  t.strictSame(metered('b', view('abc', 'd')), ['add-voter d'], 'it is replaced in two steps');
+  t.strictSame(metered('b', view('abcd')), ['add-learner b']);
+  t.strictSame(metered('b', view('acd', 'b')), []);
+  t.strictSame(metered('d', view('ab', 'cd', { c: 'gone' })), ['add-voter d'], 'it stands in');
+  t.strictSame(metered('d', view('abc', 'd', {}, 'xxxy')), [], 'but not for the sake of zones');
+});

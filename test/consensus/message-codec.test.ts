@@ -56,6 +56,12 @@ t.test('raft messages: every kind survives the wire', async (t) => {
   t.strictSame(decodeMessages(encodeMessages(messages), 'a', 'b'), messages);
 });
 
+t.test('raft messages: a frame without ids takes them from the connection', async (t) => {
+  const frame = encodeMessages(messages, true);
+  t.strictSame(decodeMessages(frame, 'a', 'b'), messages);
+  t.match(decodeMessages(frame, 'x', 'y')[0], { from: 'x', to: 'y' });
+});
+
 t.test('raft messages: messages that violate invariants of the core are refused', async (t) => {
   const bad: Record<string, Message> = {
     'a sender that is not the peer': { type: 'timeout-now', ...envelope, from: 'c' },

@@ -26,7 +26,9 @@ function tickerOn(clock: Clock, lenient = true) {
   const seen = { ticks: 0, stalls: 0 };
   const ticker = new Ticker(
     clock,
-    () => seen.ticks++,
+    (count) => {
+      seen.ticks += count;
+    },
     () => lenient,
     { tickMs: 50, onStall: () => seen.stalls++ },
   );
@@ -92,4 +94,37 @@ t.test('ticker: every tick reports its delay', async (t) => {
   run(50);
   ticker.stop();
   t.strictSame(late, [0, 0, 30]);
+});
+
+t.test('ticker: deferred ticks are taken together, when the last of them is due', async (t) => {
+  const { clock, run } = pausable();
+  const { ticker, seen } = tickerOn(clock);
+  ticker.defer(10);
+  run(499);
+  t.equal(seen.ticks, 0);
+  run(1);
+  t.equal(seen.ticks, 10);
+  ticker.defer(10);
+  run(120);
+  ticker.defer(1);
+  run(30);
+  t.equal(seen.ticks, 13, 'work that arrives meanwhile gets the next tick on time');
+});
+
+t.test('ticker: no tick from before an input is taken after it, also after a stall', async (t) => {
+  for (const stallMs of [0, 60, 220, 5000]) {
+    const { clock, run, pause } = pausable();
+    const { ticker, seen } = tickerOn(clock, false);
+    ticker.defer(4);
+    run(120);
+    pause(stallMs);
+    ticker.catchUp();
+    const before = seen.ticks;
+    t.equal(before, stallMs === 0 ? 2 : 3);
+    ticker.defer(4);
+    run(150);
+    t.equal(seen.ticks, before, `a lease promise of four ticks holds (stall: ${stallMs} ms)`);
+    run(50);
+    t.equal(seen.ticks, before + 4);
+  }
 });

@@ -84,10 +84,10 @@ t.test('reach: changes of the mesh and timeouts are reported once', async (t) =>
       return () => void listeners.delete(listener);
     },
   };
-  const link = (peer: string, connected: boolean) => {
+  const link = (peer: string, connected: boolean, silentMs = 0) => {
     peers = [...peers.filter((one) => one.peer !== peer), { peer, connected, addresses: [] }];
     const kind = connected ? 'connected' : 'disconnected';
-    for (const listener of listeners) listener({ kind, peer });
+    for (const listener of listeners) listener({ kind, peer, ...(silentMs && { silentMs }) });
   };
   const told: string[] = [];
   const end = followReach({ mesh, clock }, (lost) => told.push(lost.join()));
@@ -101,10 +101,16 @@ t.test('reach: changes of the mesh and timeouts are reported once', async (t) =>
   link('b', true);
   clock.advance(60_000);
   t.strictSame(told, ['b', '']);
-  link('c', false);
+  link('b', false, 3000);
+  clock.advance(1249);
+  t.strictSame(told, ['b', '']);
+  clock.advance(1);
+  t.strictSame(told, ['b', '', 'b'], 'a rarely probed link takes no longer in all');
+  link('c', false, 60_000);
+  clock.advance(999);
   end();
   clock.advance(60_000);
-  t.strictSame(told, ['b', '']);
+  t.strictSame(told, ['b', '', 'b'], 'but there is always time to dial again');
   t.equal(listeners.size, 0);
 });
 

@@ -3,6 +3,7 @@ import { emptyConfState } from '../../raft/config-change.ts';
 import type { DiskShortage } from '../../src/data-directory/free-space.ts';
 import { memberKey } from '../../src/membership/members.ts';
 import { neededForQuorum, VotersFreeSpace } from '../../src/membership/voters-free-space.ts';
+import type { PeerEvent, RequestHandler } from '../../src/mesh/types.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 const SHORT = { freeMib: 40, reserveMib: 128 };
@@ -34,6 +35,14 @@ t.test('voters’ free space: full disks matter when no majority has free space'
   t.equal(short('A'), 'A');
 });
 
+/** The mesh between the members, by their names. */
+const links = {
+  handlers: new Map<string, RequestHandler>(),
+  listeners: new Map<string, (event: PeerEvent) => void>(),
+  requests: 0,
+  failing: false,
+};
+
 /** A member of the group a, b, c with a store that has their names. */
 async function member(self: string, peers: string[]) {
   const store = createLocalStore();
@@ -44,7 +53,20 @@ async function member(self: string, peers: string[]) {
   }
   const disk: { shortage: DiskShortage | undefined } = { shortage: undefined };
   const room = new VotersFreeSpace({
-    mesh: { self, peers: () => peers.map((peer) => ({ peer, connected: true, addresses: [] })) },
+    mesh: {
+      self,
+      peers: () => peers.map((peer) => ({ peer, connected: true, addresses: [] })),
+      onPeer: (listener) => {
+        links.listeners.set(self, listener);
+        return () => {};
+      },
+      serve: (_method, handler) => void links.handlers.set(self, handler),
+      request: async (peer, _method, body) => {
+        links.requests++;
+        if (links.failing) throw new Error('the link is down');
+        return links.handlers.get(peer)?.(body, self, new AbortController().signal);
+      },
+    },
     consensus: { status: () => ({ confState: { ...emptyConfState, voters: ['a', 'b', 'c'] } }) },
     store,
     freeSpace: { shortage: () => disk.shortage },
@@ -80,3 +102,28 @@ t.test(
     t.equal(a.room.refuse(GROWTH), undefined, 'it recovers by itself');
   },
 );
+
+t.test('voters’ free space: a shortage is sent on a change and on a new connection', async (t) => {
+  let a = await member('a', ['b', 'c']);
+  const others = [await member('b', ['a']), await member('c', ['a'])];
+  const tell = async () => {
+    for (const { room } of others) room.tellPeers();
+    await new Promise(setImmediate);
+  };
+  for (const { disk } of others) disk.shortage = SHORT;
+  links.failing = true;
+  await tell();
+  links.failing = false;
+  await tell();
+  t.ok(a.room.refuse(GROWTH), 'a request that failed is repeated');
+  const { requests } = links;
+  await tell();
+  t.equal(links.requests, requests, 'nothing is sent without a change');
+  a = await member('a', ['b', 'c']);
+  for (const name of ['b', 'c']) links.listeners.get(name)?.({ kind: 'connected', peer: 'a' });
+  await tell();
+  t.ok(a.room.refuse(GROWTH), 'a restarted member is told again');
+  for (const { disk } of others) disk.shortage = undefined;
+  await tell();
+  t.equal(a.room.refuse(GROWTH), undefined);
+});

@@ -131,3 +131,22 @@ t.test('scheduler: an idle connection sends no pings', async (t) => {
   t.strictSame(new Set(arrived.map(({ type }) => type)), new Set([FRAME_TYPE.data]));
   t.equal(arrived.length, 7200);
 });
+
+t.test('scheduler: data goes on after a stall has shrunk the window', async (t) => {
+  // The sizes vary the bytes that no ping follows when the link stalls.
+  for (let frameBytes = 8 * KIB; frameBytes <= 64 * KIB; frameBytes += 8 * KIB) {
+    const path = { bytesPerMs: 12_500, rttMs: 1 };
+    const { clock, arrived, write } = simulate(path);
+    write(BULK, 8 * KIB * KIB);
+    clock.advance(1000);
+    path.rttMs = 3000;
+    for (let frame = 0; frame < 200; frame++) write(5, frameBytes);
+    path.rttMs = 1;
+    clock.advance(60_000);
+    const frames = arrived.filter(({ stream }) => stream === 5);
+    t.equal(
+      frames.reduce((sum, { length }) => sum + length, 0),
+      200 * frameBytes,
+    );
+  }
+});

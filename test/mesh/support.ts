@@ -23,6 +23,7 @@ export type NodeOptions = PeerAddressesOptions & {
   readonly identity?: Uint8Array;
   readonly listen?: readonly string[];
   readonly limits?: Partial<MeshLimits>;
+  readonly metered?: boolean;
 };
 
 let seed = 1;

@@ -116,6 +116,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   disableAdmissionPlugins: [['resourcequota'], /LimitRanger, .*ResourceQuota/],
   votersMax: [['0', '2', '4', '7', 'all'], /1 to 5|1, 3 or 5/],
   reads: [['fast', 'LEASE'], /quorum, lease/],
+  link: [['slow', 'METERED'], /normal, metered/],
   zone: [['-a', 'a b', 'x'.repeat(64)], /value of a label/],
   historyMinutes: [['0', '1441', 'long'], /1 to 1440/],
   historyMib: [['0', '4097'], /1 to 4096/],

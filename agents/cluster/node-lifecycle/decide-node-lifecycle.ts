@@ -1,4 +1,4 @@
-/** Conditions, taints and evictions that follow from a node's heartbeats and reports. Pure. */
+/** Conditions, taints and evictions that follow from a node's liveness and reports. Pure. */
 
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE } from '../../common/host-state.ts';
@@ -14,11 +14,11 @@ import { deadlineStartMs } from '../../common/times.ts';
 import type { ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {
-  /** No member receives the node's heartbeats. */
+  /** No member reaches the node. */
   readonly silent: boolean;
   /** The node's host answers probes. */
   readonly hostAnswers: boolean;
-  /** The leader itself has received a heartbeat since the node was declared lost. */
+  /** The leader itself holds a current report of the node. */
   readonly speaking: boolean;
   readonly reported: ReportedReadiness | undefined;
 };
@@ -27,7 +27,7 @@ const UNKNOWN_REASON = 'NodeStatusUnknown';
 const UNKNOWN_MESSAGE = 'The node stopped posting node status.';
 
 /**
- * Conditions that become Unknown without heartbeats, and their values after the return until the
+ * Conditions that become Unknown for a lost node, and their values after the return until the
  * node reports others.
  */
 const HEALTHY: Readonly<Record<string, { status: string; reason: string; message: string }>> = {
@@ -89,10 +89,10 @@ function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number):
     const news = unknown(stillUp ? SKEIN_DOWN_MESSAGE : UNKNOWN_MESSAGE);
     return condition.message === news.message ? condition : changed(condition, news, nowMs);
   }
-  // The grace period after an election is no sign of life: only a heartbeat of the node counts.
+  // The grace period after an election is no sign of life: only a report of the node counts.
   if (!view.speaking) return condition;
   if (condition.type === 'Ready') {
-    // After registration, heartbeats carry a node's readiness; its agent does not write this
+    // After registration, reports carry a node's readiness; its agent does not write this
     // condition.
     const said = view.reported ?? healthy;
     const same = condition.status === said.status && condition.message === said.message;

@@ -1,5 +1,5 @@
 /**
- * Probes the hosts of nodes whose heartbeats are late. Probing starts before a node is declared
+ * Probes the hosts of nodes that are suspect or late. Probing starts before a node is declared
  * lost, so that a dead host is detected no later than without it.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The node-lifecycle actor. Heartbeats update the tracker in memory and cost no write; a change of
+ * The node-lifecycle actor. Presences and heartbeats are in memory and cost no write; a change of
  * a node's verdict, of a Node or of its pods queues the node's name, and one reconciler executes
  * the decisions of `decide-node-lifecycle.ts`: conditions, taints, pods that are no longer ready,
  * evictions.
@@ -44,7 +44,7 @@ import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.t
 export type NodeLifecycleOptions = TrackerOptions & {
   /** Default tolerationSeconds of a pod for the not-ready and unreachable taints. Default 300 s. */
   readonly defaultTolerationSeconds?: number;
-  /** Interval of the check of verdicts. Default 200 ms. */
+  /** Interval of the check of verdicts, while a node is not present or not ready. Default 200 ms. */
   readonly tickMs?: number;
   /** Default: the host of a silent node counts as dead. */
   readonly probeHost?: ProbeHost;
@@ -75,7 +75,15 @@ export function createNodeLifecycleController(
     init(actor) {
       const names = { name: NAME, component: 'node-controller' };
       const { context, stop } = openContext(deps, names, scope, actor);
-      const lifecycle = new NodeLifecycle(context, options, stop);
+      const changed = () => void actor.self.tell({ kind: 'changed' });
+      const unfollow = options.liveness?.onChange(changed);
+      const lifecycle = new NodeLifecycle(context, options, {
+        wake: changed,
+        dispose: () => {
+          unfollow?.();
+          stop();
+        },
+      });
       actor.pipe(
         () => lifecycle.stopped,
         (): NodeLifecycleMessage => ({ kind: 'ended' }),
@@ -88,9 +96,11 @@ export function createNodeLifecycleController(
         case 'heartbeat':
           lifecycle.recordHeartbeat(message);
           break;
+        case 'changed':
         case 'tick':
           lifecycle.lookAround();
-          actor.startTimer('tick', options.tickMs ?? 200, { kind: 'tick' });
+          if (!lifecycle.isAtRest)
+            actor.startTimer('tick', options.tickMs ?? 200, { kind: 'tick' });
           break;
         case 'ended':
           actor.stop();
@@ -108,6 +118,9 @@ export function createNodeLifecycleController(
 class NodeLifecycle {
   readonly stopped: Promise<void>;
   readonly dispose: () => void;
+  /** True if the last look found every node present and ready: no tick is needed then. */
+  isAtRest = false;
+  readonly #wake: () => void;
   readonly #context: ControllerContext;
   readonly #tracker: HeartbeatTracker;
   readonly #defaultTolerationSeconds: number;
@@ -119,8 +132,13 @@ class NodeLifecycle {
   /** The last permit of each node that is not ready. */
   readonly #permits = new Map<string, EvictionPermit['kind']>();
 
-  constructor(context: ControllerContext, options: NodeLifecycleOptions, dispose: () => void) {
+  constructor(
+    context: ControllerContext,
+    options: NodeLifecycleOptions,
+    { wake, dispose }: { readonly wake: () => void; readonly dispose: () => void },
+  ) {
     this.#context = context;
+    this.#wake = wake;
     this.dispose = dispose;
     this.#tracker = new HeartbeatTracker(context.clock.monotonicMs(), options);
     this.#probes = new HostProbes(options.probeHost ?? (async () => false), context.clock);
@@ -143,15 +161,20 @@ class NodeLifecycle {
     this.#probes.forget(heartbeat.node);
     // The return of a node is handled at once, not at the next tick.
     if (this.#verdicts.get(heartbeat.node) !== 'heard') this.#evaluate(heartbeat.node);
-    else if (this.#saysNews(heartbeat)) this.#reconciler.add(heartbeat.node);
+    else if (this.#saysNews(heartbeat.node)) this.#reconciler.add(heartbeat.node);
   }
 
   lookAround(): void {
     const { client, clock } = this.#context;
     const affected = this.#permits.size === 0 ? [] : this.#limiter.affected(this.#nodesAsHeard());
     for (const { metadata } of affected) this.#reconciler.add(metadata.name);
+    this.isAtRest = this.#permits.size === 0;
     for (const node of client.informer('Node').list()) {
       const { name } = node.metadata;
+      if (this.#tracker.isPresent(name)) {
+        this.#probes.forget(name);
+        if (this.#saysNews(name)) this.#reconciler.add(name);
+      } else this.isAtRest = false;
       if (this.#tracker.isLate(name, clock.monotonicMs()) && isHostUp(node)) {
         this.#probes.maybeProbe(name);
       }
@@ -169,15 +192,12 @@ class NodeLifecycle {
     this.#reconciler.add(node);
   }
 
-  /**
-   * True if the Node object differs from the heartbeat. Costs no write: most heartbeats change
-   * nothing.
-   */
-  #saysNews({ node: name, ready }: NodeHeartbeat): boolean {
+  /** True if the Node object differs from the node's report. Costs no write. */
+  #saysNews(name: string): boolean {
     const node = this.#context.client.informer('Node').get({ name });
     const present = node?.status?.conditions?.find(({ type }) => type === 'Ready');
     if (present === undefined) return false;
-    const { status = 'True', message } = ready ?? {};
+    const { status = 'True', message } = this.#tracker.reported(name) ?? {};
     return present.status !== status || (message !== undefined && present.message !== message);
   }
 
@@ -201,6 +221,7 @@ class NodeLifecycle {
       await Promise.all(ready.map((pod) => this.#markNotReady(pod, name)));
     }
     const permit = this.#permit({ ...node, status: { conditions: [...conditions] } });
+    if (this.isAtRest && (permit !== undefined || !this.#tracker.isPresent(name))) this.#wake();
     const taints = await this.#writeTaints(node, conditions, permit?.kind === 'granted');
     if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
     const tainted = { ...node, spec: { ...node.spec, taints: [...taints] } };

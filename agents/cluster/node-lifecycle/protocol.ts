@@ -1,4 +1,4 @@
-/** Messages from nodes to the node-lifecycle actor. */
+/** What the node-lifecycle actor learns of nodes: their presence, or their heartbeats. */
 
 /** Interval of heartbeats. */
 export const HEARTBEAT_MS = 500;
@@ -12,7 +12,22 @@ export type ReportedReadiness = {
   readonly message: string;
 };
 
-/** Sent by every node to the leader over the mesh; does not go through consensus. */
+/** The leader's verdict on a node; see src/membership/liveness/README.md. */
+export type Presence =
+  /** `ready` becomes the Node's Ready condition. Undefined: ready. */
+  | { readonly kind: 'present'; readonly ready: ReportedReadiness | undefined }
+  | { readonly kind: 'suspect' }
+  | { readonly kind: 'lost' };
+
+/** The source of presences, from feature level 4 on. */
+export interface NodeLiveness {
+  /** Undefined below that level, and for a Node that is no member. */
+  presenceOf(node: string): Presence | undefined;
+  /** Calls `listener` when a presence has changed. Returns the function that stops it. */
+  onChange(listener: () => void): () => void;
+}
+
+/** Sent by every node to the leader over the mesh, below feature level 4. */
 export type NodeHeartbeat = {
   readonly kind: 'heartbeat';
   readonly node: string;
@@ -28,6 +43,8 @@ export type NodeHeartbeat = {
 
 export type NodeLifecycleMessage =
   | NodeHeartbeat
+  /** A presence has changed, or a Node needs ticks again. */
+  | { readonly kind: 'changed' }
   /** The actor's own timer. */
   | { readonly kind: 'tick' }
   /** Its reconciler has ended with the scope. */

@@ -1,10 +1,16 @@
 /**
- * Tracks heartbeats. A node is silent if the leader has not heard it for a while *and* no other
- * live node has either: a broken link between two nodes does not mean that one of them is dead.
+ * Tracks presences and heartbeats; a node is alive if either says so. By heartbeats, a node is
+ * silent if the leader has not heard it for a while *and* no other live node has either: a broken
+ * link between two nodes does not mean that one of them is dead.
  * After an election, nodes get time to find the new leader. Takes monotonic time as an input.
  */
 
-import { HEARTBEAT_MS, type NodeHeartbeat, type ReportedReadiness } from './protocol.ts';
+import {
+  HEARTBEAT_MS,
+  type NodeHeartbeat,
+  type NodeLiveness,
+  type ReportedReadiness,
+} from './protocol.ts';
 
 export type TrackerOptions = {
   /**
@@ -14,6 +20,8 @@ export type TrackerOptions = {
   readonly silenceMs?: number;
   /** Time after an election before any node is declared lost. Default 2500 ms. */
   readonly graceMs?: number;
+  /** Default: only heartbeats count. */
+  readonly liveness?: NodeLiveness;
 };
 
 export type Verdict = 'heard' | 'silent';
@@ -30,10 +38,12 @@ export class HeartbeatTracker {
   readonly #silenceMs: number;
   readonly #graceMs: number;
   readonly #startedMs: number;
+  readonly #liveness: NodeLiveness | undefined;
   readonly #heard = new Map<string, Heard>();
 
   constructor(startedMs: number, options: TrackerOptions = {}) {
     this.#startedMs = startedMs;
+    this.#liveness = options.liveness;
     this.#silenceMs = options.silenceMs ?? 2500;
     this.#graceMs = options.graceMs ?? 2500;
   }
@@ -70,7 +80,8 @@ export class HeartbeatTracker {
   /** Whether `node` counts as alive at `nowMs`. */
   verdict(node: string, nowMs: number): Verdict {
     if (this.graceLeftMs(nowMs) > 0) return 'heard';
-    if (this.#isLive(node, nowMs)) return 'heard';
+    const { kind = 'lost' } = this.#liveness?.presenceOf(node) ?? {};
+    if (kind !== 'lost' || this.#isLive(node, nowMs)) return 'heard';
     for (const [observer, { peersHeard }] of this.#heard) {
       if (observer !== node && peersHeard.has(node) && this.#isLive(observer, nowMs))
         return 'heard';
@@ -78,19 +89,27 @@ export class HeartbeatTracker {
     return 'silent';
   }
 
-  /** True if a heartbeat of `node` itself arrived recently. */
-  isSpeaking(node: string, nowMs: number): boolean {
-    return this.#isLive(node, nowMs);
+  /** True if the verdict on `node` cannot change without a change of its presence. */
+  isPresent(node: string): boolean {
+    return this.#liveness?.presenceOf(node)?.kind === 'present';
   }
 
-  /** True if the leader has missed a heartbeat of `node`. */
+  /** True if `reported` is the node's own recent word. */
+  isSpeaking(node: string, nowMs: number): boolean {
+    if (this.isPresent(node)) return true;
+    return this.#liveness?.presenceOf(node) === undefined && this.#isLive(node, nowMs);
+  }
+
+  /** True if the leader waits for `node`: for its report, or for a missed heartbeat. */
   isLate(node: string, nowMs: number): boolean {
+    if (this.isPresent(node)) return false;
     return nowMs - (this.#heard.get(node)?.atMs ?? this.#startedMs) > 2 * HEARTBEAT_MS;
   }
 
   /** The node's last report of its readiness. */
   reported(node: string): ReportedReadiness | undefined {
-    return this.#heard.get(node)?.ready;
+    const presence = this.#liveness?.presenceOf(node);
+    return presence?.kind === 'present' ? presence.ready : this.#heard.get(node)?.ready;
   }
 
   #isLive(node: string, nowMs: number): boolean {

@@ -42,9 +42,9 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
   };
   const tellPeers = () => calls.tell('mesh.peers', mesh.peers(), mesh.addresses());
 
-  mesh.onPeer(({ kind, peer }) => {
+  mesh.onPeer((event) => {
     tellPeers();
-    calls.tell('mesh.peer', kind, peer);
+    calls.tell('mesh.peer', event);
   });
   calls.listen('mesh.admit', ([members]) => {
     mesh.admit(new Map(members as readonly (readonly [PeerId, readonly string[]])[]));

@@ -58,8 +58,8 @@ export class RelayedMesh implements JoinableMesh {
       this.#peers = peers as readonly PeerInfo[];
       this.#addresses = now as readonly string[];
     });
-    calls.listen('mesh.peer', ([kind, peer]) => {
-      for (const listener of this.#listeners) listener({ kind, peer } as PeerEvent);
+    calls.listen('mesh.peer', ([event]) => {
+      for (const listener of this.#listeners) listener(event as PeerEvent);
     });
     calls.listen('mesh.refused', ([by, refusal]) => {
       this.#onRefused(by as PeerId, refusal as Refusal);

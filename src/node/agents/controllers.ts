@@ -3,6 +3,7 @@
 import {
   CLUSTER_FENCE,
   createControllers,
+  type NodeLiveness,
   startStandbyCaches,
 } from '../../../agents/cluster/index.ts';
 import { createSingletonHost } from '../../actors/singleton.ts';
@@ -30,6 +31,7 @@ export type ControllerComponents = {
   readonly journal: Journal;
   readonly usage: ClusterUsage;
   readonly customMetrics: CustomMetrics;
+  readonly liveness: NodeLiveness;
 };
 
 /** Registers every controller; they start and stop with this node's leadership. */
@@ -71,6 +73,7 @@ export function startControllers(
     nodeIpam: { clusterCidrs, clusterAddresses },
     nodeLifecycle: {
       defaultTolerationSeconds: config.defaultTolerationSeconds,
+      liveness: components.liveness,
       probeHost: (node) => probeHost(store, node),
     },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },

@@ -679,8 +679,8 @@ export const behaviours: readonly Behaviour[] = [
         'membership: learners that never connect do not delay promotions',
         driver(
           'membership.ts',
-          'this.#learners.filter((member) => !this.#isGone(member)).length',
-          'this.#learners.length',
+          '...this.#learners.filter((member) => !this.#isGone(member))',
+          '...this.#learners',
         ),
       ),
       guard(

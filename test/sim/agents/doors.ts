@@ -9,7 +9,7 @@ import type * as modes from '../../../src/api/auth/authorization-modes.ts';
 import type * as verbs from '../../../src/api/verbs/index.ts';
 import type * as localClient from '../../../src/client/local-client.ts';
 import type * as errors from '../../../src/lib/errors.ts';
-import type * as heartbeats from '../../../src/membership/heartbeats.ts';
+import type * as liveness from '../../../src/membership/liveness/liveness.ts';
 import type * as permissions from '../../../src/membership/member-permissions.ts';
 import type * as members from '../../../src/membership/members.ts';
 import type * as registry from '../../../src/resources/registry.ts';
@@ -30,7 +30,7 @@ export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER
   Pick<typeof verbs, 'createVerbs'> &
   Pick<typeof localClient, 'createLocalClient'> &
   Pick<typeof errors, 'messageOf' | 'SkeinError'> &
-  Pick<typeof heartbeats, 'startHeartbeats'> &
+  Pick<typeof liveness, 'Liveness'> &
   Pick<typeof permissions, 'memberAuthorizer'> &
   Pick<typeof members, 'putMember'> &
   Pick<typeof registry, 'allKinds'>;
@@ -48,7 +48,7 @@ const DOORS = [
   'src/api/verbs/index.ts',
   'src/client/local-client.ts',
   'src/lib/errors.ts',
-  'src/membership/heartbeats.ts',
+  'src/membership/liveness/liveness.ts',
   'src/membership/member-permissions.ts',
   'src/membership/members.ts',
   'src/resources/registry.ts',

@@ -1,8 +1,9 @@
 /**
  * The upper half of one process, composed like a node: client and informers, actors, the leader's
- * singletons, the pod agent and the service proxy, heartbeats. It ends with the process.
+ * singletons, the pod agent and the service proxy, liveness. It ends with the process.
  */
 
+import type { NodeLiveness } from '../../../agents/cluster/index.ts';
 import type { ActorSystem } from '../../../src/actors/types.ts';
 import type { LocalClient } from '../../../src/client/local-client.ts';
 import type { Client, KindName } from '../../../src/client/types.ts';
@@ -81,6 +82,7 @@ export class SimNode {
     // Rejects only when it is stopped, which does not happen here.
     void this.#proxy(actors, this.#port(machine.nftables)).start();
     await this.#startPods(actors);
+    const liveness = this.#startLiveness(actors);
     const host = doors.createSingletonHost({
       ...{ system: actors, clock, random, logger, fence: doors.CLUSTER_FENCE },
       onLeadership: (listener) => this.#consensus.onLeadership(listener),
@@ -93,19 +95,28 @@ export class SimNode {
         caCertificate: 'none',
         kubernetesService: { serviceIp: '10.96.0.1', apiPort: 6443 },
         nodeIpam: { clusterCidrs: [CLUSTER_CIDR] },
-        nodeLifecycle: { defaultTolerationSeconds: TOLERATION_SECONDS },
+        nodeLifecycle: { defaultTolerationSeconds: TOLERATION_SECONDS, liveness },
         podGc: { quarantineMs: QUARANTINE_MS },
       },
     );
     for (const { name, behaviour } of controllers) host.register(name, behaviour);
     for (const { kind } of doors.allKinds) this.client.informer(kind as KindName);
-    const replicated = { store: this.#store, consensus: this.#consensus };
-    const votersFreeSpace = { beat: () => Uint8Array.of(1), recordBeat: () => {} };
-    const own = { clock, actors, votersFreeSpace, readiness: () => undefined };
-    this.stopHeartbeats = doors.startHeartbeats(
-      { ...replicated, ...own, mesh: withGossip(mesh) },
+  }
+
+  #startLiveness(actors: ActorSystem): NodeLiveness {
+    const { doors, process, machine } = this.#components;
+    const { mesh, clock } = process;
+    const votersFreeSpace = { beat: () => Uint8Array.of(1), recordBeat() {}, tellPeers() {} };
+    const liveness = new doors.Liveness(
+      {
+        ...{ store: this.#store, consensus: this.#consensus, clock, actors, votersFreeSpace },
+        readiness: () => undefined,
+        mesh: Object.assign(mesh, withGossip(mesh)),
+      },
       machine.node,
     );
+    this.stopHeartbeats = () => liveness.stop();
+    return liveness;
   }
 
   /**

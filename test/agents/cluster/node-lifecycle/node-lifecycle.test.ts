@@ -1,6 +1,10 @@
 import t, { type Test } from 'tap';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
-import type { NodeHeartbeat } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
+import type {
+  NodeHeartbeat,
+  NodeLiveness,
+  Presence,
+} from '../../../../agents/cluster/node-lifecycle/protocol.ts';
 import { isHostUp } from '../../../../agents/common/host-state.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { Timer } from '../../../../src/lib/clock.ts';
@@ -54,10 +58,34 @@ class Hearts {
   }
 }
 
+/** The leader's verdicts from feature level 4 on; there are none at first. */
+class Presences implements NodeLiveness {
+  /** How often the controller has asked for one. */
+  lookups = 0;
+  readonly #of = new Map<string, Presence>();
+  readonly #listeners = new Set<() => void>();
+
+  presenceOf(name: string): Presence | undefined {
+    this.lookups++;
+    return this.#of.get(name);
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  set(presence: Presence, ...names: string[]): void {
+    for (const name of names) this.#of.set(name, presence);
+    for (const listener of this.#listeners) listener();
+  }
+}
+
 async function start(t: Test, ...agents: string[]) {
   const answering = new Set<string>();
   const probeHost = async (name: string) => answering.has(name);
-  const nodeLifecycle = { defaultTolerationSeconds: 5, probeHost };
+  const presences = new Presences();
+  const nodeLifecycle = { defaultTolerationSeconds: 5, probeHost, liveness: presences };
   const cluster = await TestCluster.start({ agents: { nodeLifecycle }, tolerationSeconds: 5 });
   const nodes = new FakeNodes(cluster);
   const hearts = new Hearts(cluster);
@@ -73,7 +101,7 @@ async function start(t: Test, ...agents: string[]) {
     return running;
   };
   await lead();
-  return { cluster, nodes, hearts, lead, answering };
+  return { cluster, nodes, hearts, presences, lead, answering };
 }
 
 const readiness = (cluster: TestCluster, name: string) =>
@@ -354,4 +382,31 @@ t.test('node lifecycle: out-of-service evicts also while no node is ready', asyn
   const body = { spec: { taints: [...taints, off] } };
   await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
   await cluster.until('deleted by force', () => cluster.list('Pod').length === 0, 1000);
+});
+
+t.test('node lifecycle: presences take over from heartbeats, and need no tick', async (t) => {
+  const { cluster, hearts, presences, answering } = await start(t);
+  const present = { kind: 'present', ready: undefined } as const;
+  await cluster.pass(3000);
+  const revision = cluster.store.revision();
+  presences.set(present, ...NAMES);
+  hearts.stop();
+  await cluster.pass(1000);
+  const { lookups } = presences;
+  await cluster.pass(10_000);
+  t.equal(presences.lookups, lookups, 'no timer runs while all nodes are present');
+  presences.set({ kind: 'suspect' }, 'n2');
+  answering.add('n2');
+  await cluster.pass(5000);
+  t.equal(cluster.store.revision(), revision, 'a suspect keeps its conditions');
+  const hostUp = () => cluster.list('Node').filter(isHostUp).length === NAMES.length;
+  presences.set({ kind: 'lost' }, 'n2');
+  await cluster.until('lost', () => readiness(cluster, 'n2') === 'Unknown', 50);
+  t.ok(hostUp(), 'its host was probed while it was a suspect');
+  answering.delete('n2');
+  await cluster.until('its host is dead', () => !hostUp(), 3000);
+  presences.set({ ...present, ready: { status: 'False', reason: 'Broken', message: 'x' } }, 'n2');
+  await cluster.until('its own report', () => readiness(cluster, 'n2') === 'False', 50);
+  presences.set(present, 'n2');
+  await cluster.until('untainted', () => taintKeys(cluster, 'n2').length === 0, 100);
 });

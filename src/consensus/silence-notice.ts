@@ -1,0 +1,41 @@
+/**
+ * Tells the leader that this member's state machine does not answer. On a node that is the main
+ * thread: its links stay up while it is frozen, so the leader would take the node for alive.
+ */
+
+import type { NodeId } from '../../raft/types.ts';
+import { hasCode } from '../lib/errors.ts';
+import type { Mesh } from '../mesh/types.ts';
+import { DOUBT_METHOD, type Doubt } from './types.ts';
+
+/** A shorter silence is a busy thread. */
+const NOTICE_AFTER_MS = 1_000;
+/** The last answer came this long before the unanswered probe; see relay/machine-relay.ts. */
+const PROBE_INTERVAL_MS = 500;
+const DEADLINE_MS = 1_000;
+
+/** Sends one notice per silence and leader. */
+export class SilenceNotice {
+  readonly #mesh: Pick<Mesh, 'self' | 'request'>;
+  /** The leader that has the notice, or is being sent it. */
+  #told: NodeId | undefined;
+
+  constructor(mesh: Pick<Mesh, 'self' | 'request'>) {
+    this.#mesh = mesh;
+  }
+
+  /** Must be called at every tick. */
+  observe(leader: NodeId | undefined, silentMs: number): void {
+    if (silentMs < NOTICE_AFTER_MS) {
+      this.#told = undefined;
+      return;
+    }
+    if (leader === undefined || leader === this.#mesh.self || leader === this.#told) return;
+    this.#told = leader;
+    const doubt: Doubt = { silentMs: silentMs + PROBE_INTERVAL_MS };
+    this.#mesh.request(leader, DOUBT_METHOD, doubt, { deadlineMs: DEADLINE_MS }).catch((error) => {
+      // A leader that does not watch the members yet asks each of them when it begins to.
+      if (!hasCode(error, 'remote-failed', 'not-leader')) this.#told = undefined;
+    });
+  }
+}

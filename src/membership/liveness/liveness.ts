@@ -1,0 +1,129 @@
+/** Composes liveness on one node: its report, the watch while it leads, heartbeats below level 4. */
+
+import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
+import { DOUBT_METHOD, type Doubt } from '../../consensus/types.ts';
+import { QUIET_LEVEL } from '../../consensus/versions.ts';
+import type { Timer } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
+import { type HeartbeatComponents, startHeartbeats } from '../heartbeats.ts';
+import type { VotersFreeSpace } from '../voters-free-space.ts';
+import { MemberWatch } from './member-watch.ts';
+import { OwnReport } from './own-report.ts';
+
+export type LivenessComponents = HeartbeatComponents & {
+  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
+  readonly votersFreeSpace: Pick<VotersFreeSpace, 'tellPeers'>;
+};
+
+/** Interval of the look at this node's own state, which sends nothing unless that has changed. */
+const CHECK_MS = 1_000;
+const DOUBT_DEADLINE_MS = 2_000;
+
+/** Runs from its creation until `stop`. Presences are current only while this node leads. */
+export class Liveness implements NodeLiveness {
+  readonly #components: LivenessComponents;
+  readonly #report: OwnReport;
+  readonly #listeners = new Set<() => void>();
+  readonly #unfollow: () => void;
+  #stopHeartbeats: (() => void) | undefined;
+  #leading = false;
+  #watch: MemberWatch | undefined;
+  /** Outlives its term: to a controller that is still ending, every node would otherwise be lost. */
+  #lastWatch: Pick<MemberWatch, 'presenceOf'> | undefined;
+  #timer: Timer;
+
+  constructor(components: LivenessComponents, nodeName: string) {
+    const { mesh, consensus, clock, readiness } = components;
+    this.#components = components;
+    if (!this.#isQuiet()) this.#stopHeartbeats = startHeartbeats(components, nodeName);
+    this.#report = new OwnReport({
+      mesh,
+      readiness,
+      sendDoubt: () => this.#sendDoubt(),
+      onAsked: () => this.#endHeartbeats(),
+    });
+    mesh.serve(DOUBT_METHOD, async (body, from) => {
+      const { silentMs } = (body ?? {}) as Partial<Doubt>;
+      if (typeof silentMs !== 'number' || !(silentMs >= 0 && silentMs < Infinity)) {
+        throw new SkeinError('config-invalid', 'silentMs must be a number of at least 0');
+      }
+      this.#takeDoubt(from, silentMs);
+    });
+    this.#unfollow = consensus.onLeadership(({ kind }) => {
+      this.#leading = kind === 'gained';
+      this.#endWatch();
+      this.#maybeWatch();
+    });
+    this.#timer = clock.after(0, () => this.#check());
+    // The leader may have asked before this node could answer; this spares the wait for its retry.
+    if (this.#isQuiet()) this.#sendDoubt().catch(() => {});
+  }
+
+  presenceOf(node: string): Presence | undefined {
+    return this.#lastWatch?.presenceOf(node);
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Stops answering for this node, which the leader will then declare lost. */
+  stop(): void {
+    this.#timer.cancel();
+    this.#endHeartbeats();
+    this.#report.stop();
+    this.#unfollow();
+    this.#endWatch();
+  }
+
+  #isQuiet(): boolean {
+    return this.#components.consensus.levels().level >= QUIET_LEVEL;
+  }
+
+  #check(): void {
+    this.#timer = this.#components.clock.after(CHECK_MS, () => this.#check());
+    this.#maybeWatch();
+    void this.#report.check();
+    if (this.#stopHeartbeats === undefined) this.#components.votersFreeSpace.tellPeers();
+  }
+
+  #maybeWatch(): void {
+    if (!this.#leading || this.#watch !== undefined || !this.#isQuiet()) return;
+    const { mesh, store, clock } = this.#components;
+    const ownReport = () => this.#report.give();
+    const onChange = () => {
+      for (const listener of this.#listeners) listener();
+    };
+    this.#watch = new MemberWatch({ mesh, store, clock, ownReport, onChange });
+    this.#lastWatch = this.#watch;
+  }
+
+  #endWatch(): void {
+    this.#watch?.stop();
+    this.#watch = undefined;
+  }
+
+  #endHeartbeats(): void {
+    this.#stopHeartbeats?.();
+    this.#stopHeartbeats = undefined;
+  }
+
+  /** A former leader must refuse: its successor may hold the outdated report. */
+  #takeDoubt(peer: PeerId, silentMs: number): void {
+    if (this.#watch === undefined) {
+      throw new SkeinError('not-leader', 'this node watches no members', { retryable: true });
+    }
+    this.#watch.doubt(peer, silentMs);
+  }
+
+  async #sendDoubt(): Promise<void> {
+    const { mesh, consensus } = this.#components;
+    const { leader } = consensus.status();
+    if (leader === undefined) throw new SkeinError('no-leader', 'no leader is known');
+    if (leader === mesh.self) return this.#takeDoubt(leader, 0);
+    const doubt: Doubt = { silentMs: 0 };
+    await mesh.request(leader, DOUBT_METHOD, doubt, { deadlineMs: DOUBT_DEADLINE_MS });
+  }
+}

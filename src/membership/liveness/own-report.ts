@@ -1,0 +1,85 @@
+/** A node's side of liveness: its report, its doubts about the last one, and its part as a witness. */
+
+import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import {
+  CONFIRM_METHOD,
+  type ConfirmRequest,
+  parseReport,
+  REPORT_METHOD,
+  type Report,
+} from './protocol.ts';
+
+export type OwnReportComponents = {
+  readonly mesh: Pick<Mesh, 'serve' | 'request'>;
+  /** Returns the node's own readiness problems. */
+  readonly readiness: () => ReportedReadiness | 'starting' | undefined;
+  /** Has the leader ask again. Rejects if it may not have got the request. */
+  readonly sendDoubt: () => Promise<unknown>;
+  /** Called at each question, which shows that the cluster needs no heartbeats. */
+  readonly onAsked: () => void;
+};
+
+/** How long a witness waits for the suspect. */
+const WITNESS_MS = 500;
+
+/** Serves the report from its creation until `stop`. */
+export class OwnReport {
+  readonly #components: OwnReportComponents;
+  /** The reports that were given since the last doubt that arrived: the leader may hold any. */
+  readonly #given = new Set<string>();
+  #doubting = false;
+  #stopped = false;
+
+  constructor(components: OwnReportComponents) {
+    const { mesh } = components;
+    this.#components = components;
+    mesh.serve(REPORT_METHOD, async () => this.give());
+    mesh.serve(CONFIRM_METHOD, async (body) => {
+      const { peer } = (body ?? {}) as Partial<ConfirmRequest>;
+      if (typeof peer !== 'string') throw new SkeinError('config-invalid', 'peer is missing');
+      return mesh.request(peer, REPORT_METHOD, null, { deadlineMs: WITNESS_MS }).then(
+        (answer) => parseReport(answer) !== undefined,
+        () => false,
+      );
+    });
+  }
+
+  /** Returns the report for the leader or a witness; undefined after `stop`. */
+  give(): Report | undefined {
+    const report = this.#current();
+    this.#given.add(JSON.stringify(report ?? null));
+    this.#components.onAsked();
+    return report;
+  }
+
+  /** Sends a doubt if a report that was given is outdated. Call it regularly: that also retries. */
+  async check(): Promise<void> {
+    const current = JSON.stringify(this.#current() ?? null);
+    const outdated = [...this.#given].filter((given) => given !== current);
+    if (outdated.length === 0 || this.#doubting) return;
+    this.#doubting = true;
+    for (const given of outdated) this.#given.delete(given);
+    try {
+      await this.#components.sendDoubt();
+    } catch {
+      for (const given of outdated) this.#given.add(given);
+    }
+    this.#doubting = false;
+  }
+
+  /** From now on the leader gets no report, although the links may stay for a while. */
+  stop(): void {
+    this.#stopped = true;
+    void this.check();
+  }
+
+  #current(): Report | undefined {
+    if (this.#stopped) return undefined;
+    const ready = this.#components.readiness();
+    return ready === 'starting'
+      ? { kind: 'starting' }
+      : { kind: 'running', ...(ready && { ready }) };
+  }
+}

@@ -1,0 +1,29 @@
+/** The requests of liveness. The third, DOUBT_METHOD, is defined by consensus, which sends it too. */
+
+import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
+import type { PeerId } from '../../mesh/types.ts';
+
+/** Asks a node's main thread for its Report. */
+export const REPORT_METHOD = 'liveness.report';
+/** Asks a witness whether the peer of a ConfirmRequest gives it a report; answered with a boolean. */
+export const CONFIRM_METHOD = 'liveness.confirm';
+
+export type Report =
+  /** Ready=False, however briefly, would take the running pods out of their Services. */
+  | { readonly kind: 'starting' }
+  /** `ready` becomes the Node's Ready condition. Default: ready. */
+  | { readonly kind: 'running'; readonly ready?: ReportedReadiness };
+
+export type ConfirmRequest = { readonly peer: PeerId };
+
+/** Parses a report from the network; undefined if it is malformed. */
+export function parseReport(value: unknown): Report | undefined {
+  const { kind, ready } = (value ?? {}) as { kind?: unknown; ready?: unknown };
+  if (kind === 'starting') return { kind };
+  if (kind !== 'running') return undefined;
+  if (ready === undefined) return { kind };
+  const { status, reason, message } = (ready ?? {}) as Record<string, unknown>;
+  if (status !== 'True' && status !== 'False') return undefined;
+  if (typeof reason !== 'string' || typeof message !== 'string') return undefined;
+  return { kind, ready: { status, reason, message } };
+}

@@ -1,0 +1,66 @@
+/**
+ * How closely each link is watched. Only the links of the leader are probed at a fixed rate; the
+ * others of a node share a budget, so that its idle traffic does not grow with the cluster. Pure.
+ */
+
+import type { MeshLimits } from './limits.ts';
+import type { LinkPace } from './link-watch.ts';
+import type { PeerId } from './types.ts';
+
+/** The roles in the Raft group, as this node knows them. */
+export type Roles = { readonly leader: PeerId | undefined; readonly voters: readonly PeerId[] };
+
+/** The facts that decide the pace of one link. Both of its ends know them. */
+export type LinkFacts = {
+  readonly self: PeerId;
+  readonly peer: PeerId;
+  /** Undefined while members may expect a heartbeat on every link. */
+  readonly roles: Roles | undefined;
+  /** Number of members, this node included. */
+  readonly members: number;
+  /** True if either end pays for its traffic. */
+  readonly metered: boolean;
+};
+
+/** Idle times in heartbeats: between the leader and a learner, and per link of the budget. */
+const LEARNER_BEATS = 1.5;
+const BUDGET_BEATS = 10;
+/** The same for a metered link. */
+const METERED_LEARNER_BEATS = 30;
+const METERED_BUDGET_BEATS = 120;
+/** A mobile radio that has gone to sleep needs this many times as long to answer. */
+const METERED_ANSWERS = 4;
+
+/** Returns the pace of one link, at this end. */
+export function decideLinkPace(
+  facts: LinkFacts,
+  { heartbeatMs, silenceMs }: Pick<MeshLimits, 'heartbeatMs' | 'silenceMs'>,
+): LinkPace {
+  const { self, peer, roles } = facts;
+  const leads = [self, peer].find((end) => end === roles?.leader);
+  // One end probes, and the other only if that probe is overdue: both at once would cost double.
+  // They give up at the same time.
+  const probesFirst = leads === undefined ? self < peer : leads === self;
+  const slackMs = probesFirst ? 0 : heartbeatMs / 2;
+  const { beats, sleeps } = classify(facts, leads !== undefined);
+  return {
+    idleMs: beats * heartbeatMs + slackMs,
+    reactionMs: heartbeatMs + slackMs,
+    answerMs: (silenceMs - heartbeatMs / 2) * (sleeps ? METERED_ANSWERS : 1) - slackMs,
+  };
+}
+
+function classify(
+  { self, peer, roles, members, metered }: LinkFacts,
+  ofLeader: boolean,
+): { readonly beats: number; readonly sleeps: boolean } {
+  if (roles === undefined) return { beats: 1, sleeps: false };
+  const { voters } = roles;
+  // A voter's link is never spared: the quorum depends on it.
+  if (voters.includes(self) && voters.includes(peer)) {
+    return { beats: ofLeader ? 1 : Math.max(1, voters.length - 2), sleeps: false };
+  }
+  if (ofLeader) return { beats: metered ? METERED_LEARNER_BEATS : LEARNER_BEATS, sleeps: metered };
+  const links = Math.max(1, members - 2);
+  return { beats: links * (metered ? METERED_BUDGET_BEATS : BUDGET_BEATS), sleeps: metered };
+}
