@@ -10,9 +10,11 @@ export type LoopName = 'api' | 'consensus';
 
 /**
  * Interval of a loop's beats, at which it also checks the other: short while one of them is busy.
- * Waking up is nearly the whole cost of a beat, so idle loops beat seldom.
+ * Waking up is nearly the whole cost of a beat, so idle loops beat seldom, and then rest.
  */
-export const BEAT_MS = { busy: 50, idle: 250 };
+export const BEAT_MS = { busy: 50, idle: 250, resting: 5000 };
+/** How long both loops are idle before they rest. */
+const REST_AFTER_MS = 5000;
 
 /** Fields of a loop's slot: whether it is watched, thread id, due time of the next beat, busy. */
 const [WATCHED, THREAD, DUE, BUSY, WIDTH] = [0, 1, 2, 3, 4];
@@ -23,32 +25,56 @@ export function createBeatTable(): SharedArrayBuffer {
   return new SharedArrayBuffer(2 * SLOT_BYTES);
 }
 
+export type LoopBeatsOptions = {
+  readonly name: LoopName;
+  readonly threadId: number;
+  /** Default 5 s. */
+  readonly restAfterMs?: number | undefined;
+};
+
 /** One loop's view of the table. */
 export class LoopBeats {
   readonly #own: Int32Array;
   readonly #other: Int32Array;
   readonly #now: () => number;
+  readonly #restAfterMs: number;
+  /** When one of the loops was last busy; undefined while this one rests. */
+  #busyAtMs: number | undefined;
 
   /** @param now milliseconds, the same in both threads. Default: the monotonic clock. */
   constructor(
     table: SharedArrayBuffer,
-    { name, threadId }: { readonly name: LoopName; readonly threadId: number },
+    { name, threadId, restAfterMs = REST_AFTER_MS }: LoopBeatsOptions,
     now = monotonicMs,
   ) {
     const offset = name === 'api' ? 0 : SLOT_BYTES;
     this.#own = new Int32Array(table, offset, WIDTH);
     this.#other = new Int32Array(table, SLOT_BYTES - offset, WIDTH);
     this.#now = now;
+    this.#restAfterMs = restAfterMs;
+    this.#busyAtMs = now();
     Atomics.store(this.#own, THREAD, threadId);
   }
 
   /** Records a beat of a loop that was busy or idle since the last; returns ms until the next. */
   beat(busy: boolean): number {
-    const nextMs = busy || Atomics.load(this.#other, BUSY) === 1 ? BEAT_MS.busy : BEAT_MS.idle;
+    const nextMs = this.#pace(busy || Atomics.load(this.#other, BUSY) === 1);
     Atomics.store(this.#own, BUSY, busy ? 1 : 0);
     Atomics.store(this.#own, DUE, (this.#now() + nextMs) | 0);
     Atomics.store(this.#own, WATCHED, 1);
+    if (busy) this.#rouseOther();
     return nextMs;
+  }
+
+  /** Calls `listener` whenever the other loop ends the rest of this one, which must beat then. */
+  onRoused(listener: () => void): void {
+    // Nothing changes the thread id, so only a notification ends the wait.
+    const { value } = Atomics.waitAsync(this.#own, THREAD, Atomics.load(this.#own, THREAD));
+    void Promise.resolve(value).then(() => {
+      if (Atomics.load(this.#own, WATCHED) === 0) return;
+      this.onRoused(listener);
+      listener();
+    });
   }
 
   /** Returns the thread id of the other loop if its beat is overdue by `overdueMs`. */
@@ -63,6 +89,28 @@ export class LoopBeats {
   stop(): void {
     Atomics.store(this.#own, WATCHED, 0);
     Atomics.store(this.#own, BUSY, 0);
+    Atomics.notify(this.#own, THREAD);
+  }
+
+  #pace(isEitherBusy: boolean): number {
+    const nowMs = this.#now();
+    if (isEitherBusy) {
+      this.#busyAtMs = nowMs;
+      return BEAT_MS.busy;
+    }
+    if (this.#busyAtMs !== undefined && ((nowMs - this.#busyAtMs) | 0) < this.#restAfterMs) {
+      return BEAT_MS.idle;
+    }
+    this.#busyAtMs = undefined;
+    return BEAT_MS.resting;
+  }
+
+  /** Makes the beat of a resting loop due now: if it is stalled, it will be overdue. */
+  #rouseOther(): void {
+    const nowMs = this.#now();
+    if (((Atomics.load(this.#other, DUE) - nowMs) | 0) <= BEAT_MS.idle) return;
+    Atomics.store(this.#other, DUE, nowMs);
+    Atomics.notify(this.#other, THREAD);
   }
 }
 

@@ -6,6 +6,7 @@
 
 import { createHistogram } from 'node:perf_hooks';
 import { gauge, type Instruments, type Metric } from '../instruments.ts';
+import { busyMs } from './loop-meter.ts';
 
 type Statistic = readonly [Metric, readUs: (lags: Lags, longestTurnUs: number) => number];
 type Lags = ReturnType<typeof createHistogram>;
@@ -71,11 +72,6 @@ export class LoopLag {
     this.#longestTurnMs = Math.max(this.#longestTurnMs, nowMs - this.#lastBusyMs);
     this.#lastBusyMs = nowMs;
   }
-}
-
-/** A clock that stands still while the loop waits for events. */
-function busyMs(): number {
-  return performance.now() - performance.nodeTiming.idleTime;
 }
 
 function statistic(name: string, what: string): Metric {

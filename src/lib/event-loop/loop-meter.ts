@@ -64,6 +64,11 @@ export function threadCpuMs(): number {
   return (user + system) / 1000;
 }
 
+/** A clock that stands still while the loop waits for events. */
+export function busyMs(): number {
+  return performance.now() - performance.nodeTiming.idleTime;
+}
+
 function times() {
   return {
     wallMs: performance.now(),

@@ -3,7 +3,8 @@
  * explain it: CPU time looks like work. Each loop beats, 20 times a second while it is busy; a late
  * beat shows how long the stall was, and whether the thread computed, was blocked or had no
  * processor. The two loops watch each other (`loop-beats.ts`): when one is silent, the other
- * samples its stack (`loop-samples.ts`).
+ * samples its stack (`loop-samples.ts`). Idle loops rest: they beat every 5 s, and work in either
+ * of them ends the rest of both (`loop-alarm.ts`).
  *
  * Alternatives, measured on Node 24 with a node's code loaded: V8's CPU profiler, running all the
  * time so that it can be read after a stall, costs an idle process 0.2 to 0.9 % of a core and 5
@@ -12,8 +13,10 @@
  * stall. A thread only for sampling would cost 8 MiB.
  *
  * Limits: a stall is measured to within one beat; the first after an idle time may go unnoticed
- * below 300 ms, and unsampled below 500. A sample is taken when native code returns (JSON.parse,
- * garbage collection), and shows its caller. A very slow machine leaves stalls unsampled.
+ * below 300 ms, and unsampled below 500. One that ends a rest is always noticed, but sampled only
+ * from the other loop's next turn on, and if it uses no CPU, from its next beat. A pause of a
+ * resting process may go unnoticed below 5 s. A sample is taken when native code returns
+ * (JSON.parse, garbage collection), and shows its caller. A very slow machine leaves stalls unsampled.
  */
 
 import { threadId } from 'node:worker_threads';
@@ -21,6 +24,7 @@ import type { Instruments, Metric } from '../instruments.ts';
 import type { Logger } from '../logger.ts';
 import type { Registry } from '../metrics.ts';
 import { resolveSourcePositions } from '../source-positions.ts';
+import { awaitWork } from './loop-alarm.ts';
 import { BEAT_MS, LoopBeats, type LoopName } from './loop-beats.ts';
 import { LoopLag } from './loop-lag.ts';
 import { LoopMeter, threadCpuMs } from './loop-meter.ts';
@@ -44,6 +48,8 @@ export type LoopWatchOptions = {
   readonly beats: SharedArrayBuffer;
   /** How long after a log line only much longer stalls get another. Default 10 s. */
   readonly quietMs?: number;
+  /** How long both loops are idle before they rest. Default 5 s. */
+  readonly restAfterMs?: number;
 };
 
 export interface LoopWatch {
@@ -109,20 +115,25 @@ class Watch implements LoopWatch {
   #sampling: { readonly sampler: LoopSampler; readonly timer: NodeJS.Timeout } | undefined;
   #timer: NodeJS.Timeout;
   #intervalMs: number = BEAT_MS.busy;
+  /** Present while the loop rests. */
+  #cancelAlarm: (() => number) | undefined;
 
-  constructor({ log, metrics }: LoopWatchComponents, { name, beats, quietMs }: LoopWatchOptions) {
+  constructor({ log, metrics }: LoopWatchComponents, options: LoopWatchOptions) {
+    const { name, beats, quietMs, restAfterMs } = options;
     this.#log = log;
     this.#name = name;
     this.#limiter = new StallLimiter(quietMs);
     this.#instruments = metrics.own;
     metrics.own.declare(STALLS);
     this.#lag = name === 'api' ? new LoopLag(metrics.own) : undefined;
-    this.#beats = new LoopBeats(beats, { name, threadId });
+    this.#beats = new LoopBeats(beats, { name, threadId, restAfterMs });
     this.#timer = this.#beatIn(this.#beats.beat(true));
+    this.#beats.onRoused(() => this.#beat('roused'));
   }
 
   stop(): void {
     clearTimeout(this.#timer);
+    this.#cancelAlarm?.();
     this.#stopSampling();
     this.#lag?.stop();
     this.#beats.stop();
@@ -132,15 +143,22 @@ class Watch implements LoopWatch {
 
   #beatIn(ms: number): NodeJS.Timeout {
     this.#intervalMs = ms;
-    return setTimeout(() => this.#beat(), ms).unref();
+    if (ms === BEAT_MS.resting) {
+      this.#cancelAlarm = awaitWork(() => this.#beat('work'));
+    }
+    return setTimeout(() => this.#beat('timer'), ms).unref();
   }
 
-  #beat(): void {
+  #beat(cause: 'timer' | 'work' | 'roused'): void {
+    clearTimeout(this.#timer);
+    const turnMs = this.#cancelAlarm?.() ?? 0;
+    this.#cancelAlarm = undefined;
     const gap = this.#meter.read();
     const samples = this.#samples.take();
-    const intervalMs = this.#intervalMs;
+    // A beat that ends a rest is late by the turn in which it comes.
+    const intervalMs = Math.min(this.#intervalMs, gap.wallMs - turnMs);
     this.#lag?.record(gap.wallMs - intervalMs);
-    const busy = gap.wallMs - gap.idleMs > gap.wallMs * BUSY_SHARE;
+    const busy = cause === 'work' || gap.wallMs - gap.idleMs > gap.wallMs * BUSY_SHARE;
     this.#timer = this.#beatIn(this.#beats.beat(busy));
     const limits = { intervalMs, limitMs: STALL_MS, sampled: samples.length > 0 };
     const stall = detectStall(gap, limits);

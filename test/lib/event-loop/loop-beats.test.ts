@@ -33,3 +33,23 @@ t.test('loop beats: both loops beat often while one of them is busy', async (t) 
   api.stop();
   t.equal(consensus.beat(false), BEAT_MS.idle);
 });
+
+t.test('loop beats: idle loops rest, until one of them is busy', async (t) => {
+  const { time, api, consensus } = twoLoops();
+  const roused = new Promise<void>((resolve) => consensus.onRoused(resolve));
+  time.nowMs += 4999;
+  t.equal(consensus.beat(false), BEAT_MS.idle);
+  time.nowMs += 1;
+  t.strictSame([api.beat(false), consensus.beat(false)], [BEAT_MS.resting, BEAT_MS.resting]);
+  time.nowMs += 1000;
+  t.equal(api.stalledThread(10), undefined);
+  api.beat(true);
+  time.nowMs += 10;
+  t.equal(api.stalledThread(10), 7, 'a loop that does not follow the call is overdue');
+  // The wait alone does not keep this process alive.
+  const deadline = setTimeout(() => {}, 10_000);
+  await roused;
+  clearTimeout(deadline);
+  t.equal(consensus.beat(false), BEAT_MS.busy);
+  consensus.stop();
+});

@@ -14,8 +14,8 @@ type Line = Partial<StallFacts> & { readonly message: string; readonly metrics?:
  * Starts the program; returns it and a function that waits for the next matching line of its
  * output.
  */
-function start(t: Test) {
-  const child: ChildProcess = spawn(process.execPath, [PROGRAM], {
+function start(t: Test, ...args: string[]) {
+  const child: ChildProcess = spawn(process.execPath, [PROGRAM, ...args], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   t.teardown(async () => {
@@ -74,6 +74,15 @@ t.test('loop watch: a stall names the function that held the loop, in either thr
   say('metrics');
   const { metrics = '' } = await line(({ message }) => message === 'metrics');
   t.match(metrics, /skein_event_loop_stall_seconds_count\{loop="api",cause="\w+"\} \d/);
+});
+
+t.test('loop watch: a stall that ends a rest is measured and sampled', async (t) => {
+  const { line, say } = start(t, 'resting');
+  await line(({ message }) => message === 'resting');
+  say('api compute');
+  const stall = await line((each) => stallOf('api')(each) && Number(each.cpuMs) > 200);
+  t.ok(names(stall, 'computeForLong test/support/watched-loops.ts:'), JSON.stringify(stall));
+  t.ok(Number(stall.stallMs) >= 1000);
 });
 
 t.test('loop watch: a call that does not return is told apart from computing', async (t) => {
