@@ -7,6 +7,7 @@
 import { chmod, rm } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
+import { checkOnlyWhileConnected } from '../lib/connection-checks.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { isRecord } from '../lib/is-record.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -78,6 +79,7 @@ export async function serveControl(
       },
     );
   });
+  checkOnlyWhileConnected(server);
   // A large body may take any time.
   server.requestTimeout = 0;
   // Prevents other users from connecting between bind and chmod.

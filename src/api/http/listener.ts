@@ -10,6 +10,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
+import { checkOnlyWhileConnected } from '../../lib/connection-checks.ts';
 import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
@@ -177,6 +178,7 @@ function createTlsServer({ logger, clock }: ListenerComponents, options: Listene
     // Other upgrades (h2c) may be ignored; accepting them would lose the request's body.
     shouldUpgradeCallback: (request) => UPGRADES.test(request.headers.upgrade ?? ''),
   });
+  checkOnlyWhileConnected(server);
   server.maxConnections = connectionsMax;
   server.on('connection', (socket: Socket) => setTcpUserTimeout(socket, UNACKNOWLEDGED_MS));
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => refuse(error, socket, clock));
