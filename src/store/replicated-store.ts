@@ -77,6 +77,7 @@ export function createReplicatedStore(
     watch: (prefix, from, sink) => state.watch(prefix, from, sink),
     readBarrier: (barrier) => consensus.readBarrier(barrier),
     waitForRevision,
+    onRevision: (revision, listener) => state.onRevision(revision, listener),
     async transact(transaction, transactOptions) {
       const fault = transactionFault(transaction);
       if (fault !== undefined)

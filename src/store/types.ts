@@ -203,6 +203,8 @@ export interface Store extends StoreReader {
     revision: Revision,
     options: { readonly deadlineMs: number; readonly signal?: AbortSignal },
   ): Promise<void>;
+  /** Calls `listener` once `revision` is applied here; the returned function cancels that. */
+  onRevision(revision: Revision, listener: () => void): () => void;
   /**
    * Claims the fence `name` for `term`: once applied, transactions of older terms are refused. Also
    * a barrier for the new leader.

@@ -254,6 +254,17 @@ t.test('watch: a quiet one gets a bookmark before the window moves past it', asy
   again.close();
 });
 
+t.test('watch: without writes the next timer is that of the next bookmark', async (t) => {
+  const harness = await setUp();
+  const resourceVersion = String(harness.store.revision());
+  const stream = await watch(harness, { resourceVersion, allowWatchBookmarks: true });
+  harness.clock.advance(1_000);
+  t.equal(harness.clock.msToNext(), 59_000);
+  harness.clock.advance(59_000);
+  t.strictSame(await stream.next(1), [`BOOKMARK ${resourceVersion}`]);
+  stream.close();
+});
+
 t.test('watch: a bookmark never precedes undelivered events', async (t) => {
   const harness = await setUp();
   const { verbs, context, target } = harness;
