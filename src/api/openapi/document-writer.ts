@@ -8,44 +8,56 @@ import type { Dialect } from './custom-schemas.ts';
 import { PathWriter } from './paths.ts';
 import { SchemaCollector } from './schemas.ts';
 
-/** The share of an aggregated API in the version 2 document: JSON texts by name. */
-export type V2Part = {
+/** A share of a document: JSON texts by name. */
+export type Part = {
   readonly paths: ReadonlyMap<string, Buffer>;
   readonly definitions: ReadonlyMap<string, Buffer>;
-  readonly etag: string;
 };
 
+/** The share of an aggregated API in the version 2 document. */
+export type V2Part = Part & { readonly etag: string };
+
 export type WriterOptions = {
-  /** Local definitions replace theirs of the same name. Default none. */
-  readonly parts?: readonly V2Part[];
   readonly dialect: Dialect;
   readonly info: object;
   /** Yields to the event loop when due. */
   readonly pause: () => Promise<void>;
 };
 
+/** Copied between two looks at the time budget. */
+const COPY_BYTES = 256 * 1024;
 const SECURITY = {
   BearerToken: { type: 'apiKey', in: 'header', name: 'authorization', description: 'Bearer token' },
 };
 
-/** The JSON text of a document that describes `servings`. */
-export async function writeDocument(
+/** The part that describes `servings`, with all types that they refer to. */
+export async function writePart(
   servings: Iterable<Serving>,
-  { dialect, info, pause, parts = [] }: WriterOptions,
-): Promise<Buffer> {
+  { dialect, pause }: WriterOptions,
+): Promise<Part> {
   const collector = new SchemaCollector(dialect);
   const writer = new PathWriter(dialect, collector);
-  const paths = new Map(parts.flatMap((part) => [...part.paths]));
-  const schemas = new Map(parts.flatMap((part) => [...part.definitions]));
+  const paths = new Map<string, Buffer>();
+  const definitions = new Map<string, Buffer>();
   for (const serving of servings) {
     await pause();
     for (const [path, item] of Object.entries(writer.paths(serving))) paths.set(path, json(item));
-    for (const [name, schema] of collector.takeCustom()) schemas.set(name, json(schema));
+    for (const [name, schema] of collector.takeCustom()) definitions.set(name, json(schema));
   }
   for (const [name, schema] of collector.schemas()) {
     await pause();
-    schemas.set(name, json(schema));
+    definitions.set(name, json(schema));
   }
+  return { paths, definitions };
+}
+
+/** The JSON text of a document. Of entries with the same name, that of the last part counts. */
+export async function writeDocument(
+  parts: readonly Part[],
+  { dialect, info, pause }: WriterOptions,
+): Promise<Buffer> {
+  const paths = new Map(parts.flatMap((part) => [...part.paths]));
+  const schemas = new Map(parts.flatMap((part) => [...part.definitions]));
   const sorted = [...schemas].sort(([a], [b]) => (a < b ? -1 : 1));
   const isV2 = dialect === 'v2';
   const head = isV2 ? { swagger: '2.0', info } : { openapi: '3.0.0', info };
@@ -61,8 +73,11 @@ export async function writeDocument(
   ];
   const text = Buffer.allocUnsafeSlow(pieces.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
+  let pausedAt = 0;
   for (const piece of pieces) {
     end += piece.copy(text, end);
+    if (end - pausedAt < COPY_BYTES) continue;
+    pausedAt = end;
     await pause();
   }
   return text;

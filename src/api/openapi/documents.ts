@@ -16,7 +16,14 @@ import type { Exchange } from '../http/exchange.ts';
 import { mediaRanges } from '../http/negotiate.ts';
 import { failure } from '../status.ts';
 import type { Dialect } from './custom-schemas.ts';
-import { type V2Part, writeDocument } from './document-writer.ts';
+import { DocumentCache, type Planned } from './document-cache.ts';
+import {
+  type Part,
+  type V2Part,
+  type WriterOptions,
+  writeDocument,
+  writePart,
+} from './document-writer.ts';
 import { encodeInWorker } from './protobuf.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
 import { OPENAPI_V3_PROTOBUF, OPENAPI_V3_PROTOBUF_ASKED } from './v3-protobuf.ts';
@@ -36,36 +43,24 @@ const V3 = '/openapi/v3';
 const SLICE_MS = 8;
 
 type Form = 'json' | 'protobuf';
-/** A document that may not have been written yet. `name` stays the same when its content changes. */
-type Planned = {
-  readonly name: string;
-  readonly etag: string;
-  readonly write: () => Promise<Buffer>;
-};
 /** The ETag of a group version's document, valid as long as its kinds are the same. */
 type Tagged = { readonly kinds: readonly ResourceKind[]; readonly etag: string };
-
-/** How long a document stays after its last use. */
-const KEEP_MS = 300_000;
-
-type CachedDocument = {
-  readonly etag: string;
-  readonly document: Promise<Document>;
-  usedMs: number;
-};
 
 /** Serves /openapi/v2 and /openapi/v3. */
 export class OpenApiDocuments {
   readonly #catalog: KindCatalog;
   readonly #clock: Clock;
   readonly #info: object;
-  readonly #written: DocumentCache;
+  readonly #written: DocumentCache<Buffer>;
+  /** The built-in kinds' part of version 2, which a changed definition leaves as it is. */
+  readonly #builtIn: DocumentCache<Part>;
   readonly #tags = new Map<string, Tagged>();
 
   constructor(catalog: KindCatalog, skeinVersion: string, clock: Clock = systemClock) {
     this.#catalog = catalog;
     this.#clock = clock;
     this.#written = new DocumentCache(clock);
+    this.#builtIn = new DocumentCache(clock);
     const { major, minor, patch } = KUBERNETES_VERSION;
     this.#info = {
       title: 'Kubernetes',
@@ -98,14 +93,14 @@ export class OpenApiDocuments {
     const contentType = form === 'json' ? 'application/json' : inProtobuf;
     const document = holdsDocument(exchange.request, planned.etag)
       ? { etag: planned.etag, bytes: Buffer.alloc(0) }
-      : await this.#written.get(planned);
+      : await this.#documentOf(planned);
     await sendDocument(exchange, document, { immutable, contentType });
     return true;
   }
 
   /** The local API in version 2. */
   async v2(): Promise<Document> {
-    return this.#written.get(await this.#planV2([]));
+    return this.#documentOf(await this.#planV2([]));
   }
 
   /** The index of the version 3 documents. */
@@ -127,10 +122,14 @@ export class OpenApiDocuments {
   /** The document of `api/v1` or `apis/<group>/<version>`; undefined if nothing is served there. */
   async groupVersion(name: string): Promise<Document | undefined> {
     const planned = await this.#planV3(name);
-    return planned && this.#written.get(planned);
+    return planned && this.#documentOf(planned);
   }
 
-  async #planV2(remote: readonly RemoteOpenApi[]): Promise<Planned> {
+  async #documentOf(planned: Planned<Buffer>): Promise<Document> {
+    return { bytes: await this.#written.get(planned), etag: planned.etag };
+  }
+
+  async #planV2(remote: readonly RemoteOpenApi[]): Promise<Planned<Buffer>> {
     const parts = (await Promise.all(remote.map((one) => one.v2Part()))).flatMap(
       (one) => one ?? [],
     );
@@ -141,28 +140,48 @@ export class OpenApiDocuments {
     return {
       name: V2,
       etag: hashOf([V2, ...tags]),
-      write: () => this.#writeJson(servings, 'v2', parts),
+      write: () => this.#writeV2(servings, parts),
     };
   }
 
-  async #planV3(name: string): Promise<Planned | undefined> {
+  async #planV3(name: string): Promise<Planned<Buffer> | undefined> {
     const servings = this.#servings(name);
     if (servings.length === 0) return undefined;
     const etag = await this.#tagOf(name, servings);
-    return { name, etag, write: () => this.#writeJson(servings, 'v3') };
+    return { name, etag, write: () => this.#writeV3(servings) };
   }
 
-  #inProtobuf(json: Planned, dialect: Dialect): Planned {
-    const write = async () => encodeInWorker((await this.#written.get(json)).bytes, dialect);
+  #inProtobuf(json: Planned<Buffer>, dialect: Dialect): Planned<Buffer> {
+    const write = async () => encodeInWorker(await this.#written.get(json), dialect);
     return { name: `${json.name} protobuf`, etag: hashOf([json.etag, 'protobuf']), write };
   }
 
-  #writeJson(
-    servings: readonly Serving[],
-    dialect: Dialect,
-    parts: readonly V2Part[] = [],
-  ): Promise<Buffer> {
-    return writeDocument(servings, { dialect, parts, info: this.#info, pause: this.#slices() });
+  /** Local types replace those of aggregated APIs, and built-in ones those of custom resources. */
+  async #writeV2(servings: readonly Serving[], remote: readonly Part[]): Promise<Buffer> {
+    const options = this.#writerOptions('v2');
+    const builtIn = servings.filter(({ kind }) => kind.custom === undefined);
+    const custom = servings.filter(({ kind }) => kind.custom !== undefined);
+    const write = () => writePart(builtIn, options);
+    if (custom.length + remote.length === 0) return writeDocument([await write()], options);
+    // They are fixed, but an aggregated API may hide some.
+    const etag = builtIn
+      .map(({ kind, served = kind }) => `${served.group}/${served.version}`)
+      .join();
+    const parts = [
+      ...remote,
+      await writePart(custom, options),
+      await this.#builtIn.get({ name: V2, etag, write }),
+    ];
+    return writeDocument(parts, options);
+  }
+
+  async #writeV3(servings: readonly Serving[]): Promise<Buffer> {
+    const options = this.#writerOptions('v3');
+    return writeDocument([await writePart(servings, options)], options);
+  }
+
+  #writerOptions(dialect: Dialect): WriterOptions {
+    return { dialect, info: this.#info, pause: this.#slices() };
   }
 
   /**
@@ -179,7 +198,7 @@ export class OpenApiDocuments {
     const kinds = servings.map(({ kind }) => kind);
     const known = this.#tags.get(name);
     if (known !== undefined && sameItems(known.kinds, kinds)) return known.etag;
-    const { etag } = documentOf(await this.#writeJson(servings, 'v3'));
+    const { etag } = documentOf(await this.#writeV3(servings));
     this.#tags.set(name, { kinds, etag });
     return etag;
   }
@@ -237,52 +256,4 @@ function formOf(accept: string | undefined, protobuf: ReadonlySet<string>): Form
     'NotAcceptable',
     'OpenAPI documents are served as application/json and in protobuf',
   );
-}
-
-/**
- * Cache of recently requested documents, with one state of each: version 2 may have tens of
- * megabytes, and changes with every definition and every document of an aggregated API.
- */
-class DocumentCache {
-  readonly #clock: Clock;
-  readonly #kept = new Map<string, CachedDocument>();
-  #sweeping = false;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** The number of cached documents. */
-  get size(): number {
-    return this.#kept.size;
-  }
-
-  /** The document with that ETag. Concurrent requests share one `write`. */
-  get({ name, etag, write }: Planned): Promise<Document> {
-    const usedMs = this.#clock.monotonicMs();
-    const present = this.#kept.get(name);
-    if (present?.etag === etag) {
-      present.usedMs = usedMs;
-      return present.document;
-    }
-    const document = write().then((bytes) => ({ bytes, etag }));
-    this.#kept.set(name, { etag, document, usedMs });
-    // The next request tries again.
-    document.catch(() => this.#kept.get(name)?.document === document && this.#kept.delete(name));
-    this.#sweepLater();
-    return document;
-  }
-
-  #sweepLater(): void {
-    if (this.#sweeping || this.#kept.size === 0) return;
-    this.#sweeping = true;
-    this.#clock.after(KEEP_MS, () => {
-      this.#sweeping = false;
-      const oldestMs = this.#clock.monotonicMs() - KEEP_MS;
-      for (const [name, { usedMs }] of this.#kept) {
-        if (usedMs <= oldestMs) this.#kept.delete(name);
-      }
-      this.#sweepLater();
-    });
-  }
 }

@@ -139,3 +139,29 @@ t.test('many definitions: the cost of deleting one does not depend on their numb
   const [few, many] = [await costEach(10), await costEach(60)];
   t.ok(many < 1.5 * few, `${few} objects are read for each of 10, ${many} for each of 60`);
 });
+
+t.test(
+  'many definitions: a change does not write the built-in kinds of version 2 again',
+  async (t) => {
+    const store = createLocalStore();
+    const [first, second] = sampleDefinitions({ count: 2, bytesMax: 3_000 });
+    if (first === undefined || second === undefined) throw new Error('there are definitions');
+    const live = new LiveKinds({ store, builtIn: allKinds, logger: silentLogger });
+    const documents = new OpenApiDocuments(new KindCatalog(live), '0', new VirtualClock());
+    const without = JSON.parse((await documents.v2()).bytes.toString());
+    await putDefinitions(store, [first]);
+    await documents.v2();
+    await putDefinitions(store, [second]);
+    const calls = t.capture(JSON, 'stringify', JSON.stringify);
+    const text = (await documents.v2()).bytes.toString();
+    const written = calls().reduce(
+      (sum, call) => sum + ('returned' in call ? String(call.returned).length : 0),
+      0,
+    );
+    t.ok(written < text.length / 5, `${written} of ${text.length} characters were written`);
+    const { paths, definitions } = JSON.parse(text);
+    t.ok(paths[`/apis/${second.spec.group}/v1/${second.spec.names.plural}`]);
+    t.ok(Object.keys(without.paths).every((path) => path in paths));
+    t.has(definitions, without.definitions);
+  },
+);
