@@ -5,13 +5,13 @@
  */
 
 import { statfs } from 'node:fs/promises';
-import type { Clock, Timer } from '../lib/clock.ts';
+import type { Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { type AfterWriteComponents, afterWrite } from '../store/after-write.ts';
 import type { Growth, WriteGate } from '../store/write-gate.ts';
 
-export type FreeSpaceComponents = {
-  readonly clock: Clock;
+export type FreeSpaceComponents = AfterWriteComponents & {
   readonly log: Logger;
   /** Returns the free bytes for unprivileged users on the disk of `directory`. Default: statfs. */
   readonly freeBytes?: (directory: string) => Promise<number>;
@@ -28,8 +28,10 @@ export type FreeSpaceOptions = {
 /** Free space that is below the reserve. */
 export type DiskShortage = { readonly freeMib: number; readonly reserveMib: number };
 
-/** Interval of the checks. */
-const INTERVAL_MS = 2_000;
+/** Interval of the checks while the store is written, and at most while it is not. */
+const INTERVAL_MS = { written: 2_000, idle: 30_000 };
+/** Other programs may fill the disk this fast, so one that is nearly full is checked often. */
+const FILL_BYTES_PER_MS = 100_000;
 /** Interval of reminders during a shortage. */
 const REMIND_MS = 60_000;
 
@@ -87,7 +89,7 @@ export class FreeSpace implements WriteGate {
   }
 
   async #measure(): Promise<void> {
-    const { clock, log, freeBytes = askKernel } = this.#components;
+    const { log, freeBytes = askKernel } = this.#components;
     try {
       this.#freeBytes = await freeBytes(this.#options.directory);
       this.#report();
@@ -96,7 +98,9 @@ export class FreeSpace implements WriteGate {
       log.debug({ error: messageOf(error) }, 'free disk space could not be read');
     }
     if (this.#stopped) return;
-    this.#timer = clock.after(INTERVAL_MS, () => void this.#measure());
+    const fullInMs = (this.#freeBytes - this.#options.reserveBytes) / FILL_BYTES_PER_MS;
+    const delays = { earliestMs: INTERVAL_MS.written, latestMs: Math.min(INTERVAL_MS.idle, fullInMs) };
+    this.#timer = afterWrite(this.#components, delays, () => void this.#measure());
   }
 
   #report(): void {

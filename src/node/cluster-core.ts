@@ -156,7 +156,7 @@ async function openStore(
 ): Promise<Pick<ClusterCore, 'store' | 'quota' | 'freeSpace' | 'votersFreeSpace'>> {
   const quota = new SpaceQuota(state, { quotaBytes: config.storeQuotaMib * 1024 ** 2 });
   const freeSpace = new FreeSpace(
-    { clock, log },
+    { clock, log, store: state },
     {
       directory,
       reserveBytes: config.diskReserveMib * 1024 ** 2,
