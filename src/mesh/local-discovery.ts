@@ -40,6 +40,7 @@ export type LocalDiscoveryOptions = DiscoveryOptions & {
 };
 
 const MAGIC = Buffer.from('skein-call-1\n', 'latin1');
+/** Interval of the checks, which run only while a majority may be missing. */
 const TICK_MS = 1000;
 const PATIENCE_MS = 3000;
 /**
@@ -47,7 +48,7 @@ const PATIENCE_MS = 3000;
  */
 const QUICK_CALLS = 10;
 const SELDOM_MS = 10_000;
-/** Beacons processed per tick; more are dropped as noise. */
+/** Beacons processed within TICK_MS; more are dropped as noise. */
 const CALLS_PER_TICK_MAX = 64;
 
 export class LocalDiscovery {
@@ -57,7 +58,7 @@ export class LocalDiscovery {
   #missingSinceMs: number | undefined;
   #calls = 0;
   #calledMs = Number.NEGATIVE_INFINITY;
-  #heard = 0;
+  #heard = { sinceMs: Number.NEGATIVE_INFINITY, calls: 0 };
   #stopped = false;
 
   constructor(options: LocalDiscoveryOptions) {
@@ -70,7 +71,7 @@ export class LocalDiscovery {
       const socket = await this.#options.open((packet) => this.#onPacket(packet));
       if (this.#stopped) return socket.close();
       this.#socket = socket;
-      this.#schedule();
+      this.reachChanged();
     } catch (error) {
       this.#options.log.warn({ error }, 'discovery on the local network is not available');
     }
@@ -82,15 +83,17 @@ export class LocalDiscovery {
     this.#socket?.close();
   }
 
-  #schedule(): void {
-    this.#timer = this.#options.clock.after(TICK_MS, () => {
+  /** Must be called when a member is added, removed, connected or disconnected. */
+  reachChanged(): void {
+    if (this.#stopped || this.#socket === undefined) return;
+    this.#timer ??= this.#options.clock.after(TICK_MS, () => {
+      this.#timer = undefined;
       this.#tick();
-      if (!this.#stopped) this.#schedule();
+      if (this.#missingSinceMs !== undefined) this.reachChanged();
     });
   }
 
   #tick(): void {
-    this.#heard = 0;
     const { clock, reach, log, patienceMs = PATIENCE_MS } = this.#options;
     const { members, connected } = reach();
     const nowMs = clock.monotonicMs();
@@ -114,10 +117,12 @@ export class LocalDiscovery {
   }
 
   #onPacket(packet: Uint8Array): void {
-    const { isMember, own, onBeacon } = this.#options;
+    const { clock, isMember, own, onBeacon } = this.#options;
     if (this.#stopped || packet.length > MAGIC.length + ENVELOPE_BYTES_MAX) return;
     if (!MAGIC.equals(packet.subarray(0, MAGIC.length))) return;
-    if (++this.#heard > CALLS_PER_TICK_MAX) return;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#heard.sinceMs >= TICK_MS) this.#heard = { sinceMs: nowMs, calls: 0 };
+    if (++this.#heard.calls > CALLS_PER_TICK_MAX) return;
     const record = readAddresses(packet.subarray(MAGIC.length));
     if (record === undefined || record.peer === own()?.peer || !isMember(record.peer)) return;
     onBeacon(record);

@@ -180,9 +180,7 @@ class Libp2pMesh implements MeshNode {
         servedMax: this.#limits.requestsServedMax,
       });
     });
-    table.onPeer(({ kind, peer }) => {
-      if (kind === 'connected') this.#peerAddresses.sendAllRecords(peer);
-    });
+    table.onPeer((event) => this.#peerAddresses.onPeer(event));
     await this.#peerAddresses.start(this.addresses());
   }
 

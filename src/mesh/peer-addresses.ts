@@ -9,7 +9,7 @@ import { AddressBook } from './address-book.ts';
 import { AddressExchange } from './address-exchange.ts';
 import type { Identity } from './identity.ts';
 import { type DiscoveryOptions, LocalDiscovery } from './local-discovery.ts';
-import type { PeerId, PeerInfo } from './types.ts';
+import type { PeerEvent, PeerId, PeerInfo } from './types.ts';
 
 export type PeerAddressesComponents = {
   readonly identity: Identity;
@@ -68,14 +68,16 @@ export class PeerAddresses {
 
   /** Updates the set of members. */
   async follow(members: ReadonlySet<PeerId>): Promise<void> {
+    this.#discovery?.reachChanged();
     const known = await this.#book.follow(members);
     // Records from the file are new to this process only, so they are not forwarded.
     for (const { peer, addresses } of known) this.#components.locate(peer, addresses);
   }
 
-  /** Sends all records to a member that has just connected. */
-  sendAllRecords(peer: PeerId): void {
-    this.#exchange.sendAllRecords(peer);
+  /** A member that has just connected gets all records. */
+  onPeer({ kind, peer }: PeerEvent): void {
+    if (kind === 'connected') this.#exchange.sendAllRecords(peer);
+    this.#discovery?.reachChanged();
   }
 
   /** Handles `ADDRESSES_METHOD`. */

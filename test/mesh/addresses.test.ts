@@ -205,13 +205,13 @@ async function caller(t: Test, members: number) {
   await discovery.start();
   t.teardown(() => discovery.stop());
   const socket = await open(() => {});
-  return { clock, packets, reach, calls, known, socket };
+  return { clock, packets, reach, calls, known, socket, discovery };
 }
 
 t.test(
   'discovery: only a node without a majority sends beacons, soon at first, then seldom',
   async (t) => {
-    const { clock, packets, reach } = await caller(t, 4);
+    const { clock, packets, reach, discovery } = await caller(t, 4);
     clock.advance(2500);
     t.equal(packets.length, 0, 'a restart of the others is waited for');
     clock.advance(2500);
@@ -222,7 +222,9 @@ t.test(
     reach.connected = 2;
     clock.advance(60_000);
     t.equal(packets.length, minute, 'a majority needs no call, though two are missing');
+    t.equal(clock.msToNext(), undefined, 'and no timer');
     reach.connected = 1;
+    discovery.reachChanged();
     clock.advance(5000);
     t.ok(packets.length > minute);
   },
