@@ -59,7 +59,10 @@ import {
   createNodeIpamController,
   type NodeIpamOptions,
 } from './node-ipam/node-ipam-controller.ts';
-import { createNodeLeasesController } from './node-leases/node-leases-controller.ts';
+import {
+  createNodeLeasesController,
+  type NodeLeasesOptions,
+} from './node-leases/node-leases-controller.ts';
 import {
   createNodeLifecycleController,
   type NodeLifecycleOptions,
@@ -113,8 +116,8 @@ export type ControllersOptions = {
   readonly kubernetesService?: KubernetesServiceOptions;
   readonly loadBalancer?: LoadBalancerOptions;
   readonly nodeIpam?: NodeIpamOptions;
-  /** Absent or 0: nodes get no Leases. */
-  readonly nodeLeaseDurationSeconds?: number;
+  /** Absent, or a duration of 0: nodes get no Leases. */
+  readonly nodeLeases?: NodeLeasesOptions;
   readonly nodeLifecycle?: NodeLifecycleOptions;
   readonly persistentVolumes?: PersistentVolumesOptions;
   readonly podGc?: PodGcOptions;
@@ -127,7 +130,7 @@ export function createControllers(
   options: ControllersOptions,
 ): readonly Controller[] {
   const { kinds, caCertificate, certificateSigner, usage } = options;
-  const { aggregator, nodeLeaseDurationSeconds: leaseSeconds } = options;
+  const { aggregator, nodeLeases } = options;
   return [
     createNamespaceController(deps, { kinds, aggregator }),
     createRolesController(deps),
@@ -171,7 +174,7 @@ export function createControllers(
     createResourceClaimsController(deps),
     createGarbageCollectorController(deps, { kinds, aggregator }),
     ...(aggregator ? [createApiServicesController(deps, aggregator)] : []),
-    ...(leaseSeconds ? [createNodeLeasesController(deps, leaseSeconds)] : []),
+    ...(nodeLeases?.leaseDurationSeconds ? [createNodeLeasesController(deps, nodeLeases)] : []),
     createPodGcController(deps, options.podGc),
     createEventTtlController(deps, { ...declaredTtl(kinds), ...options.eventTtl }),
   ];

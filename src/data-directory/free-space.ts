@@ -99,7 +99,10 @@ export class FreeSpace implements WriteGate {
     }
     if (this.#stopped) return;
     const fullInMs = (this.#freeBytes - this.#options.reserveBytes) / FILL_BYTES_PER_MS;
-    const delays = { earliestMs: INTERVAL_MS.written, latestMs: Math.min(INTERVAL_MS.idle, fullInMs) };
+    const delays = {
+      earliestMs: INTERVAL_MS.written,
+      latestMs: Math.min(INTERVAL_MS.idle, fullInMs),
+    };
     this.#timer = afterWrite(this.#components, delays, () => void this.#measure());
   }
 

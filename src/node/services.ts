@@ -27,6 +27,7 @@ import { agentOptions } from './agents/agent-options.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
 import { membersPort } from './agents/members-port.ts';
+import { connectNodeLeases } from './agents/node-leases.ts';
 import { objectApiPort } from './agents/object-api-port.ts';
 import { openPodPorts } from './agents/pod-ports.ts';
 import type { NodeContext } from './context.ts';
@@ -74,7 +75,9 @@ export async function startServices(context: NodeContext): Promise<Services> {
     actors,
     status,
   });
+  const leases = connectNodeLeases({ ...core, clock, log }, config.nodeLeaseDurationSeconds);
   const api = await startApi(context, local, {
+    leaseReaders: leases.readers,
     streamsFor,
     internals: serveNodeInternals({ mesh, store, metrics, details: pods.details }, config),
     health: health.checks,
@@ -103,6 +106,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   );
   stops.add('liveness', async () => liveness.stop());
   startControllers(context, {
+    leaseRequests: leases.requests,
     liveness,
     actors,
     client,

@@ -25,7 +25,7 @@ export const KUBELET_SETTINGS = {
   },
   nodeLeaseDurationSeconds: {
     describe:
-      'duration of the node Leases, in seconds; the leader renews them after three quarters of it, for other programs to read; 0: no Leases',
+      'duration of the node Leases, in seconds; while a program reads them they are renewed after three quarters of it; 0: no Leases',
     shownDefault: '40',
     fallback: () => 40,
     read: whole(0, 86_400),

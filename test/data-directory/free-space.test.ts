@@ -51,7 +51,12 @@ t.test(
 t.test('free space: if free space is unknown, no write is refused', async (t) => {
   const clock = new VirtualClock();
   const broken = new FreeSpace(
-    { clock, store: createLocalStore(), log: silentLogger, freeBytes: () => Promise.reject(new Error('gone')) },
+    {
+      clock,
+      store: createLocalStore(),
+      log: silentLogger,
+      freeBytes: () => Promise.reject(new Error('gone')),
+    },
     { directory: '/data', reserveBytes: MIB },
   );
   await broken.start();

@@ -1,71 +1,72 @@
-/** Renews the Leases of all nodes that the leader hears, in rounds. */
+/** Renews the Leases of all nodes that the leader hears, in the rounds in which they have a reader. */
 
 import { runReconciler } from '../../../src/client/reconciler.ts';
-import type { Client } from '../../../src/client/types.ts';
-import type { Node } from '../../common/kinds.ts';
-import { type ControllerDeps, controller } from '../common/controller.ts';
+import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
+import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
+import { isHeard, LEASE_NAMESPACE, periodMsOf, renewedLease, roundStartMs } from './rounds.ts';
 
-type Round = {
-  readonly nowMs: number;
-  readonly periodMs: number;
+/** The requests of the nodes that serve readers of Leases. */
+export interface LeaseRequests {
+  /** False while some node may not send them: then every round is written. */
+  areSent(): boolean;
+  /** Answers them with `renew`, which resolves with the ms until the next round, until `signal`. */
+  answer(renew: () => Promise<number>, signal: AbortSignal): void;
+}
+
+export type NodeLeasesOptions = {
   readonly leaseDurationSeconds: number;
+  readonly requests: LeaseRequests;
 };
 
 const NAME = 'node-leases';
-const NAMESPACE = 'kube-node-lease';
-/** The rest of the duration is the reserve for an election. */
-const RENEW_AFTER_SHARE = 0.75;
-const all = () => ['all'];
+const ALL = 'all';
+const all = () => [ALL];
 
 /** Creates the controller of node Leases. */
-export function createNodeLeasesController(deps: ControllerDeps, leaseDurationSeconds: number) {
-  const periodMs = leaseDurationSeconds * 1000 * RENEW_AFTER_SHARE;
+export function createNodeLeasesController(deps: ControllerDeps, options: NodeLeasesOptions) {
+  const { leaseDurationSeconds, requests } = options;
   return controller(deps, { name: NAME, component: 'node-controller' }, (context) => {
-    const { client, clock } = context;
+    const mutex = new KeyedMutex();
+    const renew = async () => {
+      const release = await mutex.take(ALL, context.signal);
+      return renewDue(context, leaseDurationSeconds).finally(release);
+    };
+    requests.answer(renew, context.signal);
     return runReconciler({
       ...context,
       name: NAME,
       concurrency: 1,
       // One Lease that cannot be written must not let the others expire.
-      backoff: { initialMs: 100, maxMs: periodMs / 6 },
+      backoff: { initialMs: 100, maxMs: periodMsOf(leaseDurationSeconds) / 6 },
       watches: [
         {
           kind: 'Node',
           keys: all,
-          filter: (event) => event.type !== 'modified' || !isHeard(event.previous),
+          filter: (event) =>
+            event.type !== 'modified' || isHeard(event.previous) !== isHeard(event.object),
         },
         { kind: 'Lease', keys: all, since: 'now', filter: ({ type }) => type === 'deleted' },
       ],
       reconcile: async () => {
-        const round = { nowMs: clock.nowMs(), periodMs, leaseDurationSeconds };
-        const nodes = client.informer('Node').list().filter(isHeard);
-        await Promise.all(nodes.map((node) => maybeRenew(client, node, round)));
-        const nextMs = round.nowMs - (round.nowMs % periodMs) + periodMs;
-        return { kind: 'again', afterMs: Math.min(periodMs, Math.max(0, nextMs - clock.nowMs())) };
+        const afterMs = await renew();
+        return requests.areSent() ? { kind: 'done' } : { kind: 'again', afterMs };
       },
     }).stopped;
   });
 }
 
-/** A node that reports Ready=False is alive. */
-function isHeard({ status }: Node): boolean {
-  return (
-    status?.conditions?.some((one) => one.type === 'Ready' && one.status !== 'Unknown') ?? false
-  );
-}
-
-async function maybeRenew(client: Client, node: Node, round: Round): Promise<void> {
-  const { nowMs, periodMs, leaseDurationSeconds } = round;
-  const { name, uid = '' } = node.metadata;
-  const present = client.informer('Lease').get({ namespace: NAMESPACE, name });
-  const renewedMs = Date.parse(present?.spec?.renewTime ?? '');
-  const isOfRound = Math.floor(renewedMs / periodMs) === Math.floor(nowMs / periodMs);
-  if (isOfRound && present?.spec?.leaseDurationSeconds === leaseDurationSeconds) return;
-  const ownerReferences = [{ apiVersion: 'v1', kind: 'Node', name, uid }];
-  const renewTime = new Date(nowMs).toISOString().replace('Z', '000Z');
-  const lease = {
-    metadata: { ...present?.metadata, namespace: NAMESPACE, name, ownerReferences },
-    spec: { holderIdentity: name, leaseDurationSeconds, renewTime },
-  };
-  await (present === undefined ? client.create('Lease', lease) : client.update('Lease', lease));
+/** Resolves with the time until the next round. */
+async function renewDue(context: ControllerContext, leaseDurationSeconds: number): Promise<number> {
+  const { client, clock, signal } = context;
+  const [nodes, leases] = [client.informer('Node'), client.informer('Lease')];
+  await Promise.all([nodes.whenSynced(signal), leases.whenSynced(signal)]);
+  const round = { nowMs: clock.nowMs(), leaseDurationSeconds };
+  const writes = nodes.list().map((node) => {
+    const present = leases.get({ namespace: LEASE_NAMESPACE, name: node.metadata.name });
+    const lease = renewedLease(node, present, round);
+    return lease && (present ? client.update('Lease', lease) : client.create('Lease', lease));
+  });
+  await Promise.all(writes);
+  const periodMs = periodMsOf(leaseDurationSeconds);
+  return Math.min(periodMs, Math.max(0, roundStartMs(round) + periodMs - clock.nowMs()));
 }

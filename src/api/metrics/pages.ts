@@ -1,6 +1,7 @@
 /** Serves `/metrics` and `/state-metrics`, under a time budget and with backpressure. */
 
 import type { Writable } from 'node:stream';
+import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { METRICS_TYPE, type Metric, type Reading } from '../../lib/instruments.ts';
@@ -22,6 +23,7 @@ export type MetricsPagesComponents = {
   readonly catalog: KindCatalog;
   readonly clock: Clock;
   readonly leads?: () => boolean;
+  readonly leaseReaders?: NodeLeaseReaders | undefined;
 };
 
 /** The kubelet's page names pods, and needs the permission `nodes/metrics` instead. */
@@ -93,13 +95,16 @@ export class MetricsPages {
 
   /** Serves an authorized GET; false if `path` is no metrics page. Rejects with ApiError. */
   async serve(exchange: Exchange, path: string): Promise<boolean> {
-    const { metrics, store, clock, leads } = this.#components;
+    const { metrics, store, clock, leads, leaseReaders } = this.#components;
     if (path === '/metrics') {
       await stream(exchange, await metrics.page(componentOf(exchange)), clock);
     } else if (path === '/state-metrics') {
       const { stateMetrics } = await import('../state-metrics/page.ts');
       const isSilent = exchange.query.flag('leaderOnly') && !leads?.();
-      await stream(exchange, isSilent ? [] : stateMetrics(store, exchange.query), clock);
+      const read = () =>
+        stream(exchange, isSilent ? [] : stateMetrics(store, exchange.query), clock);
+      // The page has kube_lease_renew_time.
+      await (leaseReaders === undefined || isSilent ? read() : leaseReaders.serve(read));
     } else return false;
     return true;
   }

@@ -36,6 +36,12 @@ export function resourceAttributes(
   };
 }
 
+/** True if the answer may contain the Lease of a node. */
+export function readsNodeLeases({ verb, group, resource, namespace }: ResourceAttributes): boolean {
+  if (resource !== 'leases' || group !== 'coordination.k8s.io') return false;
+  return ['get', 'list', 'watch'].includes(verb) && ['', 'kube-node-lease'].includes(namespace);
+}
+
 /** The verb of a non-resource request. */
 export function methodVerb({ method = 'GET' }: IncomingMessage): string {
   return method === 'HEAD' ? 'get' : method.toLowerCase();

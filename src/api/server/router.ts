@@ -3,6 +3,7 @@
  * the verbs.
  */
 
+import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import { joinHostPort, unmappedIp } from '../../lib/ip.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Backend } from '../aggregation/backend.ts';
@@ -31,13 +32,19 @@ import type { OpenApiDocuments } from '../openapi/documents.ts';
 import type { ProxyEndpoints } from '../proxy/endpoints.ts';
 import { writeRefused } from '../status.ts';
 import type { StreamEndpoints } from '../streams/endpoints.ts';
-import { methodVerb, type ResourceAttributes, resourceAttributes } from './attributes.ts';
+import {
+  methodVerb,
+  type ResourceAttributes,
+  readsNodeLeases,
+  resourceAttributes,
+} from './attributes.ts';
 import type { DiagnosticRoutes, ServerParts } from './diagnostic-routes.ts';
 import { type FlowGate, isLongRunning } from './flow-gate.ts';
 import { type ResourceEndpoints, verbOf } from './resources.ts';
 
 export type RouterComponents = ServerParts & {
   readonly aggregator: Aggregator | undefined;
+  readonly leaseReaders: NodeLeaseReaders | undefined;
   readonly authenticator: Authenticator;
   readonly resources: ResourceEndpoints;
   readonly streams: StreamEndpoints;
@@ -194,6 +201,9 @@ export class Router {
     checkShape(path, serving, verb);
     if (streams.serves(path)) return streams.serve(exchange, path);
     if (path.rest !== undefined) throw unknownPath();
+    const { leaseReaders } = this.#components;
+    if (leaseReaders !== undefined && readsNodeLeases(attributes))
+      return leaseReaders.serve(() => resources.serve(exchange, path, serving, verb));
     if (verb !== 'patch' && verb !== 'update')
       return resources.serve(exchange, path, serving, verb);
     const requireCreate = () => this.#authorize({ ...attributes, verb: 'create' }, exchange);

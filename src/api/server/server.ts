@@ -1,6 +1,7 @@
 /** The API server: wires flow control, router and request handler to a listener. */
 
 import type { NodeInternals } from '../../contracts/node-details.ts';
+import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { ClusterUsage } from '../../contracts/usage.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -57,6 +58,8 @@ export type ApiServerComponents = {
   readonly internals?: NodeInternals;
   /** Default: one of its own. */
   readonly builtInMetrics?: BuiltInMetrics;
+  /** Default: reads of node Leases are like any other. */
+  readonly leaseReaders?: NodeLeaseReaders | undefined;
   /** True while this node runs the controllers. Default: never. */
   readonly leads?: () => boolean;
   /** Checks behind /livez and /readyz. Default none. */
@@ -127,6 +130,7 @@ function createHandler(
   const { health = [] } = components;
   const router = new Router({
     aggregator: components.aggregator,
+    leaseReaders: components.leaseReaders,
     catalog,
     authenticator,
     authorizer,

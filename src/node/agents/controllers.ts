@@ -6,6 +6,7 @@ import {
   type NodeLiveness,
   startStandbyCaches,
 } from '../../../agents/cluster/index.ts';
+import type { LeaseRequests } from '../../../agents/cluster/node-leases/node-leases-controller.ts';
 import { createSingletonHost } from '../../actors/singleton.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { Aggregator } from '../../api/aggregation/aggregator.ts';
@@ -29,6 +30,7 @@ export type ControllerComponents = {
   readonly client: Client;
   readonly authorizer: Authorizer;
   readonly journal: Journal;
+  readonly leaseRequests: LeaseRequests;
   readonly usage: ClusterUsage;
   readonly customMetrics: CustomMetrics;
   readonly liveness: NodeLiveness;
@@ -69,7 +71,10 @@ export function startControllers(
     loadBalancer: { clusterAddresses },
     ...(config.clusterDns === 'node' ? { dnsService: { serviceCidrs } } : {}),
     aggregator: components.aggregator,
-    nodeLeaseDurationSeconds: config.nodeLeaseDurationSeconds,
+    nodeLeases: {
+      leaseDurationSeconds: config.nodeLeaseDurationSeconds,
+      requests: components.leaseRequests,
+    },
     nodeIpam: { clusterCidrs, clusterAddresses },
     nodeLifecycle: {
       defaultTolerationSeconds: config.defaultTolerationSeconds,

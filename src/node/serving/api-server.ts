@@ -14,6 +14,7 @@ import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
 import { createApiServer } from '../../api/server/server.ts';
 import type { StreamsFor } from '../../api/streams/endpoints.ts';
 import type { NodeInternals } from '../../contracts/node-details.ts';
+import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { CustomMetrics } from '../../contracts/usage.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
@@ -32,6 +33,7 @@ export type ApiSources = {
   readonly internals: NodeInternals;
   readonly health: readonly HealthCheck[];
   readonly diagnostics: DiagnosticRoutes;
+  readonly leaseReaders: NodeLeaseReaders;
 };
 
 export type NodeApi = {

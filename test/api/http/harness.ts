@@ -43,6 +43,7 @@ import type { ApiVerbs } from '../../../src/api/types.ts';
 import { usageKinds } from '../../../src/api/usage/kinds.ts';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
 import type { NodeInternals } from '../../../src/contracts/node-details.ts';
+import type { NodeLeaseReaders } from '../../../src/contracts/node-leases.ts';
 import type { ClusterUsage } from '../../../src/contracts/usage.ts';
 import { mountApiRoutes } from '../../../src/diagnostics/routes/mount.ts';
 import type { RouteSources } from '../../../src/diagnostics/types.ts';
@@ -70,6 +71,7 @@ export type HarnessOptions = Partial<Omit<ApiServerOptions, 'tls' | 'port'>> & {
   readonly internals?: NodeInternals;
   readonly diagnostics?: Partial<RouteSources>;
   readonly leads?: () => boolean;
+  readonly leaseReaders?: NodeLeaseReaders;
   readonly audit?: AuditLog;
   readonly verbs?: VerbsOptions;
   /** Further kinds of bearer tokens. */
@@ -155,6 +157,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     streamsFor = () => undefined,
     health = [],
     leads = () => true,
+    leaseReaders,
     wrap,
     lookups = [],
     console: ofConsole,
@@ -243,6 +246,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       }),
       health,
       leads,
+      leaseReaders,
       audit,
       logger: silentLogger,
       metrics,

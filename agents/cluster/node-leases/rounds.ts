@@ -1,0 +1,55 @@
+/** Rounds of renewals: they begin at multiples of their period on the wall clock. Pure. */
+
+import type { Lease, Node } from '../../common/kinds.ts';
+
+export type Round = { readonly nowMs: number; readonly leaseDurationSeconds: number };
+
+export const LEASE_NAMESPACE = 'kube-node-lease';
+/** The rest of the duration is the reserve for an election. */
+const RENEW_AFTER_SHARE = 0.75;
+
+/** The length of a round. */
+export function periodMsOf(leaseDurationSeconds: number): number {
+  return leaseDurationSeconds * 1000 * RENEW_AFTER_SHARE;
+}
+
+/** The start of the round that contains `nowMs`. */
+export function roundStartMs({ nowMs, leaseDurationSeconds }: Round): number {
+  return nowMs - (nowMs % periodMsOf(leaseDurationSeconds));
+}
+
+/** A node that reports Ready=False is alive. */
+export function isHeard(node: Node): boolean {
+  return (readyOf(node)?.status ?? 'Unknown') !== 'Unknown';
+}
+
+/** The Lease to write for a node; undefined if `present` is up to date. */
+export function renewedLease(node: Node, present: Lease | undefined, round: Round) {
+  const renewMs = dueRenewalMs(node, present, round);
+  if (renewMs === undefined) return undefined;
+  const { name, uid = '' } = node.metadata;
+  const { leaseDurationSeconds } = round;
+  const ownerReferences = [{ apiVersion: 'v1', kind: 'Node', name, uid }];
+  const renewTime = new Date(renewMs).toISOString().replace('Z', '000Z');
+  return {
+    metadata: { ...present?.metadata, namespace: LEASE_NAMESPACE, name, ownerReferences },
+    spec: { holderIdentity: name, leaseDurationSeconds, renewTime },
+  };
+}
+
+/** A lost node gets the renewal of its last round, which is missing if nobody read Leases then. */
+function dueRenewalMs(node: Node, present: Lease | undefined, round: Round): number | undefined {
+  const renewedMs = Date.parse(present?.spec?.renewTime ?? '');
+  if (!isHeard(node)) {
+    const lostMs = Date.parse(readyOf(node)?.lastTransitionTime ?? '');
+    const lastMs = roundStartMs({ ...round, nowMs: Math.min(lostMs, round.nowMs) });
+    return renewedMs < lastMs ? lastMs : undefined;
+  }
+  const isOfRound = roundStartMs({ ...round, nowMs: renewedMs }) === roundStartMs(round);
+  const hasDuration = present?.spec?.leaseDurationSeconds === round.leaseDurationSeconds;
+  return isOfRound && hasDuration ? undefined : round.nowMs;
+}
+
+function readyOf({ status }: Node) {
+  return status?.conditions?.find(({ type }) => type === 'Ready');
+}
