@@ -79,13 +79,13 @@ function addRecover(program: Command): void {
         living.filter(({ votes }) => votes).length +
         (plan.standing.voters.includes(plan.peer) ? 1 : 0);
       if (reachable > voters / 2 && !force) {
-        const who =
+        const why =
           living.length === 0
-            ? 'this node alone is'
-            : `${answering.join(', ')} answered: with this node that is`;
+            ? 'this node is the only voter'
+            : `${answering.join(', ')} answered: with this node that is a majority of the ${voters} voters`;
         throw new SkeinError(
           'config-invalid',
-          `${who} a majority of the ${voters} voters, and nothing is lost for good. Start this node (skein up); --force recovers all the same`,
+          `${why}, and nothing is lost for good. Start this node (skein up); --force recovers all the same`,
         );
       }
       if (!yes) {

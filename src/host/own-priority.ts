@@ -78,7 +78,7 @@ export async function raiseOwnPriority(
   if (lacks.length === 0) return undefined;
   const place = /\/skein\.service$/m.test(group) ? 'service' : 'foreground';
   const remedy = REMEDY[hasSystemd ? place : 'withoutSystemd'];
-  const why = `this node has no share of the machine of its own: ${lacks.join('; ')}; ${remedy}`;
+  const why = `Skein has no priority over its pods on this machine: ${lacks.join('; ')}; ${remedy}`;
   log.warn({}, why);
   return why;
 }

@@ -127,6 +127,9 @@ class DockerRuntime implements ContainerRuntime {
         abortSignal: signal,
       });
       await drain(stream);
+    }).catch(async (error: unknown) => {
+      // Docker may answer and close before the request's last, empty write, which then gets EPIPE.
+      if (!(await this.image(image, signal))) throw error;
     });
   }
 

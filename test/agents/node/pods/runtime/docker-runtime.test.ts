@@ -73,3 +73,21 @@ t.test('docker: the stop timeout is capped, so that its nanoseconds fit 64 bits'
     await runtime.stop('c1', seconds, new AbortController().signal);
   t.strictSame(timeouts, ['30', '2147483647']);
 });
+
+t.test('docker: after a broken import, the sandbox image decides', async (t) => {
+  let [imports, isImported] = [0, false];
+  const socketPath = await startDaemon(t, (request, response) => {
+    if (request.method === 'POST') {
+      isImported = ++imports > 1;
+      request.socket.destroy();
+      return;
+    }
+    response.writeHead(isImported ? 200 : 404, { 'Content-Type': 'application/json' });
+    response.end('{"Id":"sha256:1","Config":{}}');
+  });
+  const runtime = createDockerRuntime({ socketPath });
+  const ensure = () => runtime.ensureSandboxImage('skein/pause:1', new AbortController().signal);
+  await t.rejects(ensure(), { message: /^making image skein\/pause:1: / });
+  await t.resolves(ensure());
+  t.equal(imports, 2);
+});
