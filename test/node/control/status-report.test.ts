@@ -145,13 +145,10 @@ t.test('health: only failed checks have a reason', async (t) => {
   t.match(well.reportedReadiness(), { status: 'False', message: 'node is shutting down' });
 });
 
-t.test(
-  'health: a node without a share of the machine of its own is well, and says so',
-  async (t) => {
-    const parts = await core(3, { leader: 'p2', connected: ['p2'] });
-    const problems = { priority: () => 'run it as a service' };
-    const health = new NodeHealthChecks(parts, CONFIG, { ...SOURCES, problems }).report();
-    const { health: shown } = reportStatus(parts, CONFIG, { version: '', health });
-    t.strictSame(shown.at(-1), { check: 'priority', ok: true, detail: 'run it as a service' });
-  },
-);
+t.test('health: a node without priority over its pods is well, and says so', async (t) => {
+  const parts = await core(3, { leader: 'p2', connected: ['p2'] });
+  const problems = { priority: () => 'run it as a service' };
+  const health = new NodeHealthChecks(parts, CONFIG, { ...SOURCES, problems }).report();
+  const { health: shown } = reportStatus(parts, CONFIG, { version: '', health });
+  t.strictSame(shown.at(-1), { check: 'priority', ok: true, detail: 'run it as a service' });
+});
