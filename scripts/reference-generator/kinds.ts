@@ -10,6 +10,7 @@ import { POOL_DEFINITION } from '../../agents/common/default-pool.ts';
 import { GATEWAY_GROUP, GATEWAY_KINDS } from '../../agents/common/routing/gateway/kinds.ts';
 import { MANIFEST_DEFINITION } from '../../agents/node/manifests/definition.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
+import { POD_RANGE_DEFINITION } from '../../src/resources/networking/pod-range.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { blocks, code, item, sentence, wrap } from './markdown.ts';
 
@@ -35,6 +36,7 @@ export function kindsText(): string {
   return blocks(
     definitionText(parse(readFileSync(POOL_DEFINITION, 'utf8'))),
     definitionText(MANIFEST_DEFINITION),
+    definitionText(POD_RANGE_DEFINITION),
     '## Kinds of Kubernetes',
     served.sort().join('\n'),
   );

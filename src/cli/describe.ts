@@ -28,6 +28,10 @@ export function describeStatus(status: NodeStatusReport): string {
     `term      ${status.term}`,
     `revision  ${status.revision} (log index ${status.appliedIndex} applied, ${status.commit} committed)`,
     `store     ${describeStore(status.store)}`,
+    ...(status.podRanges ?? []).map(
+      ({ cidr, nodes, nodesMax }) =>
+        `pods      ${cidr} (${nodes} of ${nodesMax} node subnets in use)`,
+    ),
     `api       ${status.apiAddress}`,
     `version   ${status.version}`,
     '',

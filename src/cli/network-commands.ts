@@ -30,6 +30,21 @@ export function addNetworkCommands(program: Command): void {
     )
     .requiredOption('--yes', 'confirm the change')
     .action(addFamily);
+  localCommand(
+    network,
+    'add-range <range>',
+    'add addresses for the pods of further nodes, such as 10.245.0.0/16; nothing restarts',
+  ).action(addRange);
+}
+
+async function addRange(cidr: string, { dataDir }: { readonly dataDir: string }): Promise<void> {
+  const { name } = await callControl<{ name: string }>(controlSocketPath(dataDir), {
+    method: 'POST',
+    path: '/network/pod-ranges',
+    body: { cidr },
+    deadlineMs: DEADLINE_MS,
+  });
+  process.stdout.write(`${cidr} is a pod range of the cluster (PodRange ${name})\n`);
 }
 
 async function addFamily({ dataDir, clusterCidr, serviceCidr }: AddOptions): Promise<void> {

@@ -23,7 +23,7 @@ export const LEVELS: Readonly<
       'entries of the group itself (the level), snapshots that say their level, encrypted values, ids of removed members',
   },
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
-  4: { release: '0.4', brings: 'liveness without the gossiped heartbeat' },
+  4: { release: '0.4', brings: 'liveness without the gossiped heartbeat, PodRanges' },
 };
 
 /** The level from which on values may be encrypted in the log and in snapshots. */
@@ -43,6 +43,9 @@ export const GATEWAY_LEVEL = 3;
  * the ids of sender and receiver.
  */
 export const QUIET_LEVEL = 4;
+
+/** From this level on every member treats the addresses of a PodRange as those of pods. */
+export const POD_RANGES_LEVEL = 4;
 
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };

@@ -21,6 +21,13 @@ export type MemberStatus = {
   readonly version?: string;
 };
 
+/** A range of pod IPs: how many nodes have a subnet of it, and for how many it has room. */
+export type PodRangeUsage = {
+  readonly cidr: string;
+  readonly nodes: number;
+  readonly nodesMax: number;
+};
+
 export type NodeStatusReport = {
   readonly node: string;
   readonly peer: string;
@@ -43,6 +50,8 @@ export type NodeStatusReport = {
     /** The oldest resourceVersion from which watches may resume. */
     readonly oldestRevision: number;
   };
+  /** Absent from the report of a node of release 0.3 or earlier. */
+  readonly podRanges?: readonly PodRangeUsage[];
   /** True while this node is in contact with a leader that has a quorum. */
   readonly quorum: boolean;
   /** Target number of voters; there are fewer until new members have caught up. */

@@ -25,10 +25,9 @@ import { createDockerRuntime } from '../../agents/node/pods/runtime/docker-runti
 import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
-import { dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
+import { dataPaths } from '../data-directory/data-dir.ts';
 import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
-import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { undoHostChanges } from './host-changes.ts';
@@ -98,9 +97,7 @@ export async function cleanUpHost(config: NodeConfig, log: Logger): Promise<stri
   const nftables = openNftables();
   // Before the rules that protect 127.0.0.1 are removed.
   await attempt('the way out of 127.0.0.1', () => routeLocalhost(false));
-  await attempt('the service rules', async () =>
-    removeProxyRules(nftables, await podRangesOf(config), log),
-  );
+  await attempt('the service rules', () => removeProxyRules(nftables, log));
   await attempt('the kernel settings', () => undoHostChanges(dataDir));
   return failures;
 }
@@ -125,12 +122,4 @@ async function removeContainers(runtime: ContainerRuntime, nodeName: string): Pr
   );
   const removed = await Promise.allSettled(all.map(({ id }) => runtime.remove(id, deadline())));
   for (const outcome of removed) if (outcome.status === 'rejected') throw outcome.reason;
-}
-
-/** The cluster's pod ranges. The settings count only without cluster.json: members omit them. */
-export async function podRangesOf(
-  config: Pick<NodeConfig, 'dataDir' | 'clusterCidr' | 'serviceCidr'>,
-): Promise<readonly string[]> {
-  const file = await readClusterFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
-  return cidrsOf(file ?? config).clusterCidrs;
 }

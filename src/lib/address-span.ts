@@ -27,6 +27,11 @@ export function parseSpan(text: string): AddressSpan | undefined {
   return first <= last ? { family, first, last } : undefined;
 }
 
+/** True if two spans share an address. */
+export function spansOverlap(one: AddressSpan, other: AddressSpan): boolean {
+  return one.family === other.family && one.first <= other.last && other.first <= one.last;
+}
+
 /** True if `address` is valid and lies in the span. */
 export function spanContains({ family, first, last }: AddressSpan, address: string): boolean {
   const value = familyOf(address) === family ? parseIp(address) : undefined;

@@ -17,6 +17,7 @@ import { flagOf, type NodeConfig } from '../settings/settings.ts';
 import type { StoreReader } from '../store/types.ts';
 import { API_NAMES_PREFIX, readApiNames } from './api-names.ts';
 import { MEMBERS_PREFIX, readMembers } from './members.ts';
+import { POD_RANGES_PREFIX, readPodCidrs } from './pod-ranges.ts';
 
 type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
   readonly nodeAddresses: readonly string[];
@@ -29,6 +30,7 @@ type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
 };
 type Ranges = Pick<ClusterSettings, 'clusterCidr' | 'serviceCidr'>;
 
+const SOURCES = [MEMBERS_PREFIX, API_NAMES_PREFIX, POD_RANGES_PREFIX];
 const SHARED_PORTS: readonly OwnPort[] = [
   { protocol: 'UDP', port: VXLAN_PORT, use: 'the tunnel between the pods of different nodes' },
   { protocol: 'UDP', port: BEACON_PORT, use: 'the search for nodes on the local network' },
@@ -68,7 +70,7 @@ export function clusterAddressesOf(
 ): () => ClusterAddresses {
   let known: { readonly at: number; readonly addresses: ClusterAddresses } | undefined;
   return () => {
-    const at = Math.max(store.changedAt(MEMBERS_PREFIX), store.changedAt(API_NAMES_PREFIX));
+    const at = Math.max(...SOURCES.map((prefix) => store.changedAt(prefix)));
     if (known?.at !== at || known.addresses.site !== config.site?.cidrs) {
       known = {
         at,
@@ -92,7 +94,7 @@ const optionalPorts = (config: Partial<OwnConfig>): OwnPort[] => [
 
 /** This node first, then the other members. */
 function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges): ClusterAddresses {
-  const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
+  const { serviceCidrs } = cidrsOf(cluster);
   const { endpoint } = readApiNames(store);
   const self: NodeAddresses = {
     name: config.nodeName,
@@ -107,7 +109,7 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
     nodes: [self, ...others.map((node) => ({ ...node, ports: [...node.ports, ...further] }))],
     ranges: [
       ...serviceCidrs.map((cidr) => ({ cidr, of: 'Services' })),
-      ...clusterCidrs.map((cidr) => ({ cidr, of: 'pods' })),
+      ...readPodCidrs(store, cluster).map((cidr) => ({ cidr, of: 'pods' })),
       ...(endpoint ? [{ cidr: hostCidr(endpoint.address), of: 'API' }] : []),
     ],
     ...(config.site && { site: config.site.cidrs }),

@@ -42,12 +42,14 @@ export async function guardedRanges(cluster: CidrSettings, cniConfDir: string): 
 
 export class SiteOverlaps {
   readonly #components: SiteOverlapsComponents;
-  readonly #ranges: readonly string[];
+  readonly #fixed: readonly string[];
+  #ranges: readonly string[];
   #cidrs: readonly string[] = [];
   #problems: readonly string[] = [];
 
   constructor(components: SiteOverlapsComponents, ranges: readonly string[]) {
     this.#components = components;
+    this.#fixed = ranges;
     this.#ranges = ranges;
   }
 
@@ -61,8 +63,12 @@ export class SiteOverlaps {
     return this.#problems;
   }
 
-  /** Reads the host's networks. Resolves with true after a change; never rejects. */
-  async refresh(): Promise<boolean> {
+  /**
+   * Reads the host's networks, and compares them with the constructor's and the `added` ranges
+   * (default none). Resolves with true after a change; never rejects.
+   */
+  async refresh(added: readonly string[] = []): Promise<boolean> {
+    this.#ranges = [...this.#fixed, ...added];
     const { log, read = readSiteNetworks } = this.#components;
     try {
       const networks = await read();

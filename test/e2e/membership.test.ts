@@ -165,6 +165,11 @@ t.test('membership: machines return as new nodes under their old names', async (
   t.ok(uid);
   await t.rejects(skein('node4', 'reset', '--yes'), /is in use: process \d+ runs a node there/);
   await cluster.stopHost('node4');
+  // For the next test: while this Node has all of the first range, they get subnets of an added one.
+  await cluster.apply(
+    '{apiVersion: v1, kind: Node, metadata: {name: rest}, spec: {podCIDR: 10.244.0.0/16}}',
+  );
+  t.match(await skein('node2', 'network', 'add-range', '10.245.0.0/16'), /PodRange 10-245-0-0-16/);
   for (const host of ['node4', 'node5']) {
     t.match(
       await skein(host, 'reset', '--yes'),
@@ -179,6 +184,10 @@ t.test('membership: machines return as new nodes under their old names', async (
   await waitFor('all nodes to be ready', async () =>
     (await members('node1')).every(({ ready }) => ready === 'True'),
   );
+  await waitFor('their subnets', async () =>
+    /10.245.0.0\/16 \(2 of 256/.test(await skein('node1', 'status')),
+  );
+  await cluster.kubectl(['delete', 'node', 'rest']);
   await writes(t, 'node4', 'by-the-new-node4');
   // The new nodes run pods like the old ones.
   await cluster.kubectl(['scale', 'deployment/web', '--replicas=15']);
@@ -187,6 +196,33 @@ t.test('membership: machines return as new nodes under their old names', async (
   });
   const nodes = new Set((await pods()).map(({ spec }) => spec.nodeName));
   t.ok(nodes.has('node4') && nodes.has('node5'), [...nodes].join(' '));
+});
+
+t.test('membership: a pod of an added range reaches a pod, a Service and DNS', async (t) => {
+  const all = await pods();
+  const [added, first] = ['node4', 'node1'].map((node) =>
+    all.find(({ spec }) => spec.nodeName === node),
+  );
+  const inPod = (pod: Pod | undefined, script: string) =>
+    cluster.kubectl(['exec', pod?.metadata.name ?? '', '--', 'sh', '-c', script]);
+  t.match(added?.status?.podIP, /^10\.245\./);
+  await cluster.kubectl(['label', 'pod', first?.metadata.name ?? '', 'range=first']);
+  await cluster.apply(
+    '{apiVersion: v1, kind: Service, metadata: {name: first}, spec: {selector: {range: first}, ports: [{port: 3000}]}}',
+  );
+  for (const target of [first?.status?.podIP, 'first.default.svc.cluster.local']) {
+    t.ok(await waitFor(`${target}`, () => inPod(added, `wget -T 2 -qO- http://${target}:3000/`)));
+  }
+  t.ok(await inPod(first, `wget -T 2 -qO- http://${added?.status?.podIP}:3000/`), 'and back');
+  t.match(
+    await cluster.onHost('node1', ['nft', 'list', 'chain', 'ip', 'skein', 'postrouting']),
+    /daddr != (10\.244\.0\.0\/15|\{[^}]*10\.245\.)/,
+    'a node that was not restarted does not masquerade towards it',
+  );
+  await t.rejects(
+    cluster.kubectl(['delete', 'podrange', '10-245-0-0-16']),
+    /subnets of node4, node5/,
+  );
 });
 
 t.test('membership: a node removes whoever leads, and the group goes on', async (t) => {

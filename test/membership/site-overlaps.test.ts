@@ -1,12 +1,15 @@
 import t from 'tap';
+import { POD_RANGE_KIND } from '../../agents/common/pod-ranges.ts';
 import { nodeAgent } from '../../agents/node/common/node-agent.ts';
 import { followSite } from '../../agents/node/network/site.ts';
 import type { SiteNetwork } from '../../agents/node/network/site-networks.ts';
+import { waitUntil } from '../../src/lab/wait.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
 import { SiteOverlaps } from '../../src/membership/site-overlaps.ts';
 import { completeCidrs, freeCidrs } from '../../src/settings/cluster-cidrs.ts';
 import { agentDeps } from '../agents/node/common/agent-deps.ts';
 import { FakeInformers } from '../support/fake-informers.ts';
+import { podRange } from '../support/pod-range.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 t.test("new cluster: default ranges avoid the site's networks, given ones stay", async (t) => {
@@ -34,10 +37,14 @@ t.test('site overlaps: follow the messages of the kernel, and changes without an
   let networks: SiteNetwork[] = [];
   const site = new SiteOverlaps({ log, read: async () => networks }, ['10.96.0.0/16']);
   const seen: string[] = [];
-  const deps = agentDeps(t, { client: new FakeInformers().client, clock }, 'a');
+  const informers = new FakeInformers();
+  const deps = agentDeps(t, { client: informers.client, clock }, 'a');
   const siteChanged = () => seen.push(site.cidrs.join());
   const agent = nodeAgent(deps, { name: 'network' }, (context) =>
-    followSite({ ...context, site, siteChanged, warn() {} }),
+    followSite(
+      { ...context, site, siteChanged, warn() {} },
+      { clusterCidrs: ['10.244.0.0/16'], confDir: '' },
+    ),
   );
   await agent.start();
   const pass = async (ms: number) => {
@@ -52,6 +59,10 @@ t.test('site overlaps: follow the messages of the kernel, and changes without an
   t.strictSame(await pass(300_000), []);
   networks = [];
   t.strictSame([await pass(300_000), site.problems], [[''], []]);
+  networks = [{ cidr: '10.1.5.0/24', kind: 'network' }];
+  informers.put(POD_RANGE_KIND, podRange('10.1.0.0/16'));
+  await waitUntil('the overlap with an added range', async () => seen.length > 0);
+  t.strictSame(await pass(0), ['10.1.5.0/24']);
   await agent.stop();
   t.equal(clock.msToNext(), undefined);
 });

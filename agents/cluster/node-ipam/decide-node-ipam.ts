@@ -2,54 +2,66 @@
 
 import { blocksToAvoid, type ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
-import { ADDRESS_BITS, familyOf, formatRange, ofFamily, parseRange } from '../../../src/lib/ip.ts';
+import {
+  ADDRESS_BITS,
+  familyOf,
+  formatRange,
+  type IpFamily,
+  type IpRange,
+  ofFamily,
+  parseRange,
+} from '../../../src/lib/ip.ts';
+import { NODE_BITS } from '../../../src/resources/networking/pod-range.ts';
 
 export type Allocation = {
   /** The node's `spec.podCIDRs`: its current subnets, then the new ones. */
   readonly podCidrs: readonly string[];
-  /** A cluster range without a free subnet. */
-  readonly exhausted?: string;
+  /** The ranges of a family that has no free subnet. */
+  readonly exhausted?: readonly string[];
 };
 
-/** Prefix length of a node's subnet. */
-const NODE_BITS = { IPv4: 24, IPv6: 64 } as const;
-
-/** The cluster ranges of whose family the node has no subnet. */
-export function missingRanges(own: readonly string[], clusterCidrs: readonly string[]): string[] {
-  return clusterCidrs.filter((cidr) => ofFamily(own, familyOf(cidr)) === undefined);
+/** The families of `ranges` of which the node has no subnet, in their order. */
+export function missingFamilies(own: readonly string[], ranges: readonly string[]): IpFamily[] {
+  return [...new Set(ranges.map(familyOf))].filter((family) => !ofFamily(own, family));
 }
 
 /**
- * Completes the subnets `own` with the first ones that overlap none of `taken`. Stops at an
- * exhausted range: the order is immutable, and the primary family comes first. The site's networks
- * in `cluster` (default none) are used last.
+ * Completes the subnets `own` with the first ones of `ranges` that overlap none of `taken`. Stops at
+ * an exhausted family: the order is immutable, and the primary family comes first. The site's
+ * networks in `cluster` (default none) are used last.
  */
 export function decideSubnets(
   own: readonly string[],
-  taken: readonly string[],
-  clusterCidrs: readonly string[],
+  taken: readonly IpRange[],
+  ranges: readonly string[],
   cluster: ClusterAddresses = { nodes: [], ranges: [] },
 ): Allocation {
   const podCidrs = [...own];
-  for (const cidr of missingRanges(own, clusterCidrs)) {
-    const site = blocksToAvoid(cluster, cidr).map(formatRange);
-    const subnet = firstFreeSubnet(cidr, [...taken, ...site]) ?? firstFreeSubnet(cidr, taken);
-    if (subnet === undefined) return { podCidrs, exhausted: cidr };
+  for (const family of missingFamilies(own, ranges)) {
+    const candidates = ranges.filter((cidr) => familyOf(cidr) === family);
+    const firstFree = (avoided: (cidr: string) => readonly IpRange[]) =>
+      candidates
+        .values()
+        .map((cidr) => firstFreeSubnet(cidr, avoided(cidr)))
+        .find(Boolean);
+    const subnet =
+      firstFree((cidr) => [...taken, ...blocksToAvoid(cluster, cidr)]) ?? firstFree(() => taken);
+    if (subnet === undefined) return { podCidrs, exhausted: candidates };
     podCidrs.push(subnet);
   }
   return { podCidrs };
 }
 
 /** Walks the taken subnets, since an IPv6 range may have billions of candidates. */
-function firstFreeSubnet(cidr: string, taken: readonly string[]): string | undefined {
+function firstFreeSubnet(cidr: string, taken: readonly IpRange[]): string | undefined {
   const range = parseRange(cidr);
   invariant(range !== undefined, 'the cluster range is a CIDR block', { cidr });
   const { family } = range;
   const bits = NODE_BITS[family];
   const size = 1n << BigInt(ADDRESS_BITS[family] - bits);
   const ascending = taken
-    .flatMap((subnet) => (familyOf(subnet) === family ? (parseRange(subnet) ?? []) : []))
-    .sort((one, other) => Number(one.first - other.first));
+    .filter((subnet) => subnet.family === family)
+    .sort((one, other) => (one.first < other.first ? -1 : 1));
   let { first } = range;
   for (const subnet of ascending) {
     if (subnet.first >= first + size) break;

@@ -176,6 +176,7 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
       change resource.k8s.io resourceclaims,resourceclaims/status
       change core pods/finalizers`,
   },
+  'system:skein:pod-range-allocator': { rules: 'list,watch,patch skein.io podranges' },
   'system:node-proxier': {
     rules: `
       list,watch core services,endpoints
@@ -248,5 +249,6 @@ export const CLUSTER_BINDINGS: Readonly<Record<string, readonly string[]>> = {
   'system:kube-scheduler': ['User:system:kube-scheduler'],
   'system:volume-scheduler': ['User:system:kube-scheduler'],
   'system:node': [],
+  'system:skein:pod-range-allocator': ['kube-system/node-controller'],
   'system:service-account-issuer-discovery': ['Group:system:serviceaccounts'],
 };

@@ -8,6 +8,7 @@ import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { InvariantError } from '../../../src/lib/invariant.ts';
 import { DNS_SERVICE, isServedByNodes } from '../../../src/resources/core/dns-service.ts';
+import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import { TableSyncer } from '../common/nftables/table-syncer.ts';
@@ -91,6 +92,7 @@ export class ResolverSyncer {
     this.#table = new TableSyncer(deps, DNS_TABLE);
     for (const end of this.#records.watch(() => this.#changed())) deps.defer(end);
     deps.defer(this.#watchConfigMaps());
+    deps.defer(followPodRanges(deps.client, () => this.#changed()));
     deps.defer(() => this.#resolvConfWatcher?.close());
     deps.defer(this.#firstSync.resolve);
     const after = this.#prepare();
@@ -160,7 +162,8 @@ export class ResolverSyncer {
     const files = await runYielding(this.#files.render(), clock);
     const { directory } = unbound;
     const customNames = records.map(({ name }) => name);
-    const settings = { directory, domain, clusterCidrs, cacheSeconds, ttlSeconds };
+    const podCidrs = currentPodCidrs(client, clusterCidrs);
+    const settings = { directory, domain, podCidrs, cacheSeconds, ttlSeconds };
     files.set(CONFIG_FILE, unboundConfig({ ...settings, forwards, customNames }));
     const offsetMs = clock.nowMs() - clock.monotonicMs();
     if (offsetMs < this.#clockOffsetMs - CLOCK_STEP_MS_MAX) unbound.dropCache();

@@ -18,7 +18,8 @@ export type Upstream = { readonly address: string; readonly port: number };
 export type UnboundSettings = {
   readonly directory: string;
   readonly domain: string;
-  readonly clusterCidrs: readonly string[];
+  /** All ranges of pod IPs, the primary family first. */
+  readonly podCidrs: readonly string[];
   /** By zone; `.` is required. A zone without upstreams answers SERVFAIL. */
   readonly forwards: ReadonlyMap<string, readonly Upstream[]>;
   /** Of the configured hosts and rewrites. */
@@ -71,19 +72,19 @@ const FIXED_OPTIONS = `
   access-control: ::/0 deny`;
 
 /** The resolver's addresses, one for each family of the cluster. */
-export const resolverAddresses = (clusterCidrs: readonly string[]): string[] =>
-  clusterCidrs.map((cidr) => RESOLVER_ADDRESSES[familyOf(cidr)]);
+export const resolverAddresses = (podCidrs: readonly string[]): string[] =>
+  [...new Set(podCidrs.map(familyOf))].map((family) => RESOLVER_ADDRESSES[family]);
 
 /** The whole configuration. Names and addresses in `settings` must have been validated. */
 export function unboundConfig(settings: UnboundSettings): string {
-  const { directory, domain, clusterCidrs, forwards, cacheSeconds, ttlSeconds } = settings;
-  const addresses = resolverAddresses(clusterCidrs);
+  const { directory, domain, podCidrs, forwards, cacheSeconds, ttlSeconds } = settings;
+  const addresses = resolverAddresses(podCidrs);
   const nameServer = `ns.dns.${domain}.`;
   const record = (name: string, data: string) => `  local-data: "${name} ${ttlSeconds} ${data}"`;
   const itself = addresses.slice(0, 1).map((address) => ({ address, port: RESOLVER_PORT }));
   return [
     `server:${FIXED_OPTIONS}`,
-    ...[...clusterCidrs, ...addresses.map(hostCidr)].flatMap((cidr) => [
+    ...[...podCidrs, ...addresses.map(hostCidr)].flatMap((cidr) => [
       `  access-control: ${cidr} allow_snoop`,
       `  access-control-view: ${cidr} ${STAGING_VIEW}`,
     ]),

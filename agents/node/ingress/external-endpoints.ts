@@ -7,6 +7,7 @@ import { isIP } from 'node:net';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { cidrContains, familyOf, joinHostPort, unmappedIp } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
+import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
 import { localKindOf } from '../../common/routing/external-names.ts';
 import type { Backend } from '../../common/routing/model.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
@@ -103,7 +104,7 @@ export class ExternalEndpoints {
     const { client, host } = this.#components;
     const local = localKindOf(ip);
     if (local !== undefined) return local;
-    if (host.clusterRanges.some((cidr) => cidrContains(cidr, ip)))
+    if (currentPodCidrs(client, host.clusterRanges).some((cidr) => cidrContains(cidr, ip)))
       return 'an address of pods or Services';
     const isHeld = (kind: 'Node' | 'Service', value: string) =>
       client.informer(kind).byIndex(BY_ADDRESS, value).length > 0;
@@ -131,6 +132,7 @@ export class ExternalEndpoints {
     this.#unsubscribes = [
       client.informer('Node').subscribe(follow(nodeAddressesOf), undefined, options),
       client.informer('Service').subscribe(follow(servicePortsOf), undefined, options),
+      followPodRanges(client, this.#onChange),
     ];
   }
 }

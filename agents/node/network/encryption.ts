@@ -10,6 +10,8 @@ export type EncryptionMode = 'off' | 'preferred' | 'required';
 export type NetworkView = {
   readonly self: NodeNetwork;
   readonly nodes: readonly NodeNetwork[];
+  /** All ranges of pod IPs. */
+  readonly podRanges: readonly string[];
   /** False while `nodes` may be incomplete or stale. */
   readonly synced: boolean;
   readonly interfaces: readonly Interface[];

@@ -79,7 +79,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
       routes.linkLost(line);
       repairLinks();
     };
-    monitorLinks(context, { lost, seen: followSite(running) });
+    monitorLinks(context, { lost, seen: followSite(running, options) });
     startRulesCondition(running);
     return { routes, prober: startProber(running, options) };
   });

@@ -7,6 +7,7 @@ import type { Informer } from '../../../src/client/types.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
@@ -65,6 +66,7 @@ export class NodeRoutes {
   readonly #options: RoutesOptions;
   readonly #families: readonly IpFamily[];
   readonly #nodes: Informer<Node>;
+  readonly #podRanges: () => readonly string[];
   readonly #encryption: Encryption | undefined;
   readonly #queue: SyncQueue;
   /** The MTU for new pods; undefined until they may send. */
@@ -75,6 +77,7 @@ export class NodeRoutes {
     this.#options = options;
     this.#families = options.clusterCidrs.map(familyOf);
     this.#nodes = agent.client.informer('Node');
+    this.#podRanges = () => currentPodCidrs(agent.client, options.clusterCidrs);
     this.#encryption = encryption;
     this.#queue = syncQueue(agent, {
       name: 'pod-routes',
@@ -87,6 +90,7 @@ export class NodeRoutes {
       if (!isSame) this.requeue();
     });
     agent.defer(unsubscribe);
+    if (encryption) agent.defer(followPodRanges(agent.client, () => this.requeue()));
     agent.background(this.#nodes.whenSynced(agent.signal).then(() => this.requeue()));
   }
 
@@ -152,7 +156,8 @@ export class NodeRoutes {
     const interfaces = await readInterfaces();
     const uplinkMtu = uplinkOf(interfaces, self.addresses[0] ?? '')?.mtu ?? ETHERNET_MTU;
     const nodes = this.#nodes.list().map((node) => nodeNetwork(node, this.#families));
-    return { self, nodes, synced: this.#nodes.synced, interfaces, uplinkMtu };
+    const podRanges = this.#podRanges();
+    return { self, nodes, podRanges, synced: this.#nodes.synced, interfaces, uplinkMtu };
   }
 
   /** The fields that a reconcile reads: Nodes report their status often. */

@@ -1,12 +1,14 @@
 /** Keeps up with the host's networks that overlap the cluster's ranges, and warns once of each. */
 
+import { currentPodCidrs, POD_RANGE_KIND } from '../../common/pod-ranges.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
+import { hasOwnCni } from './cni.ts';
 
 export interface Site {
   /** `cause; remedy` for each range that is overlapped. */
   readonly problems: readonly string[];
   /** Reads the host's networks, and resolves with true if the overlaps have changed. */
-  refresh(): Promise<boolean>;
+  refresh(addedRanges: readonly string[]): Promise<boolean>;
   /** True if this line of `ip monitor` may change the overlaps. */
   concerns(line: string): boolean;
 }
@@ -18,6 +20,8 @@ export type SiteDeps = {
   readonly warn: (reason: string, message: string) => void;
 };
 
+export type SiteOptions = { readonly clusterCidrs: readonly string[]; readonly confDir: string };
+
 const KEY = 'all';
 /** Changes within this time are read together. */
 const BATCH_MS = 100;
@@ -25,7 +29,10 @@ const BATCH_MS = 100;
 const REREAD_MS = 300_000;
 
 /** Returns the function that takes each line of `ip monitor`, or undefined if some were missed. */
-export function followSite(deps: SiteDeps & NodeAgentContext): (line: string | undefined) => void {
+export function followSite(
+  deps: SiteDeps & NodeAgentContext,
+  { clusterCidrs, confDir }: SiteOptions,
+): (line: string | undefined) => void {
   const { site, siteChanged, warn, client, nodeName } = deps;
   const nodes = client.informer('Node');
   let warned: readonly string[] = [];
@@ -39,7 +46,10 @@ export function followSite(deps: SiteDeps & NodeAgentContext): (line: string | u
     watches: [],
     timeoutMs: 'none',
     async reconcile() {
-      if (await site.refresh()) {
+      const added = currentPodCidrs(client, clusterCidrs).slice(clusterCidrs.length);
+      // Another CNI plugin routes pods its own way.
+      const isOurs = added.length > 0 && !(await hasOwnCni(confDir));
+      if (await site.refresh(isOurs ? added : [])) {
         siteChanged();
         warnOfOverlaps();
       }
@@ -47,6 +57,7 @@ export function followSite(deps: SiteDeps & NodeAgentContext): (line: string | u
     },
   });
   reads.addAfter(KEY, REREAD_MS);
+  deps.defer(client.informer(POD_RANGE_KIND).subscribe(() => reads.add(KEY)));
   deps.defer(
     // A node that has just joined has no Node yet.
     nodes.subscribe(({ type, key }) => {

@@ -7,6 +7,7 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { InvariantError } from '../../../src/lib/invariant.ts';
+import { POD_RANGE_KIND } from '../../common/pod-ranges.ts';
 import type { Conntrack } from '../common/conntrack.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
@@ -108,7 +109,11 @@ class Enforcer implements Policies {
     this.#deps = deps;
     this.#options = options;
     this.#quarantine = new Quarantine(deps, options.clusterCidrs);
-    const after = waitForReplica(deps, { kinds: ['NetworkPolicy'], nodeName, signal });
+    const after = waitForReplica(deps, {
+      kinds: ['NetworkPolicy', POD_RANGE_KIND],
+      nodeName,
+      signal,
+    });
     this.#rules = syncQueue(deps, {
       name: 'policy',
       after,

@@ -1,17 +1,10 @@
 /** The part of the policy table that depends on no policy or pod: hooks, maps and guards. Pure. */
 
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
-import type { Fragment, NftChain, NftSet } from '../common/nftables/table.ts';
+import { anyOf, type Fragment, type NftChain, type NftSet } from '../common/nftables/table.ts';
 import { RESOLVER_PORT } from '../common/resolver-address.ts';
 import { RESOLVER } from './endpoint.ts';
 import { DIRECTIONS, type Direction } from './policy.ts';
-
-export type BaseOptions = {
-  /** One for each family of the cluster. */
-  readonly clusterCidrs: readonly string[];
-  /** The UDP port of the VXLAN tunnel between nodes. */
-  readonly tunnelPort: number;
-};
 
 /** By family: the keyword of its header, the type of its addresses, the suffix of its sets. */
 export const SYNTAX = {
@@ -41,15 +34,17 @@ const SETS: readonly NftSet[] = [
  * Each direction has a base chain of its own: `accept` ends only that one, so a packet between local
  * pods passes both. Both families are always there, since pods have IPv6 link-local addresses.
  */
-export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragment {
+export function baseFragment(podCidrs: readonly string[], tunnelPort: number): Fragment {
   // The packet inside a VXLAN packet may have any source address, so pods must not reach a node's
   // tunnel: neither at the node's address, nor at those that it has in its podCIDR.
   const tunnel = `udp dport ${tunnelPort}`;
-  const eachCidr = (rule: (ip: string, cidr: string) => string): string[] =>
-    clusterCidrs.map((cidr) => rule(SYNTAX[familyOf(cidr)].ip, cidr));
+  const eachFamily = (rule: (ip: string, pods: string) => string): string[] =>
+    [...Map.groupBy(podCidrs, familyOf)].map(([family, cidrs]) =>
+      rule(SYNTAX[family].ip, anyOf(cidrs)),
+    );
   const onlySyn = ['meta l4proto != tcp accept', 'tcp flags & (syn | ack) != syn accept'];
-  const unmark = eachCidr(
-    (ip, cidr) => `${ip} dscp ${PROXY_DSCP} ${ip} daddr ${cidr} ${ip} dscp set 0`,
+  const unmark = eachFamily(
+    (ip, pods) => `${ip} dscp ${PROXY_DSCP} ${ip} daddr ${pods} ${ip} dscp set 0`,
   );
   const chains: NftChain[] = [
     hooked('source_check', 'prerouting priority raw', [
@@ -59,7 +54,7 @@ export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragmen
     ]),
     hooked('forward_egress', 'forward priority -2', [
       `${tunnel} ct direction reply accept`,
-      ...eachCidr((ip, cidr) => `${tunnel} iifname @pod_links ${ip} daddr != ${cidr} drop`),
+      ...eachFamily((ip, pods) => `${tunnel} iifname @pod_links ${ip} daddr != ${pods} drop`),
       ...unlessEstablished('check_egress'),
     ]),
     hooked('forward_ingress', 'forward priority -1', unlessEstablished('check_ingress')),
@@ -68,13 +63,13 @@ export function baseFragment({ clusterCidrs, tunnelPort }: BaseOptions): Fragmen
     hooked('output_mark', 'output priority 0', [
       ...onlySyn,
       ...unmark,
-      ...eachCidr(
-        (ip, cidr) => `meta skuid @proxy_user ${ip} daddr ${cidr} ${ip} dscp set ${PROXY_DSCP}`,
+      ...eachFamily(
+        (ip, pods) => `meta skuid @proxy_user ${ip} daddr ${pods} ${ip} dscp set ${PROXY_DSCP}`,
       ),
     ]),
     hooked('input_egress', 'input priority -2', [
       `${tunnel} iifname @pod_links drop`,
-      ...eachCidr((ip, cidr) => `${tunnel} ${ip} saddr ${cidr} drop`),
+      ...eachFamily((ip, pods) => `${tunnel} ${ip} saddr ${pods} drop`),
       ...unlessEstablished('check_egress'),
     ]),
     { name: 'check_ingress', rules: lookUp('ingress', 'daddr') },

@@ -9,9 +9,10 @@ import { formatKey, parseKey } from '../../../src/client/keys.ts';
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-spec.ts';
+import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
 import { NamespaceSizes } from '../common/namespace-sizes.ts';
 import type { Fragment } from '../common/nftables/table.ts';
-import { type BaseOptions, baseFragment } from './base.ts';
+import { baseFragment } from './base.ts';
 import { type Endpoint, nodeAliases, podEndpoint, resolverAliases, validIps } from './endpoint.ts';
 import { proxyFragment } from './ingress-proxy.ts';
 import {
@@ -41,8 +42,12 @@ export type DesiredPoliciesDeps = {
   readonly events: Pick<EventRecorder, 'event'>;
 };
 
-export type PolicyOptions = BaseOptions & {
+export type PolicyOptions = {
   readonly nodeName: string;
+  /** One for each family of the cluster. */
+  readonly clusterCidrs: readonly string[];
+  /** The UDP port of the VXLAN tunnel between nodes. */
+  readonly tunnelPort: number;
   readonly serviceCidrs: readonly string[];
   /** Default POLICY_LIMITS. */
   readonly limits?: PolicyLimits;
@@ -61,7 +66,7 @@ export class DesiredPolicies {
   readonly #limits: PolicyLimits;
   readonly #specBytes = new NamespaceSizes();
   readonly #nodeName: string;
-  readonly #base: Fragment;
+  readonly #readBase: () => Fragment;
   readonly #model: PolicyModel;
   readonly #dirty = new Map<Kind, Set<string>>();
   /** The objects that existed at the subscription, until the first `take` has marked them. */
@@ -70,10 +75,12 @@ export class DesiredPolicies {
   readonly #proxies: Changes = new Map();
   /** By container id. */
   readonly #sandboxes = new Map<string, HeldSandbox>();
+  /** Undefined after a change of the pod ranges. */
+  #base: Fragment | undefined;
 
   constructor({ client, events }: DesiredPoliciesDeps, options: PolicyOptions) {
     const { nodeName, clusterCidrs, serviceCidrs, limits = POLICY_LIMITS } = options;
-    this.#base = baseFragment(options);
+    this.#readBase = () => baseFragment(currentPodCidrs(client, clusterCidrs), options.tunnelPort);
     this.#client = client;
     this.#events = events;
     this.#limits = limits;
@@ -100,6 +107,11 @@ export class DesiredPolicies {
       };
       return informer.subscribe(listener, undefined, { changesOnly: true });
     });
+    const rangesChanged = (): void => {
+      this.#base = undefined;
+      onChange();
+    };
+    ends.push(followPodRanges(this.#client, rangesChanged));
     return () => {
       for (const end of ends) end();
     };
@@ -149,6 +161,7 @@ export class DesiredPolicies {
     const changes = yield* this.#model.take();
     for (const [owner, fragment] of this.#proxies) changes.set(owner, fragment);
     this.#proxies.clear();
+    this.#base ??= this.#readBase();
     return changes.set('base', this.#base);
   }
 

@@ -49,6 +49,8 @@ export type DesiredDeps = {
   readonly client: Client;
   readonly clock: Clock;
   readonly cluster: () => ClusterAddresses;
+  /** All ranges of pod IPs; the same list until they change. */
+  readonly podCidrs: () => readonly string[];
   /** Names and addresses of the nodes that this one cannot reach; the same set until they change. */
   readonly outOfReach: () => ReadonlySet<string>;
   readonly findPod: (key: ObjectKey) => Pod | undefined;
@@ -103,6 +105,7 @@ export class DesiredRules {
   #zone: string | undefined;
   /** Read again by `stageChanges`, so that base rules and Services change in one transaction. */
   #cluster: ClusterAddresses;
+  #podCidrs: readonly string[];
   #shared: SharedRanges;
   #outOfReach: ReadonlySet<string>;
 
@@ -110,8 +113,9 @@ export class DesiredRules {
     this.#deps = deps;
     this.#nodeName = nodeName;
     this.#cluster = deps.cluster();
+    this.#podCidrs = deps.podCidrs();
     this.#outOfReach = deps.outOfReach();
-    this.#shared = deps.tables.stageCluster(this.#cluster, nodeName);
+    this.#shared = deps.tables.stageCluster(this.#cluster, this.#podCidrs, nodeName);
   }
 
   /** The health check node ports of all Services. */
@@ -184,11 +188,12 @@ export class DesiredRules {
   }
 
   #refreshAddresses(): void {
-    const cluster = this.#deps.cluster();
-    if (cluster === this.#cluster) return;
+    const [cluster, podCidrs] = [this.#deps.cluster(), this.#deps.podCidrs()];
+    if (cluster === this.#cluster && podCidrs === this.#podCidrs) return;
     const before = this.#shared;
     this.#cluster = cluster;
-    this.#shared = this.#deps.tables.stageCluster(cluster, this.#nodeName);
+    this.#podCidrs = podCidrs;
+    this.#shared = this.#deps.tables.stageCluster(cluster, podCidrs, this.#nodeName);
     const affected = isDeepStrictEqual(before, this.#shared) ? this.#external : this.#routed;
     for (const key of affected.keys()) this.#dirty.add(key);
     for (const containerId of this.#hostPorts.keys()) this.#dirtyPods.add(containerId);

@@ -12,7 +12,7 @@ import type { Nftables, NftObject } from '../common/nftables/port.ts';
 import type { LegacyFirewall } from './ports.ts';
 import { SYNTAX, TABLE } from './ruleset.ts';
 
-/** Marks our two rules in Docker's chain. */
+/** Marks our rules in Docker's chain. */
 export const COMMENT = 'skein pods';
 
 /** Statements that do not restrict which packets a rule matches. */
@@ -37,11 +37,17 @@ export type AdmissionDeps = {
 };
 
 export interface ForwardAdmission {
-  /** Accepts pod traffic in DOCKER-USER, and reports other chains that block it. Never rejects. */
-  check(): Promise<void>;
+  /**
+   * Accepts the traffic of exactly the family's `podCidrs` in DOCKER-USER, and reports other chains
+   * that block it. Never rejects.
+   */
+  check(podCidrs: readonly string[]): Promise<void>;
   /** Removes what `check` added. */
   withdraw(): Promise<void>;
 }
+
+/** A chain of another firewall, and a range whose packets it refuses. */
+type Refusal = { readonly chain: string; readonly cidr: string };
 
 /** Finds the forward chains of other programs that see packets of `family`. Pure. */
 export function findForeignForward(
@@ -82,83 +88,89 @@ function mentionsCidr(objects: readonly NftObject[], cidr: string): boolean {
   return objects.some(({ rule }) => JSON.stringify(rule?.['expr'] ?? []).includes(prefix));
 }
 
-/** Manages the forwarding of packets from and to `clusterCidr` in other firewalls. */
-export function forwardAdmission(deps: AdmissionDeps, clusterCidr: string): ForwardAdmission {
+/** Manages the forwarding of the pods' packets of one family in other firewalls. */
+export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): ForwardAdmission {
   const { nftables, legacy, log, report } = deps;
-  const family = familyOf(clusterCidr);
   const { ip } = SYNTAX[family];
   let reported = '';
 
-  const inNftables = async (): Promise<readonly string[]> => {
+  const inNftables = async (cidrs: readonly string[]): Promise<readonly Refusal[]> => {
     const found = findForeignForward((await nftables.list('chains')).nftables, family);
     const { dropping, accepting, dockerUser } = found;
-    if (dockerUser) await admitInDockerUser(nftables, clusterCidr);
-    const refusing: string[] = [];
+    if (dockerUser) await admitInDockerUser(nftables, ip, cidrs);
+    const refusals: Refusal[] = [];
     for (const chain of [...dropping, ...accepting]) {
       if (dockerUser && chain === `${ip} filter FORWARD`) continue;
       const table = chain.split(' ', 2).join(' ');
       const { nftables: objects } = await nftables.list(`table ${table}`);
-      const refuses = dropping.includes(chain) || endsInReject(objects, chain);
-      if (refuses && !mentionsCidr(objects, clusterCidr)) refusing.push(chain);
+      if (!dropping.includes(chain) && !endsInReject(objects, chain)) continue;
+      for (const cidr of cidrs) if (!mentionsCidr(objects, cidr)) refusals.push({ chain, cidr });
     }
-    return refusing;
+    return refusals;
   };
-  const inLegacy = async (): Promise<readonly string[]> => {
+  const inLegacy = async (cidrs: readonly string[]): Promise<readonly Refusal[]> => {
     const found = await legacy?.forward();
-    if (found?.dockerUser) await legacy?.admit(clusterCidr, COMMENT);
-    return found?.drops && !found.dockerUser ? [`${ip}tables-legacy filter FORWARD`] : [];
+    if (found?.dockerUser) await legacy?.admit(cidrs, COMMENT);
+    const chain = `${ip}tables-legacy filter FORWARD`;
+    return found?.drops && !found.dockerUser ? cidrs.map((cidr) => ({ chain, cidr })) : [];
   };
 
   return {
-    async check() {
+    async check(podCidrs) {
       try {
-        const others = [...(await inNftables()), ...(await inLegacy())];
-        const finding = others.join(', ');
-        if (finding !== '' && finding !== reported) {
-          const text = `another firewall refuses forwarded packets that it does not know (${finding}): pods on different nodes may not reach each other; admit the pod network ${clusterCidr} there${remedyFor(others, clusterCidr)}`;
-          log.warn({ chains: others }, text);
+        const cidrs = podCidrs.filter((cidr) => familyOf(cidr) === family);
+        const refusals = [...(await inNftables(cidrs)), ...(await inLegacy(cidrs))];
+        const chains = [...new Set(refusals.map(({ chain }) => chain))];
+        const refused = [...new Set(refusals.map(({ cidr }) => cidr))];
+        const text = chains.length === 0 ? '' : describeRefusal(chains, refused);
+        if (text !== '' && text !== reported) {
+          log.warn({ chains }, text);
           report?.(text);
         }
-        reported = finding;
+        reported = text;
       } catch (error) {
         log.warn({ error: messageOf(error) }, 'the rules of other firewalls could not be read');
       }
     },
     async withdraw() {
       const { dockerUser } = findForeignForward((await nftables.list('chains')).nftables, family);
-      if (dockerUser) {
-        const handles = (await ourRules(nftables, ip)).map((rule) => String(rule['handle']));
-        const lines = handles.map(
-          (handle) => `delete rule ${ip} filter DOCKER-USER handle ${handle}`,
-        );
-        if (lines.length > 0) await nftables.run(lines.join('\n'));
-      }
-      if ((await legacy?.forward())?.dockerUser) await legacy?.withdraw(clusterCidr, COMMENT);
+      if (dockerUser) await admitInDockerUser(nftables, ip, []);
+      await inLegacy([]);
     },
   };
 }
 
-/** The command that fixes it, if one is known. */
-const remedyFor = (chains: readonly string[], clusterCidr: string): string =>
-  chains.some((chain) => chain.startsWith('inet firewalld '))
-    ? `: firewall-cmd --permanent --zone=trusted --add-source=${clusterCidr} && firewall-cmd --reload`
+function describeRefusal(chains: readonly string[], cidrs: readonly string[]): string {
+  const sources = cidrs.map((cidr) => `--add-source=${cidr}`).join(' ');
+  const command = chains.some((chain) => chain.startsWith('inet firewalld '))
+    ? `: firewall-cmd --permanent --zone=trusted ${sources} && firewall-cmd --reload`
     : '';
-
-async function ourRules(
-  nftables: Nftables,
-  ip: string,
-): Promise<Readonly<Record<string, unknown>>[]> {
-  const { nftables: objects } = await nftables.list(`chain ${ip} filter DOCKER-USER`);
-  return objects.flatMap(({ rule }) => (rule?.['comment'] === COMMENT ? [rule] : []));
+  return `another firewall refuses forwarded packets that it does not know (${chains.join(', ')}): pods on different nodes may not reach each other; admit the pod network ${cidrs.join(', ')} there${command}`;
 }
 
-async function admitInDockerUser(nftables: Nftables, clusterCidr: string): Promise<void> {
-  const { ip } = SYNTAX[familyOf(clusterCidr)];
-  if ((await ourRules(nftables, ip)).length > 0) return;
-  await nftables.run(
-    [
-      `insert rule ${ip} filter DOCKER-USER ${ip} saddr ${clusterCidr} accept comment "${COMMENT}"`,
-      `insert rule ${ip} filter DOCKER-USER ${ip} daddr ${clusterCidr} accept comment "${COMMENT}"`,
-    ].join('\n'),
+/** The comment tells a rule's range. The first range has the bare one, as in every release. */
+async function admitInDockerUser(
+  nftables: Nftables,
+  ip: string,
+  cidrs: readonly string[],
+): Promise<void> {
+  const chain = `${ip} filter DOCKER-USER`;
+  const wanted = new Map(
+    cidrs.map((cidr, at) => [at === 0 ? COMMENT : `${COMMENT} ${cidr}`, cidr]),
   );
+  const ours = (await nftables.list(`chain ${chain}`)).nftables
+    .map(({ rule }) => ({ comment: String(rule?.['comment']), handle: rule?.['handle'] }))
+    .filter(({ comment }) => `${comment} `.startsWith(`${COMMENT} `));
+  const deletions = ours
+    .filter(({ comment }) => !wanted.has(comment))
+    .map(({ handle }) => `delete rule ${chain} handle ${handle}`);
+  const insertions = [...wanted]
+    .filter(([comment]) => !ours.some((rule) => rule.comment === comment))
+    .flatMap(([comment, cidr]) =>
+      ['saddr', 'daddr'].map(
+        (side) => `insert rule ${chain} ${ip} ${side} ${cidr} accept comment "${comment}"`,
+      ),
+    );
+  const lines = [...deletions, ...insertions];
+  if (lines.length > 0) await nftables.run(lines.join('\n'));
 }

@@ -18,19 +18,6 @@ export function legacyFirewall(family: IpFamily): LegacyFirewall {
   const { ip } = SYNTAX[family];
   const run = (args: readonly string[]): Promise<string> =>
     runCommand(`${ip}tables-legacy`, [...WAIT, ...args]);
-  const rules = (clusterCidr: string, comment: string): string[][] =>
-    ['-s', '-d'].map((side) => [
-      CHAIN,
-      side,
-      clusterCidr,
-      ...['-m', 'comment', '--comment', comment],
-      ...['-j', 'ACCEPT'],
-    ]);
-  const has = (rule: readonly string[]): Promise<boolean> =>
-    run(['-C', ...rule]).then(
-      () => true,
-      () => false,
-    );
   return {
     async forward() {
       const tables = await readFile(`/proc/net/${ip}_tables_names`, 'utf8').catch(() => '');
@@ -38,15 +25,14 @@ export function legacyFirewall(family: IpFamily): LegacyFirewall {
       const listed = await run(['-S']);
       return readForward(listed);
     },
-    async admit(clusterCidr, comment) {
-      for (const rule of rules(clusterCidr, comment)) {
-        if (!(await has(rule))) await run(['-I', ...rule]);
-      }
-    },
-    async withdraw(clusterCidr, comment) {
-      for (const rule of rules(clusterCidr, comment)) {
-        if (await has(rule)) await run(['-D', ...rule]);
-      }
+    async admit(cidrs, comment) {
+      const present = matchesWith(await run(['-S', CHAIN]), comment);
+      const wanted = cidrs.flatMap((cidr) => [`-s ${cidr}`, `-d ${cidr}`]);
+      const accept = ['-m', 'comment', '--comment', comment, '-j', 'ACCEPT'];
+      const change = (action: string, match: string) =>
+        run([action, CHAIN, ...match.split(' '), ...accept]);
+      for (const match of wanted) if (!present.includes(match)) await change('-I', match);
+      for (const match of present) if (!wanted.includes(match)) await change('-D', match);
     },
   };
 }
@@ -59,4 +45,10 @@ export function readForward(listed: string): { drops: boolean; dockerUser: boole
     /^-(P FORWARD DROP|A FORWARD -j (DROP|REJECT))\b/.test(line),
   );
   return { drops, dockerUser: lines.has(`-N ${CHAIN}`) };
+}
+
+/** `-s 10.244.0.0/16` for each rule with the comment in the output of `iptables -S`. */
+function matchesWith(listed: string, comment: string): string[] {
+  const rules = listed.matchAll(/^-A \S+ (-[sd] \S+) -m comment --comment "?(.*?)"? -j ACCEPT$/gm);
+  return [...rules].flatMap(([, match = '', text]) => (text === comment ? match : []));
 }

@@ -19,8 +19,6 @@ export type ProxyKernel = {
 export interface LegacyFirewall {
   /** The state of its FORWARD chain; undefined if it is not in use. */
   forward(): Promise<{ readonly drops: boolean; readonly dockerUser: boolean } | undefined>;
-  /** Accepts packets from and to the CIDR in DOCKER-USER. Idempotent. */
-  admit(clusterCidr: string, comment: string): Promise<void>;
-  /** Removes the rules of `admit`. */
-  withdraw(clusterCidr: string, comment: string): Promise<void>;
+  /** Makes the rules with `comment` in DOCKER-USER accept packets from and to exactly these CIDRs. */
+  admit(cidrs: readonly string[], comment: string): Promise<void>;
 }

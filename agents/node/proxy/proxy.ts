@@ -4,12 +4,13 @@
  * informers have synced; a partitioned node uses its local replica.
  */
 
-import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { identityOf } from '../../common/identity.ts';
+import { currentPodCidrs, followPodRanges, POD_RANGE_KIND } from '../../common/pod-ranges.ts';
 import type { Members } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import {
@@ -71,7 +72,8 @@ export interface ProxyAgent extends NodeAgent {
 type Kept = {
   /** By container id. */
   readonly hostPorts: Map<string, Parameters<ProxyAgent['setHostPorts']>>;
-  readonly findPod: DesiredDeps['findPod'];
+  /** Acts as the node: the proxy's role may read neither pods nor PodRanges. */
+  readonly asNode: Client;
   /** That of the latest start, from the moment at which it has read `hostPorts`. */
   desired?: DesiredRules;
   /** False until the first sync begins. */
@@ -87,11 +89,9 @@ const FAILURES_UNHEALTHY = 2;
 
 /** The proxy of this node. Its stop closes the health check ports. */
 export function createProxyAgent(deps: ProxyDeps, options: ProxyOptions): ProxyAgent {
-  // The age of a pod decides conflicts of ports, and the proxy's role may not read pods.
   const { user, groups } = identityOf(`system:node:${deps.nodeName}`);
   const asNode = deps.client.as(user, groups);
-  const findPod: Kept['findPod'] = (key) => asNode.informer('Pod').get(key);
-  const kept: Kept = { hostPorts: new Map(), findPod, hasReplica: false };
+  const kept: Kept = { hostPorts: new Map(), asNode, hasReplica: false };
   const agent = nodeAgent(deps, AGENT, (context) => {
     return new ServiceProxy({ ...deps, ...context }, options, kept);
   });
@@ -125,6 +125,7 @@ class ServiceProxy {
   readonly #tables: ProxyTables;
   readonly #healthChecks: HealthCheckServers;
   readonly #metrics: ProxyMetrics;
+  #podCidrs: readonly string[];
   #outOfReach: ReadonlySet<string> = new Set();
   #isReady = false;
   #hasChecked = false;
@@ -138,21 +139,23 @@ class ServiceProxy {
     const { nftables, hasSctp } = kernel;
     this.#deps = deps;
     this.#options = options;
-    this.#admissions = options.clusterCidrs.map((cidr) => {
+    const { asNode } = kept;
+    this.#podCidrs = currentPodCidrs(asNode, options.clusterCidrs);
+    this.#admissions = options.clusterCidrs.map(familyOf).map((family) => {
       const report = (message: string) => this.warn('ForeignFirewall', message);
-      return forwardAdmission(
-        { nftables, legacy: kernel.legacy?.(familyOf(cidr)), log, report },
-        cidr,
-      );
+      return forwardAdmission({ nftables, legacy: kernel.legacy?.(family), log, report }, family);
     });
     const tables = new ProxyTables({ ...deps, nftables }, options);
     const report: ReportFinding = (...finding) => this.#report(...finding);
     const cluster = () => members.addresses();
     const outOfReach = () => this.#outOfReach;
+    const podCidrs = () => this.#podCidrs;
+    // The age of a pod decides conflicts of ports.
+    const findPod: DesiredDeps['findPod'] = (key) => asNode.informer('Pod').get(key);
     this.#tables = tables;
     this.#metrics = new ProxyMetrics(deps, tables.families);
     this.#desired = new DesiredRules(
-      { client, clock, cluster, outOfReach, findPod: kept.findPod, hasSctp, tables, report },
+      { client, clock, cluster, podCidrs, outOfReach, findPod, hasSctp, tables, report },
       nodeName,
     );
     for (const hostPorts of kept.hostPorts.values()) this.#desired.setHostPorts(...hostPorts);
@@ -168,7 +171,11 @@ class ServiceProxy {
     });
     const protecting = tables.protect(cluster(), nodeName);
     const replica = waitForReplica(deps, { kinds: ['Service', 'EndpointSlice'], nodeName, signal });
-    const after = Promise.all([protecting, replica]).then(() => {
+    const ranges = waitForReplica(
+      { ...deps, client: asNode },
+      { kinds: [POD_RANGE_KIND], nodeName, signal },
+    );
+    const after = Promise.all([protecting, replica, ranges]).then(() => {
       this.#isReady = true;
       kept.hasReplica = true;
     });
@@ -187,7 +194,7 @@ class ServiceProxy {
       run: () => this.#check(),
     });
     deps.defer(() => this.#healthChecks.sync([]));
-    this.#watch();
+    this.#watch(asNode);
   }
 
   nodesChanged(): void {
@@ -200,14 +207,20 @@ class ServiceProxy {
     if (node) events.event({ ...node, apiVersion: 'v1', kind: 'Node' }, 'Warning', reason, message);
   }
 
-  #watch(): void {
+  #watch(asNode: Client): void {
     const { members, log, defer, signal } = this.#deps;
     const reachChanged = (places: ReadonlySet<string>): void => {
       this.#outOfReach = places;
       log.info({ nodes: [...places] }, 'other nodes are out of reach, or back');
       this.nodesChanged();
     };
+    const rangesChanged = (): void => {
+      this.#podCidrs = currentPodCidrs(asNode, this.#options.clusterCidrs);
+      this.#queueBatch();
+      this.checks.request();
+    };
     this.#metrics.watch(signal);
+    defer(followPodRanges(asNode, rangesChanged));
     defer(this.#desired.subscribe(() => this.#queueBatch()));
     defer(members.follow(() => this.nodesChanged()));
     defer(members.followOutOfReach(reachChanged, { withAddresses: true }));
@@ -253,7 +266,7 @@ class ServiceProxy {
     }
     this.#hasChecked = true;
     await this.#openLocalhost();
-    for (const admission of this.#admissions) await admission.check();
+    for (const admission of this.#admissions) await admission.check(this.#podCidrs);
     return { kind: 'again', afterMs: this.#options.verifyMs ?? 30_000 };
   }
 
@@ -273,7 +286,11 @@ class ServiceProxy {
 
   async #deleteStaleFlows(force: boolean): Promise<void> {
     const { kernel, clock, log } = this.#deps;
-    const options = () => ({ ...this.#options, localAddresses: kernel.localAddresses() });
+    const options = () => ({
+      ...this.#options,
+      clusterCidrs: this.#podCidrs,
+      localAddresses: kernel.localAddresses(),
+    });
     const routes = await runYielding(this.#desired.takeUdpRoutes(options, force), clock);
     if (routes === undefined) return;
     const deleted = await kernel.flows.deleteStaleUdp((flow) => routes.isStale(flow));

@@ -7,6 +7,7 @@ import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { PROXY_PORTS } from '../../common/routing/ingress-services.ts';
 import {
+  anyOf,
   type Fragment,
   type NftChain,
   type NftElement,
@@ -16,7 +17,7 @@ import {
 } from '../common/nftables/table.ts';
 import { RESOLVER_ADDRESSES } from '../common/resolver-address.ts';
 
-/** The cluster's ranges, one per family. */
+/** The ranges with which the cluster was made, one per family. */
 export type ClusterRanges = {
   readonly clusterCidrs: readonly string[];
   readonly serviceCidrs: readonly string[];
@@ -44,18 +45,18 @@ const NAT_HOOKS = ['prerouting', 'output'];
 export const tableOf = (family: IpFamily): NftTable => ({ family: SYNTAX[family].ip, name: TABLE });
 
 /**
- * The part of the table for the family of `clusterCidr` that no Service changes. If the Service range
+ * The part of the table that no Service changes, for the `podCidrs` of one family. If the Service range
  * `isShared` with machines of the site (default false), only `clusterIpElement`s are refused in it.
  */
 export function baseFragment(
-  clusterCidr: string,
+  podCidrs: readonly string[],
   serviceCidrs: readonly string[],
   isShared = false,
 ): Fragment {
-  const family = familyOf(clusterCidr);
+  const family = familyOf(podCidrs[0] ?? '');
   const chains = [
-    ...destinationChains(clusterCidr),
-    ...masqueradeChains(clusterCidr),
+    ...destinationChains(family, anyOf(podCidrs)),
+    ...masqueradeChains(family, anyOf(podCidrs)),
     ...refusalChains(ofFamily(serviceCidrs, family), isShared),
     ...(family === 'IPv4' ? [LOCALHOST_GUARD] : []),
   ];
@@ -90,11 +91,10 @@ function sharedSets(family: IpFamily): NftSet[] {
 }
 
 /** The maps `local_*` hold externalTrafficPolicy Local, which binds only clients outside the cluster. */
-function destinationChains(clusterCidr: string): NftChain[] {
-  const family = familyOf(clusterCidr);
+function destinationChains(family: IpFamily, pods: string): NftChain[] {
   const { ip, loopback } = SYNTAX[family];
   const addressKey = `${ip} daddr . ${PORT_KEY}`;
-  const fromOutside = `${ip} saddr != ${clusterCidr} fib saddr type != local`;
+  const fromOutside = `${ip} saddr != ${pods} fib saddr type != local`;
   // A pool's address is local to the node that announces it, yet all its ports are the Service's.
   const exemptNodes = `${addressKey} != @pool_ips jump ${NODES_CHAIN}`;
   // IPv6 has no route_localnet: a packet for ::1 cannot leave the host.
@@ -124,7 +124,7 @@ function destinationChains(clusterCidr: string): NftChain[] {
       rules: [
         `${ip} daddr ${RESOLVER_ADDRESSES[family]} return`,
         // Other nodes send Ingress traffic to the tunnel address, where a host port would take it.
-        `${ip} daddr ${clusterCidr} tcp dport ${PROXY_PORTS.first}-${PROXY_PORTS.last} return`,
+        `${ip} daddr ${pods} tcp dport ${PROXY_PORTS.first}-${PROXY_PORTS.last} return`,
         'jump local_host_ports',
         `${fromOutside} ${PORT_KEY} vmap @local_node_ports`,
         `${PORT_KEY} vmap @node_ports`,
@@ -140,13 +140,13 @@ function destinationChains(clusterCidr: string): NftChain[] {
   ];
 }
 
-function masqueradeChains(clusterCidr: string): NftChain[] {
-  const { ip, loopback, multicast } = SYNTAX[familyOf(clusterCidr)];
+function masqueradeChains(family: IpFamily, pods: string): NftChain[] {
+  const { ip, loopback, multicast } = SYNTAX[family];
   const mark = `meta mark set meta mark or ${MASQUERADE_MARK}`;
-  const leavesCluster = `${ip} daddr != ${clusterCidr} ${ip} daddr != ${multicast} fib daddr type != local`;
+  const leavesCluster = `${ip} daddr != ${pods} ${ip} daddr != ${multicast} fib daddr type != local`;
   return [
     { name: 'mark_all', rules: [mark] },
-    { name: 'mark_unless_pod', rules: [`${ip} saddr != ${clusterCidr} ${mark}`] },
+    { name: 'mark_unless_pod', rules: [`${ip} saddr != ${pods} ${mark}`] },
     {
       name: 'masquerading',
       rules: [`meta mark set meta mark xor ${MASQUERADE_MARK}`, 'masquerade fully-random'],
@@ -158,7 +158,7 @@ function masqueradeChains(clusterCidr: string): NftChain[] {
         `meta mark and ${MASQUERADE_MARK} == ${MASQUERADE_MARK} goto masquerading`,
         `ct status dnat ${ip} saddr . ${ip} daddr @hairpin masquerade`,
         `${ip} saddr ${loopback} oifname != "lo" ct status dnat masquerade`,
-        `${ip} saddr ${clusterCidr} ${leavesCluster} masquerade fully-random`,
+        `${ip} saddr ${pods} ${leavesCluster} masquerade fully-random`,
       ],
     },
   ];

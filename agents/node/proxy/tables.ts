@@ -42,12 +42,15 @@ export class ProxyTables {
   }
 
   /** Stages the rules that follow from the cluster's addresses, and returns its shared ranges. */
-  stageCluster(cluster: ClusterAddresses, nodeName: string): SharedRanges {
-    const { clusterCidrs, serviceCidrs } = this.#ranges;
+  stageCluster(
+    cluster: ClusterAddresses,
+    podCidrs: readonly string[],
+    nodeName: string,
+  ): SharedRanges {
+    const { serviceCidrs } = this.#ranges;
     const shared = sharedRangesOf(cluster, serviceCidrs);
-    for (const cidr of clusterCidrs) {
-      const family = familyOf(cidr);
-      this.stage(family, 'base', baseFragment(cidr, serviceCidrs, shared.has(family)));
+    for (const [family, ofFamily] of Map.groupBy(podCidrs, familyOf)) {
+      this.stage(family, 'base', baseFragment(ofFamily, serviceCidrs, shared.has(family)));
       this.stage(family, 'nodes', nodesFragment(family, cluster, nodeName));
     }
     return shared;

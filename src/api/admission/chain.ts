@@ -26,6 +26,7 @@ import { nodeRestriction } from './node-restriction.ts';
 import { ownerReferences } from './owner-references.ts';
 import { ADMISSION_PLUGINS } from './plugin-names.ts';
 import { alwaysPullImages, extendedResourceToleration, podNodeSelector } from './pod-options.ts';
+import { podRangeDefinition, podRanges } from './pod-ranges.ts';
 import { podSecurity } from './pod-security/plugin.ts';
 import { podServiceAccount } from './pod-service-account.ts';
 import { mutatingPolicies } from './policies/mutate.ts';
@@ -88,6 +89,8 @@ const ALWAYS: readonly AdmissionPlugin[] = [
   serviceAllocation,
   serviceAddresses,
   hostPorts,
+  podRanges,
+  podRangeDefinition,
   unservedIngress,
   ingressAnnotations,
   foreignSettings,

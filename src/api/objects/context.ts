@@ -47,6 +47,8 @@ export type VerbsOptions = {
    * Addresses and ports of nodes and the cluster, which Services and pods cannot use. Default none.
    */
   readonly clusterAddresses?: () => ClusterAddresses;
+  /** Why the cluster's feature level allows no PodRange. Default: it allows them. */
+  readonly whyNoPodRanges?: () => string | undefined;
   /**
    * Default `tolerationSeconds` of a pod for nodes that are not ready or unreachable. Default 300.
    */
@@ -81,6 +83,7 @@ export function settingsOf(options: VerbsOptions): VerbsSettings {
   return {
     serviceCidrs: options.serviceCidrs ?? ['10.96.0.0/16'],
     clusterAddresses: options.clusterAddresses ?? (() => NO_ADDRESSES),
+    whyNoPodRanges: options.whyNoPodRanges ?? (() => undefined),
     nodePorts: options.nodePorts ?? NODE_PORTS,
     evictionTolerationSeconds: options.evictionTolerationSeconds ?? 300,
     mountServiceAccountTokens: options.mountServiceAccountTokens ?? false,

@@ -1,5 +1,6 @@
 /** `skein why connection`: names the policy, Service or missing endpoint that decides. */
 
+import { currentPodCidrs } from '../../../agents/common/pod-ranges.ts';
 import {
   POLICY_NOT_ENFORCED,
   refusedRulesOf,
@@ -181,12 +182,13 @@ const describePath = (from: TitledParty, to: TitledParty, { port, protocol }: Ad
 
 /** Describes an address of the cluster's CIDRs that nothing has. */
 function describeVacancy(
-  { view, clusterCidrs, serviceCidrs }: Context,
+  { client, view, clusterCidrs, serviceCidrs }: Context,
   ip: string,
 ): string | undefined {
   if (serviceCidrs.some((cidr) => cidrContains(cidr, ip)))
     return `no Service has the address ${ip}`;
-  const isVacant = !view.podsByIp.has(ip) && clusterCidrs.some((cidr) => cidrContains(cidr, ip));
+  const podCidrs = currentPodCidrs(client, clusterCidrs);
+  const isVacant = !view.podsByIp.has(ip) && podCidrs.some((cidr) => cidrContains(cidr, ip));
   return isVacant ? `no pod has the address ${ip}` : undefined;
 }
 

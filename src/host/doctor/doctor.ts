@@ -74,7 +74,8 @@ async function checksFor(
     kernel: async () =>
       checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) })),
     cgroups: () => checkCgroups(),
-    firewall: () => checkFirewall(config, clusterCidrs),
+    firewall: () =>
+      checkFirewall(config, status?.podRanges?.map(({ cidr }) => cidr) ?? clusterCidrs),
     ports: async () =>
       status ? orElse([], `the API is at ${status.apiAddress}`) : checkFreePorts(config),
     routes: async () =>

@@ -21,7 +21,7 @@ import { type Finding, fromMessage, orElse, warning } from './finding.ts';
 /** Finds other firewalls that block pods, or the ports between nodes. Changes no rule. */
 export async function checkFirewall(
   config: NodeConfig,
-  clusterCidrs: readonly string[],
+  podCidrs: readonly string[],
 ): Promise<Finding[]> {
   const real = openNftables();
   const ignore = async (): Promise<void> => {};
@@ -33,9 +33,9 @@ export async function checkFirewall(
     findings.push(...evaluateInput(listed.nftables, ownPorts(config)));
   }
   const report = (message: string) => findings.push(fromMessage('warning', message, ''));
-  for (const cidr of clusterCidrs) {
-    const legacy = { ...legacyFirewall(familyOf(cidr)), admit: ignore };
-    await forwardAdmission({ nftables, legacy, log: silentLogger, report }, cidr).check();
+  for (const family of new Set(podCidrs.map(familyOf))) {
+    const legacy = { ...legacyFirewall(family), admit: ignore };
+    await forwardAdmission({ nftables, legacy, log: silentLogger, report }, family).check(podCidrs);
   }
   return orElse(findings, 'no other firewall denies pods or the ports between nodes by default');
 }

@@ -136,7 +136,7 @@ function proxyFragments(family: IpFamily): Fragment[] {
     ports: [{ protocol: 'TCP' as const, port: 6443, use: 'the API' }],
   }));
   return [
-    baseFragment(PODS[family], [SERVICES[family]]),
+    baseFragment([PODS[family]], [SERVICES[family]]),
     nodesFragment(family, { nodes, ranges: [] }, 'here'),
     hostPortFragment(podIp, [{ protocol: 'TCP', hostPort: 81, containerPort: 81 }]),
     atOnce(serviceFragment(service(80))),
@@ -170,11 +170,18 @@ function policyFragments(families: readonly IpFamily[], ips: readonly string[]) 
     local: { link: DEVICE },
   });
   const clusterCidrs = families.map((family) => PODS[family]);
-  return [policyBase({ clusterCidrs, tunnelPort: VXLAN_PORT }), ...atOnce(model.take()).values()];
+  return [policyBase(clusterCidrs, VXLAN_PORT), ...atOnce(model.take()).values()];
 }
 
 function encryptionFragment(clusterCidrs: readonly string[]): Fragment {
   const self = { name: 'here', addresses: [], podCidrs: clusterCidrs };
-  const view = { self, nodes: [], synced: true, interfaces: [], uplinkMtu: 1500 };
-  return wireguard.guardRules(view, { mode: 'required', clusterCidrs });
+  const view = {
+    self,
+    nodes: [],
+    podRanges: clusterCidrs,
+    synced: true,
+    interfaces: [],
+    uplinkMtu: 1500,
+  };
+  return wireguard.guardRules(view, 'required');
 }

@@ -21,6 +21,7 @@ import {
 import { requestLeave } from '../../membership/leaving.ts';
 import { serveClocks } from '../../membership/member-clocks.ts';
 import { readMembers } from '../../membership/members.ts';
+import { addPodRange } from '../../membership/pod-ranges.ts';
 import { removeNode } from '../../membership/removal.ts';
 import { addFamily } from '../../membership/second-family.ts';
 import { encodeToken } from '../../mesh/join-token.ts';
@@ -107,7 +108,7 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
         local: local === true,
         ...(typeof passphrase === 'string' ? { passphrase } : {}),
       }),
-    ...networkRoutes(core, config),
+    ...networkRoutes(core, config, client),
     ...secretsRoutes(secrets, core.clusterKey),
     ...imageRoutes(images),
     'DELETE /nodes/': (_body, path) =>
@@ -126,12 +127,16 @@ function requireLevel(consensus: ClusterCore['consensus'], needed: number): void
   throw new SkeinError('config-invalid', why);
 }
 
-/** Returns the route of `skein network`. */
+/** Returns the routes of `skein network`. */
 function networkRoutes(
   { store, consensus, cluster }: ClusterCore,
   config: NodeConfig,
+  client: Client,
 ): ControlRoutes {
   return {
+    'POST /network/pod-ranges': async ({ cidr }) => ({
+      name: await addPodRange({ client, consensus, site: await readSiteNetworks() }, String(cidr)),
+    }),
     'POST /network/families': async (request) => {
       // This machine's address of the new family is in no member record yet.
       const nodeAddresses = [

@@ -5,6 +5,7 @@ import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
 import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { readMembers } from '../../membership/members.ts';
+import { podRangeUsage } from '../../membership/pod-ranges.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -58,6 +59,7 @@ export function reportStatus(
       quotaBytes: quota.quotaBytes,
       oldestRevision: store.oldestRevision(),
     },
+    podRanges: podRangeUsage(store, cluster),
     votersWanted: votersTarget(voters.length + learners.length, config.votersMax),
     quorum: status.leader !== undefined && reachable * 2 > voters.length,
     members: known.map((member) => ({

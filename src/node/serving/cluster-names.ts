@@ -18,6 +18,7 @@ import {
   writeApiNames,
 } from '../../membership/api-names.ts';
 import { addressesOfMember } from '../../membership/cluster-addresses.ts';
+import { readPodCidrs } from '../../membership/pod-ranges.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -110,16 +111,16 @@ export async function keepCertificatesFresh(
 
 /** Throws config-invalid if `--api-address` is a node's, or in the range of pods or Services. */
 export function checkApiAddress(
-  { cluster, nodeAddresses }: Omit<Core, 'store'>,
+  { store, cluster, nodeAddresses }: Core,
   { apiAddress, nodeName }: Pick<NodeConfig, 'apiAddress' | 'nodeName'>,
 ): void {
   if (!apiAddress) return;
-  const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
+  const ranges = [...readPodCidrs(store, cluster), ...cidrsOf(cluster).serviceCidrs];
   const self = { name: nodeName, addresses: nodeAddresses };
   const nodes = [self, ...cluster.members.map(addressesOfMember)];
   const owner =
     nodes.find(({ addresses }) => addresses.includes(apiAddress))?.name ??
-    [...clusterCidrs, ...serviceCidrs].find((cidr) => cidrContains(cidr, apiAddress));
+    ranges.find((cidr) => cidrContains(cidr, apiAddress));
   if (owner === undefined) return;
   const text = `--api-address: ${apiAddress} belongs to ${owner}; choose an unused address of the local network`;
   throw new SkeinError('config-invalid', text);

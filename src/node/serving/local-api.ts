@@ -15,6 +15,7 @@ import type { Journal } from '../../contracts/journal.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { memberAuthorizer } from '../../membership/member-permissions.ts';
 import { memberOfNode } from '../../membership/members.ts';
+import { whyNoPodRanges } from '../../membership/pod-ranges.ts';
 import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
@@ -63,6 +64,7 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
     {
       serviceCidrs: cidrsOf(cluster).serviceCidrs,
       clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
+      whyNoPodRanges: () => whyNoPodRanges(core.consensus),
       evictionTolerationSeconds: config.defaultTolerationSeconds,
       mountServiceAccountTokens: true,
       enableAdmissionPlugins: config.enableAdmissionPlugins,

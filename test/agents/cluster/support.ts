@@ -16,6 +16,7 @@ import { createActorSystem } from '../../../src/actors/system.ts';
 import type { ActorRef, ActorSystem } from '../../../src/actors/types.ts';
 import { createPermissions } from '../../../src/api/auth/authorization-modes.ts';
 import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
+import type { VerbsOptions } from '../../../src/api/objects/context.ts';
 import type { TokenIssuer } from '../../../src/api/types.ts';
 import { createVerbs } from '../../../src/api/verbs/index.ts';
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
@@ -40,6 +41,8 @@ export type TestClusterOptions = {
   readonly seed?: number;
   readonly logger?: Logger;
   readonly agents?: Partial<ControllersOptions>;
+  /** Further options of the API. Default: none. */
+  readonly verbs?: (store: Store) => VerbsOptions;
   /** How long pods tolerate silence and unreadiness when they do not say. Default 300. */
   readonly tolerationSeconds?: number;
   /** Issues tokens of service accounts. Default: nobody does. */
@@ -82,6 +85,7 @@ export class TestCluster {
             evictionTolerationSeconds: options.tolerationSeconds ?? 300,
             // Fake nodes are ready at once, also where the agent that would lift the taint does not run.
             disableAdmissionPlugins: ['TaintNodesByCondition'],
+            ...options.verbs?.(this.store),
           },
         ),
       },
@@ -278,7 +282,8 @@ export class FakeNodes {
     if (this.#down.has(pod.spec.nodeName ?? '')) return;
     const at = new Date(this.#cluster.clock.nowMs()).toISOString().slice(0, 19);
     const ready = this.becomesReady(pod) ? 'True' : 'False';
-    const ip = `10.244.1.${++this.#addresses}`;
+    const count = ++this.#addresses;
+    const ip = `10.244.${1 + (count >> 8)}.${count & 255}`;
     const condition = { type: 'Ready', status: ready, lastTransitionTime: `${at}Z` };
     const status = {
       phase: 'Running',

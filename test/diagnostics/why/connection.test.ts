@@ -1,6 +1,7 @@
 /** The answers of `skein why connection`. */
 
 import t from 'tap';
+import { POD_RANGE_KIND } from '../../../agents/common/pod-ranges.ts';
 import { explainConnection } from '../../../src/diagnostics/why/connection.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { dnsService } from '../../../src/resources/core/dns-service.ts';
@@ -14,6 +15,7 @@ import {
   worldOf,
 } from '../../agents/node/policy/world.ts';
 import { FakeInformers } from '../../support/fake-informers.ts';
+import { podRange } from '../../support/pod-range.ts';
 
 const informers = new FakeInformers();
 const inNamespace = (ns: string) => [{ namespaceSelector: { matchLabels: { ns } } }];
@@ -86,6 +88,7 @@ addService('local', '10.96.0.24', ['xb'], { internalTrafficPolicy: 'Local' });
 addService('guarded', '10.96.0.25', ['xb'], { loadBalancerSourceRanges: ['192.0.2.0/24'] });
 addService('headless', 'None', ['xb', 'xc', '!xa']);
 addService('alias', '', [], { type: 'ExternalName', externalName: 'db.example' });
+informers.put(POD_RANGE_KIND, podRange('10.245.0.0/16'));
 
 const components = {
   client: informers.client,
@@ -114,6 +117,7 @@ x/xa local:8080 refused: Service x/local has internalTrafficPolicy Local and no 
 x/xa 192.0.2.9:8080 refused: the loadBalancerSourceRanges of Service x/guarded do not contain 10.244.1.2
 x/xa 10.96.9.9:80 refused: no Service has the address 10.96.9.9
 x/xa 10.244.1.99:80 refused: no pod has the address 10.244.1.99
+x/xa 10.245.1.9:80 refused: no pod has the address 10.245.1.9
 x/xa y/yp:80 refused: pod y/yp has no IP: it is Pending
 y/yp ya:80 refused: pod y/yp has no IP: it is Pending
 y/yb 10.78.0.1:30080 allowed: pod y/yb to pod x/xa on 80/TCP through Service x/web: NetworkPolicy x/from-y ingress[0]

@@ -33,3 +33,8 @@ export type FragmentChanges = ReadonlyMap<string, Fragment | undefined>;
 
 /** A table as commands name it: `ip skein`. */
 export const tableId = ({ family, name }: NftTable): string => `${family} ${name}`;
+
+/** The operand that matches each of one or more values: the value itself, or an anonymous set. */
+export function anyOf(values: readonly string[]): string {
+  return values.length === 1 ? String(values[0]) : `{ ${values.join(', ')} }`;
+}

@@ -1,6 +1,6 @@
 /** The nftables rules of an encrypted pod network. Pure. */
 
-import { cidrAddress, familyOf, ofFamily } from '../../../../src/lib/ip.ts';
+import { cidrAddress, cidrContains, familyOf, ofFamily } from '../../../../src/lib/ip.ts';
 import type { Fragment, NftTable } from '../../common/nftables/table.ts';
 import type { EncryptionMode, NetworkView } from '../encryption.ts';
 import { DEVICE_PREFIX, uplinkOf } from '../links.ts';
@@ -14,13 +14,26 @@ const ENCRYPTED = `"${WIREGUARD_PREFIX}*"`;
 
 const headerOf = (cidr: string): string => (familyOf(cidr) === 'IPv4' ? 'ip' : 'ip6');
 
+/**
+ * Returns why mode `required` is refused; undefined if it is not. The rules would drop every packet
+ * to an address of the node in a pod range, also after the process has ended.
+ */
+export function whyCutOff(
+  addresses: readonly string[],
+  podRanges: readonly string[],
+): string | undefined {
+  for (const address of addresses) {
+    const cidr = podRanges.find((one) => cidrContains(one, address));
+    if (cidr === undefined) continue;
+    return `--pod-network-encryption: required would cut this machine off, since its address ${address} lies in the pod range ${cidr}; use preferred, or an address outside that range`;
+  }
+  return undefined;
+}
+
 /** Source NAT into the tunnels and, in mode `required`, the rules that drop plaintext. */
 export function guardRules(
-  { self, interfaces }: NetworkView,
-  {
-    mode,
-    clusterCidrs,
-  }: { readonly mode: EncryptionMode; readonly clusterCidrs: readonly string[] },
+  { self, interfaces, podRanges }: NetworkView,
+  mode: EncryptionMode,
 ): Fragment {
   const isRemotePod = (cidr: string, side: 'saddr' | 'daddr'): string => {
     const field = `${headerOf(cidr)} ${side}`;
@@ -33,7 +46,7 @@ export function guardRules(
     name: 'plaintext-in',
     // Before destination NAT, so that node ports and replies to masqueraded connections pass.
     hook: 'type filter hook prerouting priority raw',
-    rules: clusterCidrs.flatMap((cidr) => [
+    rules: podRanges.flatMap((cidr) => [
       `${isRemotePod(cidr, 'saddr')} iifname != ${ENCRYPTED} counter drop`,
       ...[...uplinks].map(
         (name) => `iifname "${name}" ${headerOf(cidr)} daddr ${cidr} counter drop`,
@@ -43,7 +56,7 @@ export function guardRules(
   const outgoing = {
     name: 'plaintext-out',
     hook: 'type filter hook postrouting priority filter',
-    rules: clusterCidrs.map(
+    rules: podRanges.map(
       (cidr) => `${isRemotePod(cidr, 'daddr')} oifname != ${ENCRYPTED} counter drop`,
     ),
   };

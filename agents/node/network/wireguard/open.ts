@@ -3,10 +3,10 @@
 import { existsSync } from 'node:fs';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
-import { cidrContains } from '../../../../src/lib/ip.ts';
 import type { Members } from '../../common/members.ts';
 import { openNftables } from '../../common/nftables/libnftables.ts';
 import { type Encryption, type EncryptionMode, keyFileOf } from '../encryption.ts';
+import { whyCutOff } from './guard.ts';
 import type { WireguardDeps, WireguardOptions } from './wireguard.ts';
 
 export type EncryptionDeps = Omit<WireguardDeps, 'identities' | 'nftables'> & {
@@ -17,6 +17,7 @@ export type EncryptionDeps = Omit<WireguardDeps, 'identities' | 'nftables'> & {
 export type EncryptionOptions = Omit<WireguardOptions, 'nodeName' | 'mode'> & {
   readonly encryption: EncryptionMode;
   readonly nodeAddresses: readonly string[];
+  readonly clusterCidrs: readonly string[];
 };
 
 /**
@@ -30,7 +31,8 @@ export async function openEncryption(
   const { members, nodeName } = deps;
   const { encryption: mode, stateDir } = options;
   if (mode === 'off' && !existsSync(keyFileOf(stateDir))) return undefined;
-  if (mode === 'required') refuseOwnAddress(options);
+  const cutOff = mode === 'required' && whyCutOff(options.nodeAddresses, options.clusterCidrs);
+  if (cutOff) throw new SkeinError('config-invalid', cutOff);
   const { openWireguard } = await import('./wireguard.ts');
   const peerOf = (node: string) => members.get(node)?.peer;
   const identities = { ...(await members.identity()), peerOf };
@@ -44,16 +46,4 @@ export async function openEncryption(
 export async function removeEncryption(stateDir: string): Promise<void> {
   const { removeWireguard } = await import('./wireguard.ts');
   await removeWireguard({ nftables: openNftables(), clock: systemClock }, stateDir);
-}
-
-/** The guard rules would drop every packet to such an address, also after the process has ended. */
-function refuseOwnAddress({ nodeAddresses, clusterCidrs }: EncryptionOptions): void {
-  for (const address of nodeAddresses) {
-    const cidr = clusterCidrs.find((one) => cidrContains(one, address));
-    if (cidr === undefined) continue;
-    throw new SkeinError(
-      'config-invalid',
-      `--pod-network-encryption: required would cut this machine off, since its address ${address} lies in the pod range ${cidr}; use preferred, or an address outside that range`,
-    );
-  }
 }

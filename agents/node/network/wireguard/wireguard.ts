@@ -39,7 +39,7 @@ import {
   type TunnelPlan,
 } from './decide.ts';
 import { WireguardDevice } from './device.ts';
-import { GUARD_TABLE, guardRules } from './guard.ts';
+import { GUARD_TABLE, guardRules, whyCutOff } from './guard.ts';
 import { deriveKeyPair, type OwnKey, readKeys, writeSecretFile } from './keys.ts';
 import { type Identities, KeyRecords } from './records.ts';
 
@@ -62,7 +62,6 @@ export type WireguardOptions = {
   readonly nodeName: string;
   /** With `off`, the devices and keys of an earlier process are withdrawn and removed. */
   readonly mode: EncryptionMode;
-  readonly clusterCidrs: readonly string[];
   readonly keyAgeMsMax: number;
   readonly stateDir: string;
 };
@@ -123,9 +122,12 @@ class Wireguard implements Encryption {
 
   async guard(view: NetworkView): Promise<void> {
     if (this.#phase === 'removed') return;
+    const { mode } = this.#options;
+    const cutOff = mode === 'required' && whyCutOff(view.self.addresses, view.podRanges);
+    if (cutOff) throw new SkeinError('network-failed', cutOff);
     const applied = this.#guarding.then(async () => {
       await this.#table.verify();
-      return this.#table.apply(new Map([['guard', guardRules(view, this.#options)]]));
+      return this.#table.apply(new Map([['guard', guardRules(view, mode)]]));
     });
     this.#guarding = applied.catch(() => {});
     if (await applied) return;
@@ -162,7 +164,7 @@ class Wireguard implements Encryption {
         if (!linkOf(view, device.name)) routes = routes.filter(({ dev }) => dev !== device.name);
       });
     }
-    await applyRoutes(view, this.#withRoutes(plaintext, routes)).catch(failed);
+    await applyRoutes(view, this.#withRoutes(view, plaintext, routes)).catch(failed);
     for (const device of this.#devices) {
       if (plan.devices.some(({ name }) => name === device.name)) {
         await device.removeStalePeers().catch(failed);
@@ -226,11 +228,14 @@ class Wireguard implements Encryption {
     await device.configure(wanted, link, linkOf(view, device.name));
   }
 
-  #withRoutes(plaintext: NetworkPlan, encrypted: readonly RoutePlan[]): NetworkPlan {
-    const { mode, clusterCidrs } = this.#options;
-    if (mode === 'required') {
+  #withRoutes(
+    { podRanges }: NetworkView,
+    plaintext: NetworkPlan,
+    encrypted: readonly RoutePlan[],
+  ): NetworkPlan {
+    if (this.#options.mode === 'required') {
       // Without these, packets for a node that has no route would follow the default route.
-      const closed = clusterCidrs
+      const closed = podRanges
         .flatMap((cidr) => parseRange(cidr) ?? [])
         .map((range): RoutePlan => ({ dst: formatRange(range), type: 'unreachable' }));
       return { routes: [...encrypted, ...closed] };

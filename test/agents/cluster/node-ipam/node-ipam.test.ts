@@ -1,9 +1,19 @@
 import t from 'tap';
-import { decideSubnets } from '../../../../agents/cluster/node-ipam/decide-node-ipam.ts';
+import { decideSubnets as decide } from '../../../../agents/cluster/node-ipam/decide-node-ipam.ts';
+import type { ClusterAddresses } from '../../../../src/contracts/cluster-addresses.ts';
+import { parseRange } from '../../../../src/lib/ip.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 
 const IPV4 = ['10.244.0.0/16'];
 const DUAL = ['10.244.0.0/16', 'fd00:10:244::/56'];
+
+type Rest = [ranges: readonly string[], cluster?: ClusterAddresses];
+const decideSubnets = (own: string[], taken: string[], ...rest: Rest) =>
+  decide(
+    own,
+    taken.flatMap((subnet) => parseRange(subnet) ?? []),
+    ...rest,
+  );
 
 t.test('node ipam: allocates the first subnet without overlap', async (t) => {
   const next = (...taken: string[]) => decideSubnets([], taken, IPV4).podCidrs.join();
@@ -20,6 +30,14 @@ t.test("node ipam: subnets with the site's machines are allocated last", async (
   t.equal(next(['10.244.0.0/23']), '10.244.3.0/24');
   t.equal(next(['10.0.0.0/8', '10.244.0.1/32']), '10.244.1.0/24');
   t.equal(next(['10.244.0.0/23'], '10.244.3.0/24'), '10.244.0.0/24');
+  const cluster = { nodes, ranges: [], site: ['10.244.0.0/23'] };
+  const { podCidrs } = decideSubnets(
+    [],
+    ['10.244.3.0/24'],
+    ['10.244.0.0/22', '10.1.0.0/16'],
+    cluster,
+  );
+  t.same(podCidrs, ['10.1.0.0/24'], 'also after those of an added range');
 });
 
 t.test('node ipam: allocates one subnet per family, the primary first', async (t) => {
@@ -28,9 +46,9 @@ t.test('node ipam: allocates one subnet per family, the primary first', async (t
   });
   t.strictSame(decideSubnets([], ['fd00::/16'], DUAL), {
     podCidrs: ['10.244.0.0/24'],
-    exhausted: DUAL[1],
+    exhausted: [DUAL[1]],
   });
-  t.strictSame(decideSubnets([], ['10.0.0.0/8'], DUAL), { podCidrs: [], exhausted: DUAL[0] });
+  t.strictSame(decideSubnets([], ['10.0.0.0/8'], DUAL), { podCidrs: [], exhausted: [DUAL[0]] });
 });
 
 t.test('node ipam: subnets never overlap, across leaders', async (t) => {

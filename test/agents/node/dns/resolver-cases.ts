@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import t, { type Test } from 'tap';
 import { parse } from 'yaml';
+import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { RESOLVER_ADDRESSES } from '../../../../agents/node/common/resolver-address.ts';
@@ -16,6 +17,7 @@ import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { dnsService } from '../../../../src/resources/core/dns-service.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
+import { podRange } from '../../../support/pod-range.ts';
 import { restartsOf } from '../common/agent-deps.ts';
 import { externalName, SUFFIX, service, slice } from './objects.ts';
 import { ResolverRig, startUpstream } from './resolver-rig.ts';
@@ -274,6 +276,26 @@ test('dns: the host keeps port 53, pods are answered and neighbours are not', as
     'a kube-dns with a selector to be left to the proxy',
     async () => !(await shell('nft list ruleset')).includes('10.96.0.10'),
   );
+});
+
+test('dns: the pods of an added range get answers', async (t, rig) => {
+  await shell(`ip addr add 10.245.0.1/24 dev eth0; ip -n peer addr add 10.245.0.2/24 dev eth0
+    ip -n peer route add ${server} via 10.245.0.1 src 10.245.0.2`);
+  t.teardown(() =>
+    shell(`ip -n peer route del ${server}; ip addr del 10.245.0.1/24 dev eth0
+    ip -n peer addr del 10.245.0.2/24 dev eth0`),
+  );
+  rig.put(service('added', ['10.96.0.9']));
+  await rig.expect(`added.${SUFFIX} A`, 'NOERROR, A 10.96.0.9');
+  const ask = `ip netns exec peer timeout 1 busybox nslookup -type=a added.${SUFFIX} ${server}`;
+  const isAnswered = () =>
+    shell(ask).then(
+      (text) => text.includes('10.96.0.9'),
+      () => false,
+    );
+  t.notOk(await isAnswered());
+  rig.informers.put(POD_RANGE_KIND, podRange('10.245.0.0/16'));
+  t.ok(await waitUntil('an answer', isAnswered));
 });
 
 test('dns: IPv6 alone and another domain', async (_t, rig) => {

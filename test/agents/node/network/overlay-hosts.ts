@@ -147,6 +147,11 @@ export class OverlayHosts {
     this.#broadcast();
   }
 
+  /** Tells a running agent of a PodRange. */
+  addRange(name: string, cidr: string): void {
+    this.#host(name).agent?.send({ do: 'add range', cidr } satisfies Request);
+  }
+
   annotation(name: string, key: string): string | undefined {
     return this.#host(name).annotations[key];
   }

@@ -1,5 +1,6 @@
 /** The network agent of one host of overlay-hosts.ts, whose process stands in for the API. */
 
+import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import {
   createNetworkAgent,
@@ -13,6 +14,7 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { podRange } from '../../../support/pod-range.ts';
 import { processAgentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 
 export type ProcessOptions = RoutesOptions & {
@@ -25,6 +27,7 @@ export type ProcessOptions = RoutesOptions & {
 
 export type Request =
   | { readonly do: 'observe'; readonly nodes: Node[]; readonly members: Record<string, string> }
+  | { readonly do: 'add range'; readonly cidr: string }
   | { readonly do: 'attach' | 'detach'; readonly target: NetworkTarget }
   | { readonly do: 'start' | 'die' | 'crash' | 'count restarts' };
 
@@ -102,6 +105,7 @@ async function perform(request: Request): Promise<unknown> {
 
 process.on('message', (request: Request) => {
   if (request.do === 'die') process.kill(process.pid, 'SIGKILL');
+  if (request.do === 'add range') return informers.put(POD_RANGE_KIND, podRange(request.cidr));
   if (request.do === 'observe') {
     for (const node of request.nodes) informers.put('Node', node);
     if (JSON.stringify(peers) !== JSON.stringify(request.members)) membersChanged();

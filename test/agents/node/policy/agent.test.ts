@@ -1,12 +1,14 @@
 /** The policy agent over nftables in memory: its start, its failures, the wait of a new pod. */
 
 import t, { type Test } from 'tap';
+import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { createPolicyAgent, POLICY_TABLE } from '../../../../agents/node/policy/agent.ts';
 import type { Sandbox } from '../../../../agents/node/policy/desired.ts';
 import { InvariantError } from '../../../../src/lib/invariant.ts';
 import { settle } from '../../../client/harness.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { podRange } from '../../../support/pod-range.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { agentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
@@ -95,6 +97,16 @@ t.test('policy: the table exists only while a policy does', async (t) => {
   informers.remove(DENY);
   await agent.sync();
   t.strictSame(nftables.dump(), []);
+});
+
+t.test('policy: the guards of the tunnel follow an added range', async (t) => {
+  const informers = denying();
+  const { agent, nftables } = start(t, informers);
+  await agent.sync();
+  informers.put(POD_RANGE_KIND, podRange('10.1.0.0/16'));
+  await settle();
+  await agent.sync();
+  t.match(JSON.stringify(nftables.dump()), '4789 ip saddr { 10.244.0.0/16, 10.1.0.0/16 } drop');
 });
 
 t.test('policy: a pod is not admitted while its rules are refused', async (t) => {

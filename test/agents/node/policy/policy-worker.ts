@@ -1,6 +1,7 @@
 /** Runs the pod network behind the policy agent in a test host: one JSON request and answer a line. */
 
 import { createInterface } from 'node:readline';
+import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import { PROXY_ANNOTATION } from '../../../../agents/common/routing/ingress-services.ts';
 import { openNftables } from '../../../../agents/node/common/nftables/libnftables.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
@@ -14,6 +15,7 @@ import {
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { podRange } from '../../../support/pod-range.ts';
 import { type HostName, networkOf } from '../../../support/two-hosts.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { processAgentDeps } from '../common/agent-deps.ts';
@@ -32,6 +34,7 @@ for (const { name, addresses, podCidrs } of ['a', 'b'].map(networkOfHost)) {
   const annotations = { [PROXY_ANNOTATION]: JSON.stringify({ uid: PROXY_UID }) };
   informers.put('Node', { metadata: { name, annotations }, spec: { podCIDRs: podCidrs }, status });
 }
+for (const cidr of ['10.245.0.0/16', 'fd03::/56']) informers.put(POD_RANGE_KIND, podRange(cidr));
 // A refused transaction or a needless rebuild would otherwise be repaired unseen.
 const fail = (...problem: unknown[]): void => {
   console.error(...problem);

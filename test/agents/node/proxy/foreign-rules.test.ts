@@ -29,7 +29,7 @@ function admission(nftables: MemoryNftables, legacy?: LegacyFirewall) {
       report: (message) => reports.push(message),
       ...(legacy ? { legacy } : {}),
     },
-    CIDR,
+    'IPv4',
   );
   return { admit, reports };
 }
@@ -67,8 +67,8 @@ t.test('foreign: Docker’s chain for administrators admits the pods, once', asy
   const nftables = new MemoryNftables();
   await nftables.run(DOCKER);
   const { admit, reports } = admission(nftables);
-  await admit.check();
-  await admit.check();
+  await admit.check([CIDR]);
+  await admit.check([CIDR]);
   t.strictSame(await dockerUser(nftables), [
     `ip daddr ${CIDR} accept comment "${COMMENT}"`,
     `ip saddr ${CIDR} accept comment "${COMMENT}"`,
@@ -81,29 +81,29 @@ t.test('foreign: rules that Docker dropped at its restart come back', async (t) 
   const nftables = new MemoryNftables();
   await nftables.run(DOCKER);
   const { admit } = admission(nftables);
-  await admit.check();
+  await admit.check([CIDR]);
   await nftables.run('flush chain ip filter DOCKER-USER');
-  await admit.check();
+  await admit.check([CIDR]);
   t.equal((await dockerUser(nftables)).length, 2);
 });
 
 t.test('foreign: what cannot be helped is reported once, and again when it changes', async (t) => {
   const nftables = new MemoryNftables();
   const { admit, reports } = admission(nftables);
-  await admit.check();
+  await admit.check([CIDR]);
   t.strictSame(reports, []);
   await nftables.run(OTHERS);
-  await admit.check();
-  await admit.check();
+  await admit.check([CIDR]);
+  await admit.check([CIDR]);
   t.equal(reports.length, 1);
   t.match(reports[0], /refuses forwarded packets.* \(inet guard fwd\).*10\.244\.0\.0\/16/);
   await nftables.run(DOCKER);
-  await admit.check();
+  await admit.check([CIDR]);
   t.equal(reports.length, 1, 'Docker beside it is admitted, and no news');
   await nftables.run('delete table inet guard');
-  await admit.check();
+  await admit.check([CIDR]);
   await nftables.run(OTHERS);
-  await admit.check();
+  await admit.check([CIDR]);
   t.equal(reports.length, 2, 'it went and came back');
 });
 
@@ -113,26 +113,27 @@ t.test('foreign: a forward policy of drop without Docker’s chain is reported',
     'add table ip filter\nadd chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }',
   );
   const { admit, reports } = admission(nftables);
-  await admit.check();
+  await admit.check([CIDR]);
   t.match(reports, [/ip filter FORWARD/]);
 });
 
 t.test('foreign: the older packet filter is cared for where it is in use', async (t) => {
-  const rules = new Set<string>();
+  let rules: string[] = [];
   const state = { drops: true, dockerUser: true };
   const legacy: LegacyFirewall = {
     forward: async () => state,
-    admit: async (cidr, comment) => void rules.add(`${cidr} ${comment}`),
-    withdraw: async (cidr, comment) => void rules.delete(`${cidr} ${comment}`),
+    async admit(cidrs, comment) {
+      rules = cidrs.map((cidr) => `${cidr} ${comment}`);
+    },
   };
   const { admit, reports } = admission(new MemoryNftables(), legacy);
-  await admit.check();
-  t.strictSame([...rules], [`${CIDR} ${COMMENT}`]);
+  await admit.check([CIDR]);
+  t.strictSame(rules, [`${CIDR} ${COMMENT}`]);
   t.strictSame(reports, []);
   await admit.withdraw();
-  t.strictSame([...rules], []);
+  t.strictSame(rules, []);
   state.dockerUser = false;
-  await admit.check();
+  await admit.check([CIDR]);
   t.match(reports, [/iptables-legacy filter FORWARD/]);
 });
 
@@ -150,6 +151,6 @@ t.test('foreign: what iptables -S says of forwarded packets', async (t) => {
 t.test('foreign: rules that cannot be read are no reason to fail', async (t) => {
   const nftables = new MemoryNftables();
   nftables.list = () => Promise.reject(new Error('netlink'));
-  await admission(nftables).admit.check();
+  await admission(nftables).admit.check([CIDR]);
   t.pass('logged');
 });

@@ -25,6 +25,8 @@ t.test(
     await iptables('-N', 'DOCKER-USER');
     await iptables('-A', 'DOCKER-USER', '-j', 'RETURN');
     t.strictSame(await worker('admit', CIDR, 'skein pods'), { drops: true, dockerUser: true });
+    await worker('admit', `${CIDR},10.1.0.0/16`, 'skein pods');
+    t.equal((await ours()).length, 4);
     await worker('admit', CIDR, 'skein pods');
     t.strictSame((await ours()).sort(), [
       `-A DOCKER-USER -d ${CIDR} -m comment --comment "skein pods" -j ACCEPT`,
@@ -32,8 +34,8 @@ t.test(
     ]);
     const listed = (await iptables('-S', 'DOCKER-USER')).trim().split('\n');
     t.equal(listed.at(-1), '-A DOCKER-USER -j RETURN');
-    await worker('withdraw', CIDR, 'skein pods');
-    await worker('withdraw', CIDR, 'skein pods');
+    await worker('withdraw', '', 'skein pods');
+    await worker('withdraw', '', 'skein pods');
     t.strictSame(await ours(), []);
   },
 );

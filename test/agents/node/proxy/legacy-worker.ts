@@ -3,7 +3,7 @@
 import { legacyFirewall } from '../../../../agents/node/proxy/legacy-firewall.ts';
 
 const firewall = legacyFirewall('IPv4');
-const [action, cidr = '', comment = ''] = process.argv.slice(2);
-if (action === 'admit') await firewall.admit(cidr, comment);
-if (action === 'withdraw') await firewall.withdraw(cidr, comment);
+const [action, cidrs = '', comment = ''] = process.argv.slice(2);
+if (action === 'admit') await firewall.admit(cidrs.split(','), comment);
+if (action === 'withdraw') await firewall.admit([], comment);
 process.stdout.write(JSON.stringify((await firewall.forward()) ?? null));

@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { POD_RANGE_KIND } from '../../../../agents/common/pod-ranges.ts';
 import type { Conntrack, Flow, FlowEnd } from '../../../../agents/node/common/conntrack.ts';
 import { observeTable } from '../../../../agents/node/common/nftables/observed.ts';
 import type { NftListing } from '../../../../agents/node/common/nftables/port.ts';
@@ -15,6 +16,7 @@ import type {
   Service,
 } from '../../../../src/resources/generated/kinds.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
+import { podRange } from '../../../support/pod-range.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { agentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
@@ -153,6 +155,23 @@ t.test(
     t.notOk((await elements())?.includes(WEB));
   },
 );
+
+t.test('proxy: the pods of an added range are no strangers, until it is removed', async (t) => {
+  const { informers, nftables, proxy, pass } = world(t);
+  await nftables.run('add table ip filter\nadd chain ip filter DOCKER-USER');
+  await proxy.start();
+  const rules = () => JSON.stringify(nftables.dump());
+  const added = podRange('10.1.0.0/16');
+  informers.put(POD_RANGE_KIND, added);
+  for (const _ of [1, 2]) await pass(5);
+  const pods = '{ 10.244.0.0/16, 10.1.0.0/16 }';
+  t.match(rules(), `ip saddr ${pods} ip daddr != ${pods} `);
+  t.match(rules(), 'ip saddr 10.1.0.0/16 accept');
+  t.notMatch(rules(), '!= 10.244.0.0/16');
+  informers.remove(added);
+  for (const _ of [1, 2]) await pass(5);
+  t.notMatch(rules(), pods);
+});
 
 t.test('proxy: a slice that moves to another service changes both', async (t) => {
   const { informers, proxy, pass, elements } = world(t);

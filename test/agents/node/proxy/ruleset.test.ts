@@ -85,7 +85,7 @@ t.test("ruleset: the nodes' own ports are passed by, here and elsewhere", async 
 });
 
 t.test('ruleset: nothing is translated before the nodes were asked', async (t) => {
-  const { chains } = baseFragment('10.244.0.0/16', ['10.96.0.0/16']);
+  const { chains } = baseFragment(['10.244.0.0/16'], ['10.96.0.0/16']);
   for (const hook of ['prerouting', 'output']) {
     t.match(chains.find(({ name }) => name === hook)?.rules[0], /jump nodes$/);
   }

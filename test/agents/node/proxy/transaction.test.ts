@@ -14,7 +14,7 @@ import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { MemoryNftables } from '../common/nftables/memory-nftables.ts';
 import { scriptOf } from './fragments.ts';
 
-const BASE = `add table ip skein\nadd chain ip skein nodes\n${scriptOf(baseFragment('10.244.0.0/16', ['10.96.0.0/16']))}`;
+const BASE = `add table ip skein\nadd chain ip skein nodes\n${scriptOf(baseFragment(['10.244.0.0/16'], ['10.96.0.0/16']))}`;
 const render = (transaction: Transaction) =>
   atOnce(renderTransaction(tableOf('IPv4'), transaction));
 const SERVICES = ['a', 'b', 'c'];

@@ -166,7 +166,7 @@ export function nftablesConformance(name: string, open: (t: Test) => Promise<Nft
       const ips = [`${prefix}9`];
       const backends = [1, 2].map((n) => ({ ip: `${prefix}${n}`, port: 80, mayBeLocal: true }));
       const base = new Map([
-        ['base', baseFragment(cidr, [cidr])],
+        ['base', baseFragment([cidr, family === 'IPv4' ? '10.245.0.0/16' : 'fd03::/56'], [cidr])],
         ['nodes', nodesFragment(family, { nodes: [], ranges: [] }, 'a')],
         [
           'pod',

@@ -35,6 +35,18 @@ t.test('wireguard: a node publishes its record again when it is overwritten', SL
   t.ok(await hosts.reaches('pod1', ips));
 });
 
+t.test('wireguard: no plaintext leaves for an added range', SLOW, async (t) => {
+  t.match(await hosts.ip('n1', 'route get 10.245.1.2'), 'via 10.78.0.99');
+  hosts.addRange('n1', '10.245.0.0/16');
+  const routes = () => hosts.ip('n1', 'route show');
+  await hosts.until('the route', async () => /unreachable 10\.245\.0\.0\/16/.test(await routes()));
+  t.match(
+    await hosts.shell('n1', 'nft list table inet skein-wireguard'),
+    /ip daddr 10\.245\.0\.0\/16 .*oifname != .* drop/,
+  );
+  t.ok(await hosts.reaches('pod1', ips));
+});
+
 t.test('wireguard: a node that boots without a quorum uses its stored keys', SLOW, async (t) => {
   await hosts.routesOver('skein.wg0', PAIR);
   for (const name of PAIR) await hosts.kill(name);

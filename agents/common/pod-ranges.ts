@@ -1,0 +1,28 @@
+/** The ranges of pod IPs as controllers and node agents see them: through an informer. */
+
+import type { Client, KindName } from '../../src/client/types.ts';
+import {
+  POD_RANGE_DEFINITION,
+  type PodRange,
+  podCidrsOf,
+} from '../../src/resources/networking/pod-range.ts';
+
+type Informers = Pick<Client, 'informer'>;
+
+/** The name of the definition, by which the client knows the kind. */
+export const POD_RANGE_KIND = POD_RANGE_DEFINITION.metadata.name as KindName;
+
+/** All PodRanges; none while the kind is not defined. */
+export function listPodRanges(client: Informers): readonly PodRange[] {
+  return client.informer(POD_RANGE_KIND).list() as readonly PodRange[];
+}
+
+/** All ranges of pod IPs: `clusterCidrs`, then the added ones of their families. */
+export function currentPodCidrs(client: Informers, clusterCidrs: readonly string[]): string[] {
+  return podCidrsOf(clusterCidrs, listPodRanges(client));
+}
+
+/** Calls `changed` after each change of a PodRange. Returns the function that stops it. */
+export function followPodRanges(client: Informers, changed: () => void): () => void {
+  return client.informer(POD_RANGE_KIND).subscribe(changed, undefined, { changesOnly: true });
+}

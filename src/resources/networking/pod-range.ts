@@ -1,0 +1,114 @@
+/**
+ * PodRange: addresses for pods, added to those of `--cluster-cidr` while the cluster runs. A custom
+ * resource, defined when the first one is added. Pure.
+ */
+
+import { cidrsOverlap, familyOf, formatRange, parseRange } from '../../lib/ip.ts';
+import type { CustomResourceDefinition, Node } from '../generated/kinds.ts';
+import type { KubeObject } from '../types.ts';
+
+export type PodRange = Pick<KubeObject, 'metadata'> & {
+  readonly spec?: { readonly cidr?: string };
+};
+
+export const POD_RANGES = { group: 'skein.io', plural: 'podranges' } as const;
+
+/** Holds a deleted range until the allocator has seen that no node has a subnet of it. */
+export const POD_RANGE_FINALIZER = 'skein.io/pod-range';
+
+/** Prefix length of a node's subnet. */
+export const NODE_BITS = { IPv4: 24, IPv6: 64 } as const;
+
+export const POD_RANGE_DEFINITION = {
+  metadata: { name: `${POD_RANGES.plural}.${POD_RANGES.group}` },
+  spec: {
+    group: POD_RANGES.group,
+    scope: 'Cluster',
+    names: { kind: 'PodRange', plural: POD_RANGES.plural },
+    versions: [
+      {
+        name: 'v1',
+        served: true,
+        storage: true,
+        additionalPrinterColumns: [
+          { name: 'CIDR', type: 'string', jsonPath: '.spec.cidr' },
+          { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
+        ],
+        schema: {
+          openAPIV3Schema: {
+            description:
+              'Further addresses for pods. Nodes get subnets of it when earlier ranges are full.',
+            type: 'object',
+            required: ['spec'],
+            properties: {
+              spec: {
+                type: 'object',
+                required: ['cidr'],
+                properties: {
+                  cidr: {
+                    description:
+                      'An unused CIDR block of a family that the cluster has. Immutable.',
+                    type: 'string',
+                  },
+                },
+              },
+            },
+          },
+        },
+      },
+    ],
+  },
+} as CustomResourceDefinition;
+
+/** The prefix lengths are those of `--cluster-cidr`. */
+const FORMS = {
+  IPv4: { example: '10.245.0.0/16', minBits: 8, maxBits: 22 },
+  IPv6: { example: 'fd00:10:245::/56', minBits: 32, maxBits: 62 },
+} as const;
+
+/** Unspecified, loopback, IPv4-mapped, link-local, multicast and reserved addresses. */
+const UNROUTABLE = [
+  ...['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'],
+  ...['::/8', 'fe80::/10', 'ff00::/8'],
+];
+
+/** Returns why no cluster could use this `spec.cidr`, with the remedy; undefined if one could. */
+export function whyNoPodRange(cidr: string): string | undefined {
+  const family = familyOf(cidr);
+  const { example, minBits, maxBits } = FORMS[family];
+  const range = parseRange(cidr);
+  if (range === undefined || range.bits < minBits || range.bits > maxBits) {
+    return `must be a CIDR block of /${minBits} to /${maxBits}, such as ${example}`;
+  }
+  if (formatRange(range) !== cidr) return `must be written as ${formatRange(range)}`;
+  const special = UNROUTABLE.find((one) => cidrsOverlap(one, cidr));
+  return special && `overlaps ${special}, which is not routed; choose a range such as ${example}`;
+}
+
+/**
+ * Returns `clusterCidrs`, followed by the added ranges of their families, the oldest first. Leaves
+ * out malformed ones, which a node of release 0.3 stores unchecked if a user defines the kind.
+ */
+export function podCidrsOf(clusterCidrs: readonly string[], added: readonly PodRange[]): string[] {
+  const families = clusterCidrs.map(familyOf);
+  const order = ({ metadata }: PodRange) => `${metadata.creationTimestamp} ${metadata.name}`;
+  const usable = added
+    .toSorted((one, other) => (order(one) < order(other) ? -1 : 1))
+    .map(({ spec }) => String(spec?.cidr))
+    .filter((cidr) => families.includes(familyOf(cidr)) && whyNoPodRange(cidr) === undefined);
+  return [...new Set([...clusterCidrs, ...usable])];
+}
+
+/** A node's pod subnets. */
+export const subnetsOf = ({ spec }: Node): readonly string[] =>
+  spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
+
+/** Those of `nodes` that have a subnet in the range. */
+export function nodesIn(cidr: string, nodes: readonly Node[]): Node[] {
+  return nodes.filter((node) => subnetsOf(node).some((subnet) => cidrsOverlap(subnet, cidr)));
+}
+
+/** The number of node subnets in a valid range. */
+export function capacityOf(cidr: string): number {
+  return 2 ** (NODE_BITS[familyOf(cidr)] - (parseRange(cidr)?.bits ?? 0));
+}
