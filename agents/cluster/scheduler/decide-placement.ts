@@ -6,7 +6,14 @@
 import type { Random } from '../../../src/lib/random.ts';
 import type { Node } from '../../common/kinds.ts';
 import type { NodeInfo } from './node-info.ts';
-import type { ClusterView, Refusal, ScorePlugin } from './plugin.ts';
+import { enoughToScore, type NodeSearch } from './node-search.ts';
+import {
+  type ClusterView,
+  type FilterPlugin,
+  PASSES,
+  type Refusal,
+  type ScorePlugin,
+} from './plugin.ts';
 import { FILTERS } from './plugins/filters.ts';
 import { SCORES } from './plugins/scores.ts';
 import type { PodInfo } from './requests.ts';
@@ -16,7 +23,7 @@ export type Decision =
   | {
       readonly kind: 'fits';
       readonly node: string;
-      /** The number of nodes that passed the filters. */
+      /** The number of nodes that passed the filters before the search had enough. */
       readonly feasible: number;
       /** The chosen node and the next best. */
       readonly best: readonly Scored[];
@@ -31,6 +38,8 @@ export type Decision =
       readonly refused?: ReadonlyMap<string, readonly Refusal[]>;
     };
 
+export type DecideOptions = { readonly random: Random; readonly search: NodeSearch };
+
 type Scored = { readonly node: string; readonly score: number };
 
 const RUNNERS_UP_MAX = 2;
@@ -38,13 +47,24 @@ const RUNNERS_UP_MAX = 2;
 /** The message for a cluster without nodes. */
 const NO_NODES = 'no nodes available to schedule pods';
 
-/** Chooses a node for `info`, or explains why none is feasible. */
-export function decide(info: PodInfo, cluster: ClusterView, random: Random): Decision {
+/**
+ * Chooses a node for `info`, or explains why none is feasible. In a large cluster it scores only
+ * the first feasible nodes of `search`.
+ */
+export function decide(
+  info: PodInfo,
+  cluster: ClusterView,
+  { random, search }: DecideOptions,
+): Decision {
   if (cluster.nodeCount === 0) return { kind: 'unschedulable', message: NO_NODES, candidates: [] };
   const everywhere = unschedulableReason(info, cluster);
   if (everywhere !== undefined) return refuseAll(cluster, everywhere);
-  const { fitting, refused } = filterNodes(info, cluster);
+  const refusalsOf = beginFilters(info, cluster);
+  const fitting: NodeInfo[] = [];
+  const fits = (node: NodeInfo) => refusalsOf(node).length === 0 && fitting.push(node) > 0;
+  search.visit(namedNodes(info, cluster), enoughToScore(cluster.nodeCount), fits);
   if (fitting.length === 0) {
+    const refused = new Map(cluster.nodes().map((node) => [node.name, refusalsOf(node)]));
     const candidates = [...refused].filter(([, why]) => why.every((r) => r.resolvable));
     return {
       kind: 'unschedulable',
@@ -54,34 +74,47 @@ export function decide(info: PodInfo, cluster: ClusterView, random: Random): Dec
     };
   }
   const totals = scoreNodes(info, cluster, fitting);
-  const score = Math.max(...totals.values());
-  const node = random.pick(fitting.filter((one) => (totals.get(one) ?? 0) >= score)).name;
-  const best = [{ node, score }, ...runnersUp(totals, node)];
+  const score = highestOf(totals);
+  const node = random.pick(fitting.filter((_, index) => (totals[index] ?? 0) >= score)).name;
+  const best = [{ node, score }, ...runnersUp(fitting, totals, node)];
   return { kind: 'fits', node, feasible: fitting.length, best };
 }
 
-/** Splits the nodes into feasible ones and others, with the reasons. */
-export function filterNodes(
+/** Returns the function that gives a node's first refusals by `plugins` (default all), if any. */
+export function beginFilters(
   info: PodInfo,
   cluster: ClusterView,
-): { readonly fitting: readonly NodeInfo[]; readonly refused: Map<string, readonly Refusal[]> } {
-  const filters = FILTERS.flatMap((plugin) => plugin.begin(info, cluster) ?? []);
-  const fitting: NodeInfo[] = [];
-  const refused = new Map<string, readonly Refusal[]>();
-  for (const node of cluster.nodes()) {
-    const refusals = firstRefusals(filters, node);
-    if (refusals === undefined) fitting.push(node);
-    else refused.set(node.name, refusals);
-  }
-  return { fitting, refused };
+  plugins: readonly FilterPlugin[] = FILTERS,
+): (node: NodeInfo) => readonly Refusal[] {
+  const filters = plugins.flatMap((plugin) => plugin.begin(info, cluster) ?? []);
+  return (node) => {
+    for (const filter of filters) {
+      const refusals = filter(node);
+      if (refusals.length > 0) return refusals;
+    }
+    return PASSES;
+  };
 }
 
 /** The nodes that pass the filters, or might after preemption. */
 export function possibleNodes(info: PodInfo, cluster: ClusterView): readonly Node[] {
-  const { refused } = filterNodes(info, cluster);
-  const isPossible = ({ name }: NodeInfo) =>
-    (refused.get(name) ?? []).every((why) => why.resolvable);
-  return [...cluster.nodes()].filter(isPossible).map(({ node }) => node);
+  const refusalsOf = beginFilters(info, cluster);
+  const isPossible = (node: NodeInfo) => refusalsOf(node).every((why) => why.resolvable);
+  return cluster
+    .nodes()
+    .filter(isPossible)
+    .map(({ node }) => node);
+}
+
+/** The nodes to which the pod's affinity limits it by name, as a DaemonSet's does; otherwise all. */
+function namedNodes({ pod }: PodInfo, cluster: ClusterView): readonly NodeInfo[] {
+  const required = pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  const named = required?.nodeSelectorTerms.map(
+    ({ matchFields }) => matchFields?.find(({ operator }) => operator === 'In')?.values,
+  );
+  if (named === undefined || named.includes(undefined)) return cluster.nodes();
+  const names = new Set(named.flat());
+  return cluster.nodes().filter(({ name }) => names.has(name));
 }
 
 /** Reasons that exclude every node: a claim for devices or for a volume that cannot be used. */
@@ -94,60 +127,44 @@ function unschedulableReason(
   return found?.kind === 'refused' ? found.reason : undefined;
 }
 
-function firstRefusals(
-  filters: readonly ((node: NodeInfo) => readonly Refusal[])[],
-  node: NodeInfo,
-): readonly Refusal[] | undefined {
-  for (const filter of filters) {
-    const refusals = filter(node);
-    if (refusals.length > 0) return refusals;
-  }
-  return undefined;
-}
-
 function refuseAll(cluster: ClusterView, reason: string): Decision {
   const message = `0/${cluster.nodeCount} nodes are available: ${reason}.`;
   return { kind: 'unschedulable', message, candidates: [] };
 }
 
-function scoreNodes(
-  info: PodInfo,
-  cluster: ClusterView,
-  fitting: readonly NodeInfo[],
-): ReadonlyMap<NodeInfo, number> {
-  const totals = new Map<NodeInfo, number>(fitting.map((node) => [node, 0]));
-  if (fitting.length > 1) {
-    for (const plugin of SCORES) addScores(totals, plugin, info, cluster, fitting);
+/** The total of each of `fitting`. */
+function scoreNodes(info: PodInfo, cluster: ClusterView, fitting: readonly NodeInfo[]): number[] {
+  const totals = fitting.map(() => 0);
+  for (const plugin of fitting.length > 1 ? SCORES : []) {
+    const score = plugin.begin(info, cluster, fitting);
+    if (!score) continue;
+    const raw = fitting.map(score);
+    const highest = highestOf(raw);
+    for (let index = 0; index < raw.length; index++) {
+      const scaled = scale(plugin.scale, raw[index] ?? 0, highest);
+      totals[index] = (totals[index] ?? 0) + plugin.weight * scaled;
+    }
   }
   return totals;
 }
 
+const highestOf = (values: readonly number[]): number =>
+  values.reduce((one, other) => Math.max(one, other));
+
 /** One pass: sorting all nodes for each pod would cost more than some plugins do. */
-function runnersUp(totals: ReadonlyMap<NodeInfo, number>, chosen: string): Scored[] {
+function runnersUp(
+  fitting: readonly NodeInfo[],
+  totals: readonly number[],
+  chosen: string,
+): Scored[] {
   const best: Scored[] = [];
-  for (const [{ name }, score] of totals) {
-    if (name === chosen || score <= (best[RUNNERS_UP_MAX - 1]?.score ?? -1)) continue;
+  fitting.forEach(({ name }, index) => {
+    const score = totals[index] ?? 0;
+    if (score <= (best[RUNNERS_UP_MAX - 1]?.score ?? -1) || name === chosen) return;
     best.push({ node: name, score });
     best.sort((a, b) => b.score - a.score).splice(RUNNERS_UP_MAX);
-  }
-  return best;
-}
-
-function addScores(
-  totals: Map<NodeInfo, number>,
-  plugin: ScorePlugin,
-  info: PodInfo,
-  cluster: ClusterView,
-  fitting: readonly NodeInfo[],
-): void {
-  const score = plugin.begin(info, cluster, fitting);
-  if (!score) return;
-  const raw = fitting.map((node) => score(node));
-  const highest = Math.max(...raw);
-  fitting.forEach((node, index) => {
-    const scaled = scale(plugin.scale, raw[index] ?? 0, highest);
-    totals.set(node, (totals.get(node) ?? 0) + plugin.weight * scaled);
   });
+  return best;
 }
 
 function scale(how: ScorePlugin['scale'], value: number, highest: number): number {

@@ -5,27 +5,53 @@ import type { Node } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
 import { amountsOf, type PlacedInfo } from './requests.ts';
 
+/**
+ * Which pods to count. Tests with the same key must agree, and nodes keep them: `holds` must not
+ * refer to a ClusterView, which would keep former nodes in memory. Without a key nothing is kept.
+ */
+export type PodTest = {
+  readonly key: string | undefined;
+  readonly holds: (info: PlacedInfo) => boolean;
+};
+
+type Tally = { readonly holds: PodTest['holds']; count: number };
+
+/** Each is updated for every pod that comes or goes. */
+const TALLIES_MAX = 16;
+
 export class NodeInfo {
   readonly name: string;
   readonly node: Node;
   readonly labels: Readonly<Record<string, string>>;
   readonly allocatable: ReadonlyMap<string, number>;
+  /** Of `allocatable`, for what every decision reads of every node. */
+  readonly cpuMax: number;
+  readonly memoryMax: number;
+  readonly podsMax: number;
+  readonly zone: string | undefined;
   /** Image sizes in bytes, by name. */
   readonly images: ReadonlyMap<string, number>;
   readonly pods: Map<string, PlacedInfo>;
   /** Its pods with required anti-affinity, which may exclude others. */
   readonly podsWithRequiredAntiAffinity = new Map<string, PlacedInfo>();
+  readonly podsWithClaims = new Map<string, PlacedInfo>();
   readonly requested: Map<string, number>;
   /** Number of pods by controller (uid), without terminating ones. */
   readonly ofController = new Map<string, number>();
   scoringCpu = 0;
   scoringMemory = 0;
+  /** By the key of their test, the oldest first. */
+  readonly #tallies = new Map<string, Tally>();
 
   constructor(node: Node, pods: Iterable<PlacedInfo> = []) {
     this.name = node.metadata.name;
     this.node = node;
     this.labels = node.metadata.labels ?? {};
     this.allocatable = amountsOf(node.status?.allocatable ?? node.status?.capacity ?? {});
+    this.cpuMax = this.allocatable.get('cpu') ?? 0;
+    this.memoryMax = this.allocatable.get('memory') ?? 0;
+    this.podsMax = this.allocatable.get('pods') ?? 0;
+    this.zone = this.labels['topology.kubernetes.io/zone'];
     this.images = imagesOf(node);
     this.pods = new Map();
     this.requested = new Map();
@@ -36,6 +62,7 @@ export class NodeInfo {
     this.remove(info.uid);
     this.pods.set(info.uid, info);
     if (info.podsWithRequiredAntiAffinity) this.podsWithRequiredAntiAffinity.set(info.uid, info);
+    if (info.claims.length > 0) this.podsWithClaims.set(info.uid, info);
     this.#count(info, 1);
   }
 
@@ -44,6 +71,7 @@ export class NodeInfo {
     if (!info) return;
     this.pods.delete(uid);
     this.podsWithRequiredAntiAffinity.delete(uid);
+    this.podsWithClaims.delete(uid);
     this.#count(info, -1);
   }
 
@@ -54,6 +82,21 @@ export class NodeInfo {
 
   free(resource: string): number {
     return (this.allocatable.get(resource) ?? 0) - (this.requested.get(resource) ?? 0);
+  }
+
+  /**
+   * The number of its pods that pass the test. The latest counts are kept up to date, so that the
+   * replicas of a workload do not each look at all pods of the cluster.
+   */
+  count({ key, holds }: PodTest): number {
+    const known = key === undefined ? undefined : this.#tallies.get(key);
+    if (known !== undefined) return known.count;
+    let count = 0;
+    for (const info of this.pods.values()) if (holds(info)) count++;
+    if (key === undefined) return count;
+    const tallies = this.#tallies.set(key, { holds, count });
+    if (tallies.size > TALLIES_MAX) tallies.delete(tallies.keys().next().value ?? '');
+    return count;
   }
 
   /** True if a pod of the node uses a host port that conflicts with `wanted`. */
@@ -68,6 +111,7 @@ export class NodeInfo {
     for (const [name, value] of info.requests) {
       this.requested.set(name, (this.requested.get(name) ?? 0) + sign * value);
     }
+    for (const tally of this.#tallies.values()) if (tally.holds(info)) tally.count += sign;
     this.scoringCpu += sign * info.scoring.cpu;
     this.scoringMemory += sign * info.scoring.memory;
     const owner = controllerOf(info.pod);

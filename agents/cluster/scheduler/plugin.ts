@@ -19,7 +19,7 @@ export type Refusal = {
 /** Cluster state for plugins: the nodes with their pods, and related objects. */
 export interface ClusterView {
   readonly nodeCount: number;
-  nodes(): Iterable<NodeInfo>;
+  nodes(): readonly NodeInfo[];
   services(namespace: string): readonly Service[];
   namespaceLabels(namespace: string): Readonly<Record<string, string>>;
   readonly storage: StorageView;

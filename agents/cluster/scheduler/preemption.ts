@@ -4,9 +4,11 @@
  * highest priority first. The node with the cheapest victims wins. Pure: works on copies.
  */
 
-import { explainPreemption, filterNodes } from './decide-placement.ts';
-import type { NodeInfo } from './node-info.ts';
-import type { ClusterView } from './plugin.ts';
+import { beginFilters, explainPreemption } from './decide-placement.ts';
+import type { NodeInfo, PodTest } from './node-info.ts';
+import { enoughToPreempt, type NodeSearch } from './node-search.ts';
+import type { ClusterView, FilterPlugin } from './plugin.ts';
+import { FILTERS } from './plugins/filters.ts';
 import type { PlacedInfo, PodInfo } from './requests.ts';
 
 export type Preemption =
@@ -17,39 +19,51 @@ const NOT_HELPFUL = 'Preemption is not helpful for scheduling';
 const NO_VICTIMS = 'No preemption victims found for incoming pod';
 const NOT_ELIGIBLE = ' preemption: not eligible due to preemptionPolicy=Never.';
 
-/** Decides whether preemption on one of `candidates` makes `info` schedulable, and the victims. */
+/**
+ * Decides whether preemption on one of `candidates` makes `info` schedulable, and the victims. In a
+ * large cluster it compares only the first nodes of `search` where it does.
+ */
 export function decidePreemption(
   info: PodInfo,
   cluster: ClusterView,
-  candidates: readonly string[],
+  { candidates, search }: { readonly candidates: readonly string[]; readonly search: NodeSearch },
 ): Preemption {
   if (info.pod.spec.preemptionPolicy === 'Never') return { kind: 'none', message: NOT_ELIGIBLE };
+  const isLesser = below(info.priority);
+  // A filter that does not apply with all pods does not with fewer.
+  const plugins = FILTERS.filter((plugin) => plugin.begin(info, cluster) !== undefined);
+  const names = new Set(candidates);
   const reasons: string[] = [];
   let best: { node: string; victims: readonly PlacedInfo[] } | undefined;
-  for (const node of cluster.nodes()) {
-    if (!candidates.includes(node.name)) {
-      reasons.push(NOT_HELPFUL);
-      continue;
-    }
-    const victims = victimsOn(node, info, cluster);
-    if (!victims) reasons.push(NO_VICTIMS);
+  search.visit(cluster.nodes(), enoughToPreempt(cluster.nodeCount), (node) => {
+    const isCandidate = names.has(node.name);
+    const victims =
+      isCandidate && node.count(isLesser) > 0 && victimsOn(node, info, { cluster, plugins });
+    if (!victims) reasons.push(isCandidate ? NO_VICTIMS : NOT_HELPFUL);
     else if (!best || isCheaper(victims, best.victims)) best = { node: node.name, victims };
-  }
+    return Boolean(victims);
+  });
   if (best) return { kind: 'evict', ...best };
   return { kind: 'none', message: explainPreemption(cluster.nodeCount, reasons) };
+}
+
+function below(priority: number): PodTest {
+  return { key: `below ${priority}`, holds: (pod) => pod.priority < priority };
 }
 
 function victimsOn(
   node: NodeInfo,
   info: PodInfo,
-  cluster: ClusterView,
+  {
+    cluster,
+    plugins,
+  }: { readonly cluster: ClusterView; readonly plugins: readonly FilterPlugin[] },
 ): readonly PlacedInfo[] | undefined {
   const lesser = [...node.pods.values()].filter((pod) => pod.priority < info.priority);
-  if (lesser.length === 0) return undefined;
   const trial = node.clone();
   for (const pod of lesser) trial.remove(pod.uid);
   const view = withNode(cluster, trial);
-  const fits = () => filterNodes(info, view).fitting.includes(trial);
+  const fits = () => beginFilters(info, view, plugins)(trial).length === 0;
   if (!fits()) return undefined;
   const victims: PlacedInfo[] = [];
   for (const pod of lesser.sort((a, b) => b.priority - a.priority)) {
@@ -63,10 +77,13 @@ function victimsOn(
 
 /** The cluster with `trial` in place of its node. */
 function withNode(cluster: ClusterView, trial: NodeInfo): ClusterView {
+  let nodes: readonly NodeInfo[] | undefined;
+  const replace = (node: NodeInfo) => (node.name === trial.name ? trial : node);
   return {
     ...cluster,
-    *nodes() {
-      for (const node of cluster.nodes()) yield node.name === trial.name ? trial : node;
+    nodes() {
+      nodes ??= cluster.nodes().map(replace);
+      return nodes;
     },
   };
 }

@@ -3,10 +3,13 @@
  * (unschedulable until the cluster changes). The backoff grows with each failed attempt, whatever
  * happens in the cluster, so that unschedulable pods do not cause a hot loop in a busy one.
  *
+ * Each phase has its own collection, so no operation looks at all pods.
+ *
  * Takes time as an input: `nowMs` is monotonic.
  */
 
 import type { Pod } from '../../common/kinds.ts';
+import { Heap } from './heap.ts';
 import { type PodInfo, podInfo } from './requests.ts';
 
 export type QueueOptions = {
@@ -19,9 +22,11 @@ export type QueueOptions = {
 type Entry = {
   info: PodInfo;
   readonly sinceMs: number;
+  /** Its number in the order of arrival. */
+  readonly arrival: number;
   attempts: number;
   lastAttemptMs: number;
-  phase: 'active' | 'backing-off' | 'waiting' | 'in-flight';
+  phase: 'active' | 'backing-off' | 'waiting' | 'deciding' | 'binding';
   dueMs: number;
   /** A change that could help occurred during the attempt. */
   helped: boolean;
@@ -29,6 +34,16 @@ type Entry = {
 
 export class SchedulingQueue {
   readonly #entries = new Map<string, Entry>();
+  readonly #phases = {
+    active: new Heap<Entry>((a, b) => b.info.priority - a.info.priority || a.arrival - b.arrival),
+    'backing-off': new Heap<Entry>((a, b) => a.dueMs - b.dueMs),
+    waiting: new Set<Entry>(),
+    deciding: new Set<Entry>(),
+    binding: new Set<Entry>(),
+  };
+  /** The topics of `requeue` that help no pod that waits now. */
+  readonly #useless = new Set<string>();
+  #arrivals = 0;
   readonly #initialMs: number;
   readonly #maxMs: number;
 
@@ -46,7 +61,7 @@ export class SchedulingQueue {
   }
 
   count(phase: Entry['phase']): number {
-    return [...this.#entries.values()].filter((entry) => entry.phase === phase).length;
+    return this.#phases[phase].size;
   }
 
   /** When the pod entered the queue, and how often it was taken. */
@@ -59,45 +74,61 @@ export class SchedulingQueue {
     const uid = pod.metadata.uid ?? '';
     const entry = this.#entries.get(uid);
     if (!entry) {
-      const info = podInfo(pod);
-      const phase = 'active';
       const base = { attempts: 0, lastAttemptMs: 0, dueMs: nowMs, helped: false };
-      this.#entries.set(uid, { info, sinceMs: nowMs, phase, ...base });
+      const arrival = this.#arrivals++;
+      const added: Entry = {
+        info: podInfo(pod),
+        sinceMs: nowMs,
+        arrival,
+        phase: 'active',
+        ...base,
+      };
+      this.#entries.set(uid, added);
+      this.#phases.active.add(added);
       return;
     }
     const changed = schedulingFields(entry.info.pod) !== schedulingFields(pod);
     entry.info = podInfo(pod);
     if (!changed) return;
-    if (entry.phase === 'in-flight') entry.helped = true;
-    else entry.phase = 'active';
+    if (entry.phase === 'deciding' || entry.phase === 'binding') entry.helped = true;
+    else this.#move(entry, 'active');
   }
 
   delete(uid: string): void {
+    const entry = this.#entries.get(uid);
+    if (entry) this.#phases[entry.phase].delete(entry);
     this.#entries.delete(uid);
   }
 
-  /** Removes the due pods from the queue, by priority, then by waiting time; they are in flight. */
+  /** Returns the due pods, by priority, then by waiting time; they are being decided. */
   take(limit: number, nowMs: number): readonly PodInfo[] {
-    const due = [...this.#entries.values()].filter(
-      (entry) =>
-        entry.phase === 'active' || (entry.phase === 'backing-off' && entry.dueMs <= nowMs),
-    );
-    due.sort((a, b) => b.info.priority - a.info.priority || a.sinceMs - b.sinceMs);
-    return due.slice(0, limit).map((entry) => {
-      entry.phase = 'in-flight';
+    const { active, 'backing-off': backingOff } = this.#phases;
+    while (backingOff.first && backingOff.first.dueMs <= nowMs)
+      this.#move(backingOff.first, 'active');
+    const taken: PodInfo[] = [];
+    for (let entry = active.first; entry && taken.length < limit; entry = active.first) {
+      this.#move(entry, 'deciding');
       entry.attempts++;
       entry.lastAttemptMs = nowMs;
       entry.helped = false;
-      return entry.info;
-    });
+      taken.push(entry.info);
+    }
+    return taken;
+  }
+
+  /** The pod has a node, and stays until its binding is visible or has failed. */
+  bind(uid: string): void {
+    const entry = this.#entries.get(uid);
+    if (entry) this.#move(entry, 'binding');
   }
 
   /** The pod is unschedulable: it waits for a change. */
   wait(uid: string, nowMs: number): void {
     const entry = this.#entries.get(uid);
     if (!entry) return;
+    this.#useless.clear();
     if (entry.helped) this.#backOff(entry, nowMs);
-    else entry.phase = 'waiting';
+    else this.#move(entry, 'waiting');
   }
 
   /** An attempt failed for another reason: it is retried after its backoff. */
@@ -106,34 +137,37 @@ export class SchedulingQueue {
     if (entry) this.#backOff(entry, nowMs);
   }
 
-  /** Makes the waiting pods that `isHelped` selects due after their backoff. */
-  requeue(isHelped: (info: PodInfo) => boolean, nowMs: number): void {
-    for (const entry of this.#entries.values()) {
-      if (!isHelped(entry.info)) continue;
-      if (entry.phase === 'waiting') this.#backOff(entry, nowMs);
-      else if (entry.phase === 'in-flight') entry.helped = true;
-    }
+  /**
+   * Makes the waiting pods that `isHelped` selects due after their backoff. Calls with the same
+   * `topic` (default none) select the same pods, and are not repeated while no further pod waits.
+   */
+  requeue(isHelped: (info: PodInfo) => boolean, nowMs: number, topic?: string): void {
+    for (const entry of this.#phases.deciding) entry.helped ||= isHelped(entry.info);
+    if (topic !== undefined && this.#useless.has(topic)) return;
+    for (const entry of this.#phases.waiting) if (isHelped(entry.info)) this.#backOff(entry, nowMs);
+    if (topic !== undefined) this.#useless.add(topic);
   }
 
   /**
    * Milliseconds until a pod is due; 0 if one is now, undefined if none will be without a change.
    */
   msToNext(nowMs: number): number | undefined {
-    let next: number | undefined;
-    for (const entry of this.#entries.values()) {
-      if (entry.phase === 'active') return 0;
-      if (entry.phase !== 'backing-off') continue;
-      const wait = Math.max(0, entry.dueMs - nowMs);
-      if (next === undefined || wait < next) next = wait;
-    }
-    return next;
+    if (this.#phases.active.size > 0) return 0;
+    const next = this.#phases['backing-off'].first;
+    return next && Math.max(0, next.dueMs - nowMs);
   }
 
   #backOff(entry: Entry, nowMs: number): void {
     const exponent = Math.min(Math.max(entry.attempts - 1, 0), 30);
     const waitMs = Math.min(this.#maxMs, this.#initialMs * 2 ** exponent);
-    entry.phase = 'backing-off';
-    entry.dueMs = Math.max(nowMs, entry.lastAttemptMs + waitMs);
+    this.#move(entry, 'backing-off', Math.max(nowMs, entry.lastAttemptMs + waitMs));
+  }
+
+  #move(entry: Entry, phase: Entry['phase'], dueMs = entry.dueMs): void {
+    this.#phases[entry.phase].delete(entry);
+    entry.phase = phase;
+    entry.dueMs = dueMs;
+    this.#phases[phase].add(entry);
   }
 }
 

@@ -21,6 +21,7 @@ import { type Decision, decide, possibleNodes } from './decide-placement.ts';
 import type { ClaimBinder } from './devices/claim-binder.ts';
 import type { DevicePlans } from './devices/plan-devices.ts';
 import { SchedulerMetrics } from './metrics.ts';
+import { NodeSearch } from './node-search.ts';
 import type { ClusterEvent, ClusterView } from './plugin.ts';
 import { helpedBy } from './plugins/filters.ts';
 import { decidePreemption, type Preemption } from './preemption.ts';
@@ -64,6 +65,7 @@ class Scheduler implements PodObserver {
   readonly #name: string;
   readonly #snapshot: Snapshot;
   readonly #queue = new SchedulingQueue();
+  readonly #nodeSearch = new NodeSearch();
   readonly #volumes: VolumeBinder;
   readonly #ready: ReadySnapshot;
   readonly #metrics: SchedulerMetrics;
@@ -88,7 +90,7 @@ class Scheduler implements PodObserver {
   /** The cluster state for the decision on one pod. */
   #viewFor(info: PodInfo): ClusterView {
     const { client } = this.#context;
-    const nodes = [...this.#snapshot.nodesFor(info)];
+    const nodes = this.#snapshot.nodesFor(info);
     return {
       nodeCount: nodes.length,
       nodes: () => nodes,
@@ -245,11 +247,13 @@ class Scheduler implements PodObserver {
 
   #onEvent(event: ClusterEvent): void {
     const isHelped = this.#queue.size === 0 ? undefined : helpedBy(event);
-    if (isHelped !== undefined) this.#requeue(isHelped);
+    // Every status of a pod is such an event, and all help the same pods.
+    const topic = event.kind === 'pod-placed' ? event.kind : undefined;
+    if (isHelped !== undefined) this.#requeue(isHelped, topic);
   }
 
-  #requeue(isHelped: (info: PodInfo) => boolean): void {
-    this.#queue.requeue(isHelped, this.#context.clock.monotonicMs());
+  #requeue(isHelped: (info: PodInfo) => boolean, topic?: string): void {
+    this.#queue.requeue(isHelped, this.#context.clock.monotonicMs(), topic);
     this.#wake?.();
   }
 
@@ -296,11 +300,12 @@ class Scheduler implements PodObserver {
     if (this.#snapshot.isPlaced(info.uid)) return;
     const attempt = this.#metrics.begin(info.uid);
     const view = { ...this.#viewFor(info), devices };
-    const decision = decide(info, view, this.#context.random);
+    const decision = decide(info, view, { random: this.#context.random, search: this.#nodeSearch });
     attempt.decided();
     if (decision.kind === 'fits') {
       const plan = this.#planVolumes(info, decision.node, view.storage);
       this.#snapshot.assume(info, decision.node);
+      this.#queue.bind(info.uid);
       void this.#inBackground(info, () =>
         attempt.binding(this.#bind(info, decision, { plan, devices })),
       );
@@ -335,7 +340,7 @@ class Scheduler implements PodObserver {
       return { kind: 'none', message };
     }
     this.#snapshot.release(info.uid);
-    return decidePreemption(info, view, decision.candidates);
+    return decidePreemption(info, view, { ...decision, search: this.#nodeSearch });
   }
 
   /** The volumes for the pod's claims on the chosen node; undefined if it has no claims. */

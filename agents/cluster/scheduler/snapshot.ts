@@ -17,10 +17,17 @@ export class Snapshot {
   /** Uids of pods whose binding is not visible yet. */
   readonly #assumed = new Set<string>();
   readonly #reserved = new Map<string, { readonly info: PodInfo; readonly node: string }>();
+  /** The pods of nodes that do not exist, by node and uid. */
+  readonly #stranded = new Map<string, Map<string, PlacedInfo>>();
+  /** Undefined after a change of a node. */
+  #ordered: readonly NodeInfo[] | undefined;
 
-  /** Nodes in a stable order. */
-  nodes(): IterableIterator<NodeInfo> {
-    return this.#nodes.values();
+  /** Nodes in a stable order in which the zones take turns: any part of it has nodes of each. */
+  nodes(): readonly NodeInfo[] {
+    this.#ordered ??= interleave([
+      ...Map.groupBy(this.#nodes.values(), ({ zone }) => zone).values(),
+    ]);
+    return this.#ordered;
   }
 
   node(name: string): NodeInfo | undefined {
@@ -33,13 +40,17 @@ export class Snapshot {
 
   setNode(node: Node): void {
     const name = node.metadata.name;
-    const known = this.#nodes.get(name);
-    const pods = known ? known.pods.values() : this.#placedOn(name);
-    this.#nodes.set(name, new NodeInfo(node, pods));
+    const pods = this.#nodes.get(name)?.pods ?? this.#stranded.get(name);
+    this.#nodes.set(name, new NodeInfo(node, pods?.values()));
+    this.#stranded.delete(name);
+    this.#ordered = undefined;
   }
 
   removeNode(name: string): void {
+    const pods = this.#nodes.get(name)?.pods;
+    if (pods?.size) this.#stranded.set(name, new Map(pods));
     this.#nodes.delete(name);
+    this.#ordered = undefined;
   }
 
   /** Adds a scheduled pod. A visible binding replaces any assumption. */
@@ -86,20 +97,19 @@ export class Snapshot {
    * The nodes for the decision on `info`: resources reserved for pods of equal or higher priority
    * count as taken.
    */
-  *nodesFor(info: PodInfo): IterableIterator<NodeInfo> {
+  nodesFor(info: PodInfo): readonly NodeInfo[] {
     const others = [...this.#reserved.values()].filter(
       (held) => held.info.uid !== info.uid && held.info.priority >= info.priority,
     );
-    for (const node of this.#nodes.values()) {
-      const held = others.filter((other) => other.node === node.name);
-      if (held.length === 0) {
-        yield node;
-        continue;
-      }
+    if (others.length === 0) return this.nodes();
+    const byNode = Map.groupBy(others, ({ node }) => node);
+    return this.nodes().map((node) => {
+      const held = byNode.get(node.name);
+      if (held === undefined) return node;
       const crowded = node.clone();
       for (const other of held) crowded.add(other.info);
-      yield crowded;
-    }
+      return crowded;
+    });
   }
 
   isPlaced(uid: string): boolean {
@@ -113,8 +123,11 @@ export class Snapshot {
   }
 
   #put(placed: PlacedPod): void {
-    this.#placed.set(placed.info.uid, placed);
-    this.#nodes.get(placed.node)?.add(placed.info);
+    const { info, node: name } = placed;
+    this.#placed.set(info.uid, placed);
+    const node = this.#nodes.get(name);
+    if (node) node.add(info);
+    else this.#stranded.set(name, (this.#stranded.get(name) ?? new Map()).set(info.uid, info));
   }
 
   #take(uid: string): void {
@@ -124,9 +137,19 @@ export class Snapshot {
     this.#placed.delete(uid);
     this.#assumed.delete(uid);
     this.#nodes.get(placed.node)?.remove(uid);
+    const stranded = this.#stranded.get(placed.node);
+    if (stranded?.delete(uid) && stranded.size === 0) this.#stranded.delete(placed.node);
   }
+}
 
-  *#placedOn(node: string): IterableIterator<PlacedInfo> {
-    for (const placed of this.#placed.values()) if (placed.node === node) yield placed.info;
+/** The first of each group, then the second of each, and so on. */
+function interleave<T>(groups: readonly (readonly T[])[]): T[] {
+  const rounds: T[][] = [];
+  for (const group of groups) {
+    for (const [round, item] of group.entries()) {
+      rounds[round] ??= [];
+      rounds[round].push(item);
+    }
   }
+  return rounds.flat();
 }

@@ -56,7 +56,7 @@ const taintToleration: FilterPlugin = {
     const tolerations = info.pod.spec.tolerations ?? [];
     const effects = ['NoSchedule', 'NoExecute'];
     return ({ node }) => {
-      const taint = firstUntolerated(node.spec.taints ?? [], tolerations, effects);
+      const taint = node.spec.taints && firstUntolerated(node.spec.taints, tolerations, effects);
       if (!taint) return PASSES;
       return refuse(`node(s) had untolerated taint {${taint.key}: ${taint.value ?? ''}}`);
     };
@@ -87,7 +87,7 @@ const nodeResourcesFit: FilterPlugin = {
     const wanted = [...info.requests].filter(([, value]) => value > 0);
     return (node) => {
       const refusals: Refusal[] = [];
-      if (node.pods.size + 1 > (node.allocatable.get('pods') ?? 0)) {
+      if (node.pods.size + 1 > node.podsMax) {
         refusals.push({ reason: 'Too many pods', resolvable: true });
       }
       for (const [name, value] of wanted) {

@@ -6,7 +6,7 @@
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
 import type { Pod, PodAffinityTerm } from '../../../common/kinds.ts';
-import type { NodeInfo } from '../node-info.ts';
+import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {
   type ClusterView,
@@ -22,10 +22,8 @@ import type { PlacedInfo, PodInfo } from '../requests.ts';
 type Labels = Readonly<Record<string, string>>;
 /** The fields of scheduled pods, which whole pods have as well. */
 type Placed = PlacedInfo['pod'];
-type Term = {
-  readonly topologyKey: string;
-  readonly matches: (pod: Placed) => boolean;
-};
+type Namespaces = Pick<ClusterView, 'namespaceLabels'>;
+type Term = PodTest & { readonly topologyKey: string };
 
 export const interPodAffinity: FilterPlugin = {
   name: 'InterPodAffinity',
@@ -38,12 +36,14 @@ export const interPodAffinity: FilterPlugin = {
   begin(info, cluster) {
     const affinity = compile(info.pod, affinityTerms(info.pod), cluster);
     const antiAffinity = compile(info.pod, antiAffinityTerms(info.pod), cluster);
-    const excluded = excludedPairs(info.pod, cluster);
+    const excluded = excludedPairs(info, cluster);
     if (affinity.length + antiAffinity.length + excluded.size === 0) return undefined;
     const affinityPairs = matchingPairs(affinity, cluster);
     const antiAffinityPairs = countEach(antiAffinity, cluster);
-    const firstOfGroup =
-      affinityPairs.size === 0 && affinity.every((term) => term.matches(info.pod));
+    const excludingKeys = [
+      ...new Set([...excluded].map((pair) => pair.slice(0, pair.indexOf('=')))),
+    ];
+    const firstOfGroup = affinityPairs.size === 0 && affinity.every((term) => term.holds(info));
     return (node) => {
       if (!satisfiesAffinity(node, affinity, affinityPairs, firstOfGroup)) {
         return refuse("node(s) didn't match pod affinity rules");
@@ -51,7 +51,7 @@ export const interPodAffinity: FilterPlugin = {
       if (antiAffinity.some((term) => hasPair(antiAffinityPairs, term.topologyKey, node.labels))) {
         return refuseForNow("node(s) didn't match pod anti-affinity rules");
       }
-      if ([...excluded].some((pair) => pairHolds(pair, node.labels))) {
+      if (excludingKeys.some((key) => hasPair(excluded, key, node.labels))) {
         return refuseForNow("node(s) didn't satisfy existing pods anti-affinity rules");
       }
       return PASSES;
@@ -80,14 +80,15 @@ export const interPodAffinityScore: ScorePlugin = {
       compile(info.pod, [term], cluster).map((compiled) => ({ weight, term: compiled })),
     );
     const byPair = new Map<string, number>();
-    forEachPod(cluster, (other, node) => {
+    for (const node of cluster.nodes()) {
       for (const { weight, term } of weighted) {
         const value = node.labels[term.topologyKey];
-        if (value === undefined || !term.matches(other.pod)) continue;
+        const count = value === undefined ? 0 : node.count(term);
+        if (count === 0) continue;
         const pair = `${term.topologyKey}=${value}`;
-        byPair.set(pair, (byPair.get(pair) ?? 0) + weight);
+        byPair.set(pair, (byPair.get(pair) ?? 0) + count * weight);
       }
-    });
+    }
     const keys = [...new Set(weighted.map(({ term }) => term.topologyKey))];
     const raw = (node: NodeInfo) =>
       keys.reduce((sum, key) => sum + (byPair.get(`${key}=${node.labels[key]}`) ?? 0), 0);
@@ -111,14 +112,32 @@ function affinityTerms(pod: Pod): readonly PodAffinityTerm[] {
 }
 
 function compile(owner: Placed, terms: readonly PodAffinityTerm[], cluster: ClusterView): Term[] {
-  return terms.map((term) => ({
+  return terms.map((term) => termOf(owner, term, term.namespaceSelector && cluster));
+}
+
+/** With `namespaces` it has no key: their labels change without a change of the pods. */
+function termOf(owner: Placed, term: PodAffinityTerm, namespaces: Namespaces | undefined): Term {
+  const { namespace, labels } = owner.metadata;
+  const { matchLabelKeys = [], mismatchLabelKeys = [] } = term;
+  const values = [...matchLabelKeys, ...mismatchLabelKeys].map((key) => labels?.[key]);
+  return {
     topologyKey: term.topologyKey,
-    matches: (pod) =>
-      inNamespaces(term, owner, pod, cluster) &&
-      matchesLabelSelector(term.labelSelector, pod.metadata.labels ?? {}) &&
-      sharesLabels(term.matchLabelKeys ?? [], owner, pod, true) &&
-      sharesLabels(term.mismatchLabelKeys ?? [], owner, pod, false),
-  }));
+    key: namespaces ? undefined : JSON.stringify([namespace, term, values]),
+    holds: ({ pod }) => matches(term, { owner, pod }, namespaces),
+  };
+}
+
+function matches(
+  term: PodAffinityTerm,
+  { owner, pod }: { readonly owner: Placed; readonly pod: Placed },
+  namespaces: Namespaces | undefined,
+): boolean {
+  return (
+    inNamespaces(term, owner, pod, namespaces) &&
+    matchesLabelSelector(term.labelSelector, pod.metadata.labels ?? {}) &&
+    sharesLabels(term.matchLabelKeys ?? [], owner, pod, true) &&
+    sharesLabels(term.mismatchLabelKeys ?? [], owner, pod, false)
+  );
 }
 
 /** Without namespaces and namespaceSelector, a term applies to the pod's own namespace. */
@@ -126,7 +145,7 @@ function inNamespaces(
   term: PodAffinityTerm,
   owner: Placed,
   pod: Placed,
-  cluster: ClusterView,
+  namespaces: Namespaces | undefined,
 ): boolean {
   const namespace = pod.metadata.namespace ?? '';
   const listed = term.namespaces ?? [];
@@ -135,7 +154,7 @@ function inNamespaces(
   }
   if (listed.includes(namespace)) return true;
   if (!term.namespaceSelector) return false;
-  return matchesLabelSelector(term.namespaceSelector, cluster.namespaceLabels(namespace));
+  return matchesLabelSelector(term.namespaceSelector, namespaces?.namespaceLabels(namespace));
 }
 
 function sharesLabels(keys: readonly string[], owner: Placed, pod: Placed, same: boolean): boolean {
@@ -149,32 +168,36 @@ function sharesLabels(keys: readonly string[], owner: Placed, pod: Placed, same:
 function matchingPairs(terms: readonly Term[], cluster: ClusterView): Set<string> {
   const pairs = new Set<string>();
   if (terms.length === 0) return pairs;
-  forEachPod(cluster, (info, node) => {
-    if (!terms.every((term) => term.matches(info.pod))) return;
+  const keys = terms.map(({ key }) => key);
+  const matchesAll: PodTest = {
+    key: keys.includes(undefined) ? undefined : keys.join(),
+    holds: (info) => terms.every((term) => term.holds(info)),
+  };
+  for (const node of cluster.nodes()) {
+    if (node.count(matchesAll) === 0) continue;
     for (const term of terms) addPair(pairs, term.topologyKey, node.labels);
-  });
+  }
   return pairs;
 }
 
 function countEach(terms: readonly Term[], cluster: ClusterView): Set<string> {
   const pairs = new Set<string>();
-  if (terms.length === 0) return pairs;
-  forEachPod(cluster, (info, node) => {
-    for (const term of terms) {
-      if (term.matches(info.pod)) addPair(pairs, term.topologyKey, node.labels);
+  for (const term of terms) {
+    for (const node of cluster.nodes()) {
+      if (node.count(term) > 0) addPair(pairs, term.topologyKey, node.labels);
     }
-  });
+  }
   return pairs;
 }
 
-/** Topology pairs in which an existing pod's anti-affinity excludes `pod`. */
-function excludedPairs(pod: Pod, cluster: ClusterView): Set<string> {
+/** Topology pairs in which an existing pod's anti-affinity excludes the new one. */
+function excludedPairs({ pod }: PodInfo, cluster: ClusterView): Set<string> {
   const pairs = new Set<string>();
   for (const node of cluster.nodes()) {
-    for (const other of node.podsWithRequiredAntiAffinity.values()) {
-      const terms = compile(other.pod, antiAffinityTerms(other.pod), cluster);
-      for (const term of terms) {
-        if (term.matches(pod)) addPair(pairs, term.topologyKey, node.labels);
+    if (node.podsWithRequiredAntiAffinity.size === 0) continue;
+    for (const { pod: owner } of node.podsWithRequiredAntiAffinity.values()) {
+      for (const term of antiAffinityTerms(owner)) {
+        if (matches(term, { owner, pod }, cluster)) addPair(pairs, term.topologyKey, node.labels);
       }
     }
   }
@@ -193,10 +216,6 @@ function satisfiesAffinity(
   return terms.every((term) => hasPair(affinityPairs, term.topologyKey, node.labels));
 }
 
-function forEachPod(cluster: ClusterView, visit: (info: PlacedInfo, node: NodeInfo) => void): void {
-  for (const node of cluster.nodes()) for (const info of node.pods.values()) visit(info, node);
-}
-
 function addPair(pairs: Set<string>, key: string, labels: Labels): void {
   const value = labels[key];
   if (value !== undefined) pairs.add(`${key}=${value}`);
@@ -205,9 +224,4 @@ function addPair(pairs: Set<string>, key: string, labels: Labels): void {
 function hasPair(pairs: ReadonlySet<string>, key: string, labels: Labels): boolean {
   const value = labels[key];
   return value !== undefined && pairs.has(`${key}=${value}`);
-}
-
-function pairHolds(pair: string, labels: Labels): boolean {
-  const equals = pair.indexOf('=');
-  return labels[pair.slice(0, equals)] === pair.slice(equals + 1);
 }

@@ -8,13 +8,12 @@ import { matchesNodeSelectorTerm } from '../../../common/node-selectors.ts';
 import { controllerOf } from '../../../common/owners.ts';
 import { tolerates } from '../../../common/taints.ts';
 import { matchesLabels } from '../../common/selector-index.ts';
-import type { NodeInfo } from '../node-info.ts';
+import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ClusterView, ScorePlugin } from '../plugin.ts';
-import type { PlacedInfo, PodInfo } from '../requests.ts';
+import type { PodInfo } from '../requests.ts';
 import { interPodAffinityScore } from './pod-affinity.ts';
 import { topologySpreadScore } from './topology-spread.ts';
 
-const ZONE = 'topology.kubernetes.io/zone';
 const IMAGE_BYTES_MIN = 23 * 1024 * 1024;
 const IMAGE_BYTES_MAX = 1000 * 1024 * 1024;
 
@@ -24,8 +23,7 @@ const leastAllocated: ScorePlugin = {
   weight: 1,
   scale: 'none',
   begin: (info) => (node) => {
-    const { cpu, memory } = usedShares(info, node);
-    return ((1 - cpu + (1 - memory)) / 2) * 100;
+    return ((1 - cpuShare(info, node) + (1 - memoryShare(info, node))) / 2) * 100;
   },
 };
 
@@ -35,8 +33,7 @@ const balancedAllocation: ScorePlugin = {
   weight: 1,
   scale: 'none',
   begin: (info) => (node) => {
-    const { cpu, memory } = usedShares(info, node);
-    return (1 - Math.abs(cpu - memory) / 2) * 100;
+    return (1 - Math.abs(cpuShare(info, node) - memoryShare(info, node)) / 2) * 100;
   },
 };
 
@@ -49,18 +46,12 @@ const selectorSpread: ScorePlugin = {
     if ((info.pod.spec.topologySpreadConstraints ?? []).length > 0) return undefined;
     const countOn = relatedPods(info.pod, cluster);
     if (!countOn) return undefined;
-    const byNode = new Map<string, number>();
-    const byZone = new Map<string, number>();
+    const byZone = new Map<string | undefined, number>();
     for (const node of cluster.nodes()) {
-      const count = countOn(node);
-      byNode.set(node.name, count);
-      const zone = node.labels[ZONE];
-      if (zone !== undefined) byZone.set(zone, (byZone.get(zone) ?? 0) + count);
+      const count = node.zone === undefined ? 0 : countOn(node);
+      if (count > 0) byZone.set(node.zone, (byZone.get(node.zone) ?? 0) + count);
     }
-    return (node) => {
-      const zone = node.labels[ZONE];
-      return (byNode.get(node.name) ?? 0) + (zone === undefined ? 0 : (byZone.get(zone) ?? 0));
-    };
+    return (node) => countOn(node) + (byZone.get(node.zone) ?? 0);
   },
 };
 
@@ -72,10 +63,10 @@ const taintPreference: ScorePlugin = {
   begin(info) {
     const tolerations = info.pod.spec.tolerations ?? [];
     return ({ node }) =>
-      (node.spec.taints ?? []).filter(
+      node.spec.taints?.filter(
         (taint) =>
           taint.effect === 'PreferNoSchedule' && !tolerations.some((t) => tolerates(t, taint)),
-      ).length;
+      ).length ?? 0;
   },
 };
 
@@ -104,8 +95,8 @@ const imageLocality: ScorePlugin = {
   scale: 'none',
   begin(info, cluster) {
     const images = (info.pod.spec.containers ?? []).map((c) => normalizeImage(c.image ?? ''));
-    if (images.length === 0) return undefined;
     const spread = new Map(images.map((image) => [image, shareOfNodes(image, cluster)]));
+    if (!spread.values().some((share) => share > 0)) return undefined;
     const max = IMAGE_BYTES_MAX * images.length;
     return (node) => {
       // Scaled by the number of nodes with the image, so that pods are not all drawn to the first
@@ -132,14 +123,11 @@ export const SCORES: readonly ScorePlugin[] = [
   imageLocality,
 ];
 
-function usedShares(info: PodInfo, node: NodeInfo): { cpu: number; memory: number } {
-  const cpu = node.allocatable.get('cpu') ?? 0;
-  const memory = node.allocatable.get('memory') ?? 0;
-  return {
-    cpu: share(node.scoringCpu + info.scoring.cpu, cpu),
-    memory: share(node.scoringMemory + info.scoring.memory, memory),
-  };
-}
+const cpuShare = (info: PodInfo, node: NodeInfo): number =>
+  share(node.scoringCpu + info.scoring.cpu, node.cpuMax);
+
+const memoryShare = (info: PodInfo, node: NodeInfo): number =>
+  share(node.scoringMemory + info.scoring.memory, node.memoryMax);
 
 function share(used: number, total: number): number {
   return total <= 0 ? 1 : Math.min(1, used / total);
@@ -158,15 +146,14 @@ function relatedPods(pod: Pod, cluster: ClusterView): ((node: NodeInfo) => numbe
     .map((service) => service.spec.selector ?? {})
     .filter((selector) => Object.keys(selector).length > 0 && matchesLabels(selector, labels));
   if (selectors.length === 0) return undefined;
-  const isRelated = ({ metadata }: PlacedInfo['pod']) =>
-    metadata.namespace === namespace &&
-    metadata.deletionTimestamp === undefined &&
-    selectors.some((selector) => matchesLabels(selector, metadata.labels));
-  return (node) => {
-    let count = 0;
-    for (const other of node.pods.values()) if (isRelated(other.pod)) count++;
-    return count;
+  const isRelated: PodTest = {
+    key: JSON.stringify(['services', namespace, selectors]),
+    holds: ({ pod: { metadata } }) =>
+      metadata.namespace === namespace &&
+      metadata.deletionTimestamp === undefined &&
+      selectors.some((selector) => matchesLabels(selector, metadata.labels)),
   };
+  return (node) => node.count(isRelated);
 }
 
 function shareOfNodes(image: string, cluster: ClusterView): number {

@@ -8,7 +8,7 @@ import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts
 import type { Pod, TopologySpreadConstraint } from '../../../common/kinds.ts';
 import { admitsNode } from '../../../common/node-selectors.ts';
 import { firstUntolerated } from '../../../common/taints.ts';
-import type { NodeInfo } from '../node-info.ts';
+import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {
   type ClusterView,
@@ -90,17 +90,23 @@ function countDomains(
   cluster: ClusterView,
 ): Domains {
   const domains = new Map<string, number>();
+  const isCounted = countedPods(constraint, info.pod);
   for (const node of cluster.nodes()) {
     const value = node.labels[constraint.topologyKey];
     if (value === undefined || !counts(constraint, info, node)) continue;
-    let matching = domains.get(value) ?? 0;
-    for (const other of node.pods.values()) {
-      if (other.pod.metadata.deletionTimestamp !== undefined) continue;
-      if (selects(constraint, info.pod, other.pod)) matching++;
-    }
-    domains.set(value, matching);
+    domains.set(value, (domains.get(value) ?? 0) + node.count(isCounted));
   }
   return domains;
+}
+
+function countedPods(constraint: TopologySpreadConstraint, { metadata }: Pod): PodTest {
+  const { labelSelector, matchLabelKeys = [] } = constraint;
+  const values = matchLabelKeys.map((key) => [key, metadata.labels?.[key]]);
+  return {
+    key: JSON.stringify(['spread', metadata.namespace, labelSelector, values]),
+    holds: ({ pod }) =>
+      pod.metadata.deletionTimestamp === undefined && selects(constraint, { metadata }, pod),
+  };
 }
 
 function counts(constraint: TopologySpreadConstraint, info: PodInfo, node: NodeInfo): boolean {
@@ -114,7 +120,7 @@ function counts(constraint: TopologySpreadConstraint, info: PodInfo, node: NodeI
 
 function selects(
   constraint: TopologySpreadConstraint,
-  owner: Pod,
+  owner: Pick<Pod, 'metadata'>,
   other: Pick<Pod, 'metadata'>,
 ): boolean {
   if (owner.metadata.namespace !== other.metadata.namespace) return false;

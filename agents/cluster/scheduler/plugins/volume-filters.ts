@@ -63,7 +63,7 @@ export const volumeRestrictions: FilterPlugin = {
     const exclusive = single.filter((key) =>
       claimOf(key, cluster)?.spec.accessModes?.includes('ReadWriteOncePod'),
     );
-    const users = [...cluster.nodes()].filter((node) => holds(node, info, single));
+    const users = cluster.nodes().filter((node) => holds(node, info, single));
     const holders = users.filter((node) => holds(node, info, exclusive));
     // Preemption can only release the claim on the node of its single user.
     if (holders.length > 0) {
@@ -85,7 +85,7 @@ function claimOf(key: string, { storage }: ClusterView) {
 }
 
 function holds(node: NodeInfo, info: PodInfo, claims: readonly string[]): boolean {
-  for (const other of node.pods.values()) {
+  for (const other of node.podsWithClaims.values()) {
     if (other.uid !== info.uid && other.claims.some((key) => claims.includes(key))) return true;
   }
   return false;

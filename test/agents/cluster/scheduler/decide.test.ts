@@ -1,5 +1,6 @@
 import t from 'tap';
 import { decide } from '../../../../agents/cluster/scheduler/decide-placement.ts';
+import { NodeSearch } from '../../../../agents/cluster/scheduler/node-search.ts';
 import type { ClusterView } from '../../../../agents/cluster/scheduler/plugin.ts';
 import { decidePreemption } from '../../../../agents/cluster/scheduler/preemption.ts';
 import { placedInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
@@ -8,6 +9,8 @@ import type { Node, Pod, Service } from '../../../../agents/common/kinds.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { node, pod, podAsking } from '../support.ts';
 import { storageOf } from './storage-view.ts';
+
+const search = new NodeSearch();
 
 type World = {
   readonly nodes: readonly Node[];
@@ -32,7 +35,7 @@ function viewOf(world: World): ClusterView {
 }
 
 function place(incoming: Pod, world: World) {
-  return decide(podInfo(incoming), viewOf(world), seededRandom(1));
+  return decide(podInfo(incoming), viewOf(world), { random: seededRandom(1), search });
 }
 
 function on(nodeName: string, one: Pod): Pod {
@@ -359,10 +362,10 @@ t.test('scheduler: preemption evicts as few pods of as low priority as possible'
   };
   const incoming = podInfo(ranked('p', 100, '2'));
   const view = viewOf(world);
-  const decision = decide(incoming, view, seededRandom(1));
+  const decision = decide(incoming, view, { random: seededRandom(1), search });
   if (decision.kind !== 'unschedulable') return t.fail('it must not fit');
   t.same(decision.candidates, ['a', 'b'], 'c is too small whatever leaves it');
-  const preemption = decidePreemption(incoming, view, decision.candidates);
+  const preemption = decidePreemption(incoming, view, { ...decision, search });
   if (preemption.kind !== 'evict') return t.fail('preemption must help');
   t.equal(preemption.node, 'b');
   t.same(
@@ -379,7 +382,7 @@ t.test(
       pods: [on('b', podAsking('q', { cpu: '3' }))],
     };
     const incoming = podInfo(podAsking('p', { cpu: '2' }));
-    const preemption = decidePreemption(incoming, viewOf(world), ['b']);
+    const preemption = decidePreemption(incoming, viewOf(world), { candidates: ['b'], search });
     t.match(preemption, {
       kind: 'none',
       message:

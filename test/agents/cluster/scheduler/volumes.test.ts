@@ -1,6 +1,7 @@
 import t from 'tap';
 import { addVolumeIndexes } from '../../../../agents/cluster/common/volume-index.ts';
 import { decide } from '../../../../agents/cluster/scheduler/decide-placement.ts';
+import { NodeSearch } from '../../../../agents/cluster/scheduler/node-search.ts';
 import { decidePreemption } from '../../../../agents/cluster/scheduler/preemption.ts';
 import { placedInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
 import { Snapshot } from '../../../../agents/cluster/scheduler/snapshot.ts';
@@ -12,6 +13,8 @@ import { affinityTo } from '../../../../src/resources/core/volumes/storage.ts';
 import { claim, storageClass, volume } from '../persistent-volumes/objects.ts';
 import { node, pod, TestCluster } from '../support.ts';
 import { type Storage, storageOf } from './storage-view.ts';
+
+const search = new NodeSearch();
 
 const LATE = storageClass('late', { volumeBindingMode: 'WaitForFirstConsumer' });
 const BY_HAND = storageClass('late', {
@@ -168,7 +171,7 @@ t.test('scheduler: a volume for one node is not used beside a pod that is cut of
     const storage = { claims: [claim('data', modes)], volumes: [volume('v')] };
     const holder = { ...podWith('data'), metadata: pod('q').metadata, spec: onNode('a') };
     const view = viewOf(storage, [holder], node('a', { taints }));
-    return decide(podInfo(podWith('data')), view, seededRandom(1));
+    return decide(podInfo(podWith('data')), view, { random: seededRandom(1), search });
   };
   const silent = { key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' };
   const reason =
@@ -186,7 +189,10 @@ function onNode(nodeName: string): Pod['spec'] {
 
 for (const { name, pod = podWith('data'), storage, placed, outcome } of OUTCOMES) {
   t.test(`scheduler: ${name}`, async (t) => {
-    const decision = decide(podInfo(pod), viewOf(storage, placed), seededRandom(1));
+    const decision = decide(podInfo(pod), viewOf(storage, placed), {
+      random: seededRandom(1),
+      search,
+    });
     t.match(
       decision,
       typeof outcome === 'string'
@@ -232,9 +238,9 @@ t.test(
     const holder = { ...podWith('data'), metadata: pod('q').metadata, spec: onNode('a') };
     const view = viewOf(storage, [holder]);
     const one = podInfo({ ...podWith('data'), spec: { ...podWith('data').spec, priority: 5 } });
-    const decision = decide(one, view, seededRandom(1));
+    const decision = decide(one, view, { random: seededRandom(1), search });
     if (decision.kind === 'fits') return t.fail('it has no room before');
-    t.match(decidePreemption(one, view, decision.candidates), { kind: 'evict', node: 'a' });
+    t.match(decidePreemption(one, view, { ...decision, search }), { kind: 'evict', node: 'a' });
   },
 );
 
