@@ -13,6 +13,7 @@ import { keyFor, prefixFor } from '../objects/keys.ts';
 import { badRequest, expired } from '../status.ts';
 import type { ListAnswer, ListOptions } from '../types.ts';
 import { checkListOptions } from './list-options.ts';
+import { podsOfNode, selectedNode } from './node-selection.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
 
 /** Minimum of objects read at once in the search for enough matches. */
@@ -67,6 +68,13 @@ export async function listObjects(request: VerbRequest, options: ListOptions): P
   };
   const single = singleObject(request, selection, start);
   if (single !== undefined) return { ...single, items: await filter(single.items) };
+  const isNewest = start.atRevision === undefined && start.after === undefined;
+  const node = isNewest ? await selectedNode(verbs, selection) : undefined;
+  const pods = node === undefined ? undefined : podsOfNode(verbs, node, prefix);
+  if (pods !== undefined && pods.length <= (limit ?? pods.length)) {
+    const revision = verbs.store.revision();
+    return { items: await filter(pods), revision };
+  }
   if (limit === undefined) {
     const listed = fetch(verbs, { prefix, start, options });
     return { items: await filter(listed.items), revision: listed.revision };

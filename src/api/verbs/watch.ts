@@ -14,6 +14,7 @@ import { keyFor, prefixFor } from '../objects/keys.ts';
 import type { Target, WatchEvent, WatchHandle, WatchOptions } from '../types.ts';
 import type { BookmarkSchedule } from './bookmarks.ts';
 import { checkWatchOptions } from './list-options.ts';
+import { eventsOfNode, podsOfNode, selectedNode } from './node-selection.ts';
 import { parseSelection, type Selection, selects } from './selection.ts';
 import type { WakeQueue } from './wake-queue.ts';
 import { type FeedOptions, WatchFeed } from './watch-feed.ts';
@@ -40,6 +41,7 @@ export async function watchObjects(
 ): Promise<WatchHandle> {
   checkWatchOptions(options);
   const selection = parseSelection(request.target, options);
+  const node = await selectedNode(request.verbs, selection);
   await freshEnough(request, options.resourceVersion);
 
   const wants = (item: StoredObject) => selects(selection, item);
@@ -47,7 +49,7 @@ export async function watchObjects(
     ? plain
     : (events: readonly StoreEvent[]) => selectEvents(selection, events);
   if (!selection.afterConversion) {
-    return startWatch(request, { options, selection, wants, translate });
+    return startWatch(request, { options, selection, node, wants, translate });
   }
   const everything = { wants: () => true, translate: undecided };
   const feed = startWatch(request, { options, selection, ...everything });
@@ -57,20 +59,25 @@ export async function watchObjects(
 type WatchSetup = {
   readonly options: WatchOptions;
   readonly selection: Selection;
+  /** The node whose pods are selected. Default: none. */
+  readonly node?: string | undefined;
 } & Pick<FeedOptions, 'wants' | 'translate'>;
 
 function startWatch(
   { verbs, context: { signal }, target }: WatchRequest,
-  { options, selection, wants, translate }: WatchSetup,
+  { options, selection, node, wants, translate }: WatchSetup,
 ): WatchHandle {
   const ends: (() => void)[] = [];
   const bookmarks = options.allowWatchBookmarks === true;
   const prefix = watchedPrefix(target, selection);
   const feed = new WatchFeed(
-    { store: verbs.store, wakeQueue: verbs.wakeQueue },
+    {
+      store: node === undefined ? verbs.store : eventsOfNode(verbs, node),
+      wakeQueue: verbs.wakeQueue,
+    },
     {
       prefix,
-      ...startOf(verbs, prefix, options),
+      ...startOf(verbs, () => viewOf(verbs, prefix, node), options),
       wants,
       translate,
       ...(bookmarks && { bookmark: (revision, end) => bookmarkOf(target, revision, end) }),
@@ -102,15 +109,21 @@ function watchedPrefix(target: Target, { name }: Selection): string {
 /** The initial state if it is requested, and the revision to watch from. */
 function startOf(
   { store }: ApiContext,
-  prefix: string,
+  view: () => StoreView,
   { resourceVersion, sendInitialEvents }: WatchOptions,
 ): { readonly initial?: StoreView; readonly from: Revision } {
   const asked = parseRevision(resourceVersion) ?? 0;
   if (sendInitialEvents ?? asked === 0) {
-    const initial = store.view(prefix);
+    const initial = view();
     return { initial, from: initial.revision };
   }
   return { from: asked === 0 ? store.revision() : asked };
+}
+
+function viewOf(verbs: ApiContext, prefix: string, node: string | undefined): StoreView {
+  if (node === undefined) return verbs.store.view(prefix);
+  const pods = podsOfNode(verbs, node, prefix);
+  return { revision: verbs.store.revision(), size: pods.length, values: () => pods.values() };
 }
 
 function startTimeout(

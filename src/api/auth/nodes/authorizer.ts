@@ -82,7 +82,7 @@ export function nodeOf({ name, groups }: UserInfo): string | undefined {
 export function createNodeAuthorizer(
   store: Pick<StoreReader, 'get' | 'view' | 'watch'>,
 ): Authorizer {
-  const pods = new NodePods(store);
+  const pods = NodePods.in(store);
 
   return {
     authorize(attributes) {
