@@ -3,12 +3,12 @@
  * and the watches that map changes to Services.
  */
 
-import { keyOf } from '../../../src/client/keys.ts';
+import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Pod, Service, ServicePort } from '../../common/kinds.ts';
-import { addLabelIndex, candidatePods } from './pod-index.ts';
+import { addLabelIndex, candidatePods, countCandidates } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
 import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';
 
@@ -112,6 +112,14 @@ export function podWatch(client: Client): WatchOf<'Pod'> {
 /** The candidatePods of a managed Service. */
 export function candidatesOf(client: Client, { metadata, spec }: Service): IteratorObject<Pod> {
   return candidatePods(client.informer('Pod'), metadata.namespace ?? '', spec.selector);
+}
+
+/** The approximate number of pods of the Service at `key`; 0 unless it is a managed one. */
+export function countPodsOf(client: Client, key: string): number {
+  const service = client.informer('Service').get(parseKey(key));
+  if (!service || !isManaged(service)) return 0;
+  const { metadata, spec } = service;
+  return countCandidates(client.informer('Pod'), metadata.namespace ?? '', spec.selector ?? {});
 }
 
 /** The Services that select `pod`; needs the index of `podWatch`. */

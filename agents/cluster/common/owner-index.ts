@@ -28,6 +28,14 @@ export function ownedBy<T extends KubeObject>(
   return informer.scanIndex(OWNER_INDEX, owner.metadata.uid ?? '');
 }
 
+/** The approximate number of objects that `owner` controls. Reads none of them. */
+export function countOwned<T extends KubeObject>(
+  informer: Informer<T>,
+  owner: Pick<KubeObject, 'metadata'>,
+): number {
+  return informer.countByIndex(OWNER_INDEX, owner.metadata.uid ?? '');
+}
+
 /** The pods that `owner` controls, read under a time budget. */
 export function ownedPods(
   context: Pick<ControllerContext, 'client' | 'clock' | 'signal'>,

@@ -28,6 +28,12 @@ export function candidatePods(
   return values.length > 0 ? rarest(pods, LABEL_INDEX, values) : pods.scan(namespace);
 }
 
+/** The approximate number of `candidatePods` for at least one label. Reads none of them. */
+export function countCandidates(pods: Informer<Pod>, namespace: string, labels: Labels): number {
+  const values = Object.entries(labels).map((label) => labelled(namespace, label));
+  return Math.min(...values.map((value) => pods.countByIndex(LABEL_INDEX, value)));
+}
+
 function labelIndex({ metadata: { namespace = '', labels = {} } }: Pod): readonly string[] {
   return Object.entries(labels).map((label) => labelled(namespace, label));
 }

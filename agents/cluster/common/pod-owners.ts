@@ -16,7 +16,8 @@ import type {
 import type { Pod } from '../../common/kinds.ts';
 import { controllerOf, type PodOwner } from '../../common/owners.ts';
 import { type ControllerContext, type ControllerDeps, controller } from './controller.ts';
-import { addOwnerIndex } from './owner-index.ts';
+import { addOwnerIndex, countOwned } from './owner-index.ts';
+import { paced } from './pacing.ts';
 import { PodKeeper } from './pod-keeper.ts';
 import { addSelectorIndex, selecting } from './selector-index.ts';
 
@@ -91,6 +92,10 @@ export function podOwnersController<T extends Pick<PodOwner, 'metadata'>>(
       if (labels === undefined) return [];
       return work.candidateOwners?.(pod) ?? owners.selecting(client, pod).map(keyOf);
     };
+    const countPods = (key: string): number => {
+      const object = owners.get(client, parseKey(key));
+      return object === undefined ? 0 : countOwned(client.informer('Pod'), object);
+    };
     addOwnerIndex(client.informer('Pod'));
     owners.addIndexes(client);
     return runReconciler({
@@ -103,7 +108,7 @@ export function podOwnersController<T extends Pick<PodOwner, 'metadata'>>(
         { kind: 'Pod', keys: keysOfPod, since: 'now' },
         ...(work.watches ?? []),
       ],
-      reconcile: async (key) => {
+      reconcile: paced(context, countPods, async (key) => {
         const object = owners.get(client, parseKey(key));
         if (object === undefined) {
           await work.gone?.(parseKey(key));
@@ -112,7 +117,7 @@ export function podOwnersController<T extends Pick<PodOwner, 'metadata'>>(
         }
         if (!(await keeper.isCurrent(key))) return { kind: 'again', afterMs: STALE_CACHE_MS };
         return work.reconcile(object);
-      },
+      }),
     }).stopped;
   });
 }

@@ -10,11 +10,13 @@ import { inBatches } from '../common/batches.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import {
   candidatesOf,
+  countPodsOf,
   isManaged,
   podWatch,
   servicesOf,
   serviceWatch,
 } from '../common/endpoint-pods.ts';
+import { paced } from '../common/pacing.ts';
 import { addNodeIndex, podsOn } from '../common/pod-index.ts';
 import {
   CONTROLLER,
@@ -47,7 +49,11 @@ export function createEndpointSlicesController(deps: ControllerDeps) {
           { kind: 'EndpointSlice', keys: serviceKeys },
           ...nodeWatches(context.client),
         ],
-        reconcile: (key) => reconcile(context, reported, key),
+        reconcile: paced(
+          context,
+          (key) => countPodsOf(context.client, key),
+          (key) => reconcile(context, reported, key),
+        ),
       }).stopped;
     },
   );

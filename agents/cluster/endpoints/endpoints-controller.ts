@@ -6,7 +6,14 @@ import type { ReconcileResult } from '../../../src/client/types.ts';
 import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
-import { candidatesOf, isManaged, podWatch, serviceWatch } from '../common/endpoint-pods.ts';
+import {
+  candidatesOf,
+  countPodsOf,
+  isManaged,
+  podWatch,
+  serviceWatch,
+} from '../common/endpoint-pods.ts';
+import { paced } from '../common/pacing.ts';
 import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
 const NAME = 'endpoints';
@@ -27,7 +34,11 @@ export function createEndpointsController(deps: ControllerDeps) {
           // Only reconciles those of Services with a selector.
           { kind: 'Endpoints', keys: OWN_KEY },
         ],
-        reconcile: (key) => reconcile(context, key),
+        reconcile: paced(
+          context,
+          (key) => countPodsOf(context.client, key),
+          (key) => reconcile(context, key),
+        ),
       }).stopped,
   );
 }
