@@ -90,9 +90,7 @@ export async function applyNetwork(
     await ensureVxlan(vxlan, device);
     await applyFdb(vxlan, keepUnknown);
   }
-  const neighbours = (vxlan?.peers ?? []).flatMap(({ mac, gateways }) =>
-    gateways.map((one) => `neigh replace ${one} lladdr ${mac} dev ${VXLAN_DEVICE} nud permanent`),
-  );
+  const neighbours = await neighbourLines(vxlan?.peers ?? []);
   const ours = await readRoutes(['proto', ROUTE_PROTOCOL]);
   const present = new Map(ours.map((route) => [route.dst, route]));
   const wanted = new Set(routes.map(({ dst }) => dst));
@@ -117,6 +115,26 @@ async function ensureVxlan(plan: VxlanPlan, device: Interface | undefined): Prom
   ]);
 }
 
+/** The lines for `ip -batch` that add the missing neighbour entries. */
+async function neighbourLines(peers: VxlanPlan['peers']): Promise<string[]> {
+  if (peers.length === 0) return [];
+  type Entry = { readonly dst: string; readonly lladdr?: string };
+  const entries = await show<Entry>('ip', [
+    'neigh',
+    'show',
+    'dev',
+    VXLAN_DEVICE,
+    'nud',
+    'permanent',
+  ]);
+  const present = new Map(entries.map(({ dst, lladdr }) => [dst, lladdr]));
+  return peers.flatMap(({ mac, gateways }) =>
+    gateways
+      .filter((one) => present.get(one) !== mac)
+      .map((one) => `neigh replace ${one} lladdr ${mac} dev ${VXLAN_DEVICE} nud permanent`),
+  );
+}
+
 async function applyFdb({ peers }: VxlanPlan, keepUnknown: boolean): Promise<void> {
   type Entry = { readonly mac: string; readonly dst?: string };
   const entries = await show<Entry>('bridge', ['fdb', 'show', 'dev', VXLAN_DEVICE]);
@@ -126,9 +144,8 @@ async function applyFdb({ peers }: VxlanPlan, keepUnknown: boolean): Promise<voi
   const stale = entries.filter(
     ({ mac, dst }) => dst && wanted.get(mac) !== dst && (wanted.has(mac) || !keepUnknown),
   );
-  const missing = peers.filter(
-    ({ mac, address }) => !entries.some((entry) => entry.mac === mac && entry.dst === address),
-  );
+  const present = new Set(entries.map(({ mac, dst }) => `${mac} ${dst}`));
+  const missing = peers.filter(({ mac, address }) => !present.has(`${mac} ${address}`));
   await batch('bridge', [
     ...stale.map(({ mac, dst }) => `fdb del ${mac} dev ${VXLAN_DEVICE} dst ${dst}`),
     ...missing.map(({ mac, address }) => `fdb append ${mac} dev ${VXLAN_DEVICE} dst ${address}`),
