@@ -33,6 +33,7 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly metrics: Pick<Registry, 'include'>;
   readonly objectApi: ObjectApi;
   readonly site: Site;
+  readonly linkLost: () => void;
   readonly pods: Omit<PodsAgentDeps, keyof NodeAgentDeps | 'network'>;
 };
 

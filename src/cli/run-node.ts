@@ -24,7 +24,11 @@ export type RunEnvironment = {
    * Calls the listener when the machine has another address instead of `address`. Returns the
    * function that stops it.
    */
-  readonly watchAddress: (address: string, onMoved: (address: string) => void) => () => void;
+  readonly watchAddress: (
+    address: string,
+    onMoved: (address: string) => void,
+    links: RunningNode['links'],
+  ) => () => void;
   /** Exits the process at once. */
   readonly exit: (code: number) => void;
   readonly log: Logger;
@@ -73,10 +77,14 @@ export async function runNode(
   // A configured address may belong to no interface: it is never changed automatically.
   const advertised = options.given.has('advertiseAddress') ? [] : config.advertiseAddress;
   const watches = [...advertised, ...node.detectedAddresses].map((from) =>
-    watchAddress(from, (to) => {
-      log.warn({ from, to }, 'this machine has a new address: starting anew; containers go on');
-      moved.resolve('moved');
-    }),
+    watchAddress(
+      from,
+      (to) => {
+        log.warn({ from, to }, 'this machine has a new address: starting anew; containers go on');
+        moved.resolve('moved');
+      },
+      node.links,
+    ),
   );
   const end = await Promise.race([node.failed, told, moved.promise]);
   for (const unwatch of watches) unwatch();
@@ -122,7 +130,8 @@ export async function runHere(
         process.on('SIGTERM', listener);
         process.on('SIGINT', listener);
       },
-      watchAddress: (address, onMoved) => watchAddress({ clock: systemClock }, address, onMoved),
+      watchAddress: (address, onMoved, links) =>
+        watchAddress({ clock: systemClock, links }, address, onMoved),
       exit: (status) => process.exit(status),
       log: createLogger(config.logLevel, logBindings, { sync: true }),
     });

@@ -1,5 +1,6 @@
 /** What every service of a node is given. */
 
+import type { EventEmitter } from 'node:events';
 import type { StartStep } from '../control/start-progress.ts';
 import type { DataPaths } from '../data-directory/data-dir.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -16,6 +17,8 @@ export type Shared = {
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Registry;
+  /** Emits `lost` when the host loses a link, an address or a route. */
+  readonly links: EventEmitter;
   /** Warning about the node's own priority; see raiseOwnPriority. */
   readonly priorityProblem: string | undefined;
 };

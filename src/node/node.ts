@@ -5,6 +5,7 @@
  * return.
  */
 
+import { EventEmitter } from 'node:events';
 import { flushCompileCache } from 'node:module';
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { checkSocketPath } from '../control/server.ts';
@@ -58,6 +59,7 @@ export interface RunningNode {
   readonly failed: Promise<Error>;
   /** Addresses in use besides `--advertise-address`; the node must restart when one changes. */
   readonly detectedAddresses: readonly string[];
+  readonly links: Shared['links'];
   /** If the whole machine is stopping, stops the pods, within their limit. Never rejects. */
   drainIfMachineStops(): Promise<void>;
   /** Transfers leadership, stops in order, leaves containers, routes and rules unchanged. */
@@ -94,6 +96,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     random: entropyRandom(),
     log,
     metrics: createMetrics(),
+    links: new EventEmitter(),
     // Before other threads start: they inherit the priority.
     priorityProblem: await raiseOwnPriority(log),
   };
@@ -137,6 +140,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   return {
     failed: failed.promise,
     detectedAddresses: started.core.detectedAddresses,
+    links: shared.links,
     drainIfMachineStops: () => started.shutdown.drainIfMachineStops(),
     stop: () => stops.run(),
   };

@@ -137,6 +137,7 @@ async function createAgents(
       ...{ actors, client, clock, random, log, metrics, ruleHealth },
       nodeName: config.nodeName,
       site: core.site,
+      linkLost: () => shared.links.emit('lost'),
       members: membersPort({ core, client, clock }, config),
       objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
       pods: await openPodPorts(context, { client, tokens, images }),

@@ -3,6 +3,7 @@
  * watched for changes.
  */
 
+import type { EventEmitter } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -20,14 +21,19 @@ export const NO_ADDRESS = { IPv4: '127.0.0.1', IPv6: '::1' } as const;
 
 type AddressWatchComponents = {
   readonly clock: Clock;
+  /** Emits `lost` when the kernel reports a deleted address, among other losses. */
+  readonly links: Pick<EventEmitter, 'on' | 'off'>;
   /** Default: the machine's interfaces. */
   readonly interfaces?: () => Interfaces;
   /** Returns the address to announce now. Default: as at a start. */
   readonly choose?: (family: IpFamily) => string;
 };
 
-/** Interval of the checks. An address found by two in a row is adopted. */
+/** Interval of the checks while the address is gone. One found by two in a row is adopted. */
 const LOOK_MS = 3_000;
+/** While it is there, only in case that a report of its loss was missed. */
+const PRESENT_LOOK_MS = 60_000;
+const AFTER_LOSS_MS = 1_000;
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE. */
 const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20 | 0x40;
@@ -101,24 +107,36 @@ const rowsOf = (table: string): string[][] =>
  * network has not moved. Returns the function that stops it.
  */
 export function watchAddress(
-  { clock, interfaces = networkInterfaces, choose = defaultAddress }: AddressWatchComponents,
+  { clock, links, interfaces = networkInterfaces, choose = defaultAddress }: AddressWatchComponents,
   address: string,
   onMoved: (address: string) => void,
 ): () => void {
   const family = familyOf(address);
   let seen: string | undefined;
   let timer: Timer = clock.after(LOOK_MS, look);
+  let isResting = false;
   function look(): void {
-    const next = has(interfaces(), address) ? address : choose(family);
+    isResting = has(interfaces(), address);
+    const next = isResting ? address : choose(family);
     const moved = next !== address && next !== NO_ADDRESS[family];
     if (moved && next === seen) {
       onMoved(next);
       return;
     }
     seen = moved ? next : undefined;
-    timer = clock.after(LOOK_MS, look);
+    timer = clock.after(isResting ? PRESENT_LOOK_MS : LOOK_MS, look);
   }
-  return () => timer.cancel();
+  function lookSoon(): void {
+    if (!isResting) return;
+    isResting = false;
+    timer.cancel();
+    timer = clock.after(AFTER_LOSS_MS, look);
+  }
+  links.on('lost', lookSoon);
+  return () => {
+    links.off('lost', lookSoon);
+    timer.cancel();
+  };
 }
 
 /** Without a network at the start there was no address to lose. */

@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import t from 'tap';
 import { runNode } from '../../src/cli/run-node.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
@@ -43,6 +44,7 @@ function node() {
   let stops = 0;
   const running: RunningNode = {
     detectedAddresses: [],
+    links: new EventEmitter(),
     failed: failed.promise,
     drainIfMachineStops: async () => {},
     stop: () => {

@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import type { NetworkInterfaceInfo } from 'node:os';
 import t from 'tap';
 import { chooseIpv4, watchAddress } from '../../src/settings/default-address.ts';
@@ -12,8 +13,12 @@ function machine(announced: string, ...first: string[]) {
     eth0: addresses.map((address) => ({ address, family: 'IPv4' }) as NetworkInterfaceInfo),
   });
   const choose = () => chooseIpv4('', interfaces());
-  const stop = watchAddress({ clock, interfaces, choose }, announced, (to) => moves.push(to));
+  const links = new EventEmitter();
+  const stop = watchAddress({ clock, links, interfaces, choose }, announced, (to) =>
+    moves.push(to),
+  );
   const has = (...now: string[]) => {
+    if (addresses.some((address) => !now.includes(address))) links.emit('lost');
     addresses = now;
     return { for: (seconds: number) => clock.advance(seconds * 1000) };
   };
@@ -27,13 +32,24 @@ t.test('address: a new one in place of the old is reported once, when it is stab
   has().for(60);
   has('10.0.0.5').for(60);
   t.strictSame(moves, [], 'neither another one beside it nor a network that was away');
-  has('10.0.0.8').for(4);
+  has('10.0.0.8').for(2);
   has('10.0.0.9').for(3);
   t.strictSame(moves, [], 'not while it changes');
   has('10.0.0.9').for(60);
   t.strictSame(moves, ['10.0.0.9']);
   t.equal(clock.msToNext(), undefined, 'nothing is left to watch');
 });
+
+t.test(
+  'address: it is rarely checked while it is there, and at once when it is lost',
+  async (t) => {
+    const { clock, moves, has } = machine('10.0.0.5', '10.0.0.5');
+    clock.advance(3000);
+    t.equal(clock.msToNext(), 60_000);
+    has('10.0.0.8').for(4);
+    t.strictSame(moves, ['10.0.0.8']);
+  },
+);
 
 t.test('address: a machine that started without a network gets one', async (t) => {
   const { clock, moves, has, stop } = machine('127.0.0.1');

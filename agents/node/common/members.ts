@@ -24,6 +24,8 @@ export interface Members {
   /** The member that runs this node. */
   get(nodeName: string): Member | undefined;
   count(): number;
+  /** True if that node runs with `--link metered`, as far as this one has heard. */
+  isMetered(nodeName: string): boolean;
   /** The reserved addresses and ports of all nodes; the same object until they change. */
   addresses(): ClusterAddresses;
   /** Calls `changed` now, and after each change of a member's record. */

@@ -30,8 +30,13 @@ import { type EncryptionOptions, openEncryption } from './wireguard/open.ts';
 
 export type NetworkDeps = NodeAgentDeps &
   SiteDeps & {
-    readonly members: Pick<Members, 'get' | 'follow' | 'serve' | 'request' | 'identity'>;
+    readonly members: Pick<
+      Members,
+      'get' | 'isMetered' | 'follow' | 'serve' | 'request' | 'identity'
+    >;
     readonly ruleHealth: RuleHealth;
+    /** Called when the host may have lost a link, an address or a route. */
+    readonly linkLost: () => void;
     readonly publish: PodNetworkDeps['publish'];
   };
 
@@ -78,6 +83,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     const lost = (line: string | undefined): void => {
       routes.linkLost(line);
       repairLinks();
+      deps.linkLost();
     };
     monitorLinks(context, { lost, seen: followSite(running, options) });
     startRulesCondition(running);
@@ -103,6 +109,7 @@ function startProber(running: Running, options: NetworkOptions): Prober {
       ...running,
       network: hostNetwork,
       hasOwnCni: () => hasOwnCni(options.confDir),
+      isMetered: (node) => members.isMetered(node),
       apiPortOf: (node) => members.get(node)?.apiPort,
       ask: (node, signal) =>
         members.request(node, PROBE_BACK, {

@@ -42,6 +42,12 @@ export function membersPort(
       return member && { peer: member.peer, apiPort: splitHostPort(member.api).port };
     },
     count: () => readMembers(store).length,
+    isMetered(nodeName) {
+      if (nodeName === config.nodeName) return config.link === 'metered';
+      return mesh
+        .peers()
+        .some(({ peer, metered }) => metered && memberOfPeer(store, peer)?.node === nodeName);
+    },
     addresses,
     follow: (changed) => followMembers(store, () => changed()),
     followOutOfReach: (changed, { withAddresses = false } = {}) =>

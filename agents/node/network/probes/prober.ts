@@ -13,6 +13,7 @@ import {
   likelyToAnswer,
   OWN_REASONS,
   type PeerView,
+  type Result,
   type TunnelSettings,
   Verdicts,
   WORKS,
@@ -22,6 +23,8 @@ export type ProberDeps = CheckDeps &
   NodeAgentContext & {
     /** True while another CNI configuration replaces the built-in one. */
     readonly hasOwnCni: () => Promise<boolean>;
+    /** True for a node that pays for its traffic, which may be this one. */
+    readonly isMetered: (node: string) => boolean;
   };
 
 export type ProberOptions = TunnelSettings & {
@@ -30,6 +33,8 @@ export type ProberOptions = TunnelSettings & {
 };
 
 const ROUND_INTERVAL_MS = 10_000;
+/** Before a round from or to a metered node, by whether all peers of the last one have answered. */
+const METERED_INTERVAL_MS = { answered: 300_000, unanswered: 60_000 };
 /** Gives routes time to appear. */
 const FIRST_ROUND_DELAY_MS = 1000;
 /** Before the round that confirms a failure, so that a short outage does not span both. */
@@ -42,7 +47,8 @@ export class Prober {
   readonly #nodes: Informer<Node>;
   readonly #verdicts: Verdicts;
   #rounds = 0;
-  #likely: string | undefined;
+  /** Of the last round. */
+  #results: readonly Result[] = [];
   /** True while no round is scheduled, because there is no peer. */
   #isAlone = false;
 
@@ -89,17 +95,36 @@ export class Prober {
     const { verdict, isPending } = this.#verdicts;
     this.#isAlone = isWritten && verdict === WORKS && this.#ring().length === 0;
     if (this.#isAlone) return { kind: 'done' };
-    return { kind: 'again', afterMs: isPending ? CONFIRMATION_DELAY_MS : ROUND_INTERVAL_MS };
+    return { kind: 'again', afterMs: isPending ? CONFIRMATION_DELAY_MS : this.#intervalMs() };
+  }
+
+  #intervalMs(): number {
+    const { isMetered, nodeName } = this.#deps;
+    const names = [nodeName, ...this.#candidates().map(({ metadata }) => metadata.name)];
+    if (!names.some(isMetered)) return ROUND_INTERVAL_MS;
+    const haveAnswered = this.#results.every(({ kind }) => kind === 'reached');
+    return METERED_INTERVAL_MS[haveAnswered ? 'answered' : 'unanswered'];
+  }
+
+  /** The ring without its metered nodes, unless only they can show that this node's tunnel works. */
+  #candidates(): Node[] {
+    const { isMetered } = this.#deps;
+    const ring = this.#ring();
+    const unmetered = ring.filter(({ metadata }) => !isMetered(metadata.name));
+    const results = this.#results.filter(({ peer }) => !isMetered(peer.name));
+    const kinds = new Set(results.map(({ kind }) => kind));
+    const needsThem = unmetered.length === 0 || (kinds.has('failed') && !kinds.has('reached'));
+    return needsThem ? ring : unmetered;
   }
 
   async #round(signal: AbortSignal): Promise<void> {
     const self = this.#peer(this.#deps.nodeName);
     if (self === undefined) return;
-    const ring = (await this.#deps.hasOwnCni()) ? [] : this.#ring();
+    const ring = (await this.#deps.hasOwnCni()) ? [] : this.#candidates();
     const peers = this.#choose(ring);
     const results = await Promise.all(peers.map((peer) => checkPeer(this.#deps, peer, signal)));
     this.#rounds++;
-    this.#likely = likelyToAnswer(results);
+    this.#results = results;
     this.#verdicts.evaluate(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
   }
 
@@ -122,7 +147,7 @@ export class Prober {
   }
 
   #choose(ring: readonly Node[]): Peer[] {
-    const chosen = choosePeers(ring, this.#rounds, this.#likely);
+    const chosen = choosePeers(ring, this.#rounds, likelyToAnswer(this.#results));
     return chosen.flatMap((node) => peerOf(node, this.#options.families) ?? []);
   }
 

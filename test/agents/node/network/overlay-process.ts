@@ -52,6 +52,7 @@ const members: NetworkDeps['members'] = {
     membersChanged = changed;
     return () => {};
   },
+  isMetered: () => false,
   serve() {},
   request: () => Promise.reject(new Error('there is no mesh')),
   async identity() {
@@ -69,6 +70,7 @@ const agent = createNetworkAgent(
     ruleHealth: new RuleHealth(clock),
     site: { problems: [], refresh: async () => false, concerns: () => false },
     siteChanged() {},
+    linkLost() {},
     publish: async () => {},
     warn: (reason, text) => report({ warning: `${reason}: ${text}` }),
   },

@@ -11,6 +11,30 @@ t.test('probes: a healthy cluster costs three SYNs a node and round, and no writ
   t.equal(site.syns, 40 * 3 * 10);
 });
 
+t.test(
+  'probes: a metered node has a round in five minutes, and still finds its fault',
+  async (t) => {
+    const site = new SimulatedSite(t, 12);
+    site.metered.add(3);
+    t.strictSame(await site.pass(590), []);
+    t.equal(site.meteredSyns, 3 * 2);
+    site.tunnelDrops = around(3);
+    t.strictSame(await site.pass(60), ['n3 True TunnelBlocked']);
+    site.tunnelDrops = () => false;
+    t.strictSame(await site.pass(70), ['n3 False PodNetworkWorks']);
+  },
+);
+
+t.test('probes: a node that reaches only a metered one is not taken for isolated', async (t) => {
+  const site = new SimulatedSite(t, 3);
+  site.metered.add(3);
+  site.tunnelDrops = (from, to) => from !== 3 && to !== 3;
+  t.strictSame(await site.pass(400), [
+    'n1 False SomeNodesUnreachable',
+    'n2 False SomeNodesUnreachable',
+  ]);
+});
+
 t.test('probes: a cluster of one runs no timer until a node joins', async (t) => {
   const site = new SimulatedSite(t, 1);
   await site.pass(5);

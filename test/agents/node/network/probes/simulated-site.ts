@@ -21,7 +21,10 @@ export class SimulatedSite {
   readonly writes: string[] = [];
   /** Nodes that do not serve the request to probe back. */
   readonly older = new Set<number>();
+  readonly metered = new Set<number>();
   syns = 0;
+  /** Those from or to a metered node. */
+  meteredSyns = 0;
   tunnelDrops = never;
   meshDrops = never;
   refusesWrites = false;
@@ -115,17 +118,21 @@ export class SimulatedSite {
     return this.#informers.clientWith({ patch });
   }
 
-  #portsOf(self: number): Pick<ProberDeps, 'hasOwnCni' | 'apiPortOf' | 'network' | 'ask'> {
+  #portsOf(
+    self: number,
+  ): Pick<ProberDeps, 'hasOwnCni' | 'isMetered' | 'apiPortOf' | 'network' | 'ask'> {
     const { clock } = this;
     const addressOf = (number: number) => this.#node(number).status?.addresses?.[0]?.address;
     const isRight = (number: number) => addressOf(number) === `10.0.0.${number}`;
     return {
       hasOwnCni: async () => false,
+      isMetered: (name) => this.metered.has(Number(name.slice(1))),
       apiPortOf: () => 6443,
       network: {
         answers: async (address) => {
           this.syns++;
           const [, second, third = 0, fourth = 0] = address.split('.').map(Number);
+          if (this.metered.has(self) || this.metered.has(third)) this.meteredSyns++;
           const passes =
             second === 244
               ? isRight(self) && isRight(third) && !this.tunnelDrops(self, third)
