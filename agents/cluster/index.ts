@@ -11,6 +11,7 @@ import {
   type CertificateSigner,
   createCertificatesController,
 } from './certificates/certificates-controller.ts';
+import type { ClusterAuthority } from './common/cluster-authority.ts';
 import type { Controller, ControllerDeps } from './common/controller.ts';
 import { addOwnerIndex } from './common/owner-index.ts';
 import { addLabelIndex, addNodeIndex } from './common/pod-index.ts';
@@ -100,8 +101,8 @@ export type ControllersOptions = {
   readonly kinds: readonly ResourceKind[];
   /** Absent: aggregated APIs are left alone. */
   readonly aggregator?: Aggregator | undefined;
-  /** The cluster CA's certificate, PEM: published in every namespace. */
-  readonly caCertificate: string;
+  /** Published in every namespace. */
+  readonly authority: ClusterAuthority;
   /** Signs with the cluster's CA. Absent: certificate signing requests are left alone. */
   readonly certificateSigner?: CertificateSigner;
   /** Resource usage of all nodes. Absent: no HorizontalPodAutoscaler takes effect. */
@@ -129,7 +130,7 @@ export function createControllers(
   deps: ControllerDeps,
   options: ControllersOptions,
 ): readonly Controller[] {
-  const { kinds, caCertificate, certificateSigner, usage } = options;
+  const { kinds, authority, certificateSigner, usage } = options;
   const { aggregator, nodeLeases } = options;
   return [
     createNamespaceController(deps, { kinds, aggregator }),
@@ -140,8 +141,8 @@ export function createControllers(
       : [createCertificatesController(deps, certificateSigner)]),
     createFlowControlController(deps),
     createInitialObjectsController(deps, { ...options.initialObjects, kinds }),
-    createServiceAccountController(deps, { caCertificate }),
-    createTokenSecretsController(deps, { caCertificate }),
+    createServiceAccountController(deps, { authority }),
+    createTokenSecretsController(deps, { authority }),
     createKubernetesServiceController(deps, options.kubernetesService),
     ...(options.dnsService ? [createDnsServiceController(deps, options.dnsService)] : []),
     createNodeIpamController(deps, options.nodeIpam),
@@ -173,7 +174,7 @@ export function createControllers(
     createStorageProtectionController(deps),
     createResourceClaimsController(deps),
     createGarbageCollectorController(deps, { kinds, aggregator }),
-    ...(aggregator ? [createApiServicesController(deps, aggregator)] : []),
+    ...(aggregator ? [createApiServicesController(deps, aggregator, authority)] : []),
     ...(nodeLeases?.leaseDurationSeconds ? [createNodeLeasesController(deps, nodeLeases)] : []),
     createPodGcController(deps, options.podGc),
     createEventTtlController(deps, { ...declaredTtl(kinds), ...options.eventTtl }),

@@ -63,6 +63,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/consensus',
     'src/encryption',
     'src/store',
+    'src/api',
     'src/control',
     'src/data-directory',
     'src/membership',
@@ -79,6 +80,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/settings',
     'src/data-directory',
     'src/membership',
+    'src/rotation',
   ],
   'src/host': [
     'src/lib',

@@ -1,7 +1,7 @@
 /** Text output of commands. */
 
 import type { ActorInfo } from '../actors/types.ts';
-import type { NodeStatusReport, SecretsStatus } from '../control/types.ts';
+import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
 import { describeVerdict } from './status-verdict.ts';
@@ -34,6 +34,7 @@ export function describeStatus(status: NodeStatusReport): string {
     ),
     `api       ${status.apiAddress}`,
     `version   ${status.version}`,
+    ...(status.rotation ? [`keys      ${describeRotation(status.rotation)}`] : []),
     '',
     formatTable(['NODE', 'ROLE', 'LEADS', 'CONNECTED', 'READY', 'ADDRESS', 'PEER'], rows),
     '',
@@ -45,6 +46,17 @@ export function describeStatus(status: NodeStatusReport): string {
 function describeStore({ objects, bytes, quotaBytes, oldestRevision }: NodeStatusReport['store']) {
   const mib = (value: number) => (value / 1024 ** 2).toFixed(1);
   return `${objects} objects, ${mib(bytes)} of ${mib(quotaBytes)} MiB (changes since revision ${oldestRevision} are at hand)`;
+}
+
+/** The progress of `skein rotate`, in one line. */
+export function describeRotation({ generation, phase, since, until, pending }: RotationStatus) {
+  const state = {
+    trust: 'the new keys are trusted, the old ones still sign',
+    reissue: `the new keys sign, the old ones are trusted until ${until}`,
+    drop: `the only trusted keys since ${since}`,
+  }[phase];
+  const waiting = pending.length > 0 ? `; not confirmed by ${pending.join(', ')}` : '';
+  return `generation ${generation}: ${state}${waiting}`;
 }
 
 /** `skein actors`. */

@@ -175,23 +175,42 @@ async function showStatus(
 
 type Removal = { readonly node: string; readonly untold?: string };
 
+const COMPROMISED_ADVICE = `
+The machine still has the keys of the cluster, which make it an administrator. Now:
+  1. check in skein status that you know every node, and remove any other
+  2. replace the keys: skein rotate --revoke
+  3. change every password and key that is stored in a Secret`;
+
 function addMemberCommands(program: Command): void {
   localCommand(
     program,
     'remove <node>',
     'remove another node from the cluster, running or not; it cannot return under its old identity. If it still works, run `kubectl drain` first',
-  ).action(async (node: string, { dataDir }: AtNode) => {
-    const removal = await callControl<Removal>(controlSocketPath(dataDir), {
-      method: 'DELETE',
-      path: `/nodes/${encodeURIComponent(node)}`,
-      deadlineMs: REMOVE_DEADLINE_MS,
+  )
+    .option(
+      '--compromised',
+      'the machine is in the wrong hands: also revoke all join tokens, and print how to replace the keys that it holds',
+    )
+    .action(async (node: string, { dataDir, compromised }: AtNode & { compromised?: true }) => {
+      // First: the machine has their secrets, and could join again under another name.
+      if (compromised) await revokeJoinTokens(dataDir);
+      const removal = await callControl<Removal>(controlSocketPath(dataDir), {
+        method: 'DELETE',
+        path: `/nodes/${encodeURIComponent(node)}`,
+        deadlineMs: REMOVE_DEADLINE_MS,
+      });
+      say(`node ${removal.node} is no member any more`);
+      if (removal.untold !== undefined) {
+        say(`it could not be told (${removal.untold}): whatever runs there goes on until it is`);
+        say('stopped; if the machine is to be used again, run there: skein reset --yes');
+      }
+      if (compromised) say(COMPROMISED_ADVICE);
     });
-    say(`node ${removal.node} is no member any more`);
-    if (removal.untold !== undefined) {
-      say(`it could not be told (${removal.untold}): whatever runs there goes on until it is`);
-      say('stopped; if the machine is to be used again, run there: skein reset --yes');
-    }
-  });
+}
+
+async function revokeJoinTokens(dataDir: string): Promise<void> {
+  await callControl(controlSocketPath(dataDir), { method: 'DELETE', path: '/tokens' });
+  say('all join tokens are revoked');
 }
 
 /** Parses the lifetime of a token in seconds. */
@@ -225,10 +244,7 @@ function addTokenCommands(program: Command): void {
     'rotate-key',
     'sign service account tokens with a new key; tokens signed with the last four keys stay valid',
   )
-    .option(
-      '--revoke',
-      'invalidate all earlier tokens; pods get new ones when theirs are due for renewal',
-    )
+    .option('--revoke', 'invalidate all earlier tokens; pods get new ones within two minutes')
     .action(async ({ dataDir, revoke = false }: AtNode & { revoke?: boolean }) => {
       await callControl(controlSocketPath(dataDir), {
         method: 'POST',

@@ -12,6 +12,7 @@ import { addMachineCommands } from './machine-commands.ts';
 import { addNetworkCommands } from './network-commands.ts';
 import { addNodeCommands } from './node-commands.ts';
 import { addRecoveryCommands } from './recovery-commands.ts';
+import { addRotateCommand } from './rotate-command.ts';
 import { addSecretsCommands } from './secrets-commands.ts';
 import { addUiCommand } from './ui-command.ts';
 import { addWhyCommands } from './why-commands.ts';
@@ -32,6 +33,7 @@ export function createProgram(): Command {
   addRecoveryCommands(program);
   addNetworkCommands(program);
   addSecretsCommands(program);
+  addRotateCommand(program);
   addUiCommand(program);
   addWhyCommands(program);
   addLabCommands(program);

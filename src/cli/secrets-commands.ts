@@ -66,14 +66,15 @@ export function addSecretsCommands(program: Command): void {
     secrets,
     'key',
     'print the cluster key, which every node keeps in cluster.json; without it the encrypted objects in Raft logs, snapshots and backups cannot be read',
-  ).action(async ({ dataDir }: Reading) => {
-    const path = '/secrets/key';
-    const { key } = await callControl<{ key: string }>(controlSocketPath(dataDir), {
-      method: 'GET',
-      path,
+  )
+    .option('--id <id>', 'print the former cluster key with this id, which an older backup names')
+    .action(async ({ dataDir, id }: Reading & { readonly id?: string }) => {
+      const { key } = await callControl<{ key: string }>(controlSocketPath(dataDir), {
+        path: '/secrets/key',
+        ...(id === undefined ? { method: 'GET' } : { method: 'POST', body: { id } }),
+      });
+      printSecret(`${key}\n`);
     });
-    printSecret(`${key}\n`);
-  });
 }
 
 const read = (dataDir: string): Promise<SecretsStatus> =>

@@ -23,7 +23,10 @@ export const LEVELS: Readonly<
       'entries of the group itself (the level), snapshots that say their level, encrypted values, ids of removed members',
   },
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
-  4: { release: '0.4', brings: 'liveness without the gossiped heartbeat, PodRanges' },
+  4: {
+    release: '0.4',
+    brings: 'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys',
+  },
 };
 
 /** The level from which on values may be encrypted in the log and in snapshots. */
@@ -46,6 +49,9 @@ export const QUIET_LEVEL = 4;
 
 /** From this level on every member treats the addresses of a PodRange as those of pods. */
 export const POD_RANGES_LEVEL = 4;
+
+/** From this level on the CA, the token key and the cluster key may be replaced. */
+export const ROTATION_LEVEL = 4;
 
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };
@@ -71,6 +77,13 @@ export function levelFault(
       ? `start this node with a version that understands level ${level}; a level is never lowered, so an older version cannot come back to this cluster`
       : `upgrade through a version that understands both levels ${level} and ${min}, on all nodes, until skein status -o json shows level ${min}; then this one`;
   return unsupported(`${cluster}, and ${known}: ${remedy}`);
+}
+
+/** Refuses a command that members of an older release would not support: throws config-invalid. */
+export function requireLevel(level: number, needed: number): void {
+  if (level >= needed) return;
+  const why = `the cluster is at feature level ${level}, and this needs level ${needed}, which it reaches by itself when every node runs this release`;
+  throw new SkeinError('config-invalid', why);
 }
 
 /** Returns the error for stored or received data in an unknown format. */

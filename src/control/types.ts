@@ -57,12 +57,27 @@ export type NodeStatusReport = {
   /** Target number of voters; there are fewer until new members have caught up. */
   readonly votersWanted: number;
   readonly members: readonly MemberStatus[];
+  /** Omitted until the cluster's keys are rotated for the first time. */
+  readonly rotation?: RotationStatus;
   readonly apiAddress: string;
   readonly health: readonly {
     readonly check: string;
     readonly ok: boolean;
     readonly detail?: string;
   }[];
+};
+
+export type RotationStatus = {
+  /** The number of the newest keys; the first ones have 0. */
+  readonly generation: number;
+  /** Trust: the old keys still sign. Reissue: the new ones do. Drop: only they are trusted. */
+  readonly phase: 'trust' | 'reissue' | 'drop';
+  /** When the phase began (ISO 8601). */
+  readonly since: string;
+  /** In the phase reissue: when the old keys are dropped (ISO 8601). */
+  readonly until?: string;
+  /** The nodes that have not confirmed the phase. */
+  readonly pending: readonly string[];
 };
 
 export type SecretsNodeStatus = {

@@ -5,24 +5,10 @@
 
 import { chmod, mkdir, readFile } from 'node:fs/promises';
 import { ClusterKey } from '../encryption/cluster-key.ts';
+import { type ClusterKeys, malformedRotationField } from '../encryption/key-set.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile, shareLock } from '../lib/linux/file-lock.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
-
-/**
- * The cluster's CA certificate and key, the key that signs service account tokens (PEM), and the
- * cluster key for encryption at rest.
- */
-export type ClusterKeys = {
-  readonly caCertificatePem: string;
-  readonly caKeyPem: string;
-  readonly tokenKeyPem: string;
-  /**
-   * The cluster key as text (see src/encryption). Absent in files and grants of versions without
-   * one: then derived.
-   */
-  readonly secretsKey?: string;
-};
 
 /** Settings of the whole cluster. The ranges may gain a second family; `cidrsOf` splits them. */
 export type ClusterSettings = {
@@ -272,20 +258,12 @@ function validateClusterFile(value: unknown): ClusterFile {
   if (lacking !== undefined) throw new Error(`it lacks ${lacking}`);
   if (!Array.isArray(file.members)) throw new Error('it lacks members');
   if (file.secretsKey !== undefined) ClusterKey.fromText(String(file.secretsKey));
+  const malformed = malformedRotationField(file);
+  if (malformed !== undefined) throw new Error(`${malformed} is malformed`);
   return value as ClusterFile;
 }
 
 /** Replaces the file durably. */
 export async function writeClusterFile(path: string, file: ClusterFile): Promise<void> {
   await writePrivateFile(path, `${JSON.stringify(file, null, 2)}\n`);
-}
-
-/**
- * Returns the cluster key; in clusters older than cluster keys it is derived, equal on every
- * member. Throws config-invalid when it is malformed.
- */
-export function clusterKeyOf({ secretsKey, caKeyPem }: ClusterKeys): ClusterKey {
-  return secretsKey === undefined
-    ? ClusterKey.fromAuthority(caKeyPem)
-    : ClusterKey.fromText(secretsKey);
 }

@@ -1,5 +1,5 @@
 /**
- * The cluster key: every member has it on disk, and no replicated data contains it. It wraps the
+ * The cluster key: every member has it on disk, and no replicated data reveals it. It wraps the
  * data keys, which are part of the replicated state; so a log, a snapshot or a backup alone cannot
  * be decrypted.
  */

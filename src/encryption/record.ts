@@ -6,6 +6,7 @@
 
 import { messageOf } from '../lib/errors.ts';
 import type { ClusterKey, WrappedKey } from './cluster-key.ts';
+import { type Envelope, isEnvelope } from './envelope.ts';
 
 export type EncryptionRecord = {
   /** The current data key; null when nothing is encrypted. */
@@ -14,6 +15,8 @@ export type EncryptionRecord = {
   readonly kinds: readonly string[];
   /** When the record was created (ISO 8601). For information only. */
   readonly madeAt: string;
+  /** The newest generation of the cluster's keys. Every later record repeats it. */
+  readonly envelope?: Envelope;
 };
 
 /** Encrypted by default. */
@@ -62,14 +65,16 @@ export function decodeRecord(bytes: Uint8Array): EncryptionRecord | string {
   } catch (error) {
     return `a sealing record is JSON: ${messageOf(error)}`;
   }
-  const { version, key, kinds, madeAt } = (value ?? {}) as Record<string, unknown>;
+  const { version, key, kinds, madeAt, envelope } = (value ?? {}) as Record<string, unknown>;
   if (version !== VERSION) return `sealing record version ${String(version)} is not supported`;
   if (!Array.isArray(kinds) || !kinds.every((kind) => typeof kind === 'string')) {
     return 'a sealing record names kinds';
   }
   if (typeof madeAt !== 'string') return 'a sealing record has a date';
   if (key !== null && !isWrappedKey(key)) return 'a sealing record has a wrapped key, or null';
-  return { key, kinds, madeAt };
+  if (envelope === undefined) return { key, kinds, madeAt };
+  if (!isEnvelope(envelope)) return 'the envelope of an encryption record is malformed';
+  return { key, kinds, madeAt, envelope };
 }
 
 function isWrappedKey(value: unknown): value is WrappedKey {

@@ -6,8 +6,8 @@
 
 import type { MemberRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { internalKey, objectKey } from '../store/keys.ts';
-import type { Check, Store, StoredObject, StoreReader } from '../store/types.ts';
+import { checkUnchanged, internalKey, objectKey } from '../store/keys.ts';
+import type { Store, StoredObject, StoreReader, Transaction } from '../store/types.ts';
 
 const AREA = 'members';
 const NAMES_AREA = 'member-names';
@@ -94,6 +94,8 @@ export type PutMemberOptions = {
    * pending request. Default false.
    */
   readonly mustExist?: boolean;
+  /** Further checks and operations of the same transaction. Default none. */
+  readonly along?: Transaction;
 };
 
 export type PutMemberOutcome =
@@ -101,7 +103,9 @@ export type PutMemberOutcome =
   /** The node name belongs to another peer. */
   | { readonly kind: 'name-taken'; readonly by: MemberRecord }
   /** `mustExist` was set, and there is no record. */
-  | { readonly kind: 'absent' };
+  | { readonly kind: 'absent' }
+  /** A check of `along` failed. */
+  | { readonly kind: 'refused' };
 
 /**
  * Writes a member's record unless it is unchanged. A node name belongs to one peer: the check is
@@ -110,7 +114,7 @@ export type PutMemberOutcome =
 export async function putMember(
   store: Store,
   record: MemberRecord,
-  { mustExist = false }: PutMemberOptions = {},
+  { mustExist = false, along = { checks: [], operations: [] } }: PutMemberOptions = {},
 ): Promise<PutMemberOutcome> {
   for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
     const key = memberKey(record.peer);
@@ -128,14 +132,22 @@ export async function putMember(
     const former = existing && toRecord(existing).node;
     const renamed = former !== undefined && former !== record.node;
     const result = await store.transact({
-      checks: [checkOf(key, existing), checkOf(memberNameKey(record.node), holder)],
+      checks: [
+        ...along.checks,
+        checkUnchanged(key, existing),
+        checkUnchanged(memberNameKey(record.node), holder),
+      ],
       operations: [
         put(key, record),
         put(memberNameKey(record.node), { peer: record.peer }),
         ...(renamed ? [{ op: 'delete', key: memberNameKey(former) } as const] : []),
+        ...along.operations,
       ],
     });
     if (result.kind === 'committed') return { kind: 'written' };
+    if (result.kind === 'conflict' && along.checks.some((check) => check.key === result.key)) {
+      return { kind: 'refused' };
+    }
   }
   throw new SkeinError(
     'overloaded',
@@ -161,7 +173,7 @@ export async function deleteMember(store: Store, peer: string): Promise<void> {
     // The name may belong to a successor already.
     const ours = (holder?.object as { peer: string } | undefined)?.peer === peer;
     const result = await store.transact({
-      checks: [checkOf(key, existing), checkOf(name, holder)],
+      checks: [checkUnchanged(key, existing), checkUnchanged(name, holder)],
       operations: [{ op: 'delete', key }, ...(ours ? [{ op: 'delete', key: name } as const] : [])],
     });
     if (result.kind === 'committed') return;
@@ -170,9 +182,6 @@ export async function deleteMember(store: Store, peer: string): Promise<void> {
     retryable: true,
   });
 }
-
-const checkOf = (key: string, found: StoredObject | undefined): Check =>
-  found ? { key, is: 'at', revision: found.revision } : { key, is: 'absent' };
 
 const put = (key: string, value: object) =>
   ({ op: 'put', key, value: Buffer.from(JSON.stringify(value)), revisionOffset: -1 }) as const;

@@ -5,15 +5,10 @@
 
 import type { StartedConsensus } from '../consensus/relay/relayed-consensus.ts';
 import type { Consensus } from '../consensus/types.ts';
-import {
-  type ClusterFile,
-  clusterKeyOf,
-  type DataPaths,
-  logDirectory,
-} from '../data-directory/data-dir.ts';
+import { type ClusterFile, type DataPaths, logDirectory } from '../data-directory/data-dir.ts';
 import { FreeSpace } from '../data-directory/free-space.ts';
 import { clearMachineRecord } from '../data-directory/machine-record.ts';
-import type { ClusterKey } from '../encryption/cluster-key.ts';
+import { Keyring } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
@@ -30,8 +25,10 @@ import { Supersession } from '../membership/joining/superseded.ts';
 import { admissionOf } from '../membership/members.ts';
 import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
 import { VotersFreeSpace } from '../membership/voters-free-space.ts';
+import { readExchangeKey } from '../mesh/identity-keys.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
+import { followPhase } from '../rotation/record.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import {
   completeAddresses,
@@ -59,12 +56,13 @@ export type ClusterCoreComponents = {
 };
 
 export type ClusterCore = OwnAddresses & {
+  /** As it was at the start: the present keys are in `keyring`. */
   readonly cluster: ClusterFile;
   readonly site: SiteOverlaps;
   readonly mesh: JoinableMesh;
   readonly consensus: StartedConsensus;
   readonly store: Store;
-  readonly clusterKey: ClusterKey;
+  readonly keyring: Keyring;
   /** The state behind `store`; for backups, and for the encryption at rest. */
   readonly state: StoreState;
   readonly supersession: Supersession;
@@ -97,17 +95,18 @@ export async function openCluster(
   });
   const cluster = await resolveMembership(mesh, components, options);
   const directory = logDirectory(paths, cluster);
-  const clusterKey = clusterKeyOf(cluster);
+  const privateKey = await readExchangeKey(paths.identity);
+  const keyring = new Keyring(cluster, { peer: mesh.self, privateKey });
   const state = new StoreState({
     logger: log,
-    clusterKey,
+    clusterKey: keyring,
     monotonicMs: () => clock.monotonicMs(),
     historyAgeMs: config.historyMinutes * 60_000,
     historyBytesMax: config.historyMib * 1024 ** 2,
   });
   const founding = !cluster.settled && cluster.founder;
   if (founding) {
-    const key = config.secretsEncryption ? clusterKey : undefined;
+    const key = config.secretsEncryption ? keyring.clusterKey : undefined;
     state.initialize(encodeRecord(newRecord(key, DEFAULT_KINDS, clock.nowMs())));
   }
   const supersession = new Supersession();
@@ -129,6 +128,7 @@ export async function openCluster(
     { state, clock },
     { facts: introduce, zones: (zones) => thread.tellZones(zones) },
   );
+  followPhase(state, keyring);
   const gated = await openStore(components, config, { mesh, consensus, state, directory });
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
@@ -136,7 +136,7 @@ export async function openCluster(
     ...completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs),
     cluster,
     site,
-    clusterKey,
+    keyring,
     mesh,
     consensus,
     unfollow,

@@ -35,8 +35,8 @@ import { type ControlComponents, controlRoutes } from './control/control-routes.
 import { NodeHealthChecks } from './control/health.ts';
 import { reportStatus } from './control/status-report.ts';
 import { startApi } from './serving/api-server.ts';
-import { keepCertificatesFresh } from './serving/cluster-names.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
+import { keepKeys } from './serving/keys.ts';
 import { type LocalApi, openLocalApi } from './serving/local-api.ts';
 import { serveNodeInternals } from './serving/node-internals.ts';
 
@@ -46,11 +46,11 @@ export type Services = { readonly pods: PodsAgent; readonly addresses: Announced
 /** Starts the services in order: each is given only earlier ones. */
 export async function startServices(context: NodeContext): Promise<Services> {
   const { core, config, shared, stops, signal, begin } = context;
-  const { mesh, store, consensus, clusterKey, votersFreeSpace } = core;
+  const { mesh, store, consensus, keyring, votersFreeSpace } = core;
   const { clock, random, log, metrics } = shared;
   await begin('api');
   const secrets = new SecretsAtRest(
-    { store, encryption: core.state.encryption, clusterKey, mesh, consensus, clock, random, log },
+    { store, encryption: core.state.encryption, keyring, mesh, consensus, clock, random, log },
     { takeOver: config.secretsEncryption },
   );
   stops.add('secrets at rest', () => secrets.stop());
@@ -117,9 +117,9 @@ export async function startServices(context: NodeContext): Promise<Services> {
     customMetrics,
   });
   serveJoining(context, client);
-  await serveControlSocket(context, { actors, secrets, images, client, diagnostics }, health);
-  const renewal = { clock, random, log, core, api, client };
-  stops.add('certificate renewal', await keepCertificatesFresh(renewal, config));
+  const rotation = await keepKeys(context, { api, client, secrets });
+  const controlled = { actors, secrets, rotation, images, client, diagnostics };
+  await serveControlSocket(context, controlled, health);
   return { pods, addresses };
 }
 
@@ -159,25 +159,25 @@ function containerStreams({ core, config }: NodeContext, pods: PodsAgent): Strea
 }
 
 /** Admits machines that present a join token, and removes members that ask for it. */
-function serveJoining({ core, shared, stops }: NodeContext, client: Client): void {
-  const { mesh, store, consensus, cluster } = core;
+export function serveJoining({ core, shared, stops }: NodeContext, client: Client): void {
+  const { mesh, store, consensus, cluster, keyring } = core;
   const { clock, log } = shared;
   const { clusterId } = cluster;
   const remove = (node: string) =>
     removeNode({ store, consensus, mesh, client, clusterId, log }, node);
   serveLeaving(mesh, store, remove);
   const isAlive = (peer: string) => answers(mesh, peer);
+  const accepting = { cluster, keyring, store, consensus, log, isAlive, remove };
   const endJoin = serveJoin(mesh, {
     verify: (id) => tokenSecret(store, clock, id),
-    accept: (request, from) =>
-      acceptJoin({ cluster, store, consensus, log, isAlive, remove }, from, request),
+    accept: (request, peer, tokenId) => acceptJoin(accepting, { peer, tokenId }, request),
   });
   stops.add('joining', endJoin);
 }
 
 async function serveControlSocket(
   { core, config, paths, shared: { clock, log }, stops }: NodeContext,
-  parts: Pick<ControlComponents, 'actors' | 'secrets' | 'images' | 'client'> & {
+  parts: Pick<ControlComponents, 'actors' | 'secrets' | 'rotation' | 'images' | 'client'> & {
     readonly diagnostics: Diagnostics;
   },
   health: NodeHealthChecks,

@@ -12,19 +12,11 @@ import {
   scrypt,
 } from 'node:crypto';
 import { promisify } from 'node:util';
-import type { ClusterKeys } from '../data-directory/data-dir.ts';
-import { clusterKeyOf } from '../data-directory/data-dir.ts';
+import type { keysOf } from '../encryption/key-set.ts';
 import { SkeinError } from '../lib/errors.ts';
 
 /** Always with the cluster key, also where a node derives it from the CA's. */
-export type BackupKeys = Required<ClusterKeys>;
-
-/** Returns only the keys of a cluster file. */
-export function keysOf(cluster: ClusterKeys): BackupKeys {
-  const { caCertificatePem, caKeyPem, tokenKeyPem } = cluster;
-  const secretsKey = clusterKeyOf(cluster).toText();
-  return { caCertificatePem, caKeyPem, tokenKeyPem, secretsKey };
-}
+export type BackupKeys = ReturnType<typeof keysOf>;
 
 export type EncryptKeysOptions = {
   /**

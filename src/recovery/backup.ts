@@ -7,6 +7,8 @@
 import type { Consensus } from '../consensus/types.ts';
 import { ControlStream } from '../control/server.ts';
 import type { ClusterFile } from '../data-directory/data-dir.ts';
+import { type ClusterKeys, keysOf } from '../encryption/key-set.ts';
+import type { Keyring } from '../encryption/keyring.ts';
 import type { Clock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { readMembers } from '../membership/members.ts';
@@ -14,13 +16,14 @@ import { currentCidrs } from '../membership/second-family.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Store } from '../store/types.ts';
 import { BACKUP_VERSION, type BackupHeader, encodeBackup } from './backup-format.ts';
-import { type EncryptKeysOptions, encryptKeys, keysOf } from './backup-keys.ts';
+import { type EncryptKeysOptions, encryptKeys } from './backup-keys.ts';
 
 export type BackupComponents = {
   readonly store: Pick<Store, 'readBarrier'>;
   readonly state: StoreState;
   readonly consensus: Pick<Consensus, 'status' | 'levels'>;
   readonly cluster: ClusterFile;
+  readonly keyring: Pick<Keyring, 'keys'>;
   readonly clock: Clock;
   readonly product: string;
 };
@@ -54,7 +57,7 @@ export class Backups {
    * overloaded.
    */
   async begin(request: BackupRequest): Promise<ControlStream> {
-    const { store, state, cluster } = this.#components;
+    const { store, state, keyring } = this.#components;
     const { local = false, passphrase } = request;
     if (this.#underWay >= BACKUPS_MAX) {
       const text = `${BACKUPS_MAX} backups are being made here; ask another node, or wait`;
@@ -62,11 +65,14 @@ export class Backups {
     }
     this.#underWay++;
     try {
-      const keys =
-        passphrase === undefined
-          ? undefined
-          : await encryptKeys(keysOf(cluster), passphrase, this.#options);
       if (!local) await store.readBarrier();
+      let keys: Buffer | undefined;
+      let held: ClusterKeys | undefined;
+      // Again if they were rotated meanwhile: the keys must open the state that is streamed.
+      while (passphrase !== undefined && held !== keyring.keys) {
+        held = keyring.keys;
+        keys = await encryptKeys(keysOf(held), passphrase, this.#options);
+      }
       // In one turn, so that the header matches the stream.
       const header = this.#header(!local, keys !== undefined);
       const source = state.snapshot();

@@ -19,18 +19,18 @@ import { OUR_LEVELS } from '../consensus/versions.ts';
 import type { LogIdentity } from '../consensus/wal/segment.ts';
 import {
   type ClusterFile,
-  type ClusterKeys,
-  clusterKeyOf,
   type DataPaths,
   dataPaths,
   logDirectory,
   readClusterFile,
 } from '../data-directory/data-dir.ts';
 import { readMachineRecord } from '../data-directory/machine-record.ts';
+import { Keyring } from '../encryption/keyring.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { VERSION } from '../lib/version.ts';
 import { identityFault } from '../membership/joining/own-identity.ts';
 import { parseIdentity } from '../mesh/identity.ts';
+import { readExchangeKey } from '../mesh/identity-keys.ts';
 import { StoreState } from '../store/state.ts';
 
 /** A reason other than its log that prevents the node from starting. */
@@ -42,6 +42,8 @@ export type OfflineNode = {
   readonly cluster: ClusterFile | undefined;
   /** The peer id of the key file. */
   readonly peer: string | undefined;
+  /** The keys of `cluster`; its log may hold later ones. */
+  readonly keyring: Keyring | undefined;
   readonly storage: StorageReport;
   readonly faults: readonly IdentityFault[];
 };
@@ -79,21 +81,23 @@ export async function readOfflineNode(root: string): Promise<OfflineNode> {
   const storage = await inspectStorage(directory, expected);
   const fault = cluster && (await startFault(paths, cluster, storage));
   if (fault) faults.push({ file: paths.cluster, what: messageOf(fault) });
-  return { paths, cluster, peer, storage, faults };
+  const opener = peer ? { peer, privateKey: await readExchangeKey(paths.identity) } : undefined;
+  const keyring = cluster && new Keyring(cluster, opener);
+  return { paths, cluster, peer, keyring, storage, faults };
 }
 
 /**
  * Rebuilds the state of a log: up to its commit index, or with all entries. Rejects with
  * data-damaged when the snapshot's content is invalid, with key-missing when its Secrets are
- * encrypted with a key that is not in `keys`, with version-unsupported when a later version has
+ * encrypted with a key that is not in `keyring`, with version-unsupported when a later version has
  * written it.
  */
 export async function rebuildState(
   storage: StorageReport,
   through: 'commit' | 'end',
-  keys: ClusterKeys | undefined,
+  keyring: Keyring | undefined,
 ): Promise<StoreState> {
-  const state = new StoreState(keys && { clusterKey: clusterKeyOf(keys) });
+  const state = new StoreState(keyring && { clusterKey: keyring });
   const machine = new VersionedMachine(state, { levels: OUR_LEVELS, product: VERSION });
   const { snapshot, state: stored } = storage;
   if (snapshot) await machine.restore(readSnapshotFile(snapshot), snapshot.meta.level);

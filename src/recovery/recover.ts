@@ -26,6 +26,7 @@ import {
   takeDataDir,
   writeClusterFile,
 } from '../data-directory/data-dir.ts';
+import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
@@ -88,7 +89,7 @@ export async function planRecovery(root: string): Promise<RecoveryPlan> {
   const lock = await shareDataDir(root);
   try {
     const survivor = await readSurvivor(root);
-    return planOf(survivor, await rebuildState(survivor.storage, 'end', survivor.cluster));
+    return planOf(survivor, await rebuildState(survivor.storage, 'end', survivor.keyring));
   } finally {
     await lock.release();
   }
@@ -111,7 +112,7 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
     const { cluster, paths, standing } = survivor;
     await clearAttempt(root, cluster.log);
     const clusterId = randomUUID();
-    const state = await rebuildState(survivor.storage, 'end', cluster);
+    const state = await rebuildState(survivor.storage, 'end', survivor.keyring);
     const start = { index: standing.lastIndex, term: Math.max(standing.term, standing.lastTerm) };
     const position = edit(state, start, supersedeMembers(state, cluster, clusterId), clusterId);
     state.skipTo((state.revision() + REVISION_JUMP) as Revision);
@@ -126,6 +127,7 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
     const own = readMembers(state);
     const recovered: ClusterFile = {
       ...cluster,
+      ...survivor.keyring?.keys,
       ...currentCidrs(state, cluster),
       clusterId,
       log,
@@ -222,7 +224,7 @@ function supersedeMembers(state: StoreState, cluster: ClusterFile, clusterId: st
 async function checkWritten(root: string, file: ClusterFile, state: StoreState): Promise<void> {
   const identity = { nodeId: file.peer, clusterId: file.clusterId };
   const storage = await inspectStorage(logDirectory(dataPaths(root), file), identity);
-  const read = await rebuildState(storage, 'end', file);
+  const read = await rebuildState(storage, 'end', new Keyring(file));
   const same = read.revision() === state.revision() && read.count('/') === state.count('/');
   if (storage.findings.length === 0 && same) return;
   const what = storage.findings[0]?.what ?? 'it holds another state';

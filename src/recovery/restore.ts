@@ -26,6 +26,8 @@ import {
 } from '../data-directory/data-dir.ts';
 import { writeMachineRecord } from '../data-directory/machine-record.ts';
 import { ClusterKey } from '../encryption/cluster-key.ts';
+import { clusterKeyOf } from '../encryption/key-set.ts';
+import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { temporaryOf } from '../lib/private-file.ts';
 import { VERSION } from '../lib/version.ts';
@@ -39,6 +41,7 @@ import {
   readMembers,
 } from '../membership/members.ts';
 import { loadIdentity } from '../mesh/identity.ts';
+import { ROTATION_KEY } from '../rotation/record.ts';
 import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { StoreState } from '../store/state.ts';
@@ -121,7 +124,9 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
     const fault = levelFault(header.level, OUR_LEVELS, VERSION);
     if (fault) throw fault;
     const opened = await keysFor(path, backup, options);
-    const state = new StoreState({ clusterKey: ClusterKey.fromText(opened.keys.secretsKey) });
+    // New keys cannot open the envelope of the old cluster's last rotation, and need not.
+    const clusterKey = opened.kept ? new Keyring(opened.keys) : clusterKeyOf(opened.keys);
+    const state = new StoreState({ clusterKey });
     await state.restore(backup.data);
     await clearAttempt(paths.root, undefined);
     const clusterId = randomUUID();
@@ -130,6 +135,8 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
     const former = readMembers(state).map((member) => member.peer);
     const leftOut = omitOldNodes(state, config.nodeName);
     const operations = [...leftOut.operations, ...replaceMembers(state, self)];
+    if (!opened.kept && state.get(ROTATION_KEY))
+      operations.push({ op: 'delete', key: ROTATION_KEY });
     const start = { index: state.appliedIndex, term: header.term + 1 };
     const position = edit(state, start, operations, clusterId);
     state.skipTo((state.revision() + REVISION_JUMP) as Revision);
@@ -139,7 +146,7 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
       clusterId,
       clusterCidr,
       serviceCidr,
-      ...opened.keys,
+      ...(opened.kept ? opened.keys : succeeding(opened.keys, state)),
       node: config.nodeName,
       peer,
       members: [self],
@@ -225,6 +232,13 @@ async function keysFor(
     secretsKey: (given ?? ClusterKey.generate()).toText(),
   };
   return { keys: fresh, kept: false };
+}
+
+/** Numbers new keys as the state's newest generation, so that no node looks for those. */
+function succeeding(keys: BackupKeys, state: StoreState): BackupKeys {
+  const generation = state.encryption.inForce?.record.envelope?.generation;
+  if (generation === undefined) return keys;
+  return { ...keys, rotation: { generation, phase: 'drop', formerSecretsKeys: [] } };
 }
 
 function recordOf(peer: string, config: RestoreOptions['config']): MemberRecord {

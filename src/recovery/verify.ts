@@ -109,12 +109,12 @@ function refuseGarbage(state: StoreState): void {
  * not that they are valid.
  */
 async function describeState(
-  { storage, cluster }: OfflineNode,
+  { storage, keyring }: OfflineNode,
   findings: Finding[],
 ): Promise<DataDirReport['state']> {
   if (!storage.state) return undefined;
   try {
-    const state = await rebuildState(storage, 'commit', cluster);
+    const state = await rebuildState(storage, 'commit', keyring);
     refuseGarbage(state);
     return {
       revision: state.revision(),

@@ -8,7 +8,7 @@ import type { Consensus } from '../consensus/types.ts';
 import { ENCRYPTION_LEVEL } from '../consensus/versions.ts';
 import type { SecretsNodeStatus, SecretsStatus } from '../control/types.ts';
 import type { MemberRecord } from '../data-directory/data-dir.ts';
-import type { ClusterKey } from '../encryption/cluster-key.ts';
+import type { Keyring } from '../encryption/keyring.ts';
 import {
   checkKinds,
   DEFAULT_KINDS,
@@ -24,6 +24,7 @@ import type { Random } from '../lib/random.ts';
 import { readMembers } from '../membership/members.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { ENCRYPTION_RECORD_KEY, type Encryption } from '../store/encryption.ts';
+import { checkUnchanged } from '../store/keys.ts';
 import type { Store } from '../store/types.ts';
 import { Purge } from './purge.ts';
 
@@ -33,7 +34,7 @@ export const SECRETS_METHOD = 'node.secrets';
 export type SecretsComponents = {
   readonly store: Store;
   readonly encryption: Encryption;
-  readonly clusterKey: ClusterKey;
+  readonly keyring: Pick<Keyring, 'clusterKey'>;
   readonly mesh: Pick<Mesh, 'self' | 'request' | 'serve'>;
   readonly consensus: Pick<Consensus, 'oldestStored' | 'discardOld' | 'onLeadership' | 'levels'>;
   readonly clock: Clock;
@@ -80,7 +81,7 @@ export class SecretsAtRest {
 
   /** Returns the status of the whole cluster, including nodes that do not answer. */
   async status(): Promise<SecretsStatus> {
-    const { store, encryption, clusterKey } = this.#components;
+    const { store, encryption, keyring } = this.#components;
     const record = encryption.inForce?.record;
     const members = readMembers(store);
     const nodes = await Promise.all(members.map((member) => this.#nodeStatus(member)));
@@ -88,7 +89,7 @@ export class SecretsAtRest {
       encrypted: (record?.key ?? null) !== null,
       kinds: record?.key ? record.kinds : [],
       ...(record?.key ? { dataKey: record.key.id } : {}),
-      clusterKey: clusterKey.id,
+      clusterKey: keyring.clusterKey.id,
       ...(record ? { since: record.madeAt } : {}),
       position: encryption.since,
       complete: nodes.every(({ state }) => state === 'done'),
@@ -101,7 +102,7 @@ export class SecretsAtRest {
    * contradictory, or not supported by every node.
    */
   async change({ action, kinds }: SecretsChange): Promise<void> {
-    const { store, encryption, clusterKey, clock, log } = this.#components;
+    const { store, encryption, keyring, clock, log } = this.#components;
     await store.readBarrier();
     const current = encryption.inForce?.record;
     const on = (current?.key ?? null) !== null;
@@ -112,10 +113,16 @@ export class SecretsAtRest {
     const wanted = validateKinds(kinds ?? (current?.key ? current.kinds : DEFAULT_KINDS));
     if (action === 'enable' && on && String(wanted) === String(current?.kinds)) return;
     this.#requireAbleMembers();
-    const key = action === 'disable' ? undefined : clusterKey;
+    const key = action === 'disable' ? undefined : keyring.clusterKey;
     const record = newRecord(key, wanted, clock.nowMs());
-    await this.#write(record);
+    // A member that is offline may still need the envelope.
+    await this.#write({ ...record, ...(current?.envelope && { envelope: current.envelope }) });
     log.info({ action, kinds: wanted, key: record.key?.id }, 'the encryption of secrets changed');
+  }
+
+  /** True if this disk holds no data from before the current data key. */
+  async isPurged(): Promise<boolean> {
+    return (await this.#purge.left()) === undefined;
   }
 
   async stop(): Promise<void> {
@@ -129,13 +136,8 @@ export class SecretsAtRest {
   /** Fails when another change came first: the operator has to check again. */
   async #write(record: EncryptionRecord): Promise<void> {
     const { store } = this.#components;
-    const found = store.get(ENCRYPTION_RECORD_KEY);
     const result = await store.transact({
-      checks: [
-        found
-          ? { key: ENCRYPTION_RECORD_KEY, is: 'at', revision: found.revision }
-          : { key: ENCRYPTION_RECORD_KEY, is: 'absent' },
-      ],
+      checks: [checkUnchanged(ENCRYPTION_RECORD_KEY, store.get(ENCRYPTION_RECORD_KEY))],
       operations: [
         { op: 'put', key: ENCRYPTION_RECORD_KEY, value: encodeRecord(record), revisionOffset: -1 },
       ],

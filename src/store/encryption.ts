@@ -6,8 +6,8 @@
  * any other in the same way.
  */
 
-import type { ClusterKey } from '../encryption/cluster-key.ts';
 import type { DataKey } from '../encryption/data-key.ts';
+import type { KeySource } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, decodeRecord, type EncryptionRecord } from '../encryption/record.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
@@ -45,11 +45,12 @@ export class EncryptionInForce {
   readonly #prefixes: readonly string[];
 
   /** Throws key-missing, with the remedy, when this member cannot unwrap the data key. */
-  constructor(bytes: Uint8Array, clusterKey: ClusterKey | undefined) {
+  constructor(bytes: Uint8Array, clusterKey: KeySource | undefined) {
     const record = decodeRecord(bytes);
     if (typeof record === 'string') throw new SkeinError('data-damaged', record);
     this.record = record;
     this.bytes = Buffer.from(bytes);
+    if (record.envelope !== undefined) clusterKey?.receive?.(record.envelope);
     this.#key = record.key === null ? undefined : unwrapped(record.key, clusterKey);
     this.#prefixes = this.#key === undefined ? [] : prefixesOf(record.kinds);
   }
@@ -129,12 +130,12 @@ export class EncryptionInForce {
 
 /** The current encryption record of one replica, and since when the log is encrypted by it. */
 export class Encryption {
-  readonly #clusterKey: ClusterKey | undefined;
+  readonly #clusterKey: KeySource | undefined;
   readonly #listeners = new Set<() => void>();
   #inForce: EncryptionInForce | undefined;
   #since = 0;
 
-  constructor(clusterKey: ClusterKey | undefined) {
+  constructor(clusterKey: KeySource | undefined) {
     this.#clusterKey = clusterKey;
   }
 
@@ -230,7 +231,7 @@ const commandPlace = ({ client, sequence }: CommandOrigin, at: number, key: Key)
 
 function unwrapped(
   key: NonNullable<EncryptionRecord['key']>,
-  clusterKey: ClusterKey | undefined,
+  clusterKey: KeySource | undefined,
 ): DataKey {
   if (clusterKey !== undefined) return clusterKey.unwrap(key);
   const text = `secrets are encrypted under cluster key ${key.clusterKey}, and no cluster key was given`;

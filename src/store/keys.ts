@@ -4,7 +4,7 @@
  * one namespace never matches another that begins with the same letters.
  */
 
-import type { Key } from './types.ts';
+import type { Check, Key, StoredObject } from './types.ts';
 
 /** Identifies one object; `group` is empty for the core group, `namespace` for cluster scope. */
 export type ObjectName = {
@@ -35,6 +35,11 @@ export function namespacePrefix(group: string, plural: string, namespace: string
 /** Returns an internal key: `/skein/<area>//<name>`. */
 export function internalKey(area: string, name: string): Key {
   return `${INTERNAL_PREFIX}${area}//${name}`;
+}
+
+/** Returns the check that `key` is still as it was `found`, or still absent. */
+export function checkUnchanged(key: Key, found: StoredObject | undefined): Check {
+  return found ? { key, is: 'at', revision: found.revision } : { key, is: 'absent' };
 }
 
 /** Parses a key (`group` is empty for core); undefined if it is malformed. */

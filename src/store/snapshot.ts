@@ -11,7 +11,7 @@
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 import type { ChunkOptions, SnapshotSource } from '../consensus/types.ts';
-import type { ClusterKey } from '../encryption/cluster-key.ts';
+import type { KeySource } from '../encryption/keyring.ts';
 import { crc32c } from '../lib/crc32c.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
@@ -86,7 +86,7 @@ export function snapshotSource(image: StateImage<SortedReader<StoredObject>>): S
  */
 export async function readSnapshot(
   chunks: AsyncIterable<Uint8Array>,
-  clusterKey?: ClusterKey,
+  clusterKey?: KeySource,
 ): Promise<StateImage<SortedMap<StoredObject>>> {
   const objects = new SortedMap<StoredObject>();
   let encryption: EncryptionImage | undefined;

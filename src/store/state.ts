@@ -7,7 +7,7 @@
  */
 
 import type { CommittedEntry, SnapshotSource, StateMachine } from '../consensus/types.ts';
-import type { ClusterKey } from '../encryption/cluster-key.ts';
+import type { KeySource } from '../encryption/keyring.ts';
 import { invariant } from '../lib/invariant.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
 import { type Command, type CommandResult, decodeCommand } from './commands.ts';
@@ -47,7 +47,7 @@ export type StoreStateOptions = HistoryOptions & {
    * Decrypts values in the log and in snapshots. Default: none; then only a state without encrypted
    * values can be loaded.
    */
-  readonly clusterKey?: ClusterKey;
+  readonly clusterKey?: KeySource;
 };
 
 /** Must only record the result: the state is in the middle of an apply. */
@@ -69,7 +69,7 @@ export class StoreState implements StateMachine, StoreReader {
   readonly #waiters = new RevisionWaiters();
   /** Listeners for the results of a client's commands. */
   readonly #clients = new Map<string, OnResult>();
-  readonly #clusterKey: ClusterKey | undefined;
+  readonly #clusterKey: KeySource | undefined;
   /** The current encryption of values. */
   readonly encryption: Encryption;
 

@@ -8,6 +8,7 @@ import {
   readClusterFile,
   takeDataDir,
 } from '../../src/data-directory/data-dir.ts';
+import { Keyring } from '../../src/encryption/keyring.ts';
 import { supersededKey } from '../../src/membership/joining/superseded.ts';
 import { readMembers } from '../../src/membership/members.ts';
 import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
@@ -31,7 +32,7 @@ async function stateOf(root: string) {
     nodeId: file.peer,
     clusterId: file.clusterId,
   });
-  return { storage, state: await rebuildState(storage, 'commit', file) };
+  return { storage, state: await rebuildState(storage, 'commit', file && new Keyring(file)) };
 }
 
 t.test('recover: the plan has the log’s last position and the members to be removed', async (t) => {

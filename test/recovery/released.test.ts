@@ -5,6 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { createVerbs } from '../../src/api/verbs/index.ts';
 import { createLocalClient } from '../../src/client/local-client.ts';
+import { Keyring } from '../../src/encryption/keyring.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
@@ -37,7 +38,7 @@ async function unpack(t: Test, release: string): Promise<string> {
 t.test('released: the data directory of 0.2.0 has every object unchanged', async (t) => {
   const node = await readOfflineNode(await unpack(t, '0.2.0'));
   t.strictSame(node.faults, []);
-  const state = await rebuildState(node.storage, 'commit', node.cluster);
+  const state = await rebuildState(node.storage, 'commit', node.keyring);
   const stored = new Map<string, Stored>();
   const listed = state.list('/');
   for (const { object } of listed.kind === 'listed' ? listed.items : []) {
@@ -58,7 +59,7 @@ t.test('released: the data directory of 0.2.0 has every object unchanged', async
 t.test('released: a cluster of 0.2.0 gains IPv6, and its backup keeps it', async (t) => {
   const { storage, cluster } = await readOfflineNode(await unpack(t, '0.2.0'));
   if (cluster === undefined) throw new Error('the fixture has no cluster.json');
-  const state = await rebuildState(storage, 'commit', cluster);
+  const state = await rebuildState(storage, 'commit', cluster && new Keyring(cluster));
   const store = createReplicatedStore({ state, consensus: applyAtOnce(state), clock: systemClock });
   const consensus = { levels: () => ({ level: 3, members: new Map() }) };
 

@@ -1,14 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import t from 'tap';
-import {
-  type ClusterFile,
-  clusterKeyOf,
-  dataPaths,
-  readClusterFile,
-} from '../../src/data-directory/data-dir.ts';
+import { type ClusterFile, dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
+import { clusterKeyOf } from '../../src/encryption/key-set.ts';
+import { systemClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { acceptJoin, parseGrant } from '../../src/membership/joining/join-grant.ts';
+import { issueToken } from '../../src/membership/joining/join-tokens.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 const FIRST_RELEASE: ClusterFile = {
@@ -40,9 +38,11 @@ const grantOf = async (cluster: ClusterFile) => {
     levels: () => ({ level: 2, members: new Map() }),
   };
   const alive = { isAlive: async () => true, remove: async () => {} };
-  const parts = { cluster, consensus, log: silentLogger, ...alive };
+  const parts = { cluster, keyring: { keys: cluster }, consensus, log: silentLogger, ...alive };
+  const store = createLocalStore();
+  const { id: tokenId } = await issueToken(store, systemClock, 60);
   return parseGrant(
-    structuredClone(await acceptJoin({ ...parts, store: createLocalStore() }, 'p2', REQUEST)),
+    structuredClone(await acceptJoin({ ...parts, store }, { peer: 'p2', tokenId }, REQUEST)),
   );
 };
 

@@ -76,7 +76,7 @@ class World {
     const clusterKey = this.keys.get(name) ?? ClusterKey.generate();
     const parts = { clock: pacedClock, random: seededRandom(1), log: silentLogger };
     const secrets = new SecretsAtRest(
-      { ...member, ...parts, encryption: state.encryption, clusterKey },
+      { ...member, ...parts, encryption: state.encryption, keyring: { clusterKey } },
       { takeOver },
     );
     this.secrets.set(name, secrets);

@@ -104,7 +104,7 @@ export function backupsOf(
   const store = { readBarrier };
   const consensus = { status: () => ({ term: asTerm(5) }), levels: () => ({ level: 2 }) } as never;
   const parts = { store, state, consensus, cluster, clock: systemClock, product: '1.2.3' };
-  return new Backups(parts, { costLog2: 10 });
+  return new Backups({ ...parts, keyring: { keys: cluster } }, { costLog2: 10 });
 }
 
 /** Writes a backup through the control socket to a file. */
@@ -138,7 +138,7 @@ export const configOf = (dataDir: string, nodeName = 'fresh'): RestoreOptions['c
 
 export async function restoredState(root: string): Promise<StoreState> {
   const node = await readOfflineNode(root);
-  return rebuildState(node.storage, 'end', node.cluster);
+  return rebuildState(node.storage, 'end', node.keyring);
 }
 
 export const textsOf = (state: StoreState, prefix: string): string[] => {

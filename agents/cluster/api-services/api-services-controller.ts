@@ -9,6 +9,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { APIService } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
+import { type ClusterAuthority, followAuthority } from '../common/cluster-authority.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { type Availability, decideConditions, serviceProblem } from './decide-api-services.ts';
 
@@ -23,7 +24,11 @@ const CONFIG_MAP = { namespace: 'kube-system', name: 'extension-apiserver-authen
 const CONFIG_MAP_KEY = '/authentication';
 
 /** Creates the APIService controller. */
-export function createApiServicesController(deps: ControllerDeps, aggregator: Aggregator) {
+export function createApiServicesController(
+  deps: ControllerDeps,
+  aggregator: Aggregator,
+  authority: ClusterAuthority,
+) {
   return controller(deps, { name: NAME, component: NAME, account: API_SERVER }, async (base) => {
     const context = { ...base, aggregator };
     const servedBy = ({ namespace, name }: Pick<KubeObject['metadata'], 'namespace' | 'name'>) =>
@@ -68,7 +73,7 @@ export function createApiServicesController(deps: ControllerDeps, aggregator: Ag
       reconcile: (key) => (key === CONFIG_MAP_KEY ? publish(context) : reconcile(context, key)),
     });
     reconciler.add(CONFIG_MAP_KEY);
-    await reconciler.stopped;
+    await followAuthority(authority, reconciler.stopped, () => reconciler.add(CONFIG_MAP_KEY));
   });
 }
 

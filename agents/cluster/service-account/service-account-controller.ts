@@ -8,11 +8,11 @@ import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import type { ConfigMap, ServiceAccount } from '../../common/kinds.ts';
 import { sameStatus } from '../../common/writes.ts';
+import { type ClusterAuthority, followAuthority } from '../common/cluster-authority.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 
 export type ServiceAccountOptions = {
-  /** The cluster CA's certificate, PEM. */
-  readonly caCertificate: string;
+  readonly authority: ClusterAuthority;
 };
 
 const NAME = 'service-account';
@@ -24,31 +24,32 @@ const DESCRIPTION =
 /** Creates the ServiceAccount controller. */
 export function createServiceAccountController(
   deps: ControllerDeps,
-  options: ServiceAccountOptions,
+  { authority }: ServiceAccountOptions,
 ) {
   const names = { name: NAME, component: 'service-account-controller' };
-  return controller(
-    deps,
-    names,
-    (context) =>
-      runReconciler({
-        ...context,
-        name: NAME,
-        watches: [
-          { kind: 'Namespace', keys: OWN_KEY },
-          {
-            kind: 'ServiceAccount',
-            keys: ({ metadata }) => (metadata.name === ACCOUNT ? [metadata.namespace ?? ''] : []),
-          },
-          {
-            kind: 'ConfigMap',
-            prefilter: [ROOT_CA],
-            keys: ({ metadata }) => (metadata.name === ROOT_CA ? [metadata.namespace ?? ''] : []),
-          },
-        ],
-        reconcile: (namespace) => reconcile(context.client, namespace, options.caCertificate),
-      }).stopped,
-  );
+  return controller(deps, names, (context) => {
+    const reconciler = runReconciler({
+      ...context,
+      name: NAME,
+      watches: [
+        { kind: 'Namespace', keys: OWN_KEY },
+        {
+          kind: 'ServiceAccount',
+          keys: ({ metadata }) => (metadata.name === ACCOUNT ? [metadata.namespace ?? ''] : []),
+        },
+        {
+          kind: 'ConfigMap',
+          prefilter: [ROOT_CA],
+          keys: ({ metadata }) => (metadata.name === ROOT_CA ? [metadata.namespace ?? ''] : []),
+        },
+      ],
+      reconcile: (namespace) => reconcile(context.client, namespace, authority.bundle()),
+    });
+    return followAuthority(authority, reconciler.stopped, () => {
+      for (const { metadata } of context.client.informer('Namespace').list())
+        reconciler.add(metadata.name);
+    });
+  });
 }
 
 async function reconcile(

@@ -5,6 +5,7 @@ import type { Client, ReconcileResult } from '../../../src/client/types.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { Secret } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
+import { type ClusterAuthority, followAuthority } from '../common/cluster-authority.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
   ACCOUNT_TOKEN,
@@ -16,13 +17,14 @@ import {
 } from './decide-token-secrets.ts';
 
 export type TokenSecretsOptions = {
-  /** The cluster CA's certificate, PEM. */
-  readonly caCertificate: string;
+  readonly authority: ClusterAuthority;
 };
 
 const NAME = 'token-secrets';
 /** Token Secrets by service account. */
 const ACCOUNT_INDEX = 'token-secrets/account';
+/** The key under which that index has all of them. */
+const ANY_ACCOUNT = '*';
 /**
  * These tokens are valid as long as their Secret; the format requires an expiry nevertheless: a
  * hundred years.
@@ -32,7 +34,10 @@ const TOKEN_SECONDS = 100 * 365 * 86_400;
 const RECHECK_MS = 600_000;
 
 /** Creates the token Secret controller. */
-export function createTokenSecretsController(deps: ControllerDeps, options: TokenSecretsOptions) {
+export function createTokenSecretsController(
+  deps: ControllerDeps,
+  { authority }: TokenSecretsOptions,
+) {
   return controller(
     deps,
     { name: NAME, component: 'tokens-controller', account: 'system:kube-controller-manager' },
@@ -40,7 +45,7 @@ export function createTokenSecretsController(deps: ControllerDeps, options: Toke
       const { client, clock } = context;
       const secrets = client.informer('Secret');
       secrets.addIndex(ACCOUNT_INDEX, accountKeys, [ACCOUNT_TOKEN]);
-      return runReconciler({
+      const reconciler = runReconciler({
         ...context,
         name: NAME,
         watches: [
@@ -61,16 +66,23 @@ export function createTokenSecretsController(deps: ControllerDeps, options: Toke
           if (secret === undefined || secret.metadata.deletionTimestamp !== undefined) {
             return { kind: 'done' };
           }
-          return reconcile(client, secret, { ...options, nowMs: clock.nowMs() });
+          return reconcile(client, secret, {
+            caCertificate: authority.bundle(),
+            nowMs: clock.nowMs(),
+          });
         },
-      }).stopped;
+      });
+      return followAuthority(authority, reconciler.stopped, () => {
+        for (const secret of secrets.byIndex(ACCOUNT_INDEX, ANY_ACCOUNT))
+          reconciler.add(keyOf(secret));
+      });
     },
   );
 }
 
 function accountKeys(secret: Secret): readonly string[] {
   const account = accountOf(secret);
-  return account === '' ? [] : [`${secret.metadata.namespace}/${account}`];
+  return account === '' ? [] : [`${secret.metadata.namespace}/${account}`, ANY_ACCOUNT];
 }
 
 const keyOf = ({ metadata }: Secret): string => `${metadata.namespace ?? ''}/${metadata.name}`;
@@ -78,7 +90,7 @@ const keyOf = ({ metadata }: Secret): string => `${metadata.namespace ?? ''}/${m
 async function reconcile(
   client: Client,
   secret: Secret,
-  { caCertificate, nowMs }: TokenSecretsOptions & { readonly nowMs: number },
+  { caCertificate, nowMs }: { readonly caCertificate: string; readonly nowMs: number },
 ): Promise<ReconcileResult> {
   const { namespace, name, uid: secretUid = '' } = secret.metadata;
   const account = { namespace, name: accountOf(secret) };

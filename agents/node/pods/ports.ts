@@ -353,6 +353,8 @@ export type TokenRequest = {
 
 /** The TokenRequest API. */
 export interface ServiceAccountTokens {
+  /** Identifies the signing key: tokens of another one are replaced. Default: it never changes. */
+  keyId?(): string | undefined;
   create(
     request: TokenRequest,
     signal: AbortSignal,

@@ -24,6 +24,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { resourcePrefix } from '../../../src/store/keys.ts';
+import { fixedAuthority } from '../../../test/support/fixed-authority.ts';
 import { createLocalStore } from '../../../test/support/local-store.ts';
 import { sampleDefinitions } from '../../lib/sample-definitions.ts';
 
@@ -192,7 +193,7 @@ console.log(`heap ${before.toFixed(0)} MiB, with what a standby keeps ${heapMib(
 
 const controllers = createControllers(
   { client, clock, random, logger },
-  { kinds: allKinds, caCertificate: 'x' },
+  { kinds: allKinds, authority: fixedAuthority('x') },
 );
 const end = new AbortController();
 const measured = turns(end.signal);

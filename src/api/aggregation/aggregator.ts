@@ -17,8 +17,8 @@ export type AggregatorComponents = Omit<BackendComponents, 'agent' | 'frontProxy
   readonly store: Pick<StoreReader, 'changedAt' | 'view'>;
   /** The kinds whose group versions no APIService can take over. */
   readonly kinds: readonly ResourceKind[];
-  /** The cluster CA. */
-  readonly authority: KeyPair;
+  /** The trusted CAs of the cluster; the first one signs. */
+  readonly authorities: () => readonly [KeyPair, ...KeyPair[]];
 };
 
 const API_SERVICES = resourcePrefix('apiregistration.k8s.io', 'apiservices');
@@ -32,8 +32,14 @@ export class Aggregator {
   #seen = -1;
 
   constructor(components: AggregatorComponents) {
-    let derived: Promise<FrontProxy> | undefined;
-    const frontProxy = () => (derived ??= deriveFrontProxy(components.authority));
+    let derived: { readonly from: string; readonly identity: Promise<FrontProxy> } | undefined;
+    const frontProxy = () => {
+      const [authority] = components.authorities();
+      if (derived?.from !== authority.certificatePem) {
+        derived = { from: authority.certificatePem, identity: deriveFrontProxy(authority) };
+      }
+      return derived.identity;
+    };
     this.#components = { ...components, agent: new WebhookAgent(), frontProxy };
     const groups = allGroups(new KindCatalog(fixedKinds(components.kinds)));
     this.#builtIn = new Set(
@@ -75,7 +81,7 @@ export class Aggregator {
 
   /** The data of the ConfigMap from which backends learn whom to trust. */
   authenticationData(): Promise<Record<string, string>> {
-    return authenticationData(this.#components.authority);
+    return authenticationData(this.#components.authorities());
   }
 
   /** Closes the connections to backends. */

@@ -63,11 +63,14 @@ export async function deriveFrontProxy(cluster: KeyPair): Promise<FrontProxy> {
 }
 
 /** The data of the ConfigMap `extension-apiserver-authentication`. */
-export async function authenticationData(cluster: KeyPair): Promise<Record<string, string>> {
-  const { authorityPem } = await deriveFrontProxy(cluster);
+export async function authenticationData(
+  authorities: readonly KeyPair[],
+): Promise<Record<string, string>> {
+  const proxies = await Promise.all(authorities.map(deriveFrontProxy));
+  const bundle = (pems: readonly string[]) => pems.map((pem) => `${pem.trim()}\n`).join('');
   return {
-    'client-ca-file': `${cluster.certificatePem.trim()}\n`,
-    'requestheader-client-ca-file': `${authorityPem.trim()}\n`,
+    'client-ca-file': bundle(authorities.map(({ certificatePem }) => certificatePem)),
+    'requestheader-client-ca-file': bundle(proxies.map(({ authorityPem }) => authorityPem)),
     'requestheader-allowed-names': JSON.stringify([CLIENT_NAME]),
     'requestheader-username-headers': '["X-Remote-User"]',
     'requestheader-uid-headers': '["X-Remote-Uid"]',

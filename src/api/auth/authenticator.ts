@@ -53,8 +53,8 @@ export type AuthenticatorComponents = {
 };
 
 export type AuthenticatorOptions = {
-  /** CA certificates of clients, PEM. */
-  readonly authorityPems: readonly string[];
+  /** CA certificates of clients, PEM; the same array until they change. */
+  readonly authorityPems: () => readonly string[];
   /** Whether requests without credentials are served as system:anonymous. Default true. */
   readonly anonymous?: boolean;
 };

@@ -38,17 +38,20 @@ export type CertificateVerdict = UserInfo | 'none' | 'rejected';
 
 /** Authenticates client certificates; caches the result for the life of each connection. */
 export class ClientCertificates {
-  readonly #authorities: readonly NodeCertificate[];
+  readonly #authorityPems: () => readonly string[];
   readonly #clock: Clock;
   readonly #expiration: Series | undefined;
-  readonly #verdicts = new WeakMap<TLSSocket, Verdict>();
+  /** The CAs by which the cached verdicts were reached. */
+  #verifiedWith: readonly string[] = [];
+  #authorities: readonly NodeCertificate[] = [];
+  #verdicts = new WeakMap<TLSSocket, Verdict>();
   /** By SHA-256 fingerprint. */
   readonly #known = new Map<string, Valid>();
 
-  /** @param authorityPems CA certificates of accepted clients. */
-  constructor(authorityPems: readonly string[], clock: Clock, instruments?: Instruments) {
+  /** @param authorityPems CA certificates of accepted clients; the same array until they change. */
+  constructor(authorityPems: () => readonly string[], clock: Clock, instruments?: Instruments) {
     this.#expiration = instruments?.of(EXPIRATION);
-    this.#authorities = authorityPems.map((pem) => new NodeCertificate(pem));
+    this.#authorityPems = authorityPems;
     this.#clock = clock;
   }
 
@@ -76,6 +79,13 @@ export class ClientCertificates {
   }
 
   #verdictOf(socket: TLSSocket): Verdict {
+    const pems = this.#authorityPems();
+    if (pems !== this.#verifiedWith) {
+      this.#verifiedWith = pems;
+      this.#authorities = pems.map((pem) => new NodeCertificate(pem));
+      this.#verdicts = new WeakMap();
+      this.#known.clear();
+    }
     let verdict = this.#verdicts.get(socket);
     if (verdict === undefined) {
       verdict = this.#verify(socket.getPeerX509Certificate?.());

@@ -1,8 +1,9 @@
 /**
  * Until release 0.3.0 a cluster's CA ended ten years after the founder's clock, so in 1980 if that
  * was not set. Such a CA gets a certificate without an end for the same name and key, under which
- * everything that it has signed stays valid. Join tokens name the CA by its hash, so all members
- * must compute the same bytes: the signature is deterministic.
+ * everything that it has signed stays valid: at each member's start if it was made in 1970, else
+ * by the leader before it ends. Join tokens name the CA by its hash, so all members must compute
+ * the same bytes: the signature is deterministic.
  */
 
 import 'reflect-metadata';
@@ -18,6 +19,12 @@ export async function maybeExtendAuthority(authority: KeyPair): Promise<string> 
   const present = new X509Certificate(authority.certificatePem);
   // Not by the present time, on which members may disagree.
   if (isClockSet(present.notAfter.getTime() - FORMER_LIFETIME_MS)) return authority.certificatePem;
+  return extendAuthority(authority);
+}
+
+/** A certificate (PEM) without an end for the CA's name and key. */
+export async function extendAuthority(authority: KeyPair): Promise<string> {
+  const present = new X509Certificate(authority.certificatePem);
   // Node's ECDSA has random nonces; this library's follow from key and message (RFC 6979).
   const { p256 } = await import('@noble/curves/nist.js');
   const { d = '' } = createPrivateKey(authority.keyPem).export({ format: 'jwk' });

@@ -79,7 +79,7 @@ export async function createAuthority(options: AuthorityOptions = {}): Promise<K
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerial(),
     name: [{ CN: [commonName] }],
-    // The CA is never renewed: a founder's wrong clock must not lock every client out.
+    // A founder's wrong clock must not lock every client out.
     notBefore: new Date(0),
     notAfter: lifetimeMs === undefined ? NO_END : validity(lifetimeMs, options.clock).notAfter,
     signingAlgorithm: SIGNING,
@@ -126,6 +126,33 @@ export async function issueClient(
   return issue(authority, subject, options, [
     new ExtendedKeyUsageExtension([ExtendedKeyUsage.clientAuth]),
   ]);
+}
+
+/**
+ * Returns a certificate (PEM) for the name and key of the CA `certificatePem`, signed by `issuer`:
+ * with it, clients that trust only `issuer` verify the servers of that CA.
+ */
+export async function crossSign(issuer: KeyPair, certificatePem: string): Promise<string> {
+  const signer = new X509Certificate(issuer.certificatePem);
+  const { subjectName, publicKey, extensions } = new X509Certificate(certificatePem);
+  const certificate = await X509CertificateGenerator.create({
+    serialNumber: newSerial(),
+    subject: subjectName,
+    issuer: signer.subjectName,
+    notBefore: new Date(0),
+    notAfter: NO_END,
+    publicKey,
+    signingKey: await signingKeyOf(issuer),
+    signingAlgorithm: SIGNING,
+    extensions: [...extensions, await AuthorityKeyIdentifierExtension.create(signer)],
+  });
+  return certificate.toString('pem');
+}
+
+/** The wall time at which a CA ends; infinite if it does not. */
+export function authorityEndMs(certificatePem: string): number {
+  const { notAfter } = new X509Certificate(certificatePem);
+  return notAfter < NO_END ? notAfter.getTime() : Number.POSITIVE_INFINITY;
 }
 
 /** SHA-256 of the certificate's DER form, by which join tokens identify the CA. */

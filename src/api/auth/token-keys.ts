@@ -1,7 +1,7 @@
 /**
  * The keys that sign service account tokens. All are derived from one secret of the cluster by
  * their number, so that a rotation is a number in the replicated state: every member has the new
- * key once it applies that, and no key is ever sent or stored.
+ * key once it applies that, and no key is sent or stored. `skein rotate` replaces the secret.
  */
 
 import {
@@ -13,7 +13,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import type { JWK } from 'jose';
-import { internalKey } from '../../store/keys.ts';
+import { checkUnchanged, internalKey } from '../../store/keys.ts';
 import type { Revision, Store, StoreReader } from '../../store/types.ts';
 import { conflict } from '../status.ts';
 
@@ -47,18 +47,28 @@ export function fixedTokenKeys(...pems: readonly string[]): TokenKeys {
   return () => keys;
 }
 
-/** The keys in the replicated state, derived from the cluster's first one. */
-export function replicatedTokenKeys(store: Pick<StoreReader, 'get'>, firstPem: string): TokenKeys {
-  const first = createPrivateKey(firstPem);
+/**
+ * The keys in the replicated state, derived from each trusted generation's first one. `trusted`
+ * returns the signing generation first, and the same array while nothing changes.
+ */
+export function replicatedTokenKeys(
+  store: Pick<StoreReader, 'get'>,
+  trusted: () => readonly { readonly tokenKeyPem: string }[],
+): TokenKeys {
   let revision: Revision | 0 | undefined;
+  let generations: ReturnType<typeof trusted> = [];
   let keys: readonly TokenKey[] = [];
   return () => {
     const found = store.get(RECORD);
-    if (revision !== (found?.revision ?? 0)) {
+    if (revision !== (found?.revision ?? 0) || generations !== trusted()) {
       revision = found?.revision ?? 0;
+      generations = trusted();
       const { signing, oldest } = (found?.object as KeyRecord | undefined) ?? FIRST;
-      const count = signing - oldest + 1;
-      keys = Array.from({ length: count }, (_, age) => tokenKey(deriveKey(first, signing - age)));
+      const length = signing - oldest + 1;
+      keys = generations.flatMap(({ tokenKeyPem }) => {
+        const first = createPrivateKey(tokenKeyPem);
+        return Array.from({ length }, (_, age) => tokenKey(deriveKey(first, signing - age)));
+      });
     }
     return keys;
   };
@@ -75,11 +85,7 @@ export async function rotateTokenKey(store: Store, revoke: boolean): Promise<voi
   const next = signing + 1;
   const record = { signing: next, oldest: revoke ? next : Math.max(oldest, next - EARLIER_MAX) };
   const result = await store.transact({
-    checks: [
-      found === undefined
-        ? { key: RECORD, is: 'absent' }
-        : { key: RECORD, is: 'at', revision: found.revision },
-    ],
+    checks: [checkUnchanged(RECORD, found)],
     operations: [
       { op: 'put', key: RECORD, value: Buffer.from(JSON.stringify(record)), revisionOffset: -1 },
     ],

@@ -62,6 +62,8 @@ export interface Listener {
   close(graceMs?: number): Promise<void>;
   /** Changes the serving certificate for new connections. */
   renew(tls: ListenerOptions['tls']): void;
+  /** Ends all connections, with their watches and streams, and goes on listening. */
+  disconnect(): void;
   /** The listening address; valid after listen. */
   readonly address: { readonly host: string; readonly port: number };
 }
@@ -137,6 +139,9 @@ export function createListener(
       address = await listen(server, options, logger);
     },
     renew: (tls) => server.setSecureContext(tlsOptions(tls)),
+    disconnect() {
+      for (const socket of sockets) socket.destroy();
+    },
     close: (graceMs = GRACE_MS) =>
       new Promise((resolve) => {
         closing = true;

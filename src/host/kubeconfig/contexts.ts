@@ -4,12 +4,21 @@ import { isDeepStrictEqual } from 'node:util';
 import { Document, isSeq } from 'yaml';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
 import { readYaml, readYamlFile, type YamlFile } from '../../lib/read-yaml.ts';
-import { CLIENT_CERTIFICATE, CLIENT_KEY, isPredecessor, isSameAuthority } from './credentials.ts';
+import {
+  CLIENT_CERTIFICATE,
+  CLIENT_KEY,
+  isPredecessor,
+  isSameAuthority,
+  ownIssuers,
+} from './credentials.ts';
 
 /** A context that Skein has added; `authority` is its `certificate-authority-data`. */
 export type OwnContext = { readonly name: string; readonly authority: string };
 
 export type AddedContext = OwnContext & { readonly text: string; readonly isCurrent: boolean };
+
+/** A new kubeconfig, and the certificates (PEM) by which former CAs signed later ones. */
+export type FreshKubeconfig = { readonly text: string; readonly links: readonly string[] };
 
 type Part = (typeof PARTS)[number];
 type Fields = Record<string, unknown>;
@@ -45,16 +54,23 @@ export function addContext(present: string, ours: string, use: boolean): AddedCo
  * Gives the context the certificates of `fresh`; its server and all else stay. Undefined if it is
  * gone or has other credentials by now. Throws like `addContext`.
  */
-export function renewContext(present: string, fresh: string, name: string): string | undefined {
+export function renewContext(
+  present: string,
+  fresh: FreshKubeconfig,
+  own: OwnContext,
+): (OwnContext & { readonly text: string }) | undefined {
+  const { name } = own;
   const file = new KubeconfigText(present);
-  const { clusters, users } = new KubeconfigText(fresh).value;
+  const { clusters, users } = new KubeconfigText(fresh.text).value;
   const authority = String(clusters?.[0]?.cluster?.[AUTHORITY]);
   const [user, next] = [file.find('user', userOf(name)) ?? {}, users?.[0]?.user ?? {}];
-  if (!isOwn(file, { name, authority }) || !isPredecessor(user, next, authority)) return undefined;
+  if (!isOwn(file, own) && !isOwn(file, { name, authority })) return undefined;
+  if (!isPredecessor(user, next, ownIssuers(authority, own.authority, fresh.links)))
+    return undefined;
   file.put('cluster', name, { ...file.find('cluster', name), [AUTHORITY]: authority });
   const pair = { [CLIENT_CERTIFICATE]: next[CLIENT_CERTIFICATE], [CLIENT_KEY]: next[CLIENT_KEY] };
   file.put('user', userOf(name), { ...user, ...pair });
-  return file.toString();
+  return { name, authority, text: file.toString() };
 }
 
 /**

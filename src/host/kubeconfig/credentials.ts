@@ -1,6 +1,6 @@
 /** Compares the certificates of kubeconfig entries, which are PEM in base64. Pure. */
 
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -10,10 +10,16 @@ export const CLIENT_KEY = 'client-key-data';
 const pemOf = (data: unknown): Buffer => Buffer.from(String(data), 'base64');
 const certificateOf = (data: unknown) => new X509Certificate(pemOf(data));
 
-/** True also for two certificates of one key, as before and after the CA was extended. */
+/** The public keys of a bundle of CA certificates. */
+function keysOf(bundle: unknown): KeyObject[] {
+  const pems = String(pemOf(bundle)).split(/(?=-----BEGIN CERTIFICATE-----)/);
+  return pems.map((pem) => new X509Certificate(pem).publicKey);
+}
+
+/** True if two bundles share a key, as before and after the CA was extended or a second one added. */
 export function isSameAuthority(one: unknown, other: unknown): boolean {
   try {
-    return one === other || certificateOf(one).publicKey.equals(certificateOf(other).publicKey);
+    return one === other || keysOf(one).some((key) => keysOf(other).some((its) => its.equals(key)));
   } catch {
     return false;
   }
@@ -23,15 +29,32 @@ export function isSameAuthority(one: unknown, other: unknown): boolean {
  * True if the user entry `present` has a certificate like that of `fresh`, expired or not, and its
  * key. Otherwise anybody who can create a file at a recorded path would be handed a new key.
  */
-export function isPredecessor(present: Fields, fresh: Fields, authority: unknown): boolean {
+export function isPredecessor(
+  present: Fields,
+  fresh: Fields,
+  issuers: readonly KeyObject[],
+): boolean {
   try {
     const certificate = certificateOf(present[CLIENT_CERTIFICATE]);
     return (
       certificate.subject === certificateOf(fresh[CLIENT_CERTIFICATE]).subject &&
-      certificate.verify(certificateOf(authority).publicKey) &&
+      issuers.some((key) => certificate.verify(key)) &&
       certificate.checkPrivateKey(createPrivateKey(pemOf(present[CLIENT_KEY])))
     );
   } catch {
     return false;
   }
+}
+
+/**
+ * Returns the keys of the cluster's bundle `present`, and those of the bundle `recorded` that have
+ * signed one of `links` (PEM): the others are of a cluster that this machine has left.
+ */
+export function ownIssuers(
+  present: string,
+  recorded: string,
+  links: readonly string[],
+): KeyObject[] {
+  const isFormer = (key: KeyObject) => links.some((link) => new X509Certificate(link).verify(key));
+  return [...keysOf(present), ...keysOf(recorded).filter(isFormer)];
 }

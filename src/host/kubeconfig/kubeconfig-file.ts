@@ -10,6 +10,7 @@ import { messageOf, SkeinError } from '../../lib/errors.ts';
 import {
   type AddedContext,
   addContext,
+  type FreshKubeconfig,
   type OwnContext,
   removeContext,
   renewContext,
@@ -30,11 +31,18 @@ export function addToKubeconfig(path: string, text: string, use = true): Promise
   return changeKubeconfig(path, (present) => addContext(present, text, use));
 }
 
-/** Renews the context of an existing file, whose mode stays; see renewContext. Rejects like addToKubeconfig. */
-export async function renewInKubeconfig(path: string, fresh: string, name: string): Promise<void> {
-  if (!existsSync(path)) return;
-  const renew = (present: string) => ({ text: renewContext(present, fresh, name) ?? present });
-  await changeKubeconfig(path, renew, { keepsMode: true });
+/**
+ * Renews the context of an existing file, whose mode stays; see renewContext. Resolves with its
+ * `certificate-authority-data` if it was renewed. Rejects like addToKubeconfig.
+ */
+export async function renewInKubeconfig(
+  path: string,
+  fresh: FreshKubeconfig,
+  own: OwnContext,
+): Promise<string | undefined> {
+  if (!existsSync(path)) return undefined;
+  const renew = (text: string) => renewContext(text, fresh, own) ?? { text, authority: undefined };
+  return (await changeKubeconfig(path, renew, { keepsMode: true })).authority;
 }
 
 /** Removes the context, and the file if nothing else is in it. Rejects like addToKubeconfig. */

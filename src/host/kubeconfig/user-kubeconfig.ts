@@ -8,6 +8,7 @@ import { rmdir } from 'node:fs/promises';
 import { homedir, userInfo } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
+import type { FreshKubeconfig } from './contexts.ts';
 import { addToKubeconfig, removeFromKubeconfig, renewInKubeconfig } from './kubeconfig-file.ts';
 import {
   type FileOwner,
@@ -43,18 +44,22 @@ export async function mergeIntoFile(dataDir: string, file: string, text: string)
   const noted = (await readWrittenContexts(dataDir)).find(
     (one) => one.path === path && one.name === name,
   );
-  await noteWritten(dataDir, noted ?? { path, name, authority, isNamedFile: true });
+  await noteWritten(dataDir, { ...(noted ?? { path, name, isNamedFile: true }), authority });
 }
 
 /** Gives every written context the certificates of `fresh`. Returns a line for each failure. */
-export async function renewWrittenContexts(dataDir: string, fresh: string): Promise<string[]> {
+export async function renewWrittenContexts(
+  dataDir: string,
+  fresh: FreshKubeconfig,
+): Promise<string[]> {
   const failures: string[] = [];
   for (const context of await readWrittenContexts(dataDir)) {
     const { path, name, user, isNamedFile } = context;
     try {
-      await asUser(user, () => renewInKubeconfig(path, fresh, name));
+      const renewed = await asUser(user, () => renewInKubeconfig(path, fresh, context));
+      const authority = renewed ?? context.authority;
       // A home directory may be mounted again; a named file that is gone was temporary.
-      if (existsSync(path)) await noteWritten(dataDir, context);
+      if (existsSync(path)) await noteWritten(dataDir, { ...context, authority });
       else if (isNamedFile) await forgetWritten(dataDir, context);
     } catch (error) {
       failures.push(`the context ${name}: ${messageOf(error)}`);

@@ -11,7 +11,6 @@ import { createTokenKey } from '../../api/auth/service-account-tokens.ts';
 import { OUR_LEVELS } from '../../consensus/versions.ts';
 import {
   type ClusterFile,
-  clusterKeyOf,
   type DataPaths,
   logDirectory,
   type MemberRecord,
@@ -24,6 +23,7 @@ import {
   writeMachineRecord,
 } from '../../data-directory/machine-record.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
+import { clusterKeyOf } from '../../encryption/key-set.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { requestJoin } from '../../mesh/join.ts';

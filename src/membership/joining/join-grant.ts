@@ -10,20 +10,17 @@ import {
   levelFault,
   parseLevels,
 } from '../../consensus/versions.ts';
-import type {
-  ClusterFile,
-  ClusterKeys,
-  ClusterSettings,
-  MemberRecord,
-} from '../../data-directory/data-dir.ts';
-import { clusterKeyOf } from '../../data-directory/data-dir.ts';
+import type { ClusterSettings, MemberRecord } from '../../data-directory/data-dir.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
+import { type ClusterKeys, keysOf, malformedRotationField } from '../../encryption/key-set.ts';
+import type { Keyring } from '../../encryption/keyring.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isNodeName, NODE_NAME_RULE } from '../../settings/setting-readers.ts';
 import type { Store } from '../../store/types.ts';
-import { type MemberList, putMember, readMemberList } from '../members.ts';
+import { type MemberList, memberKey, putMember, readMemberList } from '../members.ts';
 import { currentCidrs } from '../second-family.ts';
+import { joinWith } from './join-tokens.ts';
 
 export type JoinRequest = MemberRecord & {
   readonly version: string;
@@ -82,6 +79,7 @@ export function parseGrant(value: unknown): JoinGrant {
     caKeyPem: field(value, 'caKeyPem'),
     tokenKeyPem: field(value, 'tokenKeyPem'),
     ...secretsKeyOf(value),
+    ...rotationOf(value as ClusterKeys),
     ...list,
   };
 }
@@ -99,8 +97,22 @@ function secretsKeyOf(value: unknown): { readonly secretsKey?: string } {
   return { secretsKey };
 }
 
+/** Absent until the keys are rotated. */
+function rotationOf(grant: ClusterKeys): Pick<ClusterKeys, 'rotation' | 'crossCertificatePems'> {
+  const malformed = malformedRotationField(grant);
+  if (malformed !== undefined) {
+    throw new SkeinError('not-admitted', `the join exchange lacks a valid "${malformed}"`);
+  }
+  const { rotation, crossCertificatePems } = grant;
+  return { ...(rotation && { rotation }), ...(crossCertificatePems && { crossCertificatePems }) };
+}
+
+/** A machine that has proven its identity, and that it knows the secret of a token. */
+export type Applicant = { readonly peer: string; readonly tokenId: string };
+
 export type AcceptComponents = {
-  readonly cluster: ClusterFile;
+  readonly cluster: ClusterSettings;
+  readonly keyring: Pick<Keyring, 'keys'>;
   readonly store: Store;
   readonly consensus: Pick<Consensus, 'addMember' | 'levels'>;
   readonly log: Logger;
@@ -118,32 +130,38 @@ export type AcceptComponents = {
  */
 export async function acceptJoin(
   components: AcceptComponents,
-  from: string,
+  { peer: from, tokenId }: Applicant,
   request: unknown,
 ): Promise<JoinGrant> {
-  const { cluster, store, consensus, log } = components;
+  const { cluster, keyring, store, consensus, log } = components;
   const record = { ...parseMember(request), peer: from };
   if (!isNodeName(record.node)) {
     const text = `"${record.node}" is no valid node name: ${NODE_NAME_RULE}`;
     throw new SkeinError('not-admitted', text);
   }
   refuseOtherVersion(consensus.levels().level, request as Partial<JoinRequest>);
-  const first = await putMember(store, record);
+  const put = async () => {
+    const outcome = await putMember(store, record, { along: joinWith(tokenId, from) });
+    if (outcome.kind !== 'refused') return outcome;
+    throw new SkeinError('not-admitted', 'the token has been revoked; ask for a new token');
+  };
+  const first = await put();
   if (first.kind === 'name-taken') {
     await replace(components, first.by, record, (request as Partial<JoinRequest>).former);
-    const second = await putMember(store, record);
+    const second = await put();
     if (second.kind === 'name-taken') throw nameTaken(second.by, 'somebody else took it meanwhile');
   }
   await consensus.addMember(from);
   log.info({ member: record.node, peer: from }, 'a node joined the cluster');
-  const { clusterId, caCertificatePem, caKeyPem, tokenKeyPem } = cluster;
+  // The keys are those of a state in which it is a member: earlier ones were in no envelope for
+  // it, and those after its removal are not for it.
+  const isMember = () => store.get(memberKey(from)) !== undefined;
+  if (!isMember()) await store.readBarrier();
+  if (!isMember()) throw new SkeinError('not-admitted', `${record.node} was removed as it joined`);
   return {
-    clusterId,
+    clusterId: cluster.clusterId,
     ...currentCidrs(store, cluster),
-    caCertificatePem,
-    caKeyPem,
-    tokenKeyPem,
-    secretsKey: clusterKeyOf(cluster).toText(),
+    ...keysOf(keyring.keys),
     ...readMemberList(store),
   };
 }

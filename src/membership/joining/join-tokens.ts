@@ -7,10 +7,12 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import type { Clock } from '../../lib/clock.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
 import { internalKey } from '../../store/keys.ts';
-import type { Store, StoreReader } from '../../store/types.ts';
+import type { Operation, Store, StoreReader, Transaction } from '../../store/types.ts';
 
 const AREA = 'join-tokens';
 export const JOIN_TOKENS_PREFIX = `/skein/${AREA}/`;
+/** Written by every join, so that a transaction can check that no node has joined. */
+export const NEWEST_JOIN_KEY = internalKey('joins', 'newest');
 const SECRET_BYTES = 32;
 /** Members without a time service drift apart, but by less than this. */
 const CLOCK_SKEW_MS_MAX = 30 * 86_400_000;
@@ -77,6 +79,20 @@ export function listTokens(store: StoreReader, clock: Clock): readonly TokenInfo
   return readTokens(store)
     .filter((token) => isValid(token, clock.nowMs()))
     .map(({ id, expiresAtMs }) => ({ id, expiresAtMs }));
+}
+
+/** Returns the part of a join's transaction that fails if its token has been revoked meanwhile. */
+export function joinWith(id: string, peer: string): Transaction {
+  const value = Buffer.from(JSON.stringify({ peer }));
+  return {
+    checks: [{ key: internalKey(AREA, id), is: 'present' }],
+    operations: [{ op: 'put', key: NEWEST_JOIN_KEY, value, revisionOffset: -1 }],
+  };
+}
+
+/** Returns the operations that revoke all tokens. */
+export function tokenDeletions(store: StoreReader): Operation[] {
+  return readTokens(store).map(({ id }) => ({ op: 'delete', key: internalKey(AREA, id) }));
 }
 
 /** Revokes a token. Returns false when there is none with that id. */

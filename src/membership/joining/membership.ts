@@ -8,12 +8,14 @@
  * list, it would refuse the leader, and never catch up.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Consensus } from '../../consensus/types.ts';
 import {
   type ClusterFile,
   type DataPaths,
   writeClusterFile,
 } from '../../data-directory/data-dir.ts';
+import type { Keyring } from '../../encryption/keyring.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf, type SkeinError } from '../../lib/errors.ts';
@@ -33,6 +35,7 @@ import { acceptsSuperseded, supersededError } from './superseded.ts';
 export type MembershipComponents = {
   readonly core: {
     readonly cluster: ClusterFile;
+    readonly keyring: Pick<Keyring, 'keys' | 'onChange'>;
     readonly mesh: JoinableMesh;
     readonly nodeAddresses: readonly string[];
     readonly store: Store;
@@ -78,8 +81,11 @@ class Membership {
   constructor(components: MembershipComponents) {
     this.#components = components;
     const { core } = components;
-    const { mesh, store, cluster } = core;
+    const { mesh, store, cluster, keyring } = core;
     this.#file = cluster;
+    const saveKeys = () => this.#write({ ...this.#file, ...keyring.keys });
+    if (!isDeepStrictEqual(keyring.keys.rotation, cluster.rotation)) saveKeys();
+    const unfollowKeys = keyring.onChange(saveKeys);
     const unfollow = followMembers(store, (list) => this.#follow(list));
     const unfollowCidrs = followCidrs(store, () => this.#saveCidrs());
     const unlisten = mesh.onPeer(({ kind, peer }) => {
@@ -88,6 +94,7 @@ class Membership {
     this.#unfollow = () => {
       unfollow();
       unfollowCidrs();
+      unfollowKeys();
       unlisten();
     };
     mesh.serve(MEMBERS_METHOD, async (body) => {

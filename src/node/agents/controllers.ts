@@ -16,6 +16,7 @@ import { GATEWAY_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { ClusterUsage, CustomMetrics } from '../../contracts/usage.ts';
 import { createJournalController } from '../../diagnostics/index.ts';
+import { trustBundle } from '../../encryption/key-set.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
@@ -43,7 +44,7 @@ export function startControllers(
 ): void {
   const { clock, random, log } = shared;
   const { actors, client, authorizer, journal, usage } = components;
-  const { consensus, store, cluster, nodeAddresses, site } = core;
+  const { consensus, store, cluster, keyring, nodeAddresses, site } = core;
   const clusterAddresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);
   const host = createSingletonHost({
@@ -58,8 +59,11 @@ export function startControllers(
   const deps = { client, clock, random, logger: log, journal };
   const controllers = createControllers(deps, {
     kinds: allKinds,
-    caCertificate: cluster.caCertificatePem,
-    certificateSigner: certificateSigner(cluster, authorizer),
+    authority: {
+      bundle: () => trustBundle(keyring.keys),
+      onChange: (listener) => keyring.onChange(listener),
+    },
+    certificateSigner: certificateSigner(() => keyring.trusted[0], authorizer),
     usage,
     customMetrics: components.customMetrics,
     gatewayDefinitions: { mayInstall: () => consensus.levels().level >= GATEWAY_LEVEL },

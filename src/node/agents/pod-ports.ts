@@ -8,7 +8,7 @@ import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts'
 import type { ServiceAccountTokens } from '../../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
-import type { TokenIssuer } from '../../api/types.ts';
+import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service-account-tokens.ts';
 import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import { checkDocker } from '../../host/doctor/docker-checks.ts';
@@ -25,7 +25,7 @@ type Parts = {
 type PodTokenComponents = {
   readonly client: Pick<Client, 'requestToken' | 'informer'>;
   /** Signs with the cluster's key. */
-  readonly issuer: TokenIssuer;
+  readonly issuer: Pick<TokenIssuer, 'issue' | 'issuer'>;
   readonly log: Logger;
 };
 
@@ -65,7 +65,7 @@ export async function openPodPorts(
     imageStore: images.imageStore,
     imagePins: images.nodes.pins,
     ...(config.peerImages === 'on' && { peerImages: images.nodes }),
-    vault: core.clusterKey.localCipher('pods on disk'),
+    vault: core.keyring.localCipher('pods on disk'),
     tokens: podTokens({ client, issuer: api.tokens, log }),
     details: () => collector.details(),
   };
@@ -81,6 +81,7 @@ export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceA
   // Started early, so that it has synced when it is needed.
   const accounts = client.informer('ServiceAccount');
   return {
+    keyId: () => issuer.issuer.publicKeys()[0]?.kid,
     async create({ namespace, serviceAccount, ...request }) {
       try {
         return await client.requestToken({ namespace, name: serviceAccount }, request);

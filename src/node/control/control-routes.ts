@@ -6,8 +6,9 @@ import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
 import type { Client } from '../../client/types.ts';
+import { requireLevel } from '../../consensus/versions.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
-import type { ClusterKey } from '../../encryption/cluster-key.ts';
+import type { Keyring } from '../../encryption/keyring.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -17,6 +18,7 @@ import {
   listTokens,
   revokeToken,
   TOKEN_TTL_SECONDS,
+  tokenDeletions,
 } from '../../membership/joining/join-tokens.ts';
 import { requestLeave } from '../../membership/leaving.ts';
 import { serveClocks } from '../../membership/member-clocks.ts';
@@ -26,13 +28,14 @@ import { removeNode } from '../../membership/removal.ts';
 import { addFamily } from '../../membership/second-family.ts';
 import { encodeToken } from '../../mesh/join-token.ts';
 import { Backups } from '../../recovery/backup.ts';
+import type { KeyRotation } from '../../rotation/key-rotation.ts';
 import type { SecretsAtRest } from '../../rotation/secrets-at-rest.ts';
 import { defaultAddress } from '../../settings/default-address.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
-import { type NodeHealth, reportStatus } from './status-report.ts';
+import { type NodeHealth, reportRotation, reportStatus } from './status-report.ts';
 
 export type ControlComponents = {
   readonly core: ClusterCore;
@@ -41,6 +44,7 @@ export type ControlComponents = {
   readonly client: Client;
   readonly actors: ActorSystem;
   readonly secrets: SecretsAtRest;
+  readonly rotation: KeyRotation;
   readonly images: ClusterImages;
   readonly log: Logger;
   readonly version: string;
@@ -62,8 +66,16 @@ const ACTIONS = ['rotate', 'enable', 'disable'] as const;
 export function controlRoutes(components: ControlComponents): ControlRoutes {
   const { core, config, clock, actors, client, secrets, images, log } = components;
   const { version, health } = components;
-  const { cluster, store, state, consensus, mesh } = core;
-  const backups = new Backups({ store, state, consensus, cluster, clock, product: version });
+  const { cluster, keyring, store, state, consensus, mesh } = core;
+  const backups = new Backups({
+    store,
+    state,
+    consensus,
+    cluster,
+    keyring,
+    clock,
+    product: version,
+  });
   return {
     'GET /status': () => reportStatus(core, config, { version, health: health() }),
     'GET /kubeconfig': async () => ({ kubeconfig: await clusterKubeconfig(core, config) }),
@@ -90,8 +102,14 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
       const addresses = members
         .flatMap((member) => member.addresses.map((address) => withPeer(address, member.peer)))
         .slice(0, ADDRESSES_MAX);
-      const caHash = authorityHash(cluster.caCertificatePem);
+      const caHash = authorityHash(keyring.keys.caCertificatePem);
       return { token: encodeToken({ caHash, id, secret, addresses }) };
+    },
+    'DELETE /tokens': async () => {
+      await store.readBarrier();
+      const operations = tokenDeletions(store);
+      if (operations.length > 0) await store.transact({ checks: [], operations });
+      return {};
     },
     'DELETE /tokens/': async (_body, path) => {
       const id = path.slice('/tokens/'.length);
@@ -99,7 +117,7 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
       throw new SkeinError('config-invalid', `there is no token "${id}"; see: skein token list`);
     },
     'POST /token-key': async ({ revoke }) => {
-      requireLevel(core.consensus, TOKEN_KEYS_LEVEL);
+      requireLevel(consensus.levels().level, TOKEN_KEYS_LEVEL);
       await rotateTokenKey(store, revoke === true);
       return {};
     },
@@ -109,7 +127,8 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
         ...(typeof passphrase === 'string' ? { passphrase } : {}),
       }),
     ...networkRoutes(core, config, client),
-    ...secretsRoutes(secrets, core.clusterKey),
+    ...secretsRoutes(secrets, keyring),
+    ...rotationRoutes(components.rotation, core),
     ...imageRoutes(images),
     'DELETE /nodes/': (_body, path) =>
       removeNode(
@@ -119,12 +138,18 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
   };
 }
 
-/** Refuses features that members of an older release would not support. */
-function requireLevel(consensus: ClusterCore['consensus'], needed: number): void {
-  const { level } = consensus.levels();
-  if (level >= needed) return;
-  const why = `the cluster is at feature level ${level}, and this needs level ${needed}, which it reaches by itself when every node runs this release`;
-  throw new SkeinError('config-invalid', why);
+/** Returns the route of `skein rotate`. */
+function rotationRoutes(rotation: KeyRotation, { store }: ClusterCore): ControlRoutes {
+  return {
+    'POST /rotation': async ({ action, graceSeconds }) => {
+      const isGrace = Number.isSafeInteger(graceSeconds) && Number(graceSeconds) >= 0;
+      if (action === 'start' && isGrace) await rotation.start(Number(graceSeconds) * 1000);
+      else if (action === 'finish') await rotation.finish();
+      else if (action === 'revoke') await rotation.revoke();
+      else throw new SkeinError('config-invalid', 'the request cannot be read');
+      return reportRotation(store);
+    },
+  };
 }
 
 /** Returns the routes of `skein network`. */
@@ -171,7 +196,7 @@ function imageRoutes(images: ClusterImages): ControlRoutes {
 }
 
 /** The routes of the control socket for `skein secrets`. */
-function secretsRoutes(secrets: SecretsAtRest, clusterKey: ClusterKey): ControlRoutes {
+function secretsRoutes(secrets: SecretsAtRest, keyring: Keyring): ControlRoutes {
   return {
     'GET /secrets': () => secrets.status(),
     'POST /secrets': async ({ action, kinds }) => {
@@ -183,6 +208,11 @@ function secretsRoutes(secrets: SecretsAtRest, clusterKey: ClusterKey): ControlR
       await secrets.change({ action: known, ...(named ? { kinds } : {}) });
       return secrets.status();
     },
-    'GET /secrets/key': () => ({ key: clusterKey.toText() }),
+    'GET /secrets/key': () => ({ key: keyring.clusterKey.toText() }),
+    'POST /secrets/key': ({ id }) => {
+      const key = keyring.findClusterKey(String(id));
+      if (key !== undefined) return { key: key.toText() };
+      throw new SkeinError('config-invalid', `--id: this cluster never had a cluster key "${id}"`);
+    },
   };
 }

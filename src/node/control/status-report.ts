@@ -3,13 +3,17 @@
 import { faultsOf } from '../../../agents/node/common/node-faults.ts';
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
-import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
+import type { MemberStatus, NodeStatusReport, RotationStatus } from '../../control/types.ts';
+import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
 import { podRangeUsage } from '../../membership/pod-ranges.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
+import { phaseEndMs } from '../../rotation/decide.ts';
+import { readRotation } from '../../rotation/record.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { objectKey } from '../../store/keys.ts';
+import type { StoreReader } from '../../store/types.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 
 export type NodeHealth = {
@@ -37,6 +41,7 @@ export function reportStatus(
   const { voters, votersOutgoing, learners } = status.confState;
   const voting = new Set([...voters, ...votersOutgoing]);
   const reachable = voters.filter((peer) => peer === mesh.self || connected.has(peer)).length;
+  const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
   return {
     node: config.nodeName,
@@ -78,12 +83,22 @@ export function reportStatus(
         store.get(objectKey({ group: '', plural: 'nodes', name: member.node }))?.object,
       ),
     })),
+    ...(rotation && { rotation }),
     apiAddress: `https://${apiEndpoint(config)}`,
     health: options.health.map(({ check, why, note }) => {
       const detail = why ?? note;
       return { check, ok: why === undefined, ...(detail === undefined ? {} : { detail }) };
     }),
   };
+}
+
+/** Returns the progress of the newest `skein rotate`; undefined if there never was one. */
+export function reportRotation(store: StoreReader): RotationStatus | undefined {
+  const record = readRotation(store);
+  if (record === undefined) return undefined;
+  const { generation, phase, sinceMs, pending } = record;
+  const until = phase === 'reissue' ? { until: isoSeconds(phaseEndMs(record)) } : {};
+  return { generation, phase, since: isoSeconds(sinceMs), ...until, pending };
 }
 
 /**

@@ -16,6 +16,8 @@ import type { StreamsFor } from '../../api/streams/endpoints.ts';
 import type { NodeInternals } from '../../contracts/node-details.ts';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { CustomMetrics } from '../../contracts/usage.ts';
+import type { ClusterKeys } from '../../encryption/key-set.ts';
+import type { Keyring } from '../../encryption/keyring.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
 import { allKinds } from '../../resources/registry.ts';
@@ -23,7 +25,7 @@ import { listenAddress } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { NodeContext } from '../context.ts';
 import { openIdOf, tokenLookups } from './access.ts';
-import { servingCertificate } from './certificates.ts';
+import { authorityOf, servingCertificate } from './certificates.ts';
 import { maybeConsoleGate } from './console.ts';
 import type { LocalApi } from './local-api.ts';
 
@@ -41,6 +43,8 @@ export type NodeApi = {
   readonly customMetrics: CustomMetrics;
   /** 0 if the kubelet API is off; another port than `--kubelet-port` if that was taken. */
   readonly kubeletPort: number;
+  /** The keys of the first serving certificate. */
+  readonly firstKeys: ClusterKeys;
   /** Uses a fresh serving certificate for new connections. */
   renewCertificate(): Promise<void>;
 };
@@ -55,23 +59,26 @@ export async function startApi(
 ): Promise<NodeApi> {
   const leads = () => core.consensus.status().role === 'leader';
   const components = { ...local.components, ...sources, leads };
-  const { cluster, store, log, nodeAddresses } = components;
+  const { cluster, keyring, store, log, nodeAddresses } = components;
   const { keys, tokens, permissions, verbs, kinds } = local;
   const { authenticator, gate } = await openAuthentication({ ...components, keys, tokens }, config);
-  const authorityPems = [cluster.caCertificatePem];
   const apiName = `kubernetes.default.svc.${config.clusterDomain}`;
   const issueTls = async () => ({
-    ...(await servingCertificate(cluster, [
+    ...(await servingCertificate({ ...cluster, ...keyring.keys }, [
       ...nodeAddresses,
       apiName,
       ...certificateNames(store, config),
     ])),
-    authorityPems,
+    authorityPems: keyring.authorityPems,
   });
-  const authority = { certificatePem: cluster.caCertificatePem, keyPem: cluster.caKeyPem };
-  const aggregator = new Aggregator({ ...components, kinds: allKinds, authority, logger: log });
+  const authorities = () => {
+    const [signing, ...others] = keyring.trusted;
+    return [authorityOf(signing), ...others.map(authorityOf)] as const;
+  };
+  const aggregator = new Aggregator({ ...components, kinds: allKinds, authorities, logger: log });
   const common = { ...components, verbs, authenticator, authorizer: permissions.authorizer };
   const served = { ...common, kinds, aggregator, builtInMetrics: new BuiltInMetrics(components) };
+  const firstKeys = keyring.keys;
   const listening = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
   const server = createApiServer(
     { ...served, console: gate, issuer: tokens.issuer, logger: log.child({ part: 'api' }) },
@@ -82,9 +89,11 @@ export async function startApi(
       seats: config.maxRequestsInflight,
     },
   );
-  await server.listen();
   const listeners: Listener[] = [server];
+  const unfollow = disconnectOnDrop(keyring, listeners);
+  await server.listen();
   stops.add('api', async () => {
+    unfollow();
     await Promise.all(listeners.map((listener) => listener.close()));
     aggregator.close();
   });
@@ -94,6 +103,7 @@ export async function startApi(
     aggregator,
     customMetrics: createMetricsClient(served),
     kubeletPort: kubelet?.address.port ?? 0,
+    firstKeys,
     async renewCertificate() {
       const tls = await issueTls();
       for (const listener of listeners) listener.renew(tls);
@@ -101,12 +111,26 @@ export async function startApi(
   };
 }
 
+/**
+ * Ends all connections when a key loses its trust: a watch or a stream is authenticated only at its
+ * start. Returns the function that stops it.
+ */
+function disconnectOnDrop(keyring: Keyring, listeners: readonly Listener[]): () => void {
+  let before = keyring.trusted;
+  return keyring.onChange(() => {
+    const present = new Set(keyring.trusted.map(({ caKeyPem }) => caKeyPem));
+    const hasDropped = before.some(({ caKeyPem }) => !present.has(caKeyPem));
+    before = keyring.trusted;
+    if (hasDropped) for (const listener of listeners) listener.disconnect();
+  });
+}
+
 /** The authenticator, and the console, whose sessions it accepts. */
 async function openAuthentication(
   components: ApiComponents & { readonly keys: TokenKeys; readonly tokens: ServiceAccountTokens },
   config: NodeConfig,
 ) {
-  const { cluster, store, clock, metrics, keys, tokens } = components;
+  const { keyring, store, clock, metrics, keys, tokens } = components;
   const openId = await openIdOf(config);
   const gate = maybeConsoleGate(
     { store, clock, keys, openId, authenticator: () => authenticator },
@@ -115,7 +139,7 @@ async function openAuthentication(
   const lookups = [...(await tokenLookups(components, config)), ...(gate ? [gate.lookup] : [])];
   const authenticator: Authenticator = createAuthenticator(
     { clock, metrics, serviceAccounts: tokens, lookups },
-    { authorityPems: [cluster.caCertificatePem], anonymous: config.anonymousAuth },
+    { authorityPems: () => keyring.authorityPems, anonymous: config.anonymousAuth },
   );
   return { authenticator, gate };
 }

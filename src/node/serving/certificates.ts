@@ -9,36 +9,43 @@ import {
 import { kubeconfigText } from '../../api/auth/kubeconfig.ts';
 import { type IssueOptions, issueClient, issueServing, type KeyPair } from '../../api/auth/pki.ts';
 import type { ClusterFile } from '../../data-directory/data-dir.ts';
+import { type SigningKeys, trustBundle, trustedKeys } from '../../encryption/key-set.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import { isClockSet, OUTLASTING_MS } from '../../lib/unset-clock.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 
-type AuthorityFile = Pick<ClusterFile, 'caCertificatePem' | 'caKeyPem'>;
+type AuthorityFile = Pick<SigningKeys, 'caCertificatePem' | 'caKeyPem'>;
 
 /** An administrator's certificate cannot be revoked, so even one of an unset clock has an end. */
 const UNSET_CLOCK_ADMIN_END_MS = Date.UTC(2029, 0, 1);
 
-const authorityOf = (file: AuthorityFile): KeyPair => ({
+export const authorityOf = (file: AuthorityFile): KeyPair => ({
   certificatePem: file.caCertificatePem,
   keyPem: file.caKeyPem,
 });
 
-/** Issues a serving certificate; called at every start, so that it matches the node's addresses. */
-export function servingCertificate(
+/**
+ * Issues a serving certificate, followed by those that link its CA to former ones. Called at every
+ * start, so that it matches the node's addresses.
+ */
+export async function servingCertificate(
   file: ClusterFile,
   addresses: readonly string[],
   clock: Clock = systemClock,
 ): Promise<KeyPair> {
   const serviceIps = cidrsOf(file).serviceCidrs.map((cidr) => nthAddress(cidr, 1));
-  return issueServing(
-    authorityOf(file),
+  const [signing] = trustedKeys(file);
+  const { certificatePem, keyPem } = await issueServing(
+    authorityOf(signing),
     { nodeName: file.node, addresses: [...addresses, ...serviceIps] },
     validity(clock, OUTLASTING_MS),
   );
+  const chain = [certificatePem, ...(signing.crossCertificatePems ?? [])];
+  return { certificatePem: chain.join('\n'), keyPem };
 }
 
-/** Returns a kubeconfig with a new administrator's client certificate. */
+/** Returns a kubeconfig with a new administrator's certificate, which outlasts a rotation. */
 export async function adminKubeconfig(
   file: ClusterFile,
   server: string,
@@ -51,7 +58,7 @@ export async function adminKubeconfig(
   );
   return kubeconfigText({
     server,
-    authorityPem: file.caCertificatePem,
+    authorityPem: trustBundle(file),
     credentials,
     clusterName,
     userName: `${clusterName}-admin`,
@@ -66,10 +73,13 @@ function validity(clock: Clock, ifUnsetMs: number): IssueOptions {
 /**
  * Signs CertificateSigningRequests with the cluster's CA, for requesters that `authorizer` permits.
  */
-export function certificateSigner(file: AuthorityFile, authorizer: Authorizer): CertificateSigner {
+export function certificateSigner(
+  signing: () => AuthorityFile,
+  authorizer: Authorizer,
+): CertificateSigner {
   return {
     read: readCertificateRequest,
-    sign: (pem, options) => signCertificateRequest(authorityOf(file), pem, options),
+    sign: (pem, options) => signCertificateRequest(authorityOf(signing()), pem, options),
     permits: ({ username = '', groups = [], extra = {} }, subresource) =>
       authorizer.authorize({
         user: { name: username, groups, extra },

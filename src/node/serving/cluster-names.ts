@@ -1,8 +1,9 @@
-/** Keeps the serving certificate and the kubeconfigs in line with the cluster's names. */
+/** Keeps the serving certificate and the kubeconfigs in line with the cluster's names and keys. */
 
 import { runReconciler } from '../../client/reconciler.ts';
 import type { Client } from '../../client/types.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
+import { type Stage, stageOf, trustBundle } from '../../encryption/key-set.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { cidrContains, joinHostPort } from '../../lib/ip.ts';
@@ -28,15 +29,21 @@ import { startRenewal } from './certificate-renewal.ts';
 import { adminKubeconfig } from './certificates.ts';
 import { maybeRenewKubeconfigs } from './kubeconfig-renewal.ts';
 
-type Core = Pick<ClusterCore, 'cluster' | 'store' | 'nodeAddresses'>;
+type Core = Pick<ClusterCore, 'cluster' | 'keyring' | 'store' | 'nodeAddresses'>;
 
 export type NamesComponents = {
   readonly core: Core;
-  readonly api: Pick<NodeApi, 'renewCertificate'>;
+  readonly api: Pick<NodeApi, 'renewCertificate' | 'firstKeys'>;
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+};
+
+export type FreshCertificates = {
+  /** The stage of the keys with which the serving certificate and admin.kubeconfig were issued. */
+  issuedAt(): Stage;
+  stop(): Promise<void>;
 };
 
 const WRITE_BACKOFF = { initialMs: 100, maxMs: 5000 };
@@ -52,7 +59,7 @@ export function clusterKubeconfig(
   const { clusterName, endpoint } = readApiNames(core.store);
   const host = endpoint ? joinHostPort(endpoint.address, endpoint.port) : apiEndpoint(config);
   return adminKubeconfig(
-    core.cluster,
+    { ...core.cluster, ...core.keyring.keys },
     server ?? `https://${host}`,
     clusterName ? { clusterName } : {},
   );
@@ -60,25 +67,28 @@ export function clusterKubeconfig(
 
 /**
  * Publishes the names of this node's settings, and writes admin.kubeconfig. Renews that and the
- * serving certificate when names change; before they expire, also the contexts in users' files.
- * Returns the function that stops it.
+ * serving certificate when names change; when keys change and before they expire, also the
+ * contexts in users' files.
  */
 export async function keepCertificatesFresh(
   { core, api, client, clock, random, log }: NamesComponents,
   config: NodeConfig,
-): Promise<() => Promise<void>> {
-  const { store } = core;
+): Promise<FreshCertificates> {
+  const { store, keyring } = core;
   // Names this node itself, so that it also works without a quorum.
   const writeKubeconfig = async () => {
     const text = await clusterKubeconfig(core, config, `https://${apiEndpoint(config)}`);
     await writePrivateFile(dataPaths(config.dataDir).adminKubeconfig, text);
   };
   await writeKubeconfig();
+  let issuedWith = api.firstKeys;
   if (!isClockSet(clock.nowMs())) log.warn({ time: new Date(clock.nowMs()) }, CLOCK_NOT_SET);
   const renewals = new KeyedMutex();
   const renew = async () => {
     const release = await renewals.take('certificates');
+    const { keys } = keyring;
     await api.renewCertificate().then(writeKubeconfig).finally(release);
+    issuedWith = keys;
   };
   const given = givenNames(config);
   const stop = new AbortController();
@@ -91,7 +101,10 @@ export async function keepCertificatesFresh(
     async reconcile(key) {
       if (key === 'renew') await renew();
       else if (key === 'users') {
-        await maybeRenewKubeconfigs({ clock, log, issue, signal: stop.signal }, config.dataDir);
+        const { keys } = keyring;
+        const authority = { bundle: trustBundle(keys), links: keys.crossCertificatePems ?? [] };
+        const renewal = { clock, log, issue, authority, signal: stop.signal };
+        await maybeRenewKubeconfigs(renewal, config.dataDir);
       } else if (!(await writeApiNames(store, given))) return { kind: 'retry', reason: 'conflict' };
       return { kind: 'done' };
     },
@@ -100,18 +113,28 @@ export async function keepCertificatesFresh(
   const unfollow = followApiNames(store, () => reconciler.add('renew'));
   const renewUsers = () => reconciler.add('users');
   renewUsers();
+  const onKeys = () => {
+    reconciler.add('renew');
+    renewUsers();
+  };
+  const unfollowKeys = keyring.onChange(onKeys);
+  if (issuedWith !== keyring.keys) onKeys();
   const endRenewal = startRenewal({ clock, log, renew: () => renew().then(renewUsers) });
-  return async () => {
-    unfollow();
-    endRenewal();
-    stop.abort();
-    await reconciler.stopped;
+  return {
+    issuedAt: () => stageOf(issuedWith),
+    async stop() {
+      unfollow();
+      unfollowKeys();
+      endRenewal();
+      stop.abort();
+      await reconciler.stopped;
+    },
   };
 }
 
 /** Throws config-invalid if `--api-address` is a node's, or in the range of pods or Services. */
 export function checkApiAddress(
-  { store, cluster, nodeAddresses }: Core,
+  { store, cluster, nodeAddresses }: Omit<Core, 'keyring'>,
   { apiAddress, nodeName }: Pick<NodeConfig, 'apiAddress' | 'nodeName'>,
 ): void {
   if (!apiAddress) return;

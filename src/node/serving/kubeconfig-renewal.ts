@@ -15,6 +15,8 @@ export type KubeconfigRenewal = {
   readonly signal: AbortSignal;
   /** Makes a kubeconfig with a new certificate. */
   readonly issue: () => Promise<string>;
+  /** The trusted CA certificates, and those by which former CAs signed later ones. PEM. */
+  readonly authority: { readonly bundle: string; readonly links: readonly string[] };
 };
 
 /** A process of its own, since it takes on the users' ids. */
@@ -23,15 +25,18 @@ const DEADLINE_MS = 180_000;
 
 /** Starts that process only if a context is due. Never rejects: failures are logged. */
 export async function maybeRenewKubeconfigs(
-  { clock, log, signal, issue }: KubeconfigRenewal,
+  { clock, log, signal, issue, authority }: KubeconfigRenewal,
   dataDir: string,
 ): Promise<void> {
   const nowMs = clock.nowMs();
   const contexts = await readWrittenContexts(dataDir);
-  const isDue = contexts.some(({ writtenAtMs = 0 }) => isRenewalDue(writtenAtMs, nowMs));
-  if (!isDue || !isClockSet(nowMs)) return;
+  const isOld = contexts.some(({ writtenAtMs = 0 }) => isRenewalDue(writtenAtMs, nowMs));
+  const present = Buffer.from(authority.bundle).toString('base64');
+  const hasOtherAuthority = contexts.some((context) => context.authority !== present);
+  if (!hasOtherAuthority && !(isOld && isClockSet(nowMs))) return;
+  const args = [PROGRAM, dataDir, ...authority.links];
   const run = (input: string) =>
-    runCommand(process.execPath, [PROGRAM, dataDir], { input, signal, deadlineMs: DEADLINE_MS });
+    runCommand(process.execPath, args, { input, signal, deadlineMs: DEADLINE_MS });
   const error = await issue().then(run).catch(messageOf);
   if (error === '' || signal.aborted) return;
   log.warn({ error }, 'a kubeconfig was not renewed; its user can run `skein kubeconfig --merge`');

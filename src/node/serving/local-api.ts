@@ -28,7 +28,7 @@ export type LocalApi = Awaited<ReturnType<typeof openLocalApi>>;
 
 /** Creates the verbs and the client, with the token issuer and the permissions behind them. */
 export async function openLocalApi({ core, config, shared, stops }: NodeContext, journal: Journal) {
-  const { cluster, mesh, store, nodeAddresses, site } = core;
+  const { cluster, keyring, mesh, store, nodeAddresses, site } = core;
   const { clock, random, log, metrics } = shared;
   const audit = await auditLogOf(shared, config);
   // Closed after the API, so that its last requests are audited as well.
@@ -39,10 +39,10 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
       .peers()
       .some(({ peer, connected }) => !connected && peer === memberOfNode(store, nodeName)?.peer);
   const components = {
-    ...{ clock, random, log, metrics, cluster, store, nodeAddresses, site },
+    ...{ clock, random, log, metrics, cluster, keyring, store, nodeAddresses, site },
     ...{ audit, usage, journal, isUnreachable },
   };
-  const keys = replicatedTokenKeys(store, cluster.tokenKeyPem);
+  const keys = replicatedTokenKeys(store, () => keyring.trusted);
   const tokens = createServiceAccountTokens(
     { clock, live: createLiveObjects(store, clock) },
     { keys },

@@ -12,6 +12,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { startServer } from '../../api/http/harness.ts';
 import { manifest } from '../../resources/support.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { CA, node } from './support.ts';
 
 // kubectl waits five seconds between evictions, and takes its time to start on a busy machine.
@@ -52,7 +53,7 @@ async function start(t: Test) {
   const scope = new AbortController();
   await store.claimFence(CLUSTER_FENCE, 1);
   const deps = { client, clock, random, logger };
-  for (const agent of createControllers(deps, { kinds: allKinds, caCertificate: CA })) {
+  for (const agent of createControllers(deps, { kinds: allKinds, authority: fixedAuthority(CA) })) {
     if (!AGENTS.includes(agent.name)) continue;
     system.spawn(agent.behaviour({ term: 1, signal: scope.signal }), { name: agent.name });
   }

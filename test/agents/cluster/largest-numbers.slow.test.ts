@@ -9,6 +9,7 @@ import { type FieldSchema, schemaTable, typeSchema } from '../../../src/resource
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { everyKind } from '../../support/every-kind.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { measureTurns } from '../../support/longest-turn.ts';
 import { CA, FakeNodes, node, TestCluster } from './support.ts';
 
@@ -74,7 +75,7 @@ t.test('largest numbers: no controller holds the event loop', async (t) => {
     kind !== 'CustomResourceDefinition' && allKinds.some((one) => isOf({ apiVersion, kind }, one));
   const controllers = createControllers(
     { client, clock, random, logger: silentLogger },
-    { kinds: allKinds, caCertificate: CA, usage: async () => [] },
+    { kinds: allKinds, authority: fixedAuthority(CA), usage: async () => [] },
   );
   await cluster.lead(...controllers.map(({ name }) => name));
   await cluster.until(

@@ -31,6 +31,7 @@ import { memberAuthorizer } from '../../../src/membership/member-permissions.ts'
 import { allKinds } from '../../../src/resources/registry.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { Store } from '../../../src/store/types.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -119,7 +120,7 @@ export class TestCluster {
       ...(journal ? [createJournalController(deps, journal)] : []),
       ...createControllers(
         { ...deps, ...(journal && { journal }) },
-        { kinds: allKinds, caCertificate: CA, ...this.#options.agents },
+        { kinds: allKinds, authority: fixedAuthority(CA), ...this.#options.agents },
       ),
     ];
     const started = new Map<string, ActorRef<never>>();

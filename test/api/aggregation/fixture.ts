@@ -13,6 +13,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import type { APIServiceSpec } from '../../../src/resources/generated/kinds.ts';
 import { allKinds as kinds } from '../../../src/resources/registry.ts';
 import { CONFIG_MAP, ExtensionServer, WARDLE } from '../../support/extension-server.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { type Harness, type HarnessOptions, startServer } from '../http/harness.ts';
 
 export const flundersIn = (namespace: string) => `${WARDLE}/namespaces/${namespace}/flunders`;
@@ -79,7 +80,10 @@ async function lead(t: Test, { store, verbs, authorizer, aggregator }: Harness) 
   const client = createLocalClient({ ...common, store, verbs, authorizer, kinds }, admin);
   const system = createActorSystem(common, { node: 'test' });
   await store.claimFence(CLUSTER_FENCE, 1);
-  const all = createControllers({ ...common, client }, { kinds, caCertificate: '', aggregator });
+  const all = createControllers(
+    { ...common, client },
+    { kinds, authority: fixedAuthority(''), aggregator },
+  );
   t.teardown(async () => {
     await system.shutdown();
     client.stop();

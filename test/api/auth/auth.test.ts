@@ -274,7 +274,7 @@ t.test('tokens: from a file, as bearer token or WebSocket subprotocol', async (t
   const lookups = [readTokenFile(`${token},bot,7,"g"`)];
   const authenticator = createAuthenticator(
     { clock: systemClock, serviceAccounts, lookups },
-    { authorityPems: [] },
+    { authorityPems: () => [] },
   );
   const request = (headers: object) =>
     ({ headers, socket: {} }) as Parameters<typeof authenticator.authenticate>[0];

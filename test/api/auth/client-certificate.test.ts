@@ -10,7 +10,8 @@ t.test('client certificates: each is verified once, and only until it expires', 
   const subject = { name: 'jane', groups: ['admins'] };
   const [valid, forged] = [await issueClient(ours, subject), await issueClient(foreign, subject)];
   const clock = new VirtualClock(Date.now());
-  const certificates = new ClientCertificates([ours.certificatePem], clock);
+  const authorityPems = [ours.certificatePem];
+  const certificates = new ClientCertificates(() => authorityPems, clock);
   const connect = ({ certificatePem }: typeof valid) => {
     const getPeerX509Certificate = () => new X509Certificate(certificatePem);
     return certificates.userOf({ getPeerX509Certificate } as TLSSocket);
@@ -29,7 +30,7 @@ t.test('client certificates: only a clock that is set refuses one as too early',
   const { certificatePem } = await issueClient(authority, { name: 'jane', groups: [] }, { clock });
   const socket = { getPeerX509Certificate: () => new X509Certificate(certificatePem) } as TLSSocket;
   const at = (ms: number) =>
-    new ClientCertificates([authority.certificatePem], new VirtualClock(ms));
+    new ClientCertificates(() => [authority.certificatePem], new VirtualClock(ms));
   t.match(at(0).userOf(socket), { name: 'jane' });
   t.equal(at(Date.now()).userOf(socket), 'rejected');
   t.match(at(Date.now()).periodFault(socket), 'is not valid before');

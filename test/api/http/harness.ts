@@ -171,9 +171,11 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     ...rest
   } = options;
   const store = beside?.store ?? createLocalStore();
-  const keys = beside?.keys ?? replicatedTokenKeys(store, await createTokenKey());
+  const generations = [{ tokenKeyPem: await createTokenKey() }];
+  const keys = beside?.keys ?? replicatedTokenKeys(store, () => generations);
   certificates ??= issueCertificates();
   const { authority, admin, serving } = await certificates;
+  const authorityPems = [authority.certificatePem];
   const tokens = createServiceAccountTokens(
     { clock: systemClock, live: createLiveObjects(store, systemClock) },
     { keys },
@@ -210,12 +212,12 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       serviceAccounts: tokens,
       lookups: [bootstrapTokens(store, systemClock), ...lookups, ...(gate ? [gate.lookup] : [])],
     },
-    { authorityPems: [authority.certificatePem] },
+    { authorityPems: () => authorityPems },
   );
   const builtIn = [...allKinds, ...(usage === undefined ? [] : usageKinds({ usage, store }))];
   const aggregator = new Aggregator({
     store,
-    authority,
+    authorities: () => [authority],
     kinds: allKinds,
     clock: systemClock,
     random: seededRandom(1),

@@ -16,6 +16,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { allKinds } from '../../../src/resources/registry.ts';
 import { CA, FakeNodes, node } from '../../agents/cluster/support.ts';
 import { type Harness, type HarnessOptions, startServer } from '../../api/http/harness.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { startBrowser, type TestBrowser } from './browser.ts';
 
 export type ConsoleOptions = {
@@ -125,7 +126,7 @@ async function startControllers(t: Test, { store, verbs }: Harness, options: Con
   const deps = { ...common, client, ...(journal && { journal }) };
   const all = [
     ...(deps.journal ? [createJournalController(deps, deps.journal)] : []),
-    ...createControllers(deps, { kinds: allKinds, caCertificate: CA }),
+    ...createControllers(deps, { kinds: allKinds, authority: fixedAuthority(CA) }),
   ];
   for (const name of names) {
     const controller = all.find((one) => one.name === name);

@@ -6,7 +6,12 @@ import t, { type Test } from 'tap';
 import { parse } from 'yaml';
 import { maybeExtendAuthority } from '../../../src/api/auth/extend-authority.ts';
 import { kubeconfigText } from '../../../src/api/auth/kubeconfig.ts';
-import { createAuthority, issueClient, type KeyPair } from '../../../src/api/auth/pki.ts';
+import {
+  createAuthority,
+  crossSign,
+  issueClient,
+  type KeyPair,
+} from '../../../src/api/auth/pki.ts';
 import { dataPaths } from '../../../src/data-directory/data-dir.ts';
 import { changeKubeconfig } from '../../../src/host/kubeconfig/kubeconfig-file.ts';
 import {
@@ -41,7 +46,9 @@ async function renewAfter(dataDir: string, days: number): Promise<string[]> {
   });
   const clock = new VirtualClock(Date.now() + days * DAY_MS);
   const issue = async () => textOf(authority, freshPair, 'https://other.example');
-  await maybeRenewKubeconfigs({ clock, log, issue, signal: new AbortController().signal }, dataDir);
+  const unchanged = { bundle: ended.certificatePem, links: [] };
+  const { signal } = new AbortController();
+  await maybeRenewKubeconfigs({ clock, log, issue, authority: unchanged, signal }, dataDir);
   return errors;
 }
 
@@ -95,6 +102,31 @@ t.test("kubeconfig renewal: a file without the administrator's key gets none", a
   await writeFile(path, 'no kubeconfig');
   t.match(await renewAfter(dataDir, 31), [/named cannot be changed as a kubeconfig/]);
 });
+
+t.test(
+  'kubeconfig renewal: a context follows its CA to the next one, and to no other',
+  async (t) => {
+    const [dataDir, home] = [t.testdir(), await homeOfUser(t)];
+    const { path } = await mergeForUser(dataDir, textOf(authority, freshPair));
+    const next = await createAuthority({ commonName: 'next' });
+    const text = textOf(next, await issueClient(next, ADMIN));
+    const rotate = (links: readonly string[]) =>
+      maybeRenewKubeconfigs(
+        {
+          ...{ clock: new VirtualClock(Date.now()), log: silentLogger, issue: async () => text },
+          authority: { bundle: next.certificatePem, links },
+          signal: new AbortController().signal,
+        },
+        dataDir,
+      );
+    await rotate([await crossSign(await createAuthority(), next.certificatePem)]);
+    t.strictSame(await read(path), renewed, 'the machine has joined another cluster');
+    await rotate([await crossSign(authority, next.certificatePem)]);
+    t.strictSame(await read(path), parse(text));
+    await removeMergedContexts(dataDir);
+    await t.rejects(stat(`${home}/.kube/config`), { code: 'ENOENT' }, 'a reset still finds it');
+  },
+);
 
 t.test('kubeconfig renewal: a group keeps its access to the file', async (t) => {
   const [dataDir, home] = [t.testdir(), await homeOfUser(t)];

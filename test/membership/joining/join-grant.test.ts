@@ -12,6 +12,7 @@ import {
 } from '../../../src/membership/members.ts';
 import { addFamily } from '../../../src/membership/second-family.ts';
 import { createLocalStore } from '../../support/local-store.ts';
+import { put } from '../../support/store-values.ts';
 
 const MEMBER = { peer: 'p1', node: 'node1', api: '10.0.0.1:6443', addresses: ['/ip4/10.0.0.1'] };
 const GRANT = {
@@ -33,13 +34,17 @@ const REQUEST = {
   levels: { min: 1, max: 2 },
 };
 
+const withToken = (peer: string) => ({ peer, tokenId: 't' });
+
 function cluster() {
   const added: string[] = [];
   const store = createLocalStore();
+  void store.transact({ checks: [], operations: [put('/skein/join-tokens//t', {})] });
   const alive = new Set<string>();
   const spared = { fault: undefined as SkeinError | undefined };
   const components = {
     cluster: CLUSTER,
+    keyring: { keys: CLUSTER },
     store,
     consensus: {
       addMember: async (peer: string) => void added.push(peer),
@@ -57,6 +62,44 @@ function cluster() {
 
 t.test('join: a parsed grant equals the issued one', async (t) => {
   t.strictSame(parseGrant({ ...GRANT, further: 'field' }), GRANT);
+});
+
+t.test('join: a token that was revoked during the exchange admits nobody', async (t) => {
+  const { components, store, added } = cluster();
+  await t.rejects(acceptJoin(components, { peer: 'p2', tokenId: 'revoked' }, REQUEST), {
+    code: 'not-admitted',
+    message: /the token has been revoked/,
+  });
+  t.strictSame([readMembers(store), added], [[], []]);
+});
+
+t.test('join: a node that is removed while it joins gets no keys', async (t) => {
+  const { components, store } = cluster();
+  const consensus = {
+    ...components.consensus,
+    addMember: (peer: string) => deleteMember(store, peer),
+  };
+  await t.rejects(acceptJoin({ ...components, consensus }, withToken('p2'), REQUEST), {
+    code: 'not-admitted',
+    message: /node2 was removed as it joined/,
+  });
+});
+
+t.test('join: a grant with a malformed rotation is refused with the field', async (t) => {
+  const rotation = { generation: 1, phase: 'drop', formerSecretsKeys: [] };
+  t.strictSame(parseGrant({ ...GRANT, rotation }), { ...GRANT, rotation });
+  const faults = [
+    ['generation', { generation: 0 }],
+    ['phase', { phase: 'over' }],
+    ['previous', { phase: 'trust' }],
+    ['formerSecretsKeys', { formerSecretsKeys: ['no key'] }],
+  ] as const;
+  for (const [name, fault] of faults) {
+    t.throws(() => parseGrant({ ...GRANT, rotation: { ...rotation, ...fault } }), {
+      code: 'not-admitted',
+      message: new RegExp(`"rotation.${name}"`),
+    });
+  }
 });
 
 t.test('join: an incomplete grant is refused with the missing field', async (t) => {
@@ -94,7 +137,10 @@ t.test('join: garbage from the network is an ordinary refusal, never a crash', a
   const { components, store } = cluster();
   await fc.assert(
     fc.asyncProperty(fc.anything(), async (value) => {
-      const verdict = await acceptJoin(components, 'p9', value).then(() => 'taken', refusal);
+      const verdict = await acceptJoin(components, withToken('p9'), value).then(
+        () => 'taken',
+        refusal,
+      );
       return verdict === 'refused';
     }),
   );
@@ -106,7 +152,7 @@ t.test(
   async (t) => {
     const { added, store, components } = cluster();
     await putMember(store, MEMBER);
-    const grant = await acceptJoin(components, 'p2', REQUEST);
+    const grant = await acceptJoin(components, withToken('p2'), REQUEST);
     t.strictSame(added, ['p2']);
     t.strictSame(
       readMembers(store).map(({ peer, node }) => `${peer} ${node}`),
@@ -119,28 +165,28 @@ t.test(
 
 t.test('join: a retry after a lost response adds no second member', async (t) => {
   const { added, store, components } = cluster();
-  await acceptJoin(components, 'p2', REQUEST);
-  await acceptJoin(components, 'p2', REQUEST);
+  await acceptJoin(components, withToken('p2'), REQUEST);
+  await acceptJoin(components, withToken('p2'), REQUEST);
   t.equal(readMembers(store).length, 1);
   t.strictSame(added, ['p2', 'p2'], 'the group takes it as done');
 });
 
 t.test('join: a name that is taken is refused with the remedy', async (t) => {
   const { added, components, alive, spared } = cluster();
-  await acceptJoin(components, 'p2', REQUEST);
+  await acceptJoin(components, withToken('p2'), REQUEST);
   const elsewhere = { ...REQUEST, api: '10.0.0.7:6443' };
-  await t.rejects(acceptJoin(components, 'p3', elsewhere), {
+  await t.rejects(acceptJoin(components, withToken('p3'), elsewhere), {
     code: 'not-admitted',
     message: /has a node "node2" already .*another machine.*--node-name.*skein remove node2/,
   });
   alive.add('p2');
-  await t.rejects(acceptJoin(components, 'p3', { ...elsewhere, former: 'p2' }), {
+  await t.rejects(acceptJoin(components, withToken('p3'), { ...elsewhere, former: 'p2' }), {
     code: 'not-admitted',
     message: /and it is running/,
   });
   alive.clear();
   spared.fault = new SkeinError('config-invalid', 'node2 cannot be removed: only 1 of 2');
-  await t.rejects(acceptJoin(components, 'p3', REQUEST), {
+  await t.rejects(acceptJoin(components, withToken('p3'), REQUEST), {
     code: 'not-admitted',
     message: /node2 cannot be removed: only 1 of 2/,
   });
@@ -153,8 +199,8 @@ for (const [what, request] of [
 ] as const) {
   t.test(`join: a machine that lost its data takes its old place if it ${what}`, async (t) => {
     const { added, store, components } = cluster();
-    await acceptJoin(components, 'p2', REQUEST);
-    const grant = await acceptJoin(components, 'p3', request);
+    await acceptJoin(components, withToken('p2'), REQUEST);
+    const grant = await acceptJoin(components, withToken('p3'), request);
     t.strictSame(
       grant.members.map(({ peer, node }) => `${peer} ${node}`),
       ['p3 node2'],
@@ -170,7 +216,7 @@ t.test(
   async (t) => {
     const { components, store } = cluster();
     for (const levels of [undefined, { min: 1, max: 1 }, 'x']) {
-      await t.rejects(acceptJoin(components, 'p2', { ...REQUEST, levels }), {
+      await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, levels }), {
         code: 'not-admitted',
         message:
           /feature level 2 .*\(1\) understands levels 1 to 1: start this node with a version/,
@@ -183,7 +229,7 @@ t.test(
 t.test('join: an invalid node name is refused', async (t) => {
   const { components, store } = cluster();
   for (const node of ['Node2', 'a/b', '../x', 'a..b', 'x'.repeat(64)]) {
-    await t.rejects(acceptJoin(components, 'p2', { ...REQUEST, node }), {
+    await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, node }), {
       code: 'not-admitted',
       message: /RFC 1123/,
     });
@@ -194,7 +240,7 @@ t.test('join: an invalid node name is refused', async (t) => {
 t.test('join: too many or too long addresses are refused', async (t) => {
   const { components } = cluster();
   for (const addresses of [Array(33).fill('/ip4/1.2.3.4'), ['x'.repeat(257)], [7], 'x']) {
-    await t.rejects(acceptJoin(components, 'p2', { ...REQUEST, addresses }), {
+    await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, addresses }), {
       code: 'not-admitted',
     });
   }
@@ -204,5 +250,5 @@ t.test('join: the grant has a family that was added since this node started', as
   const { components } = cluster();
   const consensus = { levels: () => ({ level: 3, members: new Map() }) };
   const cidrs = await addFamily({ ...components, consensus, nodes: [] }, {});
-  t.has(parseGrant(await acceptJoin(components, 'p2', REQUEST)), cidrs);
+  t.has(parseGrant(await acceptJoin(components, withToken('p2'), REQUEST)), cidrs);
 });

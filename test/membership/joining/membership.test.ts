@@ -8,6 +8,7 @@ import {
   type MemberRecord,
   readClusterFile,
 } from '../../../src/data-directory/data-dir.ts';
+import { Keyring } from '../../../src/encryption/keyring.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -87,6 +88,7 @@ async function world(t: Test, options: WorldOptions = {}) {
     core: {
       nodeAddresses: ['10.0.0.1'],
       cluster,
+      keyring: new Keyring(cluster),
       mesh: mesh as unknown as JoinableMesh,
       store: {
         ...store,

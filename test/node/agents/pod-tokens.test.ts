@@ -22,6 +22,7 @@ function world(answer: () => Promise<{ token: string; expiresAtMs: number }>) {
   const tokens = podTokens({
     client: client as unknown as Client,
     issuer: {
+      issuer: { name: 'issuer', publicKeys: () => [] },
       issue: async (request) => {
         issued.push(request);
         return { token: 'own', expirationTimestamp: '2020-01-01T01:00:00Z', audiences: [] };

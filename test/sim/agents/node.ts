@@ -12,6 +12,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MemoryNftables } from '../../agents/node/common/nftables/memory-nftables.ts';
 import type { TestProxy } from '../../agents/node/proxy/test-proxy.ts';
+import { fixedAuthority } from '../../support/fixed-authority.ts';
 import { type Process, traceLogger } from '../machine/process.ts';
 import type { World } from '../world/world.ts';
 import type { AgentDoors } from './doors.ts';
@@ -92,7 +93,7 @@ export class SimNode {
       { client: this.client, clock, random, logger },
       {
         kinds: doors.allKinds,
-        caCertificate: 'none',
+        authority: fixedAuthority('none'),
         kubernetesService: { serviceIp: '10.96.0.1', apiPort: 6443 },
         nodeIpam: { clusterCidrs: [CLUSTER_CIDR] },
         nodeLifecycle: { defaultTolerationSeconds: TOLERATION_SECONDS, liveness },

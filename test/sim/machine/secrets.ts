@@ -33,7 +33,10 @@ export type KeeperComponents = {
 export function keepSecrets({ product, state, ...components }: KeeperComponents): SecretsAtRest {
   const clusterKey = product.ClusterKey.fromAuthority(AUTHORITY);
   const { encryption } = state;
-  return new product.SecretsAtRest({ ...components, encryption, clusterKey }, { takeOver: true });
+  return new product.SecretsAtRest(
+    { ...components, encryption, keyring: { clusterKey } },
+    { takeOver: true },
+  );
 }
 
 /** Returns the current objects in `state` that must be encrypted. */

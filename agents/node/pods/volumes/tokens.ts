@@ -1,4 +1,7 @@
-/** The token manager: caches service account tokens and refreshes them before they expire. */
+/**
+ * The token manager: caches service account tokens and refreshes them before they expire,
+ * and when the signing key has changed.
+ */
 
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Pod, Volume } from '../../../common/kinds.ts';
@@ -7,6 +10,7 @@ import type { Tokens } from './payload.ts';
 
 type CachedToken = {
   readonly token: string;
+  readonly keyId: string | undefined;
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
 };
@@ -51,7 +55,8 @@ export class TokenManager {
     const { key, audience, expirationSeconds = EXPIRATION_SECONDS } = wanted;
     const cache = this.#ofPod(pod);
     const cached = cache.get(key);
-    if (cached && this.#fresh(cached)) return cached;
+    const keyId = this.#tokens.keyId?.();
+    if (cached && cached.keyId === keyId && this.#fresh(cached)) return cached;
     try {
       const issued = await this.#tokens.create(
         {
@@ -63,7 +68,7 @@ export class TokenManager {
         },
         signal,
       );
-      const fresh = { ...issued, issuedAtMs: this.#clock.nowMs() };
+      const fresh = { ...issued, keyId, issuedAtMs: this.#clock.nowMs() };
       cache.set(key, fresh);
       return fresh;
     } catch (error) {

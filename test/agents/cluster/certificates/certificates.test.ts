@@ -22,7 +22,7 @@ async function start(t: Test, permitted: readonly string[] = []) {
     }),
     rulesOf: () => ({ resourceRules: [], nonResourceRules: [] }),
   };
-  const agents = { certificateSigner: certificateSigner(file, authorizer) };
+  const agents = { certificateSigner: certificateSigner(() => file, authorizer) };
   const cluster = await TestCluster.start({ agents });
   t.teardown(() => cluster.stop());
   await cluster.lead('certificates');

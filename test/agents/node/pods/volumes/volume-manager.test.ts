@@ -112,6 +112,18 @@ t.test('volumes: only the pod’s user can read a token', async (t) => {
   t.match(of({ securityContext: { fsGroup: 7 } }), { mode: 0o640, gid: 7 });
 });
 
+t.test('volumes: a token is replaced when the signing key has changed', async (t) => {
+  let key = 'old';
+  const keeper = new TokenManager(
+    { keyId: () => key, create: async () => ({ token: `of ${key}`, expiresAtMs: 3_600_000 }) },
+    new VirtualClock(0),
+  );
+  const token = async () => (await keeper.tokenFor(pod(), { key: 'token' }, signal)).token;
+  t.equal(await token(), 'of old');
+  key = 'new';
+  t.equal(await token(), 'of new');
+});
+
 t.test('volumes: tokens are refreshed in time, and kept if that fails', async (t) => {
   const clock = new VirtualClock();
   const requests: TokenRequest[] = [];
