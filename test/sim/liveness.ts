@@ -5,6 +5,7 @@
  */
 
 import type { NodeId } from '../../raft/types.ts';
+import { stageOf } from '../../src/encryption/key-set.ts';
 import type { Random } from '../../src/lib/random.ts';
 import type { Checkers } from './checkers/checkers.ts';
 import { parseConfig } from './checkers/history.ts';
@@ -35,6 +36,8 @@ const ELECTIONS_MAX = 60;
 const ENTRY_MS = 60;
 /** Longest timeout of a request or a transfer in the product before it is retried. */
 const WAITS_MS = 20_000;
+/** A new leader's clock may be behind by five minutes, and it may ask only once a minute. */
+const ROTATION_MS = 360_000;
 /** Longest start of a process. */
 const STAND_STILL_MS = 5_000;
 
@@ -118,6 +121,7 @@ async function settle(components: LivenessComponents, core: Set<NodeId>): Promis
   if (!(await runUntil(() => clients.every((client) => client.idle), limitOf(components)))) {
     fail(components, core, 'every request of a client is answered');
   }
+  await requireRotated(components, core);
   const alike = () => whatDiffers(components, core) === undefined;
   if (!(await runUntil(alike, limitOf(components)))) {
     fail(components, core, `members converge: ${whatDiffers(components, core)}`);
@@ -129,6 +133,23 @@ async function settle(components: LivenessComponents, core: Set<NodeId>): Promis
     const facts = { member: process.id, difference, applied };
     checkers.fail('writes survive', 'the state is that of the committed history', facts);
   }
+}
+
+/** Requires that the newest rotation ends, with all healthy members on the new keys. */
+async function requireRotated(components: LivenessComponents, core: Set<NodeId>): Promise<void> {
+  const { checkers, runUntil } = components;
+  const unfinished = () => {
+    const { voters, learners } = parseConfig(checkers.history.lastConfig.what);
+    const stages = processesOf(components, core).flatMap(({ id, keyring }) =>
+      keyring && [...voters, ...learners].includes(id)
+        ? [[id, stageOf(keyring.keys)] as const]
+        : [],
+    );
+    return checkers.rotation.unfinished(new Map(stages));
+  };
+  const isOver = () => unfinished() === undefined;
+  if (isOver() || (await runUntil(isOver, limitOf(components) + ROTATION_MS))) return;
+  fail(components, core, `a rotation ends: ${unfinished()}`);
 }
 
 function whatDiffers(components: LivenessComponents, core: Set<NodeId>): string | undefined {

@@ -7,6 +7,7 @@
 import { clusterMutants } from './agents/mutants.ts';
 import type { ClusterOptions } from './agents/swarm.ts';
 import type { CheckerName } from './checkers/failing.ts';
+import { rotationMutants } from './rotation-mutants.ts';
 import type { Edit } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
 import { themeOfElections, themeOfSnapshots } from './world/swarm.ts';
@@ -473,5 +474,6 @@ export const mutants: readonly Mutant[] = [
       'encryption: undefined,',
     ]),
   ),
+  ...rotationMutants.map(amidKeys),
   ...clusterMutants,
 ];

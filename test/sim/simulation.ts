@@ -3,6 +3,7 @@
  */
 
 import type { NodeId, SnapshotMeta } from '../../raft/types.ts';
+import { OUR_LEVELS } from '../../src/consensus/versions.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { Checkers } from './checkers/checkers.ts';
 import type { CheckerName } from './checkers/failing.ts';
@@ -12,6 +13,7 @@ import { Client, groupPrefix } from './clients/client.ts';
 import { Flood } from './clients/flood.ts';
 import { hostSingleton } from './clients/singleton.ts';
 import { Watcher } from './clients/watcher.ts';
+import { KeyOperator } from './faults/key-operator.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { Operator } from './faults/operator.ts';
 import { found, foundingOf } from './founding.ts';
@@ -25,7 +27,7 @@ import { SimNetwork } from './machine/network.ts';
 import type { Product } from './world/product.ts';
 import { realProduct } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
-import { drawSwarm, withinBoundsOfLeases } from './world/swarm.ts';
+import { drawSwarm, isEncrypted, withinBoundsOfLeases } from './world/swarm.ts';
 import { performIn, Turns } from './world/turns.ts';
 import type { TraceSink } from './world/world.ts';
 import { CheckFailure, World } from './world/world.ts';
@@ -105,7 +107,9 @@ class Run {
     this.#options = swarm;
     const { founders, foundedAlone } = swarm;
     const voters = Array.from({ length: foundedAlone ? 1 : founders }, (_, at) => `n${at + 1}`);
-    this.#founding = foundingOf(voters);
+    // Under faults the level rises late or never, and a rotation needs the newest.
+    const isNewest = isEncrypted(swarm) && swarm.releases.olds === 0;
+    this.#founding = { ...foundingOf(voters), ...(isNewest && { level: OUR_LEVELS.max }) };
     const hosts = this.#hosts;
     this.checkers = new Checkers({
       world,
@@ -153,7 +157,11 @@ class Run {
       return new Watcher(`w${at + 1}`, { ...shared, random: random.fork(), prefix });
     });
     const flood = new Flood({ ...shared, random: random.fork() });
+    const keyOperator = isEncrypted(options)
+      ? new KeyOperator({ world, hosts, checkers, options, random: random.fork() })
+      : undefined;
     this.#nemesis.start();
+    keyOperator?.start();
     this.#operator.start();
     flood.start();
     for (const client of clients) client.start();
@@ -161,6 +169,7 @@ class Run {
     await this.#turns.until(() => false, options.faultyMs);
     this.#nemesis.end();
     this.#operator.end();
+    keyOperator?.end();
     flood.end();
     await requireLiveness({
       ...{ world, hosts, checkers, clients, options, network: this.#network },
@@ -191,7 +200,11 @@ class Run {
   #join(): NodeId {
     const id = `n${this.#hosts.size + 1}`;
     this.#world.count('join');
-    this.#host(id).start();
+    const keyring = [...this.#hosts.values()].find(({ up }) => up)?.process?.keyring;
+    const host = this.#host(id);
+    // Every other one has a grant, which is newer than the log; the rest have to catch up.
+    if (keyring && this.#hosts.size % 2 === 0) host.keyFile.keys = keyring.keys;
+    host.start();
     return id;
   }
 

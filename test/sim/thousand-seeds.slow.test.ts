@@ -82,6 +82,11 @@ const EXPECTED = [
   'rollback',
   'partition leader',
   'key enable',
+  'rotation start',
+  'rotation finish',
+  'rotation revoke',
+  'guest joined',
+  'guest removed',
 ];
 
 t.test(`sim: the product violates no law and recovers under ${SEEDS} seeds`, async (t) => {

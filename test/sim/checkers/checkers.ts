@@ -22,6 +22,7 @@ import { History } from './history.ts';
 import { LogCheckers, type LogCheckersComponents } from './logs.ts';
 import type { Observed } from './observed.ts';
 import { ProposalCheckers } from './proposals.ts';
+import { RotationCheckers } from './rotation.ts';
 import { WatchCheckers } from './watches.ts';
 
 export type CheckersComponents = {
@@ -38,6 +39,7 @@ export class Checkers {
   readonly elections: ElectionCheckers;
   readonly applied: AppliedCheckers;
   readonly proposals: ProposalCheckers;
+  readonly rotation: RotationCheckers;
   readonly watches: WatchCheckers;
   readonly #logs: LogCheckers;
 
@@ -51,8 +53,11 @@ export class Checkers {
     this.applied = new AppliedCheckers(fail, history);
     this.proposals = new ProposalCheckers(fail);
     this.watches = new WatchCheckers(fail, history);
-    const committed: LogCheckersComponents['committed'] = (index, outcome) =>
+    this.rotation = new RotationCheckers(fail);
+    const committed: LogCheckersComponents['committed'] = (index, outcome) => {
       this.proposals.committed(index, outcome);
+      this.rotation.committed(index, outcome);
+    };
     this.#logs = new LogCheckers({ fail, history, elections: this.elections, committed, holds });
   }
 

@@ -3,27 +3,31 @@
  * encrypted, and how they are decrypted.
  */
 
-import { ClusterKey, type WrappedKey } from '../../../src/encryption/cluster-key.ts';
+import type { WrappedKey } from '../../../src/encryption/cluster-key.ts';
 import type { DataKey } from '../../../src/encryption/data-key.ts';
+import { openEnvelope } from '../../../src/encryption/envelope.ts';
+import { clusterKeyOf } from '../../../src/encryption/key-set.ts';
+import type { EncryptionRecord } from '../../../src/encryption/record.ts';
 import type { Command } from '../../../src/store/commands.ts';
 import type { Operation } from '../../../src/store/types.ts';
+import { FIRST_KEYS, identityOf } from '../world/identities.ts';
 
 type Transaction = Extract<Command, { readonly kind: 'transaction' }>;
 
 /** The key of the encryption record. */
 export const ENCRYPTION_RECORD_KEY = '/skein/sealing//record';
-/** Every member of a simulated cluster derives the cluster key from this text. */
-export const AUTHORITY = 'simulation';
 
 /** The current encryption record and its effects. */
 export class EncryptionModel {
-  readonly #clusterKey = ClusterKey.fromAuthority(AUTHORITY);
+  #clusterKey = clusterKeyOf(FIRST_KEYS);
   #key: DataKey | undefined;
   #prefixes: readonly string[] = [];
 
   /** Makes `record` the current one. */
   adopt(record: string): void {
-    const { key } = JSON.parse(record) as { readonly key: WrappedKey | null };
+    const { key, envelope } = JSON.parse(record) as EncryptionRecord;
+    const keys = envelope && openEnvelope(envelope, identityOf('n1'));
+    if (keys) this.#clusterKey = clusterKeyOf(JSON.parse(keys.toString()));
     this.#key = key === null ? undefined : this.#clusterKey.unwrap(key);
     this.#prefixes = encryptedPrefixes(record);
   }

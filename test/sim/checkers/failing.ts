@@ -21,6 +21,7 @@ export const checkerNames = [
   'reads',
   'watches',
   'fencing',
+  'rotation',
   'linearizability',
   'durability',
   'liveness',

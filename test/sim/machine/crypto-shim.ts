@@ -13,3 +13,6 @@ export function randomBytes(size: number): Buffer {
   for (let at = 0; at + 4 <= size; at += 4) bytes.writeUInt32LE(randomInt(), at);
   return bytes;
 }
+
+/** Replaces node:crypto's. */
+export const randomUUID = (): string => randomBytes(16).toString('hex');

@@ -8,6 +8,7 @@ import type { NodeId } from '../../../raft/types.ts';
 import { FIRST_LEVELS, type LevelRange, OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Checkers } from '../checkers/checkers.ts';
+import { FIRST_KEYS } from '../world/identities.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
 import { exponential } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';
@@ -15,6 +16,7 @@ import type { Connections } from './connections.ts';
 import { SimDisk } from './disk.ts';
 import type { SimNetwork } from './network.ts';
 import { Process, type Services } from './process.ts';
+import type { KeyFile } from './secrets.ts';
 
 export type HostComponents = {
   readonly world: World;
@@ -44,6 +46,7 @@ const RESTART_MS = 100;
 export class Host {
   readonly id: NodeId;
   readonly disk: SimDisk;
+  readonly keyFile: KeyFile = { keys: FIRST_KEYS };
   readonly #components: HostComponents;
   readonly #rate: number;
   #process: Process | undefined;
@@ -100,6 +103,7 @@ export class Host {
     world.trace(this.id, 'start', `incarnation=${this.#incarnation} release=${this.#release}`);
     const process = new Process(this.id, this.#incarnation++, {
       ...{ world, random, network, connections, checkers, options: swarm, disk: this.disk },
+      keyFile: this.keyFile,
       clock: {
         rate: this.#rate,
         wallErrorMs: () => this.#wallErrorMs,

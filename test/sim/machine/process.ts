@@ -19,23 +19,22 @@ import type {
 import { decodeMessages } from '../../../src/consensus/message-codec.ts';
 import type { Consensus, StateMachine } from '../../../src/consensus/types.ts';
 import type { LevelRange } from '../../../src/consensus/versions.ts';
+import type { Keyring } from '../../../src/encryption/keyring.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { crc32c } from '../../../src/lib/crc32c.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MeshStream } from '../../../src/mesh/types.ts';
-import type { SecretsAtRest } from '../../../src/rotation/secrets-at-rest.ts';
 import type { CommandResult } from '../../../src/store/commands.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Store } from '../../../src/store/types.ts';
 import type { Checkers } from '../checkers/checkers.ts';
-import { AUTHORITY } from '../checkers/encryption-model.ts';
 import { isCommand } from '../checkers/history.ts';
 import type { Observed } from '../checkers/observed.ts';
 import { LogView } from '../world/log-view.ts';
 import { momentOf } from '../world/moments.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
-import { exponential } from '../world/swarm.ts';
+import { exponential, isEncrypted } from '../world/swarm.ts';
 import type { TurnTaker, World } from '../world/world.ts';
 import { type ClockComponents, processClock } from './clock.ts';
 import type { Connections } from './connections.ts';
@@ -43,7 +42,13 @@ import type { SimDisk } from './disk.ts';
 import { SimMesh } from './mesh.ts';
 import type { SimNetwork } from './network.ts';
 import { observedCore } from './observed-core.ts';
-import { encryptedObjects, keepSecrets } from './secrets.ts';
+import {
+  encryptedObjects,
+  type Keepers,
+  type KeyFile,
+  keepSecrets,
+  openKeyring,
+} from './secrets.ts';
 import type { StreamOwner } from './stream.ts';
 import { threadPorts } from './thread-ports.ts';
 
@@ -55,6 +60,7 @@ export type ProcessComponents = {
   readonly checkers: Checkers;
   readonly options: SwarmOptions;
   readonly disk: SimDisk;
+  readonly keyFile: KeyFile;
   readonly clock: Pick<ClockComponents, 'rate' | 'wallErrorMs' | 'sleptMs'>;
   /** The feature levels that this release supports. */
   readonly levels: { readonly understood: LevelRange; readonly product: string };
@@ -64,13 +70,8 @@ export type ProcessComponents = {
   readonly ready: (process: Process) => void;
 };
 
-/** The services of a started process. */
-export type Services = {
-  readonly consensus: Consensus;
-  readonly store: Store;
-  /** Undefined without encryption at rest. */
-  readonly secrets: SecretsAtRest | undefined;
-};
+/** The services of a started process; the keepers only with encryption at rest. */
+export type Services = Partial<Keepers> & { readonly consensus: Consensus; readonly store: Store };
 
 /** A checksum of the whole state is computed at every multiple of this index. */
 const DIGEST_EVERY = 8;
@@ -81,6 +82,8 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   readonly self: NodeId;
   readonly incarnation: number;
   readonly state: StoreState;
+  /** Undefined without encryption at rest. */
+  readonly keyring: Keyring | undefined;
   readonly mesh: SimMesh;
   readonly clock: Clock;
   log = new LogView();
@@ -100,7 +103,6 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   #busyUntilMs = 0;
   #wakeDue = false;
   readonly #pending: Entry[] = [];
-  readonly #isEncrypted: boolean;
   #applied = 0;
   #appliedEntry = 0;
   #installing: SnapshotMeta | undefined;
@@ -108,19 +110,21 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   #committed = 0;
 
   constructor(id: NodeId, incarnation: number, components: ProcessComponents) {
-    const { world, network, connections, options, random } = components;
+    const { world, network, connections, options, random, checkers } = components;
     this.id = id;
     this.self = id;
     this.incarnation = incarnation;
     this.#components = components;
-    const { StoreState, ClusterKey } = world.product;
-    this.#isEncrypted = options.keyChangeEveryMs < Number.POSITIVE_INFINITY;
-    this.state = new StoreState({
-      historyEventsMax: options.historyEvents,
-      ...(this.#isEncrypted && { clusterKey: ClusterKey.fromAuthority(AUTHORITY) }),
-    });
+    const { product } = world;
     const clock = this.#processClock();
     this.clock = clock;
+    this.keyring = isEncrypted(options)
+      ? openKeyring(id, { product, checkers, clock, file: components.keyFile })
+      : undefined;
+    this.state = new product.StoreState({
+      historyEventsMax: options.historyEvents,
+      ...(this.keyring && { clusterKey: this.keyring }),
+    });
     this.mesh = new SimMesh({ world, network, connections, clock, owner: this });
     this.turn(() => void this.#boot(clock, random.fork()));
   }
@@ -328,11 +332,10 @@ export class Process implements StreamOwner, TurnTaker, Observed {
         },
         { clientId: `${this.id}.${this.incarnation}` },
       );
-      const parts = { ...{ product, consensus, store, clock, random }, log: logger };
-      const secrets = this.#isEncrypted
-        ? keepSecrets({ ...parts, mesh: this.mesh, state: this.state })
-        : undefined;
-      this.#services = { consensus, store, secrets };
+      const { keyring, mesh, state } = this;
+      const parts = { ...{ product, checkers, consensus, store, clock, random }, log: logger };
+      const keepers = keyring && keepSecrets({ ...parts, keyring, mesh, state });
+      this.#services = { consensus, store, ...keepers };
       this.#components.ready(this);
     } catch (error) {
       ends(this, error);
@@ -377,7 +380,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
 
   /** The view is taken now; reading it takes no virtual time. */
   async #digest(index: number): Promise<void> {
-    const encrypted = this.#isEncrypted ? encryptedObjects(this.state) : [];
+    const encrypted = this.keyring ? encryptedObjects(this.state) : [];
     const source = this.state.snapshot();
     const chunks: Buffer[] = [];
     for await (const chunk of source.chunks()) chunks.push(Buffer.from(chunk));

@@ -12,10 +12,15 @@ import type * as fileStorage from '../../../src/consensus/file-storage.ts';
 import type * as consensusRelay from '../../../src/consensus/relay/consensus-relay.ts';
 import type * as machineRelay from '../../../src/consensus/relay/machine-relay.ts';
 import type * as relayedConsensus from '../../../src/consensus/relay/relayed-consensus.ts';
-import type * as clusterKey from '../../../src/encryption/cluster-key.ts';
+import type * as keyring from '../../../src/encryption/keyring.ts';
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
 import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
+import type * as joinGrant from '../../../src/membership/joining/join-grant.ts';
+import type * as joinTokens from '../../../src/membership/joining/join-tokens.ts';
+import type * as members from '../../../src/membership/members.ts';
+import type * as keyRotation from '../../../src/rotation/key-rotation.ts';
+import type * as rotationRecord from '../../../src/rotation/record.ts';
 import type * as secrets from '../../../src/rotation/secrets-at-rest.ts';
 import type * as replicatedStore from '../../../src/store/replicated-store.ts';
 import type * as state from '../../../src/store/state.ts';
@@ -34,7 +39,12 @@ export type Product = Pick<typeof core, 'createRaftNode' | 'decodeConfChange'> &
   Pick<typeof fileStorage, 'createFileStorage'> &
   Pick<typeof errors, 'SkeinError'> &
   Pick<typeof secrets, 'SecretsAtRest'> &
-  Pick<typeof clusterKey, 'ClusterKey'> &
+  Pick<typeof keyring, 'Keyring'> &
+  Pick<typeof keyRotation, 'KeyRotation'> &
+  Pick<typeof rotationRecord, 'followPhase'> &
+  Pick<typeof joinGrant, 'acceptJoin'> &
+  Pick<typeof joinTokens, 'issueToken' | 'tokenSecret'> &
+  Pick<typeof members, 'deleteMember'> &
   Pick<typeof replicatedStore, 'createReplicatedStore'> &
   Pick<typeof state, 'StoreState'> & {
     /** Loads another file of the same copy, by its path relative to the repository's root. */
@@ -67,11 +77,16 @@ const DOORS = [
   'src/lib/event-loop/thread-calls.ts',
   'src/lib/errors.ts',
   'src/rotation/secrets-at-rest.ts',
-  'src/encryption/cluster-key.ts',
+  'src/rotation/key-rotation.ts',
+  'src/rotation/record.ts',
+  'src/encryption/keyring.ts',
+  'src/membership/joining/join-grant.ts',
+  'src/membership/joining/join-tokens.ts',
+  'src/membership/members.ts',
   'src/store/replicated-store.ts',
   'src/store/state.ts',
 ];
-/** Node's modules that are replaced for parts of the product. */
+/** Modules that are replaced for parts of the product. */
 const SHIMS: readonly {
   readonly of: string;
   readonly under: string;
@@ -82,6 +97,13 @@ const SHIMS: readonly {
   { of: 'node:fs/promises', under: 'src/lib/linux/process-stat.ts', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/consensus/', by: '../machine/fs-shim.ts' },
   { of: 'node:crypto', under: 'src/encryption/', by: '../machine/crypto-shim.ts' },
+  { of: 'node:crypto', under: 'src/membership/joining/', by: '../machine/crypto-shim.ts' },
+  { of: '../api/auth/pki.ts', under: 'src/rotation/', by: '../machine/pki-shim.ts' },
+  {
+    of: '../api/auth/service-account-tokens.ts',
+    under: 'src/rotation/',
+    by: '../machine/pki-shim.ts',
+  },
   { of: 'node:crypto', under: 'src/api/', by: '../agents/shims/crypto.ts' },
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },

@@ -143,7 +143,7 @@ export type SwarmOptions = {
   readonly changeEveryMs: number;
   readonly transferEveryMs: number;
   readonly hintEveryMs: number;
-  /** Infinity: nothing is ever encrypted. */
+  /** Between changes of the data key, and between rotations. Infinity: nothing is encrypted. */
   readonly keyChangeEveryMs: number;
   readonly faultyMs: number;
 };
@@ -160,6 +160,11 @@ export function drawSwarm(random: Random, seconds: number): SwarmOptions {
   const reads = random.pick(['quorum', 'quorum', 'lease'] as const);
   const themed = { ...themes[theme](drawn), reads };
   return { ...themed, pause: { ...themed.pause, asleep: random.pick([0, 0, 1]) } };
+}
+
+/** True if the run has encryption at rest, and rotates keys. */
+export function isEncrypted({ keyChangeEveryMs }: SwarmOptions): boolean {
+  return keyChangeEveryMs < Number.POSITIVE_INFINITY;
 }
 
 /** Respects the preconditions of leases (raft/README.md); the other options stay as drawn. */
