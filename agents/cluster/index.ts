@@ -69,6 +69,10 @@ import {
   type NodeLifecycleOptions,
 } from './node-lifecycle/node-lifecycle-controller.ts';
 import {
+  createNodeRolesController,
+  type NodeRolesOptions,
+} from './node-roles/node-roles-controller.ts';
+import {
   createPersistentVolumesController,
   type PersistentVolumesOptions,
 } from './persistent-volumes/persistent-volumes-controller.ts';
@@ -95,6 +99,7 @@ import { createTokenSecretsController } from './token-secrets/token-secrets-cont
 export type { CertificateSigner } from './certificates/certificates-controller.ts';
 export { CLUSTER_FENCE, type ControllerDeps } from './common/controller.ts';
 export * from './node-lifecycle/protocol.ts';
+export type { NodeRoles } from './node-roles/node-roles-controller.ts';
 
 export type ControllersOptions = {
   /** Every kind the API serves. */
@@ -120,6 +125,8 @@ export type ControllersOptions = {
   /** Absent, or a duration of 0: nodes get no Leases. */
   readonly nodeLeases?: NodeLeasesOptions;
   readonly nodeLifecycle?: NodeLifecycleOptions;
+  /** Absent: Nodes get no label with their role, and no worker is promoted. */
+  readonly nodeRoles?: NodeRolesOptions;
   readonly persistentVolumes?: PersistentVolumesOptions;
   readonly podGc?: PodGcOptions;
   readonly scheduler?: SchedulerOptions;
@@ -147,6 +154,7 @@ export function createControllers(
     ...(options.dnsService ? [createDnsServiceController(deps, options.dnsService)] : []),
     createNodeIpamController(deps, options.nodeIpam),
     createNodeLifecycleController(deps, options.nodeLifecycle),
+    ...(options.nodeRoles ? [createNodeRolesController(deps, options.nodeRoles)] : []),
     createEndpointsController(deps),
     createEndpointSlicesController(deps),
     createEndpointMirroringController(deps),

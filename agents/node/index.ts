@@ -1,4 +1,4 @@
-/** The registry of node agents. Each runs on every node. Only this file connects them. */
+/** The registry of node agents. Each runs on every replica, most on workers too. Only this file connects them. */
 
 import type { Registry } from '../../src/lib/metrics.ts';
 import {
@@ -31,7 +31,8 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly members: Members;
   readonly ruleHealth: RuleHealth;
   readonly metrics: Pick<Registry, 'include'>;
-  readonly objectApi: ObjectApi;
+  /** Undefined on a worker, which runs neither announcer, ingress proxy nor manifests. */
+  readonly objectApi: ObjectApi | undefined;
   readonly site: Site;
   readonly linkLost: () => void;
   readonly pods: Omit<PodsAgentDeps, keyof NodeAgentDeps | 'network'>;
@@ -58,6 +59,8 @@ export type NodeAgents = {
   readonly addresses: AnnouncedAddresses;
 };
 
+const NO_ADDRESSES: AnnouncedAddresses = { withdraw: async () => {}, resume: () => {} };
+
 /** Creates all node agents, and starts none. */
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
   const proxy = createProxyAgent({ ...deps, kernel: openProxyKernel(deps) }, options.network);
@@ -70,23 +73,25 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const dns = createDnsAgent(deps, options.dns);
   const ingress = createIngressAgent(deps, options.ingress);
   const volumes = createVolumesAgent(deps, options.volumesDir);
-  const manifests = createManifestsAgent(deps, options.manifestsDir);
   const pods = createPodsAgent(
     { ...deps, ...deps.pods, network: podNetwork },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
   );
-  return {
-    // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
-    agents: [network, policy, proxy, announcer, dns, ingress, volumes, pods, manifests],
-    problems: {
-      'pod-network': network.problem,
-      ranges: () => deps.site.problems[0],
-      dns: () => dns.failure ?? dns.current?.problem(),
-      ingress: () => ingress.failure ?? ingress.current?.problem(),
-    },
-    pods,
-    addresses,
+  const problems = {
+    'pod-network': network.problem,
+    ranges: () => deps.site.problems[0],
+    dns: () => dns.failure ?? dns.current?.problem(),
+    ingress: () => ingress.failure ?? ingress.current?.problem(),
   };
+  // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
+  const first = [network, policy, proxy];
+  const { objectApi } = deps;
+  if (objectApi === undefined) {
+    return { agents: [...first, dns, volumes, pods], problems, pods, addresses: NO_ADDRESSES };
+  }
+  const manifests = createManifestsAgent({ ...deps, objectApi }, options.manifestsDir);
+  const agents = [...first, announcer, dns, ingress, volumes, pods, manifests];
+  return { agents, problems, pods, addresses };
 }
 
 /** Creates the policy agent, and a pod network whose `attach` resolves once the pod's policies hold. */

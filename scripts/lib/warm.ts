@@ -10,6 +10,8 @@ import { startConsensusThread } from '../../src/node/consensus-thread.ts';
 await import('../../src/cli/program.ts');
 await import('../../src/cli/run-node.ts');
 await import('../../src/node/node.ts');
+await import('../../src/node/replica.ts');
+await import('../../src/node/worker/worker.ts');
 // The thread answers once it has saved its own code.
 await startConsensusThread({ log: silentLogger, logLevel: 'error' }).metrics();
 flushCompileCache();

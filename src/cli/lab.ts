@@ -71,10 +71,17 @@ function addLifeCommands(lab: Command): void {
     dockerd?: Record<string, string>;
     containerdStore?: string[];
     faults?: boolean;
+    workers: number;
     ipFamilies?: LabFamilies;
   };
   sub(lab, 'up', 'start a lab, or its missing parts; prints the path of the kubeconfig')
     .option('--nodes <n>', 'number of hosts, 1 to 50', wholeNumber, 3)
+    .option(
+      '--workers <n>',
+      'number of further hosts, which join as untrusted workers',
+      wholeNumber,
+      0,
+    )
     .option(
       '--flag <flag...>',
       'further flags for `skein up` on every host, e.g. --flag=--log-level=debug',
@@ -92,11 +99,12 @@ function addLifeCommands(lab: Command): void {
       '--faults',
       'make disks and clocks that `lab disk` and `lab clock` can break; needs gcc',
     )
-    .action(async ({ name, nodes, flag, program, faults, ipFamilies, ...docker }: Up) => {
+    .action(async ({ name, nodes, workers, flag, program, faults, ipFamilies, ...docker }: Up) => {
       const { labUp } = await load();
       const kubeconfig = await labUp({
         name,
         nodes,
+        workers,
         program,
         report: sayAside,
         docker: docker.stockDocker ? 'stock' : 'bare',

@@ -231,11 +231,16 @@ function addTokenCommands(program: Command): void {
       tokenLife,
       TTL_DEFAULT_SECONDS,
     )
-    .action(async ({ dataDir, ttl }: AtNode & { ttl: number }) => {
+    .option(
+      '--role <role>',
+      'worker: admit machines that are never trusted with the store or its keys. Default: the cluster chooses the role',
+    )
+    .action(async ({ dataDir, ttl, role }: AtNode & { ttl: number; role?: string }) => {
       const answer = await callControl<{ token: string }>(controlSocketPath(dataDir), {
         method: 'POST',
-        path: '/tokens',
-        body: { ttlSeconds: ttl },
+        // A node that still runs release 0.3.0 would ignore a role in the body.
+        path: role === undefined ? '/tokens' : '/worker-tokens',
+        body: { ttlSeconds: ttl, role },
       });
       printSecret(`${answer.token}\n`);
     });
@@ -257,12 +262,15 @@ function addTokenCommands(program: Command): void {
     });
   localCommand(token, 'list', 'list the valid join tokens, without their secrets').action(
     async ({ dataDir }: AtNode) => {
-      const { tokens } = await ask<{ tokens: { id: string; expiresAtMs: number }[] }>(
-        dataDir,
-        '/tokens',
-      );
-      const rows = tokens.map(({ id, expiresAtMs }) => [id, new Date(expiresAtMs).toISOString()]);
-      say(formatTable(['ID', 'GOOD UNTIL'], rows));
+      const { tokens } = await ask<{
+        tokens: { id: string; expiresAtMs: number; role?: string }[];
+      }>(dataDir, '/tokens');
+      const rows = tokens.map(({ id, expiresAtMs, role = 'any' }) => [
+        id,
+        new Date(expiresAtMs).toISOString(),
+        role,
+      ]);
+      say(formatTable(['ID', 'GOOD UNTIL', 'ROLE'], rows));
     },
   );
   localCommand(token, 'revoke <id>', 'revoke a join token').action(

@@ -1,5 +1,6 @@
 /** Runs a node in the foreground: `skein up` and `skein join`. */
 
+import { dataPaths, readNodeFile } from '../data-directory/data-dir.ts';
 import { systemClock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
@@ -14,10 +15,7 @@ export type RunOptions = {
 
 export type RunEnvironment = {
   /** Starts the node; see startNode. */
-  readonly start: (
-    config: NodeConfig,
-    options: Omit<StartOptions, 'thread'>,
-  ) => Promise<RunningNode>;
+  readonly start: (config: NodeConfig, options: Omit<StartOptions, 'role'>) => Promise<RunningNode>;
   /** Calls the listener for every SIGTERM and SIGINT. */
   readonly onSignal: (listener: (signal: string) => void) => void;
   /**
@@ -45,7 +43,7 @@ const STOP_DEADLINE_MS = 30_000;
  * Resolves with `again` when the node has stopped for a restart, because its automatically detected
  * address has changed. Certificates, tunnels and records in the cluster contain the address, and
  * all connections through the old one are dead: a restart updates everything, and leaves the
- * containers alone.
+ * containers alone. The same happens when the node has become a worker or a replica.
  */
 export async function runNode(
   config: NodeConfig,
@@ -70,7 +68,8 @@ export async function runNode(
     node = await start(config, { ...options, log, signal: stopping.signal });
   } catch (error) {
     // Everything that was started has been stopped again.
-    if (stopping.signal.aborted && hasCode(error, 'aborted')) return 0;
+    if (stopping.signal.aborted && hasCode(error, 'aborted', 'role-changed')) return 0;
+    if (hasCode(error, 'role-changed')) return 'again';
     throw error;
   }
   const moved = Promise.withResolvers<'moved'>();
@@ -88,7 +87,8 @@ export async function runNode(
   );
   const end = await Promise.race([node.failed, told, moved.promise]);
   for (const unwatch of watches) unwatch();
-  if (end instanceof Error) {
+  const isAgain = end === 'moved' || hasCode(end, 'role-changed');
+  if (end instanceof Error && !isAgain) {
     log.error({ error: end }, 'the node cannot go on');
     return 1;
   }
@@ -99,7 +99,7 @@ export async function runNode(
     startDeadline();
   }
   await node.stop();
-  return end === 'moved' && !stopping.signal.aborted ? 'again' : 0;
+  return isAgain && !stopping.signal.aborted ? 'again' : 0;
 }
 
 /** Runs the node in this process, and first logs the `warnings` about its settings. */
@@ -110,19 +110,27 @@ export async function runHere(
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
   for (const warning of warnings) log.warn({ warning }, 'the configuration needs a correction');
+  // The start reports a file that cannot be read.
+  const file = await readNodeFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
   // Before the other modules are loaded: the thread loads its own in parallel, on another
   // processor.
-  const thread = startConsensusThread({ log, logLevel: config.logLevel, logBindings });
+  const thread =
+    file?.role === 'worker'
+      ? undefined
+      : startConsensusThread({ log, logLevel: config.logLevel, logBindings });
   let code: number | 'again';
   try {
-    const [{ startNode, withFormerFamily }, { watchAddress }] = await Promise.all([
+    const [{ startNode, withFormerFamily }, { watchAddress }, role] = await Promise.all([
       import('../node/node.ts'),
       import('../settings/default-address.ts'),
+      thread === undefined
+        ? import('../node/worker/worker.ts').then(({ workerRole }) => workerRole(log))
+        : import('../node/replica.ts').then(({ replicaRole }) => replicaRole(thread)),
     ]);
     const isGiven = options.given.has('advertiseAddress');
     code = await runNode(isGiven ? config : await withFormerFamily(config), options, {
       start: async (settings, starting) => {
-        const node = await startNode(settings, { ...starting, log, thread });
+        const node = await startNode(settings, { ...starting, log, role });
         maybeWelcome(settings, log);
         return node;
       },
@@ -136,14 +144,16 @@ export async function runHere(
       log: createLogger(config.logLevel, logBindings, { sync: true }),
     });
   } catch (error) {
-    await thread.stop();
+    await thread?.stop();
     throw error;
   }
   if (code !== 'again') process.exit(code);
-  await thread.stop();
+  await thread?.stop();
   // execve keeps the pid, so that a supervisor sees the same process, with a fresh memory.
   const { execPath, execArgv, argv, env } = process;
-  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], env);
+  // `skein join` has taken the token out of the environment, and refuses to run without one.
+  const token = options.token === undefined ? {} : { SKEIN_TOKEN: options.token };
+  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], { ...env, ...token });
   // Without execve the supervisor has to start the process again.
   process.exit(1);
 }

@@ -62,8 +62,8 @@ export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
 
 /** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */
 async function settledName(dataDir: string): Promise<string | undefined> {
-  const { dataPaths, readClusterFile } = await import('../data-directory/data-dir.ts');
+  const { dataPaths, readNodeFile } = await import('../data-directory/data-dir.ts');
   // Errors in the file are reported by the commands that load all settings.
-  const file = await readClusterFile(dataPaths(dataDir).cluster).catch(() => undefined);
+  const file = await readNodeFile(dataPaths(dataDir).cluster).catch(() => undefined);
   return file?.node;
 }

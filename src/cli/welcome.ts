@@ -16,6 +16,9 @@ const READY_PATIENCE: Patience = { quietMs: 15_000, stepMsMax: 300_000 };
 /** It only ends a hang: on a small board an answer, or a second program's start, takes long. */
 const CALL_DEADLINE_MS = 180_000;
 const TOKEN_TTL_SECONDS = 3600;
+const WORKER_STEPS = {
+  'Use it': 'This node is a worker and has no credentials. On a replica: skein kubeconfig',
+};
 
 /**
  * Waits until this machine's node is Ready, merges the kubeconfig and prints the next steps. Works
@@ -29,20 +32,8 @@ export async function welcome(config: NodeConfig): Promise<void> {
   const flag = dataDir === DEFAULT_DATA_DIR ? '' : ` --data-dir ${dataDir}`;
   const skein = (command: string) =>
     `${process.env['SUDO_UID'] ? 'sudo ' : ''}skein ${command}${flag}`;
-  const token = await firstToken(dataDir, status);
   const steps: Record<string, string> = {
-    'Use it': config.writeKubeconfig
-      ? await mergeKubeconfig(dataDir, skein('kubeconfig --merge'))
-      : `${skein('kubeconfig --merge')}\nkubectl get nodes`,
-    'Add a machine':
-      token === undefined
-        ? `here:  ${skein('token create')}\nthere: sudo skein join <token>`
-        : `sudo skein join ${token}\nThe token is secret, and valid for an hour. Another: ${skein('token create')}`,
-    ...(config.apiAddress === undefined && {
-      'Keep kubectl working when this node dies':
-        'start a node with --api-address <an unused address>',
-    }),
-    'Deploy from files': `put manifests into ${config.manifestsDir}`,
+    ...(status.role === 'worker' ? WORKER_STEPS : await replicaSteps(config, status, skein)),
     ...(hasSystemd() &&
       !isService && {
         'Run it as a service, also after a reboot': `end this command, then: ${skein('up --service')} (with the same settings)`,
@@ -58,6 +49,29 @@ export async function welcome(config: NodeConfig): Promise<void> {
     ([title, text]) => `${title}:\n${text.trim().replace(/^/gm, '  ')}\n`,
   );
   process.stdout.write(`\nNode ${status.node} ${state}.\n\n${lines.join('')}\n`);
+}
+
+async function replicaSteps(
+  config: NodeConfig,
+  status: NodeStatusReport,
+  skein: (command: string) => string,
+): Promise<Record<string, string>> {
+  const { dataDir } = config;
+  const token = await firstToken(dataDir, status);
+  return {
+    'Use it': config.writeKubeconfig
+      ? await mergeKubeconfig(dataDir, skein('kubeconfig --merge'))
+      : `${skein('kubeconfig --merge')}\nkubectl get nodes`,
+    'Add a machine':
+      token === undefined
+        ? `here:  ${skein('token create')}\nthere: sudo skein join <token>`
+        : `sudo skein join ${token}\nThe token is secret, and valid for an hour. Another: ${skein('token create')}`,
+    ...(config.apiAddress === undefined && {
+      'Keep kubectl working when this node dies':
+        'start a node with --api-address <an unused address>',
+    }),
+    'Deploy from files': `put manifests into ${config.manifestsDir}`,
+  };
 }
 
 const isReady = ({ quorum, members, node }: NodeStatusReport): boolean =>

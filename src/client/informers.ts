@@ -9,14 +9,17 @@ import { resourcePrefix } from '../store/keys.ts';
 import { type InformerComponents, StoreInformer } from './informer.ts';
 import type { Informer, KindMap, KindName, ObjectKey } from './types.ts';
 
+/** The resource of each built-in kind, by the kind's name. */
+type Resources = ReadonlyMap<string, Pick<ResourceKind, 'group' | 'plural'>>;
+
 /** Creates and caches the informer of each kind. */
 export class InformerSet {
   readonly #components: InformerComponents;
-  readonly #kinds: ReadonlyMap<string, ResourceKind>;
+  readonly #kinds: Resources;
   readonly #started = new Map<string, StoreInformer<KubeObject>>();
   #outlines: StoreInformer<KindMap['CustomResourceDefinition']> | undefined;
 
-  constructor(components: InformerComponents, kinds: ReadonlyMap<string, ResourceKind>) {
+  constructor(components: InformerComponents, kinds: Resources) {
     this.#components = components;
     this.#kinds = kinds;
   }

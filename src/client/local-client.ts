@@ -46,6 +46,8 @@ export type LocalClientComponents = {
   readonly logger: Logger;
   /** Authorizes the identities of clients. Default: everything is allowed. */
   readonly authorizer?: Authorizer;
+  /** Also authorizes the reads of nodes, for calls on behalf of workers. Default false. */
+  readonly confinesNodes?: boolean;
   /** Default: seeded from the system's entropy. */
   readonly random?: Random;
   /** Default: a registry of its own. */
@@ -266,11 +268,12 @@ class InProcessClient implements LocalClient {
   }
 
   #authorize(verb: string, { group, plural }: Resource, scope: Scope = {}): void {
-    const { authorizer } = this.#shared.components;
+    const { authorizer, confinesNodes = false } = this.#shared.components;
     if (authorizer === undefined) return;
     const { user, groups } = this.#role;
-    // Node agents may read everything: the node has the whole replica anyway.
-    if (READING.includes(verb) && nodeOf({ name: user, groups }) !== undefined) return;
+    // The node agents of a replica may read everything: it has the whole store anyway.
+    const isFree = !confinesNodes && READING.includes(verb);
+    if (isFree && nodeOf({ name: user, groups }) !== undefined) return;
     const { name = '', subresource = '' } = scope;
     // A Namespace is authorized within itself, as over HTTPS.
     const { namespace = group === '' && plural === 'namespaces' ? name : '' } = scope;

@@ -25,7 +25,7 @@ export const LEVELS: Readonly<
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
   4: {
     release: '0.4',
-    brings: 'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys',
+    brings: 'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys, workers',
   },
 };
 
@@ -52,6 +52,9 @@ export const POD_RANGES_LEVEL = 4;
 
 /** From this level on the CA, the token key and the cluster key may be replaced. */
 export const ROTATION_LEVEL = 4;
+
+/** From this level on a cluster may have workers, and join tokens that grant no keys. */
+export const WORKERS_LEVEL = 4;
 
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };

@@ -56,7 +56,7 @@ export type Problem = Omit<Explanation, 'evidence'> & {
 
 export type Member = {
   readonly node: string;
-  readonly role: 'voter' | 'learner' | 'member';
+  readonly role: 'voter' | 'learner' | 'member' | 'worker' | 'untrusted-worker';
   readonly ready: 'True' | 'False' | 'Unknown';
   /** As the answering node sees it. */
   readonly connected: boolean;

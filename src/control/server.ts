@@ -40,7 +40,10 @@ export type ControlHandler = (
   path: string,
 ) => Promise<object> | object;
 
-/** Handlers by `METHOD /path`; a path ending in `/` matches everything one level below it. */
+/**
+ * Handlers by `METHOD /path`; a path ending in `/` matches everything one level below it, and the key
+ * `*` every other request.
+ */
 export type ControlRoutes = Readonly<Record<string, ControlHandler | ControlUpload>>;
 
 export interface ControlServer {
@@ -116,7 +119,7 @@ async function answer(request: IncomingMessage, routes: ControlRoutes): Promise<
   const path = (request.url ?? '/').split('?')[0] ?? '/';
   const exact = routes[`${request.method} ${path}`];
   const parent = routes[`${request.method} ${path.slice(0, path.lastIndexOf('/') + 1)}`];
-  const handler = exact ?? parent;
+  const handler = exact ?? parent ?? routes['*'];
   if (!handler)
     throw new SkeinError('config-invalid', `no such request: ${request.method} ${path}`);
   if (handler instanceof ControlUpload) return upload(request, handler);

@@ -6,9 +6,10 @@
 export type MemberStatus = {
   readonly node: string;
   readonly peer: string;
-  /** Voter, learner, or a member of the cluster that is not in the Raft group. */
-  readonly role: 'voter' | 'learner' | 'member';
+  /** The first three are replicas; `member` is one that is not in the Raft group. */
+  readonly role: 'voter' | 'learner' | 'member' | 'worker' | 'untrusted-worker';
   readonly leader: boolean;
+  /** For a worker: whether the leader hears from it. */
   readonly connected: boolean;
   readonly addresses: readonly string[];
   readonly ready: 'True' | 'False' | 'Unknown';
@@ -33,7 +34,7 @@ export type NodeStatusReport = {
   readonly peer: string;
   readonly version: string;
   readonly clusterId: string;
-  readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
+  readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'worker';
   readonly leader: { readonly node: string; readonly peer: string } | undefined;
   readonly term: number;
   readonly commit: number;

@@ -32,9 +32,12 @@ export type MemberRecord = {
   readonly incarnation?: string;
 };
 
-/** The file `cluster.json`: this node's membership in a cluster. */
+/** The file `cluster.json` of a replica: its membership in a cluster. */
 export type ClusterFile = ClusterSettings &
   ClusterKeys & {
+    readonly role?: undefined;
+    /** Of a promoted worker, whose files on disk keep their key. */
+    readonly localKey?: string;
     readonly node: string;
     readonly peer: string;
     /** The members to dial before the replicated state is available. */
@@ -66,12 +69,24 @@ export type ClusterFile = ClusterSettings &
     readonly log?: string;
   };
 
+/** The file `cluster.json` of a worker. It has none of the cluster's keys. */
+export type WorkerFile = ClusterSettings &
+  Pick<ClusterFile, 'node' | 'peer' | 'members' | 'removed' | 'supersededBy'> & {
+    readonly role: 'worker';
+    /** Encrypts its files; made on this machine, in the form of a cluster key. */
+    readonly localKey: string;
+  };
+
+export type NodeFile = ClusterFile | WorkerFile;
+
 export type DataPaths = {
   readonly root: string;
   readonly identity: string;
   readonly cluster: string;
   /** The members' last signed addresses. */
   readonly addresses: string;
+  /** A worker's part of the store. */
+  readonly copy: string;
   readonly pods: string;
   /** Default directory of static pods' manifests. */
   readonly manifests: string;
@@ -110,6 +125,7 @@ export function dataPaths(root: string): DataPaths {
     identity: `${root}/identity.key`,
     cluster: `${root}/cluster.json`,
     addresses: `${root}/addresses`,
+    copy: `${root}/worker-copy`,
     pods: `${root}/pods`,
     manifests: `${root}/manifests`,
     seccomp: `${root}/seccomp`,
@@ -221,7 +237,7 @@ function fileFailure(failure: unknown): NodeJS.ErrnoException | undefined {
 /**
  * Reads this node's membership; undefined before it has one. Throws data-damaged with the remedy.
  */
-export async function readClusterFile(path: string): Promise<ClusterFile | undefined> {
+export async function readNodeFile(path: string): Promise<NodeFile | undefined> {
   let content: string;
   try {
     content = await readFile(path, 'utf8');
@@ -230,7 +246,7 @@ export async function readClusterFile(path: string): Promise<ClusterFile | undef
     throw error;
   }
   try {
-    return validateClusterFile(JSON.parse(content));
+    return validateNodeFile(JSON.parse(content));
   } catch (cause) {
     throw new SkeinError(
       'data-damaged',
@@ -240,30 +256,38 @@ export async function readClusterFile(path: string): Promise<ClusterFile | undef
   }
 }
 
-const TEXTS = [
-  'clusterId',
-  'clusterCidr',
-  'serviceCidr',
-  'caCertificatePem',
-  'caKeyPem',
-  'tokenKeyPem',
-  'node',
-  'peer',
-] as const;
+/** As `readNodeFile`, for work that needs the store or the keys. Throws config-invalid on a worker. */
+export async function readClusterFile(path: string): Promise<ClusterFile | undefined> {
+  const file = await readNodeFile(path);
+  if (file?.role !== 'worker') return file;
+  throw new SkeinError('config-invalid', onlyOnReplicas(file));
+}
+
+/** Returns the refusal of a command that a worker cannot serve. */
+export function onlyOnReplicas({ node, members }: Pick<WorkerFile, 'node' | 'members'>): string {
+  const replicas = members.map((member) => member.node).sort();
+  return `${node} is a worker, which has neither the store nor its keys; run this command on a replica: ${replicas.join(', ')}`;
+}
+
+const TEXTS = ['clusterId', 'clusterCidr', 'serviceCidr', 'node', 'peer'] as const;
+const KEYS = ['caCertificatePem', 'caKeyPem', 'tokenKeyPem'] as const;
 
 /** Validates the file. Throws an Error that names the first missing field. */
-function validateClusterFile(value: unknown): ClusterFile {
+function validateNodeFile(value: unknown): NodeFile {
   const file = (value ?? {}) as Partial<Record<keyof ClusterFile, unknown>>;
-  const lacking = TEXTS.find((name) => typeof file[name] !== 'string' || file[name] === '');
+  const texts = [...TEXTS, ...(file.role === 'worker' ? (['localKey'] as const) : KEYS)];
+  const lacking = texts.find((name) => typeof file[name] !== 'string' || file[name] === '');
   if (lacking !== undefined) throw new Error(`it lacks ${lacking}`);
   if (!Array.isArray(file.members)) throw new Error('it lacks members');
-  if (file.secretsKey !== undefined) ClusterKey.fromText(String(file.secretsKey));
+  for (const key of [file.secretsKey, file.localKey]) {
+    if (key !== undefined) ClusterKey.fromText(String(key));
+  }
   const malformed = malformedRotationField(file);
   if (malformed !== undefined) throw new Error(`${malformed} is malformed`);
-  return value as ClusterFile;
+  return value as NodeFile;
 }
 
 /** Replaces the file durably. */
-export async function writeClusterFile(path: string, file: ClusterFile): Promise<void> {
+export async function writeClusterFile(path: string, file: NodeFile): Promise<void> {
   await writePrivateFile(path, `${JSON.stringify(file, null, 2)}\n`);
 }

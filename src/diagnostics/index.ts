@@ -1,21 +1,16 @@
 /** What a node starts of the diagnostics, in this order: the journal, then everything else. */
 
-import type { ContainerRuntime } from '../../agents/node/pods/ports.ts';
 import type { DiagnosticRoutes } from '../api/server/diagnostic-routes.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { Journal } from '../contracts/journal.ts';
-import type { ActorTree } from '../contracts/views.ts';
 import type { ControlRoutes } from '../control/server.ts';
 import type { Clock } from '../lib/clock.ts';
-import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { AnswerComponents } from './answers.ts';
-import { type MemberList, serveMembers } from './history/ask-members.ts';
-import { CounterReader } from './history/counter-reader.ts';
+import type { MemberList } from './history/ask-members.ts';
 import { viewHandlers } from './history/handlers.ts';
-import { NodeHistory } from './history/node-history.ts';
-import { startSampler } from './history/sampler.ts';
+import { type OwnHistoryComponents, startOwnHistory } from './history/own-history.ts';
 import { recordElections } from './journal/elections.ts';
 import { SharedJournal } from './journal/shared-journal.ts';
 import { controlRoutes } from './routes/control-routes.ts';
@@ -32,13 +27,8 @@ type JournalComponents = {
   readonly random: Random;
 };
 
-export type DiagnosticsComponents = AnswerComponents & {
-  readonly mesh: Mesh;
-  readonly members: MemberList;
-  readonly actors: { tree(): ActorTree };
-  readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect'>;
-  readonly log: Logger;
-};
+export type DiagnosticsComponents = AnswerComponents &
+  OwnHistoryComponents & { readonly mesh: Mesh };
 
 export type Diagnostics = {
   readonly apiRoutes: DiagnosticRoutes;
@@ -72,13 +62,8 @@ export function startDiagnostics(
   components: DiagnosticsComponents,
   options: { readonly nodeName: string; readonly directory: string },
 ): Diagnostics {
-  const { client, actors, runtime, network, clock, log } = components;
-  const history = new NodeHistory(options.nodeName);
-  const reader = new CounterReader({ runtime, clock });
-  const members = serveMembers(components, {
-    history: (question) => history.answer(clock.monotonicMs(), question),
-    actors: () => actors.tree(),
-  });
+  const { client, network, clock } = components;
+  const { members, stop } = startOwnHistory(components, options);
   const { networkPolicy } = network;
   const handlers = viewHandlers({ members, client, clock, networkPolicy });
   let loaded: Answers | undefined;
@@ -90,6 +75,6 @@ export function startDiagnostics(
   return {
     apiRoutes: mountApiRoutes({ answers, handlers }),
     controlRoutes: controlRoutes(answers),
-    stop: startSampler({ reader, history, clock, log }, options),
+    stop,
   };
 }

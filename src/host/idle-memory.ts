@@ -15,7 +15,8 @@ export type IdleMemoryComponents = {
   readonly log: Logger;
   /** Drops expired events. */
   readonly history: { dropOld(): void };
-  readonly consensus: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
+  /** Absent on a worker. */
+  readonly consensus?: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
   /** Collects the garbage of both threads. */
   readonly releaseHeaps: () => Promise<void>;
 };
@@ -102,9 +103,11 @@ export function releaseAfterStart(
 
 async function release({ consensus, releaseHeaps }: IdleMemoryComponents): Promise<void> {
   forgetParsed();
-  const { applied } = consensus.status();
-  const { entry = applied } = await consensus.oldestStored();
-  if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
+  if (consensus !== undefined) {
+    const { applied } = consensus.status();
+    const { entry = applied } = await consensus.oldestStored();
+    if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
+  }
   await releaseHeaps();
 }
 

@@ -5,7 +5,7 @@ import { readdir, rm } from 'node:fs/promises';
 import {
   dataPaths,
   KEPT_WITH_PODS,
-  readClusterFile,
+  readNodeFile,
   takeDataDir,
 } from '../data-directory/data-dir.ts';
 import { clearMachineRecord, readMachineRecord } from '../data-directory/machine-record.ts';
@@ -32,7 +32,7 @@ export type ResetOptions = {
 /** The name of the node that has used the data directory; undefined if it is not a node's. */
 export async function installedNode(config: NodeConfig): Promise<string | undefined> {
   const paths = dataPaths(config.dataDir);
-  const file = await readClusterFile(paths.cluster).catch(() => undefined);
+  const file = await readNodeFile(paths.cluster).catch(() => undefined);
   const known = file ?? (await readMachineRecord(paths.machine));
   const wasUsed = [paths.identity, paths.hostChanges].some(existsSync);
   return known?.node ?? (wasUsed ? config.nodeName : undefined);

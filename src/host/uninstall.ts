@@ -2,7 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
-import { type ClusterFile, dataPaths, readClusterFile } from '../data-directory/data-dir.ts';
+import { dataPaths, type NodeFile, readNodeFile } from '../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { silentLogger } from '../lib/logger.ts';
 import type { NodeConfig } from '../settings/settings.ts';
@@ -62,11 +62,11 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
   );
 }
 
-const clusterFileOf = (dataDir: string): Promise<ClusterFile | undefined> =>
-  readClusterFile(dataPaths(dataDir).cluster).catch(() => undefined);
+const clusterFileOf = (dataDir: string): Promise<NodeFile | undefined> =>
+  readNodeFile(dataPaths(dataDir).cluster).catch(() => undefined);
 
 /** The names of the other members; undefined if this node is no member any more. */
-function otherMembers(file: ClusterFile | undefined): string[] | undefined {
+function otherMembers(file: NodeFile | undefined): string[] | undefined {
   if (file === undefined || file.removed || file.supersededBy !== undefined) return undefined;
   return file.members.filter(({ peer }) => peer !== file.peer).map(({ node }) => node);
 }

@@ -7,7 +7,7 @@ import { joinHostPort } from '../lib/ip.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { controlSocketOf, type LabSession, onLab } from './session.ts';
-import { kubeconfigPath } from './status.ts';
+import { kubeconfigPath, statusOf } from './status.ts';
 
 export type Kubeconfig = {
   readonly clusters: readonly {
@@ -32,6 +32,9 @@ export async function writeKubeconfig(
   lab: LabSession,
 ): Promise<{ readonly path: string; readonly text: string }> {
   const { parse, stringify } = await import('yaml');
+  const workers = await Promise.all(lab.plan.hosts.map(statusOf)).then((all) =>
+    all.flatMap((status) => (status?.role === 'worker' ? status.node : [])),
+  );
   let failure: unknown;
   for (const host of lab.plan.hosts) {
     if (!(await isAlive(lab.processesOf(host).skein))) continue;
@@ -40,7 +43,7 @@ export async function writeKubeconfig(
         method: 'GET',
         path: '/kubeconfig',
       });
-      const text = stringify(spreadContexts(lab.plan, host, parse(answer.kubeconfig)));
+      const text = stringify(spreadContexts(lab.plan, host, parse(answer.kubeconfig), workers));
       const path = kubeconfigPath(lab.plan);
       await mkdir(lab.plan.dir, { recursive: true, mode: 0o700 });
       await writeFile(path, text, { mode: 0o600 });
@@ -54,7 +57,12 @@ export async function writeKubeconfig(
 }
 
 /** Copies the single cluster and context of a kubeconfig for every host. Pure. */
-export function spreadContexts(plan: LabPlan, current: HostPlan, config: Kubeconfig): Kubeconfig {
+export function spreadContexts(
+  plan: LabPlan,
+  current: HostPlan,
+  config: Kubeconfig,
+  workers: readonly string[] = [],
+): Kubeconfig {
   const cluster = config.clusters[0]?.cluster;
   const user = config.users[0]?.name;
   if (!cluster || !user) throw new SkeinError('config-invalid', 'the kubeconfig names no cluster');
@@ -63,7 +71,12 @@ export function spreadContexts(plan: LabPlan, current: HostPlan, config: Kubecon
     ...config,
     clusters: plan.hosts.map((host) => ({
       name: host.name,
-      cluster: { ...cluster, server: `https://${joinHostPort(host.address, port)}` },
+      cluster: {
+        ...cluster,
+        server: `https://${joinHostPort(host.address, port)}`,
+        // The certificate is that of the replica behind it.
+        ...(workers.includes(host.name) && { 'tls-server-name': 'kubernetes' }),
+      },
     })),
     contexts: plan.hosts.map((host) => ({
       name: host.name,

@@ -35,10 +35,13 @@ import {
   withLabLock,
 } from './state.ts';
 import { statusOf } from './status.ts';
+import { waitUntil } from './wait.ts';
 
 export type LabUpOptions = LabDaemons & {
   readonly name: string;
   readonly nodes: number;
+  /** Further hosts, which join as untrusted workers. Default 0. */
+  readonly workers?: number;
   /** Extra flags for every node's `skein up`. */
   readonly flags?: readonly string[];
   /** Default bare. */
@@ -81,13 +84,19 @@ const FAMILY_FLAGS: Readonly<Record<LabFamilies, readonly string[]>> = {
 
 /** Starts a lab, or completes one that is partly started. Returns the kubeconfig's path. */
 export async function labUp(options: LabUpOptions): Promise<string> {
-  const { name, nodes, report, flags = [], docker = 'bare', faults = false } = options;
+  const { name, workers = 0, report, flags = [], docker = 'bare', faults = false } = options;
+  if (options.nodes < 1 && workers > 0) {
+    throw new SkeinError('config-invalid', '--nodes: workers need at least one other node');
+  }
+  const nodes = options.nodes + workers;
   return withLabLock(name, async () => {
     const existing = await readState(name);
     const had = existing?.ipFamilies ?? 'ipv4';
     const { ipFamilies = had } = options;
-    if (existing && (existing.nodes !== nodes || had !== ipFamilies)) {
-      const other = had === ipFamilies ? `${existing.nodes} nodes` : `--ip-families ${had}`;
+    const hadWorkers = existing?.workers ?? 0;
+    if (existing && (existing.nodes !== nodes || hadWorkers !== workers || had !== ipFamilies)) {
+      const size = `${existing.nodes - hadWorkers} nodes${hadWorkers > 0 ? ` and --workers ${hadWorkers}` : ''}`;
+      const other = had === ipFamilies ? size : `--ip-families ${had}`;
       throw new SkeinError(
         'config-invalid',
         `lab "${name}" exists with ${other}; take it down first: skein lab down${nameFlag(name)}`,
@@ -97,8 +106,9 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       existing ??
       (await createState(name, {
         nodes,
+        workers,
         docker,
-        ...daemonsOf(options),
+        ...daemonsOf({ ...options, nodes }),
         faults,
         ipFamilies,
         flags: [...LAB_FLAGS, ...FAMILY_FLAGS[ipFamilies], ...flags],
@@ -271,7 +281,7 @@ async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]
   ];
   const flags = [...own, ...lab.state.flags];
   if ((await hasJoined(host)) || (await createsCluster(lab, host))) return ['up', ...flags];
-  return ['join', await newToken(lab), ...flags];
+  return ['join', await newToken(lab, host), ...flags];
 }
 
 /**
@@ -284,16 +294,26 @@ async function createsCluster(lab: LabSession, host: HostPlan): Promise<boolean>
   return !joined.includes(true);
 }
 
-/** Returns a join token from the first host that answers. */
-async function newToken(lab: LabSession): Promise<string> {
+/** Returns the join token for `newcomer`. A new cluster admits workers once it has raised its level. */
+function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
+  const { nodes, workers = 0 } = lab.state;
+  const position = lab.plan.hosts.findIndex(({ name }) => name === newcomer.name);
+  if (position < nodes - workers) return askForToken(lab, '/tokens');
+  return waitUntil('a token for a worker', () => askForToken(lab, '/worker-tokens', 'worker'), {
+    deadlineMs: READY_DEADLINE_MS,
+  });
+}
+
+/** Returns a join token from the first host that issues one. */
+async function askForToken(lab: LabSession, path: string, role?: string): Promise<string> {
   let failure: unknown;
   for (const host of lab.plan.hosts) {
     if (!(await isAlive(lab.processesOf(host).skein))) continue;
     try {
       const answer = await callControl<{ token: string }>(controlSocketOf(host), {
         method: 'POST',
-        path: '/tokens',
-        body: { ttlSeconds: TOKEN_TTL_SECONDS },
+        path,
+        body: { ttlSeconds: TOKEN_TTL_SECONDS, role },
       });
       return answer.token;
     } catch (error) {
@@ -313,7 +333,7 @@ async function waitNodesReady(lab: LabSession, report: Report): Promise<void> {
     const statuses = await Promise.all(lab.plan.hosts.map(statusOf));
     // The host with the highest applied revision is the most up to date.
     const [status] = statuses
-      .filter((candidate) => candidate?.quorum)
+      .filter((candidate) => candidate?.quorum && candidate.role !== 'worker')
       .sort((one, other) => (other?.revision ?? 0) - (one?.revision ?? 0));
     const members = status?.members ?? [];
     const ready = members.filter((member) => member.ready === 'True').map((member) => member.node);

@@ -41,7 +41,10 @@ export type LabDaemons = {
 
 export type LabState = LabDaemons & {
   readonly index: number;
+  /** All hosts. */
   readonly nodes: number;
+  /** So many of the last hosts are untrusted workers. Default 0. */
+  readonly workers?: number;
   readonly hosts: Readonly<Record<string, HostProcesses>>;
   /** Pairs of hosts whose link is cut. */
   readonly cuts: readonly (readonly [string, string])[];
@@ -65,7 +68,7 @@ export type LabState = LabDaemons & {
 };
 
 export type NewLab = LabDaemons &
-  Pick<LabState, 'nodes' | 'flags' | 'docker' | 'faults' | 'ipFamilies'>;
+  Pick<LabState, 'nodes' | 'workers' | 'flags' | 'docker' | 'faults' | 'ipFamilies'>;
 
 type LockOptions = {
   /** How long to wait for another command. Default 120 s: enough to start a big lab. */

@@ -16,8 +16,9 @@ import { splitHostPort } from '../settings/setting-readers.ts';
 import { flagOf, type NodeConfig } from '../settings/settings.ts';
 import type { StoreReader } from '../store/types.ts';
 import { API_NAMES_PREFIX, readApiNames } from './api-names.ts';
-import { MEMBERS_PREFIX, readMembers } from './members.ts';
+import { MEMBERS_PREFIX, readAllNodes } from './members.ts';
 import { POD_RANGES_PREFIX, readPodCidrs } from './pod-ranges.ts';
+import { WORKERS_PREFIX } from './worker-records.ts';
 
 type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
   readonly nodeAddresses: readonly string[];
@@ -30,7 +31,7 @@ type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
 };
 type Ranges = Pick<ClusterSettings, 'clusterCidr' | 'serviceCidr'>;
 
-const SOURCES = [MEMBERS_PREFIX, API_NAMES_PREFIX, POD_RANGES_PREFIX];
+const SOURCES = [MEMBERS_PREFIX, WORKERS_PREFIX, API_NAMES_PREFIX, POD_RANGES_PREFIX];
 const SHARED_PORTS: readonly OwnPort[] = [
   { protocol: 'UDP', port: VXLAN_PORT, use: 'the tunnel between the pods of different nodes' },
   { protocol: 'UDP', port: BEACON_PORT, use: 'the search for nodes on the local network' },
@@ -101,7 +102,7 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
     addresses: config.nodeAddresses,
     ports: ownPorts(config),
   };
-  const others = readMembers(store)
+  const others = readAllNodes(store)
     .filter(({ node }) => node !== config.nodeName)
     .map(addressesOfMember);
   const further = optionalPorts(config);

@@ -19,7 +19,7 @@ import { kernelAnswers } from '../lib/kernel-answers.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import type { StoreReader } from '../store/types.ts';
-import { readMembers } from './members.ts';
+import { memberOfNode, readMembers } from './members.ts';
 import type { VotersFreeSpace } from './voters-free-space.ts';
 
 const TOPIC = 'skein/beat/1';
@@ -79,7 +79,7 @@ export function startHeartbeats(components: HeartbeatComponents, nodeName: strin
 
 /** Resolves with true if the kernel of a member's host accepts or refuses a TCP connection. */
 export function probeHost(store: StoreReader, nodeName: string): Promise<boolean> {
-  const api = readMembers(store).find(({ node }) => node === nodeName)?.api ?? '';
+  const api = memberOfNode(store, nodeName)?.api ?? '';
   const { host, port } = splitHostPort(api);
   if (port === undefined) return Promise.resolve(false);
   return kernelAnswers(host, port);

@@ -1,5 +1,5 @@
 /**
- * The members of the cluster: one record per member in the replicated state, under
+ * The members of the cluster, its replicas: one record per member in the replicated state, under
  * `/skein/members/`. Every node follows them: they determine which peers the mesh admits, and their
  * addresses. A copy on disk is used at the next start, before the replicated state is available.
  */
@@ -8,6 +8,7 @@ import type { MemberRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { checkUnchanged, internalKey, objectKey } from '../store/keys.ts';
 import type { Store, StoredObject, StoreReader, Transaction } from '../store/types.ts';
+import { readWorkers, workerKey, workerOfNode } from './worker-records.ts';
 
 const AREA = 'members';
 const NAMES_AREA = 'member-names';
@@ -15,7 +16,7 @@ export const MEMBERS_PREFIX = '/skein/members/';
 /** Maps node names to peers. */
 export const MEMBER_NAMES_PREFIX = '/skein/member-names/';
 /** Consecutive conflicts before a write is given up: each means that another write succeeded. */
-const CONFLICTS_MAX = 100;
+export const CONFLICTS_MAX = 100;
 
 export const memberKey = (peer: string): string => internalKey(AREA, peer);
 export const memberNameKey = (node: string): string => internalKey(NAMES_AREA, node);
@@ -61,9 +62,14 @@ export function memberOfPeer(store: StoreReader, peer: string): MemberRecord | u
   return found && toRecord(found);
 }
 
-/** Returns the member that runs node `name`. */
+/** Returns the record of the replica or worker that runs node `name`. */
 export function memberOfNode(store: StoreReader, name: string): MemberRecord | undefined {
-  return readMembers(store).find(({ node }) => node === name);
+  return workerOfNode(store, name) ?? readMembers(store).find(({ node }) => node === name);
+}
+
+/** Returns the records of all replicas and workers. */
+export function readAllNodes(store: StoreReader): readonly MemberRecord[] {
+  return [...readMembers(store), ...readWorkers(store)];
 }
 
 /**
@@ -126,6 +132,8 @@ export async function putMember(
       const by = store.get(memberKey(holderPeer));
       if (by) return { kind: 'name-taken', by: toRecord(by) };
     }
+    const worker = workerOfNode(store, record.node);
+    if (worker && worker.peer !== record.peer) return { kind: 'name-taken', by: worker };
     if (existing && holderPeer === record.peer && sameRecord(toRecord(existing), record)) {
       return { kind: 'unchanged' };
     }
@@ -136,10 +144,11 @@ export async function putMember(
         ...along.checks,
         checkUnchanged(key, existing),
         checkUnchanged(memberNameKey(record.node), holder),
+        checkUnchanged(workerKey(record.node), store.get(workerKey(record.node))),
       ],
       operations: [
-        put(key, record),
-        put(memberNameKey(record.node), { peer: record.peer }),
+        putRecord(key, record),
+        putRecord(memberNameKey(record.node), { peer: record.peer }),
         ...(renamed ? [{ op: 'delete', key: memberNameKey(former) } as const] : []),
         ...along.operations,
       ],
@@ -183,7 +192,8 @@ export async function deleteMember(store: Store, peer: string): Promise<void> {
   });
 }
 
-const put = (key: string, value: object) =>
+/** Returns the operation that writes an internal record. */
+export const putRecord = (key: string, value: object) =>
   ({ op: 'put', key, value: Buffer.from(JSON.stringify(value)), revisionOffset: -1 }) as const;
 
 /**

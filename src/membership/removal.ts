@@ -12,7 +12,10 @@ import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Store } from '../store/types.ts';
-import { deleteMember, memberOfNode, readMembers } from './members.ts';
+import { REPORT_METHOD } from './liveness/protocol.ts';
+import { deleteMember, memberOfNode, memberOfPeer, readAllNodes } from './members.ts';
+import { workerOfNode } from './worker-records.ts';
+import { deleteWorker } from './workers.ts';
 
 /** The RPC method that informs a node of its removal, while it is still connected. */
 export const REMOVED_METHOD = 'node.removed';
@@ -60,7 +63,7 @@ export async function removeNode(components: RemovalComponents, name: string): P
   await store.readBarrier();
   const member = memberOfNode(store, name);
   if (!member && !(await hasNodeObject(components, name))) {
-    const known = readMembers(store)
+    const known = readAllNodes(store)
       .map(({ node }) => node)
       .sort();
     throw new SkeinError(
@@ -88,6 +91,11 @@ async function removeMember(
 ): Promise<string | undefined> {
   const { store, consensus } = components;
   const { node, peer } = member;
+  if (workerOfNode(store, node) !== undefined) {
+    const untold = await tell(components, peer);
+    // Otherwise it was promoted meanwhile, or is gone.
+    if ((await deleteWorker(store, member)) || !memberOfPeer(store, peer)) return untold;
+  }
   try {
     await consensus.removeMember(peer);
   } catch (error) {
@@ -116,7 +124,9 @@ async function tell(
 /** True if the process of `peer` answers now. */
 export async function answers(mesh: Pick<Mesh, 'request'>, peer: string): Promise<boolean> {
   const options = { deadlineMs: TELL_DEADLINE_MS };
-  return mesh.request(peer, STATUS_METHOD, {}, options).then(
+  // A worker serves only the second, and release 0.3.0 only the first.
+  const asked = [STATUS_METHOD, REPORT_METHOD].map((one) => mesh.request(peer, one, {}, options));
+  return Promise.any(asked).then(
     () => true,
     () => false,
   );

@@ -34,7 +34,7 @@ export type SecondFamilyComponents = {
 /** The ranges of the new family, unchecked. Default: that family's defaults. */
 export type FamilyRequest = Partial<Record<keyof CidrSettings, unknown>>;
 
-const PREFIX = '/skein/network/';
+export const NETWORK_PREFIX = '/skein/network/';
 const RECORD_KEY = internalKey('network', 'cidrs');
 const CIDR_KEYS = ['clusterCidr', 'serviceCidr'] as const;
 
@@ -46,7 +46,7 @@ export function currentCidrs(store: Pick<StoreReader, 'get'>, known: CidrSetting
 
 /** Calls `listener` now, and when the ranges change. Returns the function that stops it. */
 export function followCidrs(store: StoreReader, listener: () => void): () => void {
-  const started = store.watch(PREFIX, undefined, listener);
+  const started = store.watch(NETWORK_PREFIX, undefined, listener);
   listener();
   return () => {
     if (started.kind === 'watching') started.watch.close();

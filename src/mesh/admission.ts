@@ -1,6 +1,6 @@
 /**
- * Admission of connections, as libp2p's connection gater. Members may use every protocol; a
- * non-member may stay for a few seconds, and only while joining is enabled; while we join, the
+ * Admission of connections, as libp2p's connection gater. Members and peers on demand may connect;
+ * a non-member may stay for a few seconds, and only while joining is enabled; while we join, the
  * member that we ask may be dialled. All other peers are refused as soon as the handshake reveals
  * their id.
  */
@@ -16,6 +16,8 @@ export class Admission {
   readonly #limits: MeshLimits;
   readonly #clock: Clock;
   #members: ReadonlyMap<PeerId, readonly string[]> = new Map();
+  /** The peers on demand; see on-demand.ts. */
+  readonly onDemand = new Set<PeerId>();
   /** Peers that we dial in order to join, with the number of pending attempts. */
   readonly #sponsors = new Map<PeerId, number>();
   readonly #nonMembers = new Map<Connection, Timer>();
@@ -38,6 +40,11 @@ export class Admission {
 
   isMember(peer: PeerId): boolean {
     return peer !== this.#self && this.#members.has(peer);
+  }
+
+  /** True for members and for peers on demand. */
+  isAdmitted(peer: PeerId): boolean {
+    return this.isMember(peer) || this.onDemand.has(peer);
   }
 
   /** Admits non-members, for the join protocol only. */
@@ -67,7 +74,7 @@ export class Admission {
 
   /** True if a connection with `peer` may exist at all. */
   mayConnect(peer: PeerId, direction: 'inbound' | 'outbound'): boolean {
-    if (this.isMember(peer)) return true;
+    if (this.isAdmitted(peer)) return true;
     if (direction === 'outbound') return this.#sponsors.has(peer);
     return this.#nonMembersAllowed && this.#nonMembers.size < this.#limits.nonMembersMax;
   }

@@ -9,7 +9,8 @@ import { decodeFailure, encodeFailure } from './container-wire.ts';
 import { type TaggedFrame, Tunnel } from './tunnel.ts';
 import type { Mesh, MeshStream, PeerId } from './types.ts';
 
-const BLOB_PROTOCOL = '/skein/blobs/1';
+/** By the role of the reader. */
+const PROTOCOLS = { replica: '/skein/blobs/1', worker: '/skein/worker/blobs/1' } as const;
 
 /** Tag: the first byte of a frame. */
 const TAG = {
@@ -32,7 +33,16 @@ const STALL_MS = 30_000;
 
 /** Lets members read blobs from `source`. Call once per mesh. */
 export function serveBlobs(mesh: Mesh, source: BlobSource, clock: Clock): void {
-  mesh.handle(BLOB_PROTOCOL, (stream) => serve(stream, source, clock));
+  mesh.handle(PROTOCOLS.replica, (stream) => serve(stream, source, clock));
+}
+
+/** Lets each worker read the blobs of its own source. Call once per mesh. */
+export function serveWorkerBlobs(
+  mesh: Mesh,
+  sourceFor: (worker: PeerId) => BlobSource,
+  clock: Clock,
+): void {
+  mesh.handle(PROTOCOLS.worker, (stream) => serve(stream, sourceFor(stream.peer), clock));
 }
 
 async function serve(stream: MeshStream, source: BlobSource, clock: Clock): Promise<void> {
@@ -94,11 +104,16 @@ function requestOf(payload: Uint8Array): BlobRequest {
  * Returns the BlobSource of `peer`. Its calls reject with the other side's error, peer-unreachable
  * or stream-closed.
  */
-export function remoteBlobs(mesh: Mesh, peer: PeerId, clock: Clock): BlobSource {
+export function remoteBlobs(
+  mesh: Mesh,
+  peer: PeerId,
+  clock: Clock,
+  reader: keyof typeof PROTOCOLS = 'replica',
+): BlobSource {
   return {
     async open(request, signal) {
       const deadline = { deadlineMs: OPEN_DEADLINE_MS, signal };
-      const stream = await mesh.openStream(peer, BLOB_PROTOCOL, deadline);
+      const stream = await mesh.openStream(peer, PROTOCOLS[reader], deadline);
       const onAbort = () => stream.abort(abortError(signal));
       signal.addEventListener('abort', onAbort, { once: true });
       stream.closed.addEventListener('abort', () => signal.removeEventListener('abort', onAbort));

@@ -52,6 +52,12 @@ export type MeshLimits = {
   readonly dialDeferMs: number;
   /** How long a surplus connection may finish its streams. Default 5 s. */
   readonly surplusStayMs: number;
+  /** An unused link with a peer on demand is closed after once to twice this time. Default 20 s. */
+  readonly unusedStayMs: number;
+  /** Largest request or response body of a worker's requests. Default 4 MiB. */
+  readonly workerFrameBytesMax: number;
+  /** Concurrent requests served for one worker. Default 256. */
+  readonly workerRequestsMax: number;
   /** Largest gossip message. Default 64 KiB. */
   readonly gossipBytesMax: number;
 };
@@ -82,5 +88,8 @@ export const MESH_LIMITS: MeshLimits = {
   redialMaxMs: 3000,
   dialDeferMs: 250,
   surplusStayMs: 5000,
+  unusedStayMs: 20_000,
+  workerFrameBytesMax: 4 * 1024 * 1024,
+  workerRequestsMax: 256,
   gossipBytesMax: 64 * 1024,
 };

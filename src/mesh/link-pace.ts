@@ -20,11 +20,15 @@ export type LinkFacts = {
   readonly members: number;
   /** True if either end pays for its traffic. */
   readonly metered: boolean;
+  /** True for a link between a replica and a worker. Default false. */
+  readonly onDemand?: boolean;
 };
 
 /** Idle times in heartbeats: between the leader and a learner, and per link of the budget. */
 const LEARNER_BEATS = 1.5;
 const BUDGET_BEATS = 10;
+/** Between a worker and a replica, which may have hundreds. */
+const WORKER_BEATS = 4;
 /** The same for a metered link. */
 const METERED_LEARNER_BEATS = 30;
 const METERED_BUDGET_BEATS = 120;
@@ -37,7 +41,8 @@ export function decideLinkPace(
   { heartbeatMs, silenceMs }: Pick<MeshLimits, 'heartbeatMs' | 'silenceMs'>,
 ): LinkPace {
   const { self, peer, roles } = facts;
-  const leads = [self, peer].find((end) => end === roles?.leader);
+  // A worker does not know the leader.
+  const leads = facts.onDemand ? undefined : [self, peer].find((end) => end === roles?.leader);
   // One end probes, and the other only if that probe is overdue: both at once would cost double.
   // They give up at the same time.
   const probesFirst = leads === undefined ? self < peer : leads === self;
@@ -51,9 +56,10 @@ export function decideLinkPace(
 }
 
 function classify(
-  { self, peer, roles, members, metered }: LinkFacts,
+  { self, peer, roles, members, metered, onDemand }: LinkFacts,
   ofLeader: boolean,
 ): { readonly beats: number; readonly sleeps: boolean } {
+  if (onDemand) return { beats: metered ? METERED_LEARNER_BEATS : WORKER_BEATS, sleeps: metered };
   if (roles === undefined) return { beats: 1, sleeps: false };
   const { voters } = roles;
   // A voter's link is never spared: the quorum depends on it.

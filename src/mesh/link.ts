@@ -117,10 +117,13 @@ export class Link {
   surplusSinceMs: number | undefined;
   /** Streams that we opened on this link, besides control and requests. */
   streams = 0;
+  /** The peer's requests that are being served. */
+  served = 0;
 
   readonly #options: LinkOptions;
   #phase: Phase;
   #rpc: Rpc = { kind: 'none' };
+  #used = true;
 
   constructor(connection: Connection, options: LinkOptions) {
     this.peer = connection.remotePeer.toString();
@@ -186,8 +189,18 @@ export class Link {
       limits: this.#options.limits,
       ...(stream.protocol === CONTROL_PROTOCOL
         ? { onTraffic: () => this.#watch?.heard() }
-        : { onTraffic: () => this.#watch?.received(), onSend: () => this.#watch?.sent() }),
+        : { onTraffic: () => this.#received(), onSend: () => this.#watch?.sent() }),
     });
+  }
+
+  /** True if a request or a stream is in progress, or one had traffic since the last call. */
+  takeUsed(): boolean {
+    const used = this.#used;
+    this.#used = false;
+    const hasStream = this.connection.streams.some(
+      ({ protocol }) => protocol !== CONTROL_PROTOCOL && protocol !== RPC_PROTOCOL,
+    );
+    return used || hasStream || this.outstanding > 0 || this.served > 0;
   }
 
   /** Opens a stream on this link. Rejects with peer-unreachable or remote-failed (no such protocol). */
@@ -262,6 +275,11 @@ export class Link {
 
   get #watch(): LinkWatch | undefined {
     return this.#phase.kind === 'up' ? this.#phase.watch : undefined;
+  }
+
+  #received(): void {
+    this.#used = true;
+    this.#watch?.received();
   }
 
   #startWatch(control: FramedStream, remote: Hello): LinkWatch {

@@ -22,6 +22,7 @@ import { MESH_LIMITS, type MeshLimits } from './limits.ts';
 import { CONTROL_PROTOCOL, type Link, RPC_PROTOCOL } from './link.ts';
 import type { Roles } from './link-pace.ts';
 import { type MeshFacts, registerMeshMetrics } from './mesh-metrics.ts';
+import { isOpenToWorkers, type OnDemandMesh, type OnDemandPeer } from './on-demand.ts';
 import { PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';
 import { PeerTable } from './peer-table.ts';
 import { serveRequests } from './rpc-server.ts';
@@ -59,7 +60,7 @@ export type MeshOptions = PeerAddressesOptions & {
 };
 
 /** The mesh with the methods that joining needs; see join.ts. */
-export interface JoinableMesh extends Mesh {
+export interface JoinableMesh extends Mesh, OnDemandMesh {
   /** Identifies this start of the process; part of every hello message. */
   readonly incarnation: string;
   /** Lets non-members open `protocol`, and nothing else. Returns the function that stops it. */
@@ -111,6 +112,7 @@ class Libp2pMesh implements MeshNode {
   readonly #peerAddresses: PeerAddresses;
   readonly #requestHandlers = new Map<string, RequestHandler>();
   readonly #protocols = new Set<string>();
+  readonly #silenceListeners = new Set<(peer: PeerId, silentMs: number) => void>();
   #started: { readonly host: Libp2p; readonly table: PeerTable } | undefined;
 
   constructor(components: MeshComponents, identity: Identity, options: MeshOptions) {
@@ -168,18 +170,14 @@ class Libp2pMesh implements MeshNode {
       introduction: () => this.#introduction,
       metrics: registerMeshMetrics(this.#components.metrics, () => this.#facts()),
       onActive: (peer, link, previous) => this.#onActive(peer, link, previous),
+      onSilence: (peer, silentMs) => {
+        for (const listener of this.#silenceListeners) listener(peer, silentMs);
+      },
     });
     this.#started = { host, table };
     host.addEventListener('connection:open', ({ detail }) => this.#onConnection(detail));
     await this.#register(CONTROL_PROTOCOL, (stream, link) => link.acceptControl(stream));
-    await this.#register(RPC_PROTOCOL, (stream, link) => {
-      void serveRequests(link.frame(stream, this.#limits.rpcFrameBytesMax), {
-        handlers: this.#requestHandlers,
-        clock,
-        log: this.#log,
-        servedMax: this.#limits.requestsServedMax,
-      });
-    });
+    await this.#register(RPC_PROTOCOL, (stream, link) => this.#serveRequests(stream, link));
     table.onPeer((event) => this.#peerAddresses.onPeer(event));
     await this.#peerAddresses.start(this.addresses());
   }
@@ -260,6 +258,17 @@ class Libp2pMesh implements MeshNode {
     }
   }
 
+  admitOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void {
+    if (admitted === undefined) this.#admission.onDemand.delete(peer);
+    else this.#admission.onDemand.add(peer);
+    this.#running().table.updateOnDemand(peer, admitted);
+  }
+
+  onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void {
+    this.#silenceListeners.add(listener);
+    return () => void this.#silenceListeners.delete(listener);
+  }
+
   peers(): readonly PeerInfo[] {
     return this.#running().table.peers();
   }
@@ -276,6 +285,7 @@ class Libp2pMesh implements MeshNode {
     this.#started = undefined;
     this.#admission.allowNonMembers(false);
     this.#admission.members = new Map();
+    this.#admission.onDemand.clear();
     for (const connection of started.host.getConnections()) connection.abort(stopped());
     await started.host.stop();
     await this.#peerAddresses.stop();
@@ -358,10 +368,11 @@ class Libp2pMesh implements MeshNode {
     return this.#started;
   }
 
-  /** Registers a protocol for members only. */
+  /** Registers a protocol for admitted peers; for workers only if it is open to them. */
   async #register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
     this.#protocols.add(protocol);
     const { host, table } = this.#running();
+    const isOpen = [CONTROL_PROTOCOL, RPC_PROTOCOL].includes(protocol) || isOpenToWorkers(protocol);
     const guarded = (stream: Stream, connection: Connection) => {
       const link = table.linkOf(connection);
       // Before the hello message is accepted only the control protocol is allowed.
@@ -369,11 +380,31 @@ class Libp2pMesh implements MeshNode {
       if (!link && protocol === CONTROL_PROTOCOL && this.#answerNonMember(stream, connection))
         return;
       if (link === undefined || early) stream.abort(new SkeinError('not-admitted', 'members only'));
-      else take(stream, link);
+      else if (isOpen || table.onDemandRole(link.peer) !== 'worker') take(stream, link);
+      else stream.abort(closedToWorkers(protocol));
     };
     await host.handle(protocol, guarded, {
       maxInboundStreams: this.#limits.streamsPerProtocolMax,
       maxOutboundStreams: this.#limits.streamsPerProtocolMax,
+    });
+  }
+
+  #serveRequests(stream: Stream, link: Link): void {
+    const limits = this.#limits;
+    const role = this.#running().table.onDemandRole(link.peer);
+    const isWorker = role === 'worker';
+    const frameBytesMax = isWorker ? limits.workerFrameBytesMax : limits.rpcFrameBytesMax;
+    const get = (method: string): RequestHandler | undefined => {
+      if (isWorker && !isOpenToWorkers(method))
+        return () => Promise.reject(closedToWorkers(method));
+      const handler = this.#requestHandlers.get(method);
+      return handler && countedOn(link, handler);
+    };
+    void serveRequests(link.frame(stream, frameBytesMax), {
+      handlers: role === undefined ? this.#requestHandlers : { get },
+      clock: this.#components.clock,
+      log: this.#log,
+      servedMax: isWorker ? limits.workerRequestsMax : limits.requestsServedMax,
     });
   }
 
@@ -403,7 +434,7 @@ class Libp2pMesh implements MeshNode {
 
   #onConnection(connection: Connection): void {
     const peer = connection.remotePeer.toString();
-    if (this.#admission.isMember(peer)) {
+    if (this.#admission.isAdmitted(peer)) {
       this.#started?.table.adopt(connection);
     } else if (!this.#admission.mayConnect(peer, connection.direction)) {
       connection.abort(new SkeinError('not-admitted', 'the peer is no member'));
@@ -442,6 +473,21 @@ class Libp2pMesh implements MeshNode {
     };
     return withDeadline(work, { ...options, clock: this.#components.clock, what: method });
   }
+}
+
+const closedToWorkers = (name: string): SkeinError =>
+  new SkeinError('not-admitted', `${name} is not open to workers`);
+
+/** A link on demand must not be closed as unused while it serves a request. */
+function countedOn(link: Link, handler: RequestHandler): RequestHandler {
+  return async (...request) => {
+    link.served++;
+    try {
+      return await handler(...request);
+    } finally {
+      link.served--;
+    }
+  };
 }
 
 /**

@@ -1,6 +1,7 @@
 /**
  * Keeps one working connection with every member: dials with backoff, chooses between simultaneous
- * connections, sets the pace at which each is watched, and reports peers as connected or not.
+ * connections, sets the pace at which each is watched, and reports peers as connected or not. A peer
+ * on demand is dialled only for a request or a stream, and its link is closed when it is not used.
  */
 
 import type { Connection, Libp2p } from '@libp2p/interface';
@@ -16,6 +17,7 @@ import type { MeshLimits } from './limits.ts';
 import { chooseLink, type Hello, Link } from './link.ts';
 import { decideLinkPace, type Roles } from './link-pace.ts';
 import type { MeshMetrics } from './mesh-metrics.ts';
+import type { OnDemandPeer } from './on-demand.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 
 export type PeerTableOptions = {
@@ -34,10 +36,14 @@ export type PeerTableOptions = {
   readonly metrics: MeshMetrics;
   /** The link in use with a peer changed; undefined if none is left. */
   readonly onActive: (peer: PeerId, link: Link | undefined, previous: Link | undefined) => void;
+  /** The link with a peer on demand is closed because the peer fell silent. */
+  readonly onSilence: (peer: PeerId, silentMs: number) => void;
 };
 
 type Entry = {
   readonly peer: PeerId;
+  /** The role of a peer on demand; undefined for a member. */
+  readonly onDemand: OnDemandPeer['role'] | undefined;
   /** Addresses from the replicated state. */
   hints: readonly string[];
   /** Addresses from the peer's last hello message. */
@@ -58,12 +64,16 @@ type Entry = {
 
 export class PeerTable {
   readonly #options: PeerTableOptions;
+  /** The members. */
   readonly #entries = new Map<PeerId, Entry>();
+  readonly #onDemand = new Map<PeerId, Entry>();
   readonly #listeners = new Set<(event: PeerEvent) => void>();
   #dials = 0;
   #roles: Roles | undefined;
   /** Runs while there are surplus links. */
   #draining: Timer | undefined;
+  /** Runs while there are links with peers on demand. */
+  #sweeping: Timer | undefined;
   #stopped = false;
 
   constructor(options: PeerTableOptions) {
@@ -78,7 +88,7 @@ export class PeerTable {
     for (const [peer, hints] of members) {
       if (peer === this.#options.self) continue;
       const entry = this.#entries.get(peer);
-      if (entry === undefined) this.#add(peer, hints);
+      if (entry === undefined) this.#addMember(peer, hints);
       else if (hints.join() !== entry.hints.join()) {
         entry.hints = hints;
         entry.attempt = 0;
@@ -86,6 +96,23 @@ export class PeerTable {
       }
     }
     for (const link of this.#links()) link.adaptPace();
+  }
+
+  /** Adds, updates or removes a peer on demand. Does nothing for a member. */
+  updateOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void {
+    if (this.#entries.has(peer) || peer === this.#options.self) return;
+    const entry = this.#onDemand.get(peer);
+    if (entry !== undefined && entry.onDemand === admitted?.role) {
+      entry.hints = admitted?.addresses ?? [];
+      return;
+    }
+    if (entry !== undefined) this.#remove(entry);
+    if (admitted) this.#onDemand.set(peer, newEntry(peer, admitted.addresses, admitted.role));
+  }
+
+  /** The role of a peer on demand; undefined for any other. */
+  onDemandRole(peer: PeerId): OnDemandPeer['role'] | undefined {
+    return this.#onDemand.get(peer)?.onDemand;
   }
 
   /** Watches each link as closely as the roles of its ends require; see link-pace.ts. */
@@ -103,9 +130,9 @@ export class PeerTable {
     if (entry.active === undefined) this.#scheduleDial(entry, 0);
   }
 
-  /** Takes over a new connection with a member. */
+  /** Takes over a new connection with an admitted peer. */
   adopt(connection: Connection): void {
-    const entry = this.#entries.get(connection.remotePeer.toString());
+    const entry = this.#entryOf(connection.remotePeer.toString());
     if (entry === undefined || this.#stopped) {
       connection.abort(new SkeinError('not-admitted', 'the peer is no member'));
       return;
@@ -120,25 +147,30 @@ export class PeerTable {
       pace: (remote) => {
         const group = { roles: this.#roles, members: this.#entries.size + 1 };
         const ends = { self, peer: entry.peer, metered: metered || remote.metered };
-        return decideLinkPace({ ...group, ...ends }, limits);
+        return decideLinkPace(
+          { ...group, ...ends, onDemand: entry.onDemand !== undefined },
+          limits,
+        );
       },
-      onSuspect: (suspect) => this.active(suspect)?.check(),
+      onSuspect: (suspect) => {
+        if (entry.onDemand === undefined) this.active(suspect)?.check();
+      },
       onUp: () => this.#onUp(entry, link),
       onDown: (_link, reason) => this.#onDown(entry, link, reason),
     });
     if (connection.status === 'open') entry.links.add(link);
   }
 
-  /** Returns the link that owns `connection`, if its peer is a member. */
+  /** Returns the link that owns `connection`, if its peer is admitted. */
   linkOf(connection: Connection): Link | undefined {
-    const entry = this.#entries.get(connection.remotePeer.toString());
+    const entry = this.#entryOf(connection.remotePeer.toString());
     for (const link of entry?.links ?? []) if (link.connection === connection) return link;
     return undefined;
   }
 
   /** Returns the link in use with `peer`, without waiting. */
   active(peer: PeerId): Link | undefined {
-    return this.#entries.get(peer)?.active;
+    return this.#entryOf(peer)?.active;
   }
 
   /**
@@ -146,7 +178,7 @@ export class PeerTable {
    * peer-unreachable as soon as a dial failed, with deadline-exceeded or aborted.
    */
   async connect(peer: PeerId, options: RequestOptions): Promise<Link> {
-    const entry = this.#entries.get(peer);
+    const entry = this.#entryOf(peer);
     if (entry === undefined) {
       throw new SkeinError('not-admitted', `${peer} is no member of this cluster`);
     }
@@ -191,36 +223,31 @@ export class PeerTable {
   stop(): void {
     this.#stopped = true;
     this.#draining?.cancel();
-    for (const entry of [...this.#entries.values()]) this.#remove(entry);
+    this.#sweeping?.cancel();
+    for (const entry of [...this.#entries.values(), ...this.#onDemand.values()]) {
+      this.#remove(entry);
+    }
     this.#listeners.clear();
   }
 
-  #links(): Link[] {
-    return [...this.#entries.values()].flatMap(({ links }) => [...links]);
+  #links(entries = this.#entries): Link[] {
+    return [...entries.values()].flatMap(({ links }) => [...links]);
   }
 
-  #add(peer: PeerId, hints: readonly string[]): void {
-    const entry: Entry = {
-      peer,
-      hints,
-      learned: [],
-      signed: [],
-      metered: false,
-      links: new Set(),
-      active: undefined,
-      dialling: undefined,
-      attempt: 0,
-      redial: undefined,
-      lastFailure: undefined,
-      nextDialMs: 0,
-    };
+  #entryOf(peer: PeerId): Entry | undefined {
+    return this.#entries.get(peer) ?? this.#onDemand.get(peer);
+  }
+
+  #addMember(peer: PeerId, hints: readonly string[]): void {
+    this.updateOnDemand(peer, undefined);
+    const entry = newEntry(peer, hints, undefined);
     this.#entries.set(peer, entry);
     this.#scheduleDial(entry, this.#deferMs(peer));
   }
 
   #remove(entry: Entry): void {
     entry.redial?.cancel();
-    this.#entries.delete(entry.peer);
+    (entry.onDemand === undefined ? this.#entries : this.#onDemand).delete(entry.peer);
     for (const link of [...entry.links]) link.close('the peer is no member any more');
   }
 
@@ -336,6 +363,10 @@ export class PeerTable {
     const { log } = this.#options;
     log.debug({ peer: entry.peer, reason }, 'a connection ended');
     this.#selectLink(entry);
+    if (entry.onDemand !== undefined) {
+      if (link.silentMs !== undefined) this.#options.onSilence(entry.peer, link.silentMs);
+      return;
+    }
     if (entry.active === undefined && link.silentMs !== undefined)
       this.#spreadSuspicion(entry.peer);
     if (entry.active === undefined && entry.redial === undefined && entry.dialling === undefined) {
@@ -369,6 +400,10 @@ export class PeerTable {
     }
     if (next === previous) return;
     entry.active = next;
+    if (entry.onDemand !== undefined) {
+      this.#scheduleSweep();
+      return;
+    }
     this.#options.onActive(entry.peer, next, previous);
     const sameLife = next?.remote?.incarnation === previous?.remote?.incarnation;
     if (previous !== undefined && !sameLife) {
@@ -402,7 +437,7 @@ export class PeerTable {
   /** Closes the surplus links that both sides have left, or whose time is up. */
   #drain(): void {
     const { clock, limits } = this.#options;
-    for (const link of this.#links()) {
+    for (const link of [...this.#links(), ...this.#links(this.#onDemand)]) {
       if (link.surplusSinceMs === undefined) continue;
       link.leave();
       const late = clock.monotonicMs() - link.surplusSinceMs > limits.surplusStayMs;
@@ -410,6 +445,36 @@ export class PeerTable {
       else this.#scheduleDrain();
     }
   }
+
+  #scheduleSweep(): void {
+    const { clock, limits } = this.#options;
+    if (this.#stopped) return;
+    this.#sweeping ??= clock.after(limits.unusedStayMs, () => {
+      this.#sweeping = undefined;
+      for (const link of this.#links(this.#onDemand)) {
+        if (link.takeUsed()) this.#scheduleSweep();
+        else link.close('the connection is not used');
+      }
+    });
+  }
+}
+
+function newEntry(peer: PeerId, hints: readonly string[], onDemand: Entry['onDemand']): Entry {
+  return {
+    peer,
+    onDemand,
+    hints,
+    learned: [],
+    signed: [],
+    metered: false,
+    links: new Set(),
+    active: undefined,
+    dialling: undefined,
+    attempt: 0,
+    redial: undefined,
+    lastFailure: undefined,
+    nextDialMs: 0,
+  };
 }
 
 function unreachable(peer: PeerId, reason: string, cause?: unknown): SkeinError {

@@ -11,7 +11,7 @@ import { decodeRpcFrame, encodeRpcFrame, type RpcFrame } from './rpc-wire.ts';
 import type { MeshStream, RequestHandler } from './types.ts';
 
 export type RpcServerOptions = {
-  readonly handlers: ReadonlyMap<string, RequestHandler>;
+  readonly handlers: Pick<ReadonlyMap<string, RequestHandler>, 'get'>;
   readonly clock: Clock;
   readonly log: Logger;
   /** Concurrent requests on this stream; more are answered with overloaded. */

@@ -2,12 +2,15 @@
 
 import type { EventEmitter } from 'node:events';
 import type { StartStep } from '../control/start-progress.ts';
-import type { DataPaths } from '../data-directory/data-dir.ts';
+import type { ClusterSettings, DataPaths } from '../data-directory/data-dir.ts';
+import type { ShutdownComponents } from '../host/shutdown/graceful-shutdown.ts';
 import type { Clock } from '../lib/clock.ts';
+import type { SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
-import type { NodeConfig } from '../settings/settings.ts';
+import type { NodeConfig, SettingKey } from '../settings/settings.ts';
+import type { Store, StoreReader } from '../store/types.ts';
 import type { ClusterCore } from './cluster-core.ts';
 import type { StopList } from './stop-list.ts';
 
@@ -24,8 +27,8 @@ export type Shared = {
 };
 
 /** The node up to its store, on which the services start. */
-export type NodeContext = {
-  readonly core: ClusterCore;
+export type NodeContext<Core = ClusterCore> = {
+  readonly core: Core;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
   readonly shared: Shared;
@@ -35,4 +38,33 @@ export type NodeContext = {
   readonly signal: AbortSignal;
   /** Tells those who wait for the node that a step of its start begins. */
   readonly begin: (step: StartStep) => Promise<void>;
+};
+
+/** The part of the core that a worker has too. Its store is a partial copy. */
+export type CommonCore = Pick<ClusterCore, 'mesh' | 'site' | 'nodeAddresses'> & {
+  readonly cluster: ClusterSettings;
+  readonly store: StoreReader & Pick<Store, 'readBarrier'>;
+};
+
+/** What a role is started with, once the node has its data directory. */
+export type Starting = Omit<NodeContext, 'core'> & {
+  /** Settings that were set explicitly. */
+  readonly given: ReadonlySet<SettingKey>;
+  /** Join token for the first start. */
+  readonly token?: string;
+  readonly onRemoved: (error: SkeinError) => void;
+  /** Called when the node must stop without touching its pods. */
+  readonly onFatal: (error: Error) => void;
+};
+
+export type RunningParts = Pick<ShutdownComponents, 'pods' | 'addresses' | 'transferLeadership'> &
+  Pick<ClusterCore, 'detectedAddresses'>;
+
+/** Replica or worker. Each is a module of its own, so that a worker does not load a replica's code. */
+export type NodeRole = {
+  /** The table by which the process's event loops watch each other. */
+  readonly beats: SharedArrayBuffer;
+  /** Shrinks the heaps of its threads. Never rejects. */
+  readonly releaseHeaps: () => Promise<void>;
+  start(starting: Starting): Promise<RunningParts>;
 };

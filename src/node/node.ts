@@ -1,8 +1,6 @@
 /**
- * Composes one node. Order of start: mesh, log and store, then the API, then the agents that use
- * it; stop is the reverse, after leadership was transferred. Nothing here waits for a quorum: a
- * node that starts alone keeps its pods and services running and connects to the others when they
- * return.
+ * Starts and stops one node, in either role: the checks before the start, the data directory, and the
+ * end of a node that was removed. `replica.ts` and `worker/worker.ts` compose the rest.
  */
 
 import { EventEmitter } from 'node:events';
@@ -10,33 +8,25 @@ import { flushCompileCache } from 'node:module';
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { checkSocketPath } from '../control/server.ts';
 import { clearStep, recordStep, START_STEPS, type StartStep } from '../control/start-progress.ts';
-import { dataPaths, readClusterFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
+import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
-import { recordHostChanges } from '../host/host-changes.ts';
-import { keepIdleMemoryLow, releaseAfterStart } from '../host/idle-memory.ts';
+import { releaseAfterStart } from '../host/idle-memory.ts';
 import { findLeftovers } from '../host/leftovers.ts';
 import { hasSystemd } from '../host/node-process.ts';
 import { raiseOwnPriority } from '../host/own-priority.ts';
 import { checkPrerequisites } from '../host/prerequisites.ts';
 import { GracefulShutdown, SYSTEMD } from '../host/shutdown/graceful-shutdown.ts';
-import { abortableWait } from '../lib/async.ts';
 import { systemClock } from '../lib/clock.ts';
-import { messageOf, type SkeinError } from '../lib/errors.ts';
+import type { SkeinError } from '../lib/errors.ts';
 import { watchLoop } from '../lib/event-loop/loop-watch.ts';
 import { forbidCoreDumps } from '../lib/linux/core-dumps.ts';
 import type { Logger } from '../lib/logger.ts';
 import { createMetrics } from '../lib/metrics.ts';
 import { entropyRandom } from '../lib/random.ts';
-import { VERSION } from '../lib/version.ts';
-import { startMembership } from '../membership/joining/membership.ts';
 import { apiEndpoint, keepFamily } from '../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
-import { type ClusterCore, openCluster } from './cluster-core.ts';
-import type { ConsensusThread } from './consensus-thread.ts';
-import type { Shared } from './context.ts';
-import { startServices } from './services.ts';
-import { checkApiAddress } from './serving/cluster-names.ts';
+import type { NodeRole, Shared, Starting } from './context.ts';
 import { StopList } from './stop-list.ts';
 
 export type StartOptions = {
@@ -45,8 +35,7 @@ export type StartOptions = {
   /** Join token for the first start. */
   readonly token?: string;
   readonly log: Logger;
-  /** The caller stops it after the node has stopped. */
-  readonly thread: ConsensusThread;
+  readonly role: NodeRole;
   /** Fires when the node is stopped during its start. */
   readonly signal: AbortSignal;
 };
@@ -54,7 +43,7 @@ export type StartOptions = {
 export interface RunningNode {
   /**
    * Resolves with the reason when the node must stop; if it was removed, after it has stopped and
-   * removed its containers.
+   * removed its containers. With the code role-changed it must be stopped and started again.
    */
   readonly failed: Promise<Error>;
   /** Addresses in use besides `--advertise-address`; the node must restart when one changes. */
@@ -66,24 +55,23 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-const HANDOVER_DEADLINE_MS = 3000;
 /** Time after which the work of a start is done. */
 const SETTLED_MS = 4000;
 
 /** The settings with the default address in the family that the node used before; see keepFamily. */
 export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> {
   // The start reports a file that cannot be read.
-  const file = await readClusterFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
+  const file = await readNodeFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
   const former = file?.members.find(({ peer }) => peer === file.peer);
   return { ...config, advertiseAddress: [keepFamily(config.advertiseAddress[0], former?.api)] };
 }
 
 /**
  * Starts a node. Rejects with config-invalid, prerequisite-missing, not-admitted, data-damaged,
- * disk-failed or aborted; everything that was started is stopped then.
+ * disk-failed, role-changed or aborted; everything that was started is stopped then.
  */
 export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
-  const { log, signal } = options;
+  const { log, signal, role } = options;
   if (!forbidCoreDumps()) log.warn({}, 'a crash may leave a core file, with secrets in it');
   // Node saves compiled code at an orderly exit only; without it the next start loads TypeScript's
   // compiler, some 10 MiB for each thread.
@@ -102,7 +90,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   };
   const failed = Promise.withResolvers<Error>();
   const stops = new StopList(log, shared.clock);
-  const loopWatch = watchLoop(shared, { name: 'api', beats: options.thread.beats });
+  const loopWatch = watchLoop(shared, { name: 'api', beats: role.beats });
   stops.add('event loop watch', async () => loopWatch.stop());
   const removal = new AbortController();
   const onRemoved = (error: SkeinError) => removal.abort(error);
@@ -118,7 +106,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   try {
     const either = AbortSignal.any([signal, removal.signal]);
     const { resolve: onFatal } = failed;
-    started = await start(config, {
+    started = await start(config, role, {
       ...options,
       signal: either,
       shared,
@@ -135,11 +123,11 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   removal.signal.addEventListener('abort', () => {
     void endAsRemoved().finally(() => failed.resolve(removal.signal.reason));
   });
-  stops.add('settling', releaseWhenSettled(shared, options.thread));
+  stops.add('settling', releaseWhenSettled(shared, role));
   log.info({ api: `https://${apiEndpoint(config)}` }, 'the node is up');
   return {
     failed: failed.promise,
-    detectedAddresses: started.core.detectedAddresses,
+    detectedAddresses: started.detectedAddresses,
     links: shared.links,
     drainIfMachineStops: () => started.shutdown.drainIfMachineStops(),
     stop: () => stops.run(),
@@ -147,12 +135,12 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
 }
 
 /** Releases the memory of the start once its work is done. Returns its stop function. */
-function releaseWhenSettled({ clock }: Shared, thread: ConsensusThread): () => Promise<void> {
+function releaseWhenSettled({ clock }: Shared, role: NodeRole): () => Promise<void> {
   let endReleases = () => {};
   const timer = clock.after(SETTLED_MS, () => {
     // Again, for the modules that agents have loaded since.
     flushCompileCache();
-    endReleases = releaseAfterStart({ clock, releaseHeaps: thread.releaseHeaps });
+    endReleases = releaseAfterStart({ clock, releaseHeaps: role.releaseHeaps });
   });
   return async () => {
     timer.cancel();
@@ -160,98 +148,36 @@ function releaseWhenSettled({ clock }: Shared, thread: ConsensusThread): () => P
   };
 }
 
-type Starting = StartOptions & {
-  readonly shared: Shared;
-  readonly stops: StopList;
-  readonly onRemoved: (error: SkeinError) => void;
-  readonly onFatal: (error: Error) => void;
+type Started = {
+  readonly detectedAddresses: readonly string[];
+  readonly shutdown: GracefulShutdown;
 };
 
-type Started = { readonly core: ClusterCore; readonly shutdown: GracefulShutdown };
-
-async function start(config: NodeConfig, starting: Starting): Promise<Started> {
-  const { shared, stops, signal, given, token, thread, onRemoved, onFatal } = starting;
-  const { clock, random, log, metrics } = shared;
+async function start(
+  config: NodeConfig,
+  role: NodeRole,
+  starting: Omit<Starting, 'config' | 'paths' | 'begin'>,
+): Promise<Started> {
+  const { shared, stops } = starting;
   const paths = dataPaths(config.dataDir);
   checkSocketPath(paths.socket);
   const lock = await takeDataDir(paths.root);
   stops.add('data directory', () => lock.release());
   stops.add('step of the start', () => clearStep(paths.root));
   const begin = (step: StartStep): Promise<void> => {
-    log.info({}, START_STEPS[step]);
+    shared.log.info({}, START_STEPS[step]);
     return recordStep(paths.root, step);
   };
   await checkPorts(config);
   await begin('cluster');
-  const core = await openCluster(
-    {
-      clock,
-      random,
-      log,
-      metrics,
-      signal,
-      thread,
-      onFatal: (error) => {
-        const cause = unusable(config.dataDir, error);
-        onFatal(cause instanceof Error ? cause : new Error(messageOf(cause)));
-      },
-    },
-    { config, given, paths, token, version: VERSION },
-  );
-  stops.add('member facts', async () => core.unfollow());
-  stops.add('mesh', () => core.mesh.stop());
-  stops.add('consensus', () => core.consensus.stop());
-  stops.add('disk space', async () => core.freeSpace.stop());
-  const endIdleMemory = keepIdleMemoryLow({
-    clock,
-    log,
-    history: core.state,
-    consensus: core.consensus,
-    releaseHeaps: thread.releaseHeaps,
-  });
-  stops.add('memory of an idle node', async () => endIdleMemory());
-  const membership = startMembership({
-    clock,
-    random,
-    log,
-    core,
-    config,
-    paths,
-    onRemoved,
-    onFatal,
-  });
-  stops.add('membership', () => membership.stop());
-  await begin('replay');
-  // Agents that followed the replay would put the cluster's past into the kernel and the proxies.
-  await abortableWait(Promise.race([core.consensus.replayed, thread.failed]), signal);
-  checkApiAddress(core, config);
-  await recordHostChanges(config, core.cluster);
-  const services = await startServices({ core, config, paths, shared, stops, signal, begin });
-  const handOver = () => transferLeadership(core, shared);
-  const init = hasSystemd() ? SYSTEMD : undefined;
+  const { detectedAddresses, ...parts } = await role.start({ ...starting, config, paths, begin });
   const shutdown = new GracefulShutdown(
-    { ...shared, ...services, init, transferLeadership: handOver },
+    { ...shared, ...parts, init: hasSystemd() ? SYSTEMD : undefined },
     readDuration(config.shutdownGracePeriod) ?? 0,
   );
   stops.add('graceful shutdown', async () => shutdown.stop());
   await clearStep(paths.root);
   // The first step of a stop: clients are still served, and need not wait for an election.
-  stops.add('leadership', handOver);
-  return { core, shutdown };
-}
-
-/** Transfers leadership before a stop. */
-async function transferLeadership(
-  { consensus }: ClusterCore,
-  { clock, log }: Shared,
-): Promise<void> {
-  const { role, confState } = consensus.status();
-  if (role !== 'leader' || confState.voters.length < 2) return;
-  const late = Promise.withResolvers<void>();
-  const timer = clock.after(HANDOVER_DEADLINE_MS, late.resolve);
-  const transferred = consensus.transferLeadership().catch((error: unknown) => {
-    log.warn({ error: messageOf(error) }, 'leadership could not be transferred');
-  });
-  await Promise.race([transferred, late.promise]);
-  timer.cancel();
+  stops.add('leadership', parts.transferLeadership);
+  return { detectedAddresses, shutdown };
 }

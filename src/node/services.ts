@@ -12,33 +12,38 @@ import type { StreamsFor } from '../api/streams/endpoints.ts';
 import type { Client } from '../client/types.ts';
 import { serveControl } from '../control/server.ts';
 import type { Diagnostics } from '../diagnostics/index.ts';
+import { ClusterKey } from '../encryption/cluster-key.ts';
+import type { Logger } from '../lib/logger.ts';
 import { VERSION } from '../lib/version.ts';
-import { acceptJoin } from '../membership/joining/join-grant.ts';
+import { acceptJoin } from '../membership/joining/accept-join.ts';
 import { tokenSecret } from '../membership/joining/join-tokens.ts';
 import { serveLeaving } from '../membership/leaving.ts';
 import { Liveness } from '../membership/liveness/liveness.ts';
 import { memberOfNode } from '../membership/members.ts';
 import { answers, removeNode } from '../membership/removal.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
-import { serveContainerStreams } from '../mesh/container-server.ts';
 import { serveJoin } from '../mesh/join.ts';
 import { SecretsAtRest } from '../rotation/secrets-at-rest.ts';
+import type { Gateway } from '../workers/replica/gateway.ts';
 import { agentOptions } from './agents/agent-options.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
 import { membersPort } from './agents/members-port.ts';
 import { connectNodeLeases } from './agents/node-leases.ts';
 import { objectApiPort } from './agents/object-api-port.ts';
-import { openPodPorts } from './agents/pod-ports.ts';
+import { openPodPorts, podTokens, VAULT } from './agents/pod-ports.ts';
+import { startAgents } from './agents/start-agents.ts';
+import { serveWorkerImages } from './agents/worker-images.ts';
 import type { NodeContext } from './context.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
-import { reportStatus } from './control/status-report.ts';
+import { reportStatus, withWorkers } from './control/status-report.ts';
 import { startApi } from './serving/api-server.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import { keepKeys } from './serving/keys.ts';
 import { type LocalApi, openLocalApi } from './serving/local-api.ts';
 import { serveNodeInternals } from './serving/node-internals.ts';
+import { openGateway, serveWorkerRequests, watchWorkers } from './worker-gateway.ts';
 
 /** The services that a shutdown of the machine drains. */
 export type Services = { readonly pods: PodsAgent; readonly addresses: AnnouncedAddresses };
@@ -60,14 +65,18 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context);
+  const gateway = openGateway(context, local);
+  serveWorkerImages({ mesh, clock, gateway, images });
   const { agents, pods, addresses, health } = await createAgents(context, {
     local,
     actors,
     images,
+    gateway,
   });
 
   const streamsFor = containerStreams(context, pods);
-  const status = () => reportStatus(core, config, { version: VERSION, health: health.report() });
+  const status = () =>
+    withWorkers(reportStatus(core, config, { version: VERSION, health: health.report() }), store);
   const diagnostics = startNodeDiagnostics(context, {
     client,
     streamsFor,
@@ -85,15 +94,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   });
   pods.advertisePort(api.kubeletPort);
 
-  await begin('network');
-  for (const agent of agents) {
-    if (agent === pods) await begin('pods');
-    signal.throwIfAborted();
-    stops.add(agent.name, () => agent.stop());
-    await agent.start();
-  }
-  images.whenArrived((names) => pods.imagesArrived(names));
-  serveContainerStreams(mesh, pods.streams);
+  await startAgents(context, { agents, pods, images });
 
   await begin('controllers');
   signal.throwIfAborted();
@@ -107,7 +108,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   stops.add('liveness', async () => liveness.stop());
   startControllers(context, {
     leaseRequests: leases.requests,
-    liveness,
+    liveness: watchWorkers(context, gateway, liveness),
     actors,
     client,
     authorizer,
@@ -116,7 +117,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     usage,
     customMetrics,
   });
-  serveJoining(context, client);
+  serveWorkerRequests(context, gateway, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const controlled = { actors, secrets, rotation, images, client, diagnostics };
   await serveControlSocket(context, controlled, health);
@@ -126,11 +127,21 @@ export async function startServices(context: NodeContext): Promise<Services> {
 /** Creates the node agents and the health checks that watch them. Starts none. */
 async function createAgents(
   context: NodeContext,
-  { local, actors, images }: { local: LocalApi; actors: ActorSystem; images: ClusterImages },
+  {
+    local,
+    actors,
+    images,
+    gateway,
+  }: { local: LocalApi; actors: ActorSystem; images: ClusterImages; gateway: Gateway },
 ): Promise<NodeAgents & { readonly health: NodeHealthChecks }> {
   const { core, config, shared } = context;
   const { clock, random, log, metrics } = shared;
-  const { client, tokens, kinds } = local;
+  const { client, kinds } = local;
+  const hasLeader = () => core.consensus.status().leader !== undefined;
+  const { localKey } = core.cluster;
+  const vault = (localKey ? ClusterKey.fromText(localKey) : core.keyring).localCipher(VAULT);
+  const tokens = (asNode: Client, log: Logger) =>
+    podTokens({ client: asNode, issuer: local.tokens, log });
   const ruleHealth = new RuleHealth(clock);
   const created = createNodeAgents(
     {
@@ -138,9 +149,9 @@ async function createAgents(
       nodeName: config.nodeName,
       site: core.site,
       linkLost: () => shared.links.emit('lost'),
-      members: membersPort({ core, client, clock }, config),
+      members: membersPort({ core, client, clock, hasLeader, gateway }, config),
       objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
-      pods: await openPodPorts(context, { client, tokens, images }),
+      pods: await openPodPorts(context, { client, tokens, vault, images }),
     },
     agentOptions(core, config),
   );
@@ -158,8 +169,11 @@ function containerStreams({ core, config }: NodeContext, pods: PodsAgent): Strea
   };
 }
 
-/** Admits machines that present a join token, and removes members that ask for it. */
-export function serveJoining({ core, shared, stops }: NodeContext, client: Client): void {
+/** Admits machines that present a join token, and removes members that ask for it. Returns the removal. */
+export function serveJoining(
+  { core, config, shared, stops }: NodeContext,
+  client: Client,
+): (node: string) => Promise<unknown> {
   const { mesh, store, consensus, cluster, keyring } = core;
   const { clock, log } = shared;
   const { clusterId } = cluster;
@@ -167,12 +181,14 @@ export function serveJoining({ core, shared, stops }: NodeContext, client: Clien
     removeNode({ store, consensus, mesh, client, clusterId, log }, node);
   serveLeaving(mesh, store, remove);
   const isAlive = (peer: string) => answers(mesh, peer);
-  const accepting = { cluster, keyring, store, consensus, log, isAlive, remove };
+  const { replicasMax } = config;
+  const accepting = { cluster, keyring, store, consensus, log, isAlive, remove, replicasMax };
   const endJoin = serveJoin(mesh, {
     verify: (id) => tokenSecret(store, clock, id),
     accept: (request, peer, tokenId) => acceptJoin(accepting, { peer, tokenId }, request),
   });
   stops.add('joining', endJoin);
+  return remove;
 }
 
 async function serveControlSocket(

@@ -59,14 +59,6 @@ export function edit(
   return { index, term: position.term };
 }
 
-/** Returns the operation that writes an internal record. */
-export const putRecord = (key: string, value: object): Operation => ({
-  op: 'put',
-  key,
-  value: Buffer.from(JSON.stringify(value)),
-  revisionOffset: -1,
-});
-
 /**
  * Writes the log of cluster `clusterId`, whose only voter is `nodeId`, in `root`. Returns the
  * directory's name.

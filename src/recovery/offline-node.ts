@@ -59,7 +59,7 @@ export async function readOfflineNode(root: string): Promise<OfflineNode> {
   const paths = dataPaths(root);
   const faults: IdentityFault[] = [];
   const cluster = await readClusterFile(paths.cluster).catch((error: unknown) => {
-    if (!(error instanceof SkeinError)) throw error;
+    if (!(error instanceof SkeinError) || error.code === 'config-invalid') throw error;
     faults.push({ file: paths.cluster, what: messageOf(error.cause ?? error) });
     return undefined;
   });

@@ -30,12 +30,12 @@ import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
-import { memberKey, memberNameKey, readMembers } from '../membership/members.ts';
+import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/members.ts';
 import { currentCidrs } from '../membership/second-family.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
-import { clearAttempt, edit, putRecord, REVISION_JUMP, writeGroup } from './group-files.ts';
+import { clearAttempt, edit, REVISION_JUMP, writeGroup } from './group-files.ts';
 import {
   type LogStanding,
   type OfflineNode,

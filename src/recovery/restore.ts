@@ -38,8 +38,10 @@ import {
   MEMBERS_PREFIX,
   memberKey,
   memberNameKey,
+  putRecord,
   readMembers,
 } from '../membership/members.ts';
+import { WORKERS_PREFIX } from '../membership/worker-records.ts';
 import { loadIdentity } from '../mesh/identity.ts';
 import { ROTATION_KEY } from '../rotation/record.ts';
 import { apiEndpoint, meshAddresses } from '../settings/own-addresses.ts';
@@ -54,7 +56,6 @@ import {
   attemptIn,
   clearAttempt,
   edit,
-  putRecord,
   REVISION_JUMP,
   writeGroup,
 } from './group-files.ts';
@@ -285,7 +286,13 @@ function omitOldNodes(state: StoreState, nodeName: string) {
 
 /** Replaces all members by this node, and deletes the old cluster's join tokens. */
 function replaceMembers(state: StoreState, self: MemberRecord): Operation[] {
-  const former = [MEMBERS_PREFIX, MEMBER_NAMES_PREFIX, SUPERSEDED_PREFIX, JOIN_TOKENS_PREFIX];
+  const former = [
+    MEMBERS_PREFIX,
+    MEMBER_NAMES_PREFIX,
+    WORKERS_PREFIX,
+    SUPERSEDED_PREFIX,
+    JOIN_TOKENS_PREFIX,
+  ];
   return [
     ...former.flatMap((prefix) =>
       itemsOf(state, prefix).map(({ key }) => ({ op: 'delete', key }) as const),

@@ -82,6 +82,7 @@ export type NodeConfig = PartsConfig & {
   readonly enableAdmissionPlugins: readonly string[];
   readonly disableAdmissionPlugins: readonly string[];
   readonly votersMax: number;
+  readonly replicasMax: number;
   readonly reads: 'quorum' | 'lease';
   readonly link: 'normal' | 'metered';
   /** Failure domain of the machine; empty: that of the Node's label. */
@@ -284,6 +285,13 @@ export const SETTINGS = {
     shownDefault: '5',
     fallback: () => 5,
     read: votersMax,
+  },
+  replicasMax: {
+    describe:
+      "number of nodes that hold the whole store and the cluster's keys; further nodes join as workers, and one is promoted when a replica is lost. Set the same value on all nodes. Lowering it makes no replica a worker",
+    shownDefault: '9',
+    fallback: () => 9,
+    read: whole(1, 100),
   },
   reads: {
     describe:

@@ -92,10 +92,14 @@ export class StoreState implements StateMachine, StoreReader {
 
   apply(entries: readonly CommittedEntry[]): CommandResult[] {
     const results = entries.map((entry) => this.#applyEntry(entry));
-    this.#history.settle(this.#revision);
-    this.#hub.flush(this.#revision);
-    this.#waiters.reached(this.#revision);
+    this.#publish();
     return results;
+  }
+
+  /** For a worker's partial copy, which has no log: applies `operations` at one revision. */
+  mirror(operations: readonly Operation[]): void {
+    this.#transact({ checks: [], operations });
+    this.#publish();
   }
 
   /**
@@ -262,6 +266,12 @@ export class StoreState implements StateMachine, StoreReader {
     } as const;
     this.#operate(put, 1 as Revision);
     this.encryption.adopt(record, 0);
+  }
+
+  #publish(): void {
+    this.#history.settle(this.#revision);
+    this.#hub.flush(this.#revision);
+    this.#waiters.reached(this.#revision);
   }
 
   #applyEntry(entry: CommittedEntry): CommandResult {

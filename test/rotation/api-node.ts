@@ -3,6 +3,7 @@
  * store, API, controllers and control socket, on a real data directory.
  */
 
+import { EventEmitter } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { createActorSystem } from '../../src/actors/system.ts';
 import { serveControl } from '../../src/control/server.ts';
@@ -50,7 +51,14 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
   await mkdir(paths.root, { recursive: true, mode: 0o700 });
   const log = process.env['SKEIN_TEST_LOG'] ? createLogger('info') : silentLogger;
   const random = entropyRandom();
-  const shared = { clock, random, log, metrics: createMetrics(), priorityProblem: undefined };
+  const shared = {
+    clock,
+    random,
+    log,
+    metrics: createMetrics(),
+    priorityProblem: undefined,
+    links: new EventEmitter(),
+  };
   const stops = new StopList(log, clock);
   const { signal } = new AbortController();
   const onFatal = (error: unknown) => {

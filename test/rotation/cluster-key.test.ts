@@ -5,7 +5,8 @@ import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { clusterKeyOf } from '../../src/encryption/key-set.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
-import { acceptJoin, parseGrant } from '../../src/membership/joining/join-grant.ts';
+import { acceptJoin } from '../../src/membership/joining/accept-join.ts';
+import { parseGrant } from '../../src/membership/joining/join-grant.ts';
 import { issueToken } from '../../src/membership/joining/join-tokens.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
@@ -38,7 +39,14 @@ const grantOf = async (cluster: ClusterFile) => {
     levels: () => ({ level: 2, members: new Map() }),
   };
   const alive = { isAlive: async () => true, remove: async () => {} };
-  const parts = { cluster, keyring: { keys: cluster }, consensus, log: silentLogger, ...alive };
+  const parts = {
+    cluster,
+    keyring: { keys: cluster },
+    consensus,
+    log: silentLogger,
+    replicasMax: 9,
+    ...alive,
+  };
   const store = createLocalStore();
   const { id: tokenId } = await issueToken(store, systemClock, 60);
   return parseGrant(

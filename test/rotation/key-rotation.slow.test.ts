@@ -9,7 +9,12 @@ import { Keyring } from '../../src/encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/encryption/record.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { issueToken, joinWith, listTokens } from '../../src/membership/joining/join-tokens.ts';
+import {
+  checkToken,
+  issueToken,
+  listTokens,
+  recordJoin,
+} from '../../src/membership/joining/join-tokens.ts';
 import { deleteMember, putMember } from '../../src/membership/members.ts';
 import { KeyRotation } from '../../src/rotation/key-rotation.ts';
 import { followPhase, readRotation } from '../../src/rotation/record.ts';
@@ -197,7 +202,9 @@ t.test('rotate: a node that joins while the keys are made gets them', async (t) 
   const { id } = await issueToken(store, pacedClock, 60);
   let joined: Promise<unknown> | undefined;
   world.hooks.duringPlan = async () => {
-    joined ??= putMember(store, memberOf('joiner'), { along: joinWith(id, 'joiner') });
+    joined ??= putMember(store, memberOf('joiner'), {
+      along: { checks: [checkToken(id)], operations: [recordJoin('joiner')] },
+    });
     await joined;
   };
   await world.node('a').rotation.revoke();

@@ -14,9 +14,8 @@ import {
   type MemberRecord,
   writeClusterFile,
 } from '../../src/data-directory/data-dir.ts';
-import { memberKey, memberNameKey } from '../../src/membership/members.ts';
+import { memberKey, memberNameKey, putRecord } from '../../src/membership/members.ts';
 import { loadIdentity } from '../../src/mesh/identity.ts';
-import { putRecord } from '../../src/recovery/group-files.ts';
 import { encodeCommand } from '../../src/store/commands.ts';
 import { StoreState } from '../../src/store/state.ts';
 import type { Operation } from '../../src/store/types.ts';

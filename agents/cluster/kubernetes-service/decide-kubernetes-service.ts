@@ -6,6 +6,7 @@
 import { type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { isNodeReady, preferPodNetwork } from '../../common/host-state.ts';
 import type { EndpointSlice, Endpoints, Node, Service } from '../../common/kinds.ts';
+import { isWorker } from '../../common/node-role.ts';
 
 const NAME = 'kubernetes';
 const NAMESPACE = 'default';
@@ -20,11 +21,12 @@ export type ApiAddresses = {
 };
 
 /**
- * Every node serves the API: returns the ready ones, in a stable order. One without its pod network is
+ * Every replica serves the API: returns the ready ones, in a stable order. One without its pod network is
  * left out, since its address may be at fault.
  */
 export function apiAddresses(nodes: readonly Node[], port: number, family: IpFamily): ApiAddresses {
-  const addresses = preferPodNetwork(nodes.filter(isNodeReady)).flatMap(
+  const serving = nodes.filter((node) => isNodeReady(node) && !isWorker(node));
+  const addresses = preferPodNetwork(serving).flatMap(
     (node) => ofFamily(internalAddresses(node), family) ?? [],
   );
   return { family, addresses: [...new Set(addresses)].sort(), port };

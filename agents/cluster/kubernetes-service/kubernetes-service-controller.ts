@@ -11,6 +11,7 @@ import type { KubeObject } from '../../../src/resources/types.ts';
 import { lacksPodNetwork } from '../../common/host-state.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
+import { isWorker } from '../../common/node-role.ts';
 import { sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
@@ -117,5 +118,5 @@ async function writeSlice(
 
 function endpointFields(node: Node): string {
   const ready = node.status?.conditions?.find((condition) => condition.type === 'Ready')?.status;
-  return JSON.stringify([ready, lacksPodNetwork(node), node.status?.addresses]);
+  return JSON.stringify([ready, lacksPodNetwork(node), isWorker(node), node.status?.addresses]);
 }

@@ -5,7 +5,7 @@ const labs = (...names: string[]): string[] => names.map((name) => `e2e/${name}`
 const EVERY_LAB = ['e2e/', 'test/machine/'];
 const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'autonomy');
 const STORED = labs('data-directory', 'upgrade');
-const MEMBERS = labs('membership', 'mesh');
+const MEMBERS = labs('membership', 'mesh', 'workers');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
@@ -49,6 +49,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/encryption/': [...STORED, 'test/cli/'],
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
+  'src/workers/': labs('workers'),
 
   'agents/common/': EVERY_LAB,
   'agents/common/routing/': labs('ingress'),

@@ -7,6 +7,8 @@ import type { KeyPair } from './pki.ts';
 export type KubeconfigOptions = {
   /** `https://host:port`. */
   readonly server: string;
+  /** The name that the server's certificate must have. Default: the host of `server`. */
+  readonly serverName?: string | undefined;
   /** CA certificate of the server, PEM. */
   readonly authorityPem: string;
   /** The user's credentials. */
@@ -36,6 +38,7 @@ export function kubeconfigText(options: KubeconfigOptions): string {
   };
   const cluster = {
     server: options.server,
+    ...(options.serverName && { 'tls-server-name': options.serverName }),
     'certificate-authority-data': base64(options.authorityPem),
   };
   return stringify(

@@ -4,7 +4,7 @@ import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts'
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
 import type { MemberClock, NodeStatusReport } from '../../control/types.ts';
-import { dataPaths, readClusterFile } from '../../data-directory/data-dir.ts';
+import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
 import { removedError } from '../../membership/removal.ts';
@@ -65,7 +65,7 @@ async function checksFor(
   const paths = dataPaths(config.dataDir);
   const ask = <T>(path: string) => callControl<T>(paths.socket, { method: 'GET', path });
   const status = await ask<NodeStatusReport>('/status').catch(() => undefined);
-  const cluster = await readClusterFile(paths.cluster).catch(() => undefined);
+  const cluster = await readNodeFile(paths.cluster).catch(() => undefined);
   const ranges = cluster ?? (await rangesOfNewCluster(config, given));
   const { clusterCidrs } = cidrsOf(ranges);
   return {
@@ -96,7 +96,7 @@ async function checksFor(
 
 async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
   try {
-    const file = await readClusterFile(dataPaths(dataDir).cluster);
+    const file = await readNodeFile(dataPaths(dataDir).cluster);
     if (file === undefined) return orElse([], `none in ${dataDir} yet: skein up, or skein join`);
     if (file.removed) throw removedError(file.clusterId, dataDir);
     return [warning(`${file.node} does not run, or does not answer`, `skein up, or ${SEE_LOG}`)];

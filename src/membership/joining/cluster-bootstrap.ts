@@ -14,10 +14,12 @@ import {
   type DataPaths,
   logDirectory,
   type MemberRecord,
+  type NodeFile,
   readClusterFile,
   writeClusterFile,
 } from '../../data-directory/data-dir.ts';
 import {
+  clearMachineRecord,
   type MachineRecord,
   readMachineRecord,
   writeMachineRecord,
@@ -33,7 +35,7 @@ import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { refuseOtherCidrs } from '../second-family.ts';
 import { rangesOfNewCluster } from '../site-overlaps.ts';
-import { type JoinGrant, parseGrant } from './join-grant.ts';
+import { parseGrant, parseWorkerGrant, type WorkerGrant } from './join-grant.ts';
 import { identityFault, rejoinRemedy } from './own-identity.ts';
 
 export type BootstrapComponents = {
@@ -65,12 +67,13 @@ export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number
   };
 }
 
-function restartMember(
-  file: ClusterFile,
-  mesh: JoinableMesh,
+/** Returns `file` if it fits this node's key and settings. Throws data-damaged or config-invalid. */
+export function restartMember<File extends NodeFile>(
+  file: File,
+  mesh: Pick<JoinableMesh, 'self'>,
   options: BootstrapOptions,
   log: Logger,
-): ClusterFile {
+): File {
   const { config, paths, token } = options;
   if (file.peer !== mesh.self) {
     throw new SkeinError(
@@ -91,7 +94,10 @@ function restartMember(
   return file;
 }
 
-/** Reads, creates or requests this node's membership in a cluster, and counts the start. */
+/**
+ * Reads, creates or requests this node's membership in a cluster, and counts the start. Rejects with
+ * role-changed when the cluster has admitted the node as a worker.
+ */
 export async function resolveMembership(
   mesh: JoinableMesh,
   components: BootstrapComponents,
@@ -176,17 +182,27 @@ async function joinCluster(
   const request = { ...ownRecord(mesh, config), version, levels: OUR_LEVELS, ...former };
   const parsed = parseToken(token);
   log.info({ at: parsed.addresses }, 'joining the cluster');
-  const grant: JoinGrant = parseGrant(
-    await requestJoin(mesh, parsed, request, { deadlineMs: JOIN_DEADLINE_MS, signal }),
-  );
+  const answer = await requestJoin(mesh, parsed, request, { deadlineMs: JOIN_DEADLINE_MS, signal });
+  const grant = parseWorkerGrant(answer) ?? parseGrant(answer);
   if (!authorityHash(grant.caCertificatePem).equals(parsed.caHash)) {
     throw new SkeinError(
       'not-admitted',
       'the cluster that answered has another authority than the token names; ask for a new token',
     );
   }
-  const file = { ...grant, node: config.nodeName, peer: mesh.self, founder: false, settled: false };
-  refuseOtherCidrs(file, config, options.given);
+  refuseOtherCidrs(grant, config, options.given);
   log.info({ clusterId: grant.clusterId, members: grant.members.length }, 'joined the cluster');
-  return file;
+  const own = { node: config.nodeName, peer: mesh.self };
+  if (!('role' in grant)) return { ...grant, ...own, founder: false, settled: false };
+  await writeWorkerFiles(options.paths, { ...grant, ...own });
+  throw new SkeinError('role-changed', 'the cluster has admitted this node as a worker');
+}
+
+async function writeWorkerFiles(
+  paths: DataPaths,
+  { caCertificatePem: _, ...file }: WorkerGrant & Pick<NodeFile, 'node' | 'peer'>,
+): Promise<void> {
+  // First: with the record of a former identity the next start would be refused.
+  await clearMachineRecord(paths.machine);
+  await writeClusterFile(paths.cluster, { ...file, localKey: ClusterKey.generate().toText() });
 }

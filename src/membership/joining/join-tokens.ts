@@ -7,7 +7,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import type { Clock } from '../../lib/clock.ts';
 import { isClockSet } from '../../lib/unset-clock.ts';
 import { internalKey } from '../../store/keys.ts';
-import type { Operation, Store, StoreReader, Transaction } from '../../store/types.ts';
+import type { Check, Operation, Store, StoreReader } from '../../store/types.ts';
 
 const AREA = 'join-tokens';
 export const JOIN_TOKENS_PREFIX = `/skein/${AREA}/`;
@@ -25,15 +25,18 @@ type TokenRecord = {
   readonly secret: string;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
+  /** `worker`: the token admits untrusted workers only. From WORKERS_LEVEL on. */
+  readonly role?: 'worker';
 };
 
-export type TokenInfo = { readonly id: string; readonly expiresAtMs: number };
+export type TokenInfo = Pick<TokenRecord, 'id' | 'expiresAtMs' | 'role'>;
 
 /** Issues a token that expires after `ttlSeconds`; deletes expired ones. */
 export async function issueToken(
   store: Store,
   clock: Clock,
   ttlSeconds: number,
+  role?: TokenRecord['role'],
 ): Promise<{ readonly id: string; readonly secret: Uint8Array }> {
   const id = randomUUID();
   const secret = randomBytes(SECRET_BYTES);
@@ -43,6 +46,7 @@ export async function issueToken(
     secret: secret.toString('base64url'),
     createdAtMs: nowMs,
     expiresAtMs: nowMs + ttlSeconds * 1000,
+    ...(role && { role }),
   };
   const value = Buffer.from(JSON.stringify(record));
   const ended = readTokens(store).filter((token) => !isValid(token, nowMs));
@@ -78,16 +82,21 @@ export function tokenSecret(store: StoreReader, clock: Clock, id: string): Uint8
 export function listTokens(store: StoreReader, clock: Clock): readonly TokenInfo[] {
   return readTokens(store)
     .filter((token) => isValid(token, clock.nowMs()))
-    .map(({ id, expiresAtMs }) => ({ id, expiresAtMs }));
+    .map(({ id, expiresAtMs, role }) => ({ id, expiresAtMs, ...(role && { role }) }));
 }
 
-/** Returns the part of a join's transaction that fails if its token has been revoked meanwhile. */
-export function joinWith(id: string, peer: string): Transaction {
+/** Returns a token without its secret, valid or not; undefined once it is deleted. */
+export function findToken(store: StoreReader, id: string): TokenInfo | undefined {
+  return store.get(internalKey(AREA, id))?.object as TokenRecord | undefined;
+}
+
+/** Returns the check that fails if a token has been revoked meanwhile. */
+export const checkToken = (id: string): Check => ({ key: internalKey(AREA, id), is: 'present' });
+
+/** Returns the operation of every transaction that adds a member. */
+export function recordJoin(peer: string): Operation {
   const value = Buffer.from(JSON.stringify({ peer }));
-  return {
-    checks: [{ key: internalKey(AREA, id), is: 'present' }],
-    operations: [{ op: 'put', key: NEWEST_JOIN_KEY, value, revisionOffset: -1 }],
-  };
+  return { op: 'put', key: NEWEST_JOIN_KEY, value, revisionOffset: -1 };
 }
 
 /** Returns the operations that revoke all tokens. */

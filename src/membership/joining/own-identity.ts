@@ -15,7 +15,12 @@ export type IdentityFacts = {
   /** The data directory. */
   readonly root: string;
   /** Its `cluster.json`. */
-  readonly file: ClusterFile | undefined;
+  readonly file:
+    | Pick<
+        ClusterFile,
+        'clusterId' | 'node' | 'peer' | 'removed' | 'supersededBy' | 'starts' | 'settled'
+      >
+    | undefined;
   /** The machine's record of its node. */
   readonly machine: MachineRecord | undefined;
   /** True if the directory contains a log. */

@@ -9,6 +9,7 @@ import {
   parseReport,
   REPORT_METHOD,
   type Report,
+  reportOf,
 } from './protocol.ts';
 
 export type OwnReportComponents = {
@@ -76,10 +77,6 @@ export class OwnReport {
   }
 
   #current(): Report | undefined {
-    if (this.#stopped) return undefined;
-    const ready = this.#components.readiness();
-    return ready === 'starting'
-      ? { kind: 'starting' }
-      : { kind: 'running', ...(ready && { ready }) };
+    return this.#stopped ? undefined : reportOf(this.#components.readiness());
   }
 }

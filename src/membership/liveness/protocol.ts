@@ -16,6 +16,11 @@ export type Report =
 
 export type ConfirmRequest = { readonly peer: PeerId };
 
+/** Returns the report of a node with this readiness problem, or with none. */
+export function reportOf(ready: ReportedReadiness | 'starting' | undefined): Report {
+  return ready === 'starting' ? { kind: 'starting' } : { kind: 'running', ...(ready && { ready }) };
+}
+
 /** Parses a report from the network; undefined if it is malformed. */
 export function parseReport(value: unknown): Report | undefined {
   const { kind, ready } = (value ?? {}) as { kind?: unknown; ready?: unknown };

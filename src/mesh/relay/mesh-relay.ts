@@ -8,6 +8,7 @@ import { decode, encode } from '../../lib/codec.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import { type Claim, checkClaim, type Refusal } from '../introduction.ts';
 import type { MeshNode } from '../mesh.ts';
+import type { OnDemandPeer } from '../on-demand.ts';
 import type { MeshStream, PeerId } from '../types.ts';
 import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
 
@@ -89,10 +90,18 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     const where = addresses as readonly string[];
     keep(id, await mesh.approach(peer as PeerId, where, protocol as string, options), signal);
   });
+  relayOnDemand(mesh, calls);
   relayWelcome(mesh, calls, hand);
   relayGossip(mesh, calls);
   calls.serve('mesh.stop', () => mesh.stop());
   tellPeers();
+}
+
+function relayOnDemand(mesh: MeshNode, calls: ThreadCalls): void {
+  calls.listen('mesh.admitOnDemand', ([peer, admitted]) =>
+    mesh.admitOnDemand(peer as PeerId, (admitted ?? undefined) as OnDemandPeer | undefined),
+  );
+  mesh.onSilence((peer, silentMs) => calls.tell('mesh.silence', peer, silentMs));
 }
 
 function relayWelcome(

@@ -10,6 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Refusal } from '../introduction.ts';
 import { MESH_LIMITS } from '../limits.ts';
 import type { JoinableMesh } from '../mesh.ts';
+import type { OnDemandPeer } from '../on-demand.ts';
 import type {
   MeshStream,
   PeerEvent,
@@ -42,6 +43,7 @@ export class RelayedMesh implements JoinableMesh {
   readonly #requestHandlers = new Map<string, RequestHandler>();
   readonly #gossipHandlers = new Map<string, Set<GossipHandler>>();
   readonly #listeners = new Set<(event: PeerEvent) => void>();
+  readonly #silenceListeners = new Set<(peer: PeerId, silentMs: number) => void>();
   #onRefused: (by: PeerId, refusal: Refusal) => void = () => {};
   #addresses: readonly string[];
   #peers: readonly PeerInfo[] = [];
@@ -60,6 +62,9 @@ export class RelayedMesh implements JoinableMesh {
     });
     calls.listen('mesh.peer', ([event]) => {
       for (const listener of this.#listeners) listener(event as PeerEvent);
+    });
+    calls.listen('mesh.silence', ([peer, silentMs]) => {
+      for (const listener of this.#silenceListeners) listener(peer as PeerId, silentMs as number);
     });
     calls.listen('mesh.refused', ([by, refusal]) => {
       this.#onRefused(by as PeerId, refusal as Refusal);
@@ -146,6 +151,15 @@ export class RelayedMesh implements JoinableMesh {
 
   admit(members: ReadonlyMap<PeerId, readonly string[]>): void {
     this.#calls.tell('mesh.admit', [...members]);
+  }
+
+  admitOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void {
+    this.#calls.tell('mesh.admitOnDemand', peer, admitted);
+  }
+
+  onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void {
+    this.#silenceListeners.add(listener);
+    return () => void this.#silenceListeners.delete(listener);
   }
 
   peers(): readonly PeerInfo[] {

@@ -14,13 +14,13 @@ import { pairsOf } from '../../settings/kubelet-configuration.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import { kubeletDirOf } from '../../settings/plugin-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { CommonCore } from '../context.ts';
 
 const HOUR_MS = 3_600_000;
 
 /** Returns the options of `createNodeAgents`. Pure. */
 export function agentOptions(
-  { cluster, nodeAddresses }: Pick<ClusterCore, 'cluster' | 'nodeAddresses'>,
+  { cluster, nodeAddresses }: Pick<CommonCore, 'cluster' | 'nodeAddresses'>,
   config: NodeConfig,
 ): NodeAgentsOptions {
   const { clusterCidrs, serviceCidrs } = cidrsOf(cluster);

@@ -12,9 +12,9 @@ import { createDockerImages } from '../../../agents/node/pods/runtime/docker-ima
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { memberOfNode, readMembers } from '../../membership/members.ts';
+import { memberOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
 import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
-import type { NodeContext, Shared } from '../context.ts';
+import type { CommonCore, NodeContext, Shared } from '../context.ts';
 
 /** Its `id` is the same on all nodes, whatever their image store. */
 type ListedImage = Omit<StoredImage, 'configId'> & { readonly pinned?: boolean };
@@ -43,9 +43,12 @@ const ARRIVED_TOPIC = 'skein/images/1';
 const NAMES_TOLD_MAX = 100;
 const IMAGES_SHOWN_MAX = 5_000;
 
-/** Starts sharing images with the other nodes. */
-export function startClusterImages(context: NodeContext): ClusterImages {
-  const images = new ClusterImages(context);
+/** Starts sharing images with the other nodes. `sources` defaults to the connected replicas. */
+export function startClusterImages(
+  context: NodeContext<CommonCore>,
+  sources?: ImagePeers,
+): ClusterImages {
+  const images = new ClusterImages(context, sources);
   context.stops.add('images', async () => images.stop());
   images.start();
   return images;
@@ -55,12 +58,17 @@ export class ClusterImages {
   readonly imageStore: ImageStore;
   /** For the pod agent: images of other nodes. */
   readonly nodes: PeerImages;
-  readonly #components: Pick<NodeContext['core'], 'mesh' | 'store'> & Shared;
+  /** The images that nodes are being made to copy. */
+  readonly spreading = new Set<{ readonly node: string; readonly name: string }>();
+  readonly #components: Pick<CommonCore, 'mesh' | 'store'> & Shared;
   readonly #nodeName: string;
   readonly #stopping = new AbortController();
   #onArrived: (names: readonly string[]) => void = () => {};
 
-  constructor({ core: { mesh, store }, config, paths, shared }: NodeContext) {
+  constructor(
+    { core: { mesh, store }, config, paths, shared }: NodeContext<CommonCore>,
+    sources?: ImagePeers,
+  ) {
     const { nodeName, dockerSocket } = config;
     const { clock, random, log } = shared;
     this.#components = { ...shared, mesh, store };
@@ -70,7 +78,7 @@ export class ClusterImages {
     this.nodes = new PeerImages(
       {
         store: this.imageStore,
-        nodes: this.#others(),
+        nodes: sources ?? this.#replicas(),
         disk: (signal) => imageDisk(runtime, signal),
         clock,
         random,
@@ -155,7 +163,11 @@ export class ClusterImages {
     const { mesh, store } = this.#components;
     const member = memberOfNode(store, node);
     if (member === undefined) throw new SkeinError('config-invalid', `there is no node "${node}"`);
-    await mesh.request(member.peer, TAKE, { name }, { deadlineMs: TAKE_DEADLINE_MS });
+    const order = { node, name };
+    this.spreading.add(order);
+    await mesh
+      .request(member.peer, TAKE, { name }, { deadlineMs: TAKE_DEADLINE_MS })
+      .finally(() => this.spreading.delete(order));
   }
 
   async #take(name: string, signal: AbortSignal): Promise<{ readonly from: string }> {
@@ -201,7 +213,7 @@ export class ClusterImages {
   #onEveryNode<T extends object>(
     ask: (peer: MemberRecord['peer'] | undefined) => Promise<T>,
   ): Promise<({ readonly node: string } & (T | { readonly error: string }))[]> {
-    const members = [...readMembers(this.#components.store)];
+    const members = [...readAllNodes(this.#components.store)];
     members.sort((a, b) => (a.node < b.node ? -1 : 1));
     return Promise.all(
       members.map(({ node, peer }) =>
@@ -213,7 +225,7 @@ export class ClusterImages {
     );
   }
 
-  #others(): ImagePeers {
+  #replicas(): ImagePeers {
     const { mesh, store, clock } = this.#components;
     return {
       ask: async (name, signal) => {
@@ -241,7 +253,7 @@ export class ClusterImages {
 }
 
 /** Returns the name in a request's body. Throws data-damaged without one. */
-function nameIn(body: unknown): string {
+export function nameIn(body: unknown): string {
   const { name } = (body ?? {}) as { readonly name?: unknown };
   if (typeof name === 'string' && name !== '') return name;
   throw new SkeinError('data-damaged', 'an image was asked for without a name');

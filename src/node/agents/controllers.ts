@@ -20,6 +20,7 @@ import { trustBundle } from '../../encryption/key-set.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
+import { nodeRoles } from '../../membership/node-roles.ts';
 import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
@@ -85,6 +86,7 @@ export function startControllers(
       liveness: components.liveness,
       probeHost: (node) => probeHost(store, node),
     },
+    nodeRoles: { roles: nodeRoles(store), replicasMax: config.replicasMax },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
   });
   stops.add('controllers', () => host.stop());

@@ -14,28 +14,53 @@ import {
   readMembers,
 } from '../../membership/members.ts';
 import { followOutOfReach } from '../../membership/out-of-reach.ts';
+import { WORKERS_PREFIX, workerOfNode } from '../../membership/worker-records.ts';
+import type { RequestOptions } from '../../mesh/types.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { Gateway } from '../../workers/replica/gateway.ts';
+import type { Uplink } from '../../workers/worker/uplink.ts';
+import type { CommonCore } from '../context.ts';
 
 export type MembersComponents = {
-  readonly core: Pick<
-    ClusterCore,
-    'store' | 'mesh' | 'consensus' | 'cluster' | 'nodeAddresses' | 'site'
-  >;
+  readonly core: CommonCore;
+  readonly hasLeader: () => boolean;
+  /** Of a worker, which asks other nodes through its home. */
+  readonly uplink?: Pick<Uplink, 'request'>;
+  /** Of a replica, which asks on behalf of its workers. */
+  readonly gateway?: Pick<Gateway, 'workerOf'>;
   readonly client: Pick<Client, 'informer'>;
   readonly clock: Clock;
 };
 
+const RELAY_METHOD = 'worker.relay';
+const RELAY_DEADLINE_MS = 30_000;
+
 /** Create one for each node. */
 export function membersPort(
-  { core, client, clock }: MembersComponents,
+  { core, client, clock, hasLeader, uplink, gateway }: MembersComponents,
   config: NodeConfig,
 ): Members {
   const { store, mesh, cluster, nodeAddresses, site } = core;
   const addresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
   // The mesh takes one handler for a method, and each start of an agent brings a new one.
   const handlers = new Map<string, Parameters<Members['serve']>[1]>();
+  const ask = async (node: string, method: string, body: object, options: RequestOptions) => {
+    const peer = memberOfNode(store, node)?.peer;
+    if (peer === undefined) throw new SkeinError('peer-unreachable', `${node} is no member`);
+    return mesh.request(peer, method, body, options);
+  };
+  if (gateway !== undefined) {
+    mesh.serve(RELAY_METHOD, async (body, from, signal) => {
+      const { node, method } = (body ?? {}) as Record<string, unknown>;
+      // Only the methods of node agents: any other would run with this replica's rights.
+      if (typeof method !== 'string' || !handlers.has(method)) {
+        throw new SkeinError('not-admitted', `${method} is not open to workers`);
+      }
+      const asker = gateway.workerOf(from).node;
+      return ask(String(node), method, { asker }, { deadlineMs: RELAY_DEADLINE_MS, signal });
+    });
+  }
   return {
     get(nodeName) {
       const member = memberOfNode(store, nodeName);
@@ -44,12 +69,20 @@ export function membersPort(
     count: () => readMembers(store).length,
     isMetered(nodeName) {
       if (nodeName === config.nodeName) return config.link === 'metered';
+      if (workerOfNode(store, nodeName)?.metered) return true;
       return mesh
         .peers()
         .some(({ peer, metered }) => metered && memberOfPeer(store, peer)?.node === nodeName);
     },
     addresses,
-    follow: (changed) => followMembers(store, () => changed()),
+    follow(changed) {
+      const workers = store.watch(WORKERS_PREFIX, undefined, () => changed());
+      const unfollow = followMembers(store, () => changed());
+      return () => {
+        unfollow();
+        if (workers.kind === 'watching') workers.watch.close();
+      };
+    },
     followOutOfReach: (changed, { withAddresses = false } = {}) =>
       followOutOfReach(
         { client, store, mesh, clock, ...(withAddresses && { clusterAddresses: addresses }) },
@@ -58,20 +91,18 @@ export function membersPort(
       ),
     followApiAddress: (changed) =>
       followApiNames(store, () => changed(readApiNames(store).endpoint)),
-    hasLeader: () => core.consensus.status().leader !== undefined,
+    hasLeader,
     serve(method, handler) {
       if (!handlers.has(method)) {
-        mesh.serve(method, async (_, from, signal) =>
-          handlers.get(method)?.(memberOfPeer(store, from)?.node ?? '', signal),
-        );
+        mesh.serve(method, async (body, from, signal) => {
+          const { asker = memberOfPeer(store, from)?.node ?? '' } = body as { asker?: string };
+          return handlers.get(method)?.(asker, signal);
+        });
       }
       handlers.set(method, handler);
     },
-    async request(nodeName, method, options) {
-      const peer = memberOfNode(store, nodeName)?.peer;
-      if (peer === undefined) throw new SkeinError('peer-unreachable', `${nodeName} is no member`);
-      return mesh.request(peer, method, {}, options);
-    },
+    request: (node, method, options) =>
+      uplink?.request(RELAY_METHOD, { node, method }, options) ?? ask(node, method, {}, options),
     async identity() {
       const { loadIdentity } = await import('../../mesh/identity.ts');
       const { signText, verifyText } = await import('../../mesh/signatures.ts');

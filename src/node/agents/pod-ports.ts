@@ -5,7 +5,7 @@ import { identityOf } from '../../../agents/common/identity.ts';
 import type { NodeAgentsDeps } from '../../../agents/node/index.ts';
 import { startFencing } from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts';
-import type { ServiceAccountTokens } from '../../../agents/node/pods/ports.ts';
+import type { ServiceAccountTokens, Vault } from '../../../agents/node/pods/ports.ts';
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service-account-tokens.ts';
@@ -13,13 +13,15 @@ import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import { checkDocker } from '../../host/doctor/docker-checks.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { NodeContext } from '../context.ts';
+import type { CommonCore, NodeContext } from '../context.ts';
 import type { ClusterImages } from './cluster-images.ts';
 
 type Parts = {
   readonly client: Client;
-  readonly tokens: TokenIssuer;
   readonly images: ClusterImages;
+  readonly vault: Vault;
+  /** Gets the client and the log of the pod agent. */
+  readonly tokens: (client: Client, log: Logger) => ServiceAccountTokens;
 };
 
 type PodTokenComponents = {
@@ -29,10 +31,13 @@ type PodTokenComponents = {
   readonly log: Logger;
 };
 
+/** The purpose of the key that encrypts a node's checkpoints. */
+export const VAULT = 'pods on disk';
+
 /** Starts to keep the pods' fencing leases, to which every start of a container is subject. */
 export async function openPodPorts(
-  { core, config, paths, shared, stops }: NodeContext,
-  { images, ...api }: Parts,
+  { core, config, paths, shared, stops }: NodeContext<CommonCore>,
+  { images, vault, ...api }: Parts,
 ): Promise<NodeAgentsDeps['pods']> {
   const { clock, random } = shared;
   const { nodeName, cgroupRoot } = config;
@@ -65,16 +70,16 @@ export async function openPodPorts(
     imageStore: images.imageStore,
     imagePins: images.nodes.pins,
     ...(config.peerImages === 'on' && { peerImages: images.nodes }),
-    vault: core.keyring.localCipher('pods on disk'),
-    tokens: podTokens({ client, issuer: api.tokens, log }),
+    vault,
+    tokens: api.tokens(client, log),
     details: () => collector.details(),
   };
 }
 
 /**
- * Service account tokens for this node's pods. They come from the API, which checks that account
+ * Service account tokens for a replica's pods. They come from the API, which checks that account
  * and pod exist. A partitioned node signs them itself, from its replica: its pods could not restart
- * without tokens. Every member has the key; account and pod are checked again whenever a token is
+ * without tokens. Every replica has the key; account and pod are checked again whenever a token is
  * used.
  */
 export function podTokens({ client, issuer, log }: PodTokenComponents): ServiceAccountTokens {

@@ -6,7 +6,7 @@ import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
 import type { Client } from '../../client/types.ts';
-import { requireLevel } from '../../consensus/versions.ts';
+import { requireLevel, WORKERS_LEVEL } from '../../consensus/versions.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -35,7 +35,8 @@ import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { clusterKubeconfig } from '../serving/cluster-names.ts';
-import { type NodeHealth, reportRotation, reportStatus } from './status-report.ts';
+import type { NodeHealth } from './status-parts.ts';
+import { reportRotation, reportStatus, withWorkers } from './status-report.ts';
 
 export type ControlComponents = {
   readonly core: ClusterCore;
@@ -77,7 +78,8 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     product: version,
   });
   return {
-    'GET /status': () => reportStatus(core, config, { version, health: health() }),
+    'GET /status': () =>
+      withWorkers(reportStatus(core, config, { version, health: health() }), store),
     'GET /kubeconfig': async () => ({ kubeconfig: await clusterKubeconfig(core, config) }),
     'POST /kubeconfig': async ({ server }) => ({
       kubeconfig: await clusterKubeconfig(core, config, String(server)),
@@ -90,20 +92,16 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
         .map(({ status }) => status),
     'GET /actors': () => actors.tree(),
     'GET /tokens': () => ({ tokens: listTokens(store, clock) }),
-    'POST /tokens': async ({ ttlSeconds = TOKEN_TTL_SECONDS }) => {
-      const seconds = Number(ttlSeconds);
-      if (!Number.isInteger(seconds) || seconds < 1 || seconds > TTL_SECONDS_MAX) {
-        throw new SkeinError('config-invalid', `--ttl: expected 1 s to 30 days, got ${seconds} s`);
+    'POST /tokens': (request) => createToken(components, request),
+    'POST /worker-tokens': (request) => {
+      const { role } = request;
+      if (role !== 'worker') {
+        const text = `--role: expected worker, got "${role}"; without --role the cluster chooses`;
+        throw new SkeinError('config-invalid', text);
       }
-      const { id, secret } = await issueToken(store, clock, seconds);
-      // Our own addresses first: the new machine most likely reaches this node.
-      const others = readMembers(store).filter(({ peer }) => peer !== mesh.self);
-      const members = [{ peer: mesh.self, addresses: mesh.addresses() }, ...others];
-      const addresses = members
-        .flatMap((member) => member.addresses.map((address) => withPeer(address, member.peer)))
-        .slice(0, ADDRESSES_MAX);
-      const caHash = authorityHash(keyring.keys.caCertificatePem);
-      return { token: encodeToken({ caHash, id, secret, addresses }) };
+      // A member of release 0.3.0 would give the keys for any token.
+      requireLevel(consensus.levels().level, WORKERS_LEVEL);
+      return createToken(components, request, role);
     },
     'DELETE /tokens': async () => {
       await store.readBarrier();
@@ -136,6 +134,26 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
         path.slice('/nodes/'.length),
       ),
   };
+}
+
+async function createToken(
+  { core: { store, mesh, keyring }, clock }: ControlComponents,
+  { ttlSeconds = TOKEN_TTL_SECONDS }: Readonly<Record<string, unknown>>,
+  role?: 'worker',
+): Promise<{ readonly token: string }> {
+  const seconds = Number(ttlSeconds);
+  if (!Number.isInteger(seconds) || seconds < 1 || seconds > TTL_SECONDS_MAX) {
+    throw new SkeinError('config-invalid', `--ttl: expected 1 s to 30 days, got ${seconds} s`);
+  }
+  const { id, secret } = await issueToken(store, clock, seconds, role);
+  // Our own addresses first: the new machine most likely reaches this node.
+  const others = readMembers(store).filter(({ peer }) => peer !== mesh.self);
+  const members = [{ peer: mesh.self, addresses: mesh.addresses() }, ...others];
+  const addresses = members
+    .flatMap((member) => member.addresses.map((address) => withPeer(address, member.peer)))
+    .slice(0, ADDRESSES_MAX);
+  const caHash = authorityHash(keyring.keys.caCertificatePem);
+  return { token: encodeToken({ caHash, id, secret, addresses }) };
 }
 
 /** Returns the route of `skein rotate`. */

@@ -1,30 +1,21 @@
 /** The report of `skein status`: the cluster from this node's view. */
 
-import { faultsOf } from '../../../agents/node/common/node-faults.ts';
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
 import type { MemberStatus, NodeStatusReport, RotationStatus } from '../../control/types.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
 import { podRangeUsage } from '../../membership/pod-ranges.ts';
-import type { Node } from '../../resources/generated/kinds.ts';
+import { readWorkers, type WorkerRecord } from '../../membership/worker-records.ts';
 import { phaseEndMs } from '../../rotation/decide.ts';
 import { readRotation } from '../../rotation/record.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import { objectKey } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { ClusterCore } from '../cluster-core.ts';
+import { conditionsOf, describeHealth, type NodeHealth, ofWorker } from './status-parts.ts';
 
-export type NodeHealth = {
-  readonly check: string;
-  /** Undefined when healthy, otherwise the reason. */
-  readonly why: string | undefined;
-  /** A warning that does not make the check fail. */
-  readonly note?: string | undefined;
-};
-
-/** Returns the current report. */
+/** Returns the current report, without the workers. */
 export function reportStatus(
   { mesh, consensus, store, cluster, quota }: ClusterCore,
   config: NodeConfig,
@@ -79,16 +70,23 @@ export function reportStatus(
       connected: member.peer === mesh.self || connected.has(member.peer),
       addresses: member.addresses,
       ...levelsOf(understood.get(member.peer)),
-      ...conditionsOf(
-        store.get(objectKey({ group: '', plural: 'nodes', name: member.node }))?.object,
-      ),
+      ...conditionsOf(store, member.node),
     })),
     ...(rotation && { rotation }),
     apiAddress: `https://${apiEndpoint(config)}`,
-    health: options.health.map(({ check, why, note }) => {
-      const detail = why ?? note;
-      return { check, ok: why === undefined, ...(detail === undefined ? {} : { detail }) };
-    }),
+    health: describeHealth(options.health),
+  };
+}
+
+/** Adds `workers` to the members of a report. */
+export function withWorkers(
+  report: NodeStatusReport,
+  store: StoreReader,
+  workers: readonly WorkerRecord[] = readWorkers(store),
+): NodeStatusReport {
+  return {
+    ...report,
+    members: [...report.members, ...workers.map((one) => ofWorker(store, one, report.quorum))],
   };
 }
 
@@ -109,14 +107,4 @@ function levelsOf(known: MemberLevels | undefined): Pick<MemberStatus, 'levels' 
   if (known === undefined) return {};
   const { min, max, product } = known;
   return { levels: { min, max }, ...(product === '' ? {} : { version: product }) };
-}
-
-function conditionsOf(object: unknown): Pick<MemberStatus, 'ready' | 'faults'> {
-  const node = object as Node | undefined;
-  const status = node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
-  const faults = faultsOf(node);
-  return {
-    ready: status === 'True' || status === 'False' ? status : 'Unknown',
-    ...(faults.length > 0 && { faults }),
-  };
 }

@@ -49,7 +49,11 @@ export async function servingCertificate(
 export async function adminKubeconfig(
   file: ClusterFile,
   server: string,
-  { clusterName = 'skein', clock = systemClock }: { clusterName?: string; clock?: Clock } = {},
+  {
+    clusterName = 'skein',
+    clock = systemClock,
+    serverName,
+  }: { clusterName?: string; clock?: Clock; serverName?: string } = {},
 ): Promise<string> {
   const credentials = await issueClient(
     authorityOf(file),
@@ -58,6 +62,7 @@ export async function adminKubeconfig(
   );
   return kubeconfigText({
     server,
+    serverName,
     authorityPem: trustBundle(file),
     credentials,
     clusterName,

@@ -20,6 +20,7 @@ import {
 } from '../../membership/api-names.ts';
 import { addressesOfMember } from '../../membership/cluster-addresses.ts';
 import { readPodCidrs } from '../../membership/pod-ranges.ts';
+import { readWorkers } from '../../membership/worker-records.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -58,11 +59,14 @@ export function clusterKubeconfig(
 ): Promise<string> {
   const { clusterName, endpoint } = readApiNames(core.store);
   const host = endpoint ? joinHostPort(endpoint.address, endpoint.port) : apiEndpoint(config);
-  return adminKubeconfig(
-    { ...core.cluster, ...core.keyring.keys },
-    server ?? `https://${host}`,
-    clusterName ? { clusterName } : {},
+  // A worker passes connections on to a replica, whose certificate lacks the worker's address.
+  const isOfWorker = readWorkers(core.store).some(
+    ({ api }) => api === URL.parse(server ?? '')?.host,
   );
+  return adminKubeconfig({ ...core.cluster, ...core.keyring.keys }, server ?? `https://${host}`, {
+    ...(clusterName && { clusterName }),
+    ...(isOfWorker && { serverName: 'kubernetes' }),
+  });
 }
 
 /**

@@ -6,13 +6,18 @@
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
+import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
-import { readMembers } from '../../membership/members.ts';
+import { readAllNodes } from '../../membership/members.ts';
+import { workerOfNode } from '../../membership/worker-records.ts';
+import type { Pod } from '../../resources/generated/kinds.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import { objectKey } from '../../store/keys.ts';
+import type { StoreReader } from '../../store/types.ts';
+import type { CommonCore } from '../context.ts';
 
-export type ClusterUsageComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
+export type ClusterUsageComponents = Pick<CommonCore, 'mesh' | 'store'> & {
   readonly clock: Clock;
   readonly random: Random;
 };
@@ -29,14 +34,26 @@ export function serveUsage(
   const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
   const collector = new UsageCollector({ runtime, clock }, nodeName);
   mesh.serve(USAGE_METHOD, () => collector.usage());
-  const ask = async (peer: string): Promise<NodeUsage> => {
+  const ask = async ({ peer, node }: MemberRecord): Promise<NodeUsage> => {
     if (peer === mesh.self) return collector.usage();
     const options = { deadlineMs: ASK_DEADLINE_MS };
-    return (await mesh.request(peer, USAGE_METHOD, {}, options)) as NodeUsage;
+    const usage = (await mesh.request(peer, USAGE_METHOD, {}, options)) as NodeUsage;
+    return workerOfNode(store, node)?.trusted === false ? confined(store, node, usage) : usage;
   };
   return async (node) => {
-    const asked = readMembers(store).filter((member) => node === undefined || member.node === node);
-    const answers = await Promise.allSettled(asked.map(({ peer }) => ask(peer)));
+    const asked = readAllNodes(store).filter(
+      (member) => node === undefined || member.node === node,
+    );
+    const answers = await Promise.allSettled(asked.map(ask));
     return answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   };
+}
+
+/** An untrusted worker must not steer the autoscaling of other nodes' pods. Throws if it is malformed. */
+function confined(store: StoreReader, node: string, usage: NodeUsage): NodeUsage {
+  const pods = usage.pods.filter(({ namespace, pod: name, containers }) => {
+    const pod = store.get(objectKey({ group: '', plural: 'pods', namespace, name }))?.object;
+    return (pod as Pod | undefined)?.spec.nodeName === node && Array.isArray(containers);
+  });
+  return { ...usage, node, pods };
 }

@@ -8,7 +8,7 @@ import {
   startDiagnostics,
   startJournal,
 } from '../../diagnostics/index.ts';
-import { readMembers } from '../../membership/members.ts';
+import { readAllNodes, readMembers } from '../../membership/members.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 
@@ -31,7 +31,7 @@ export function startNodeDiagnostics(
   const diagnostics = startDiagnostics(
     {
       ...{ ...sources, mesh, consensus, store, clock, log },
-      members: () => readMembers(store),
+      members: () => readAllNodes(store),
       runtime: createDockerRuntime({ socketPath: config.dockerSocket, clock, random }),
       network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },
     },

@@ -72,11 +72,12 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
     },
   );
   const ownVerbs = audit === undefined ? verbs : auditedVerbs(verbs, audit);
+  const authorizer = memberAuthorizer(store, permissions);
   const client = createLocalClient(
     {
       verbs: ownVerbs,
       ...{ kinds: allKinds, store, clock, logger: log, random, metrics },
-      authorizer: memberAuthorizer(store, permissions),
+      authorizer,
     },
     { user: 'system:skein', groups: ['system:skein', 'system:authenticated'] },
   );
@@ -85,5 +86,16 @@ export async function openLocalApi({ core, config, shared, stops }: NodeContext,
   const outlines = new OutlineReader(store, clock);
   await outlines.pending;
   const kinds = new LiveKinds({ store, builtIn, outlines, logger: log });
-  return { components, keys, tokens, permissions, verbs, ownVerbs, kinds, client, usage };
+  return {
+    components,
+    keys,
+    tokens,
+    permissions,
+    verbs,
+    ownVerbs,
+    kinds,
+    client,
+    usage,
+    memberAuthorizer: authorizer,
+  };
 }

@@ -10,9 +10,9 @@ import type { Registry } from '../../lib/metrics.ts';
 import { memberOfNode } from '../../membership/members.ts';
 import { kubeletConfiguration } from '../../settings/kubelet-configuration.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
-import type { ClusterCore } from '../cluster-core.ts';
+import type { CommonCore } from '../context.ts';
 
-export type NodeInternalsComponents = Pick<ClusterCore, 'mesh' | 'store'> & {
+export type NodeInternalsComponents = Pick<CommonCore, 'mesh' | 'store'> & {
   readonly details: () => Promise<NodeDetails>;
   readonly metrics: Registry;
 };

@@ -27,6 +27,8 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly name: string;
   /** Default 3. */
   readonly nodes?: number;
+  /** Further hosts that are untrusted workers. Default 0. */
+  readonly workers?: number;
   /** Further flags for every node. */
   readonly flags?: readonly string[];
   /** Load the test images on every host. Default true; tests without pods save the time. */

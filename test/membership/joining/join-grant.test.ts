@@ -3,7 +3,8 @@ import t from 'tap';
 import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { acceptJoin, parseGrant } from '../../../src/membership/joining/join-grant.ts';
+import { acceptJoin } from '../../../src/membership/joining/accept-join.ts';
+import { parseGrant } from '../../../src/membership/joining/join-grant.ts';
 import {
   deleteMember,
   memberOfNode,
@@ -51,6 +52,7 @@ function cluster() {
       levels: () => ({ level: 2, members: new Map() }),
     },
     log: silentLogger,
+    replicasMax: 9,
     isAlive: async (peer: string) => alive.has(peer),
     remove: async (node: string) => {
       if (spared.fault !== undefined) throw spared.fault;
@@ -152,7 +154,7 @@ t.test(
   async (t) => {
     const { added, store, components } = cluster();
     await putMember(store, MEMBER);
-    const grant = await acceptJoin(components, withToken('p2'), REQUEST);
+    const grant = parseGrant(await acceptJoin(components, withToken('p2'), REQUEST));
     t.strictSame(added, ['p2']);
     t.strictSame(
       readMembers(store).map(({ peer, node }) => `${peer} ${node}`),

@@ -132,7 +132,7 @@ export class KeyOperator {
       new Promise<void>((resolve) => clock.after(exponential(random, JOIN_STEP_MS), resolve));
     const grant = await product.acceptJoin(
       {
-        ...{ cluster: CLUSTER, keyring, store, log: silentLogger },
+        ...{ cluster: CLUSTER, keyring, store, log: silentLogger, replicasMax: Infinity },
         consensus: { addMember, levels: () => consensus.levels() },
         isAlive: async () => false,
         remove: async () => {},
@@ -140,6 +140,7 @@ export class KeyOperator {
       { peer, tokenId },
       { ...recordOf(peer), version: 'sim', levels: OUR_LEVELS },
     );
+    if ('role' in grant) throw new Error('a guest became a worker');
     checkers.rotation.granted(peer, stageOf(grant).generation);
     return 'guest joined';
   }

@@ -16,7 +16,7 @@ import type * as keyring from '../../../src/encryption/keyring.ts';
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
 import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
-import type * as joinGrant from '../../../src/membership/joining/join-grant.ts';
+import type * as joining from '../../../src/membership/joining/accept-join.ts';
 import type * as joinTokens from '../../../src/membership/joining/join-tokens.ts';
 import type * as members from '../../../src/membership/members.ts';
 import type * as keyRotation from '../../../src/rotation/key-rotation.ts';
@@ -42,7 +42,7 @@ export type Product = Pick<typeof core, 'createRaftNode' | 'decodeConfChange'> &
   Pick<typeof keyring, 'Keyring'> &
   Pick<typeof keyRotation, 'KeyRotation'> &
   Pick<typeof rotationRecord, 'followPhase'> &
-  Pick<typeof joinGrant, 'acceptJoin'> &
+  Pick<typeof joining, 'acceptJoin'> &
   Pick<typeof joinTokens, 'issueToken' | 'tokenSecret'> &
   Pick<typeof members, 'deleteMember'> &
   Pick<typeof replicatedStore, 'createReplicatedStore'> &
@@ -80,7 +80,7 @@ const DOORS = [
   'src/rotation/key-rotation.ts',
   'src/rotation/record.ts',
   'src/encryption/keyring.ts',
-  'src/membership/joining/join-grant.ts',
+  'src/membership/joining/accept-join.ts',
   'src/membership/joining/join-tokens.ts',
   'src/membership/members.ts',
   'src/store/replicated-store.ts',

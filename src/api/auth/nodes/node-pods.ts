@@ -6,6 +6,7 @@
 import type { Clock } from '../../../lib/clock.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
+import { nodesNamedIn } from '../../../store/key-index.ts';
 import { resourcePrefix } from '../../../store/keys.ts';
 import type {
   Key,
@@ -21,9 +22,6 @@ type Replica = Pick<StoreReader, 'get' | 'view' | 'watch'>;
 type Listener = (event: StoreEvent, revision: Revision) => void;
 
 const PREFIX = resourcePrefix('', 'pods');
-/** Without the opening quote, which is too frequent to search for. */
-const FIELD = Buffer.from('nodeName":"');
-const QUOTE = 0x22;
 
 /** The keys of pods by the name of their node. */
 export class NodePods {
@@ -121,14 +119,4 @@ export class NodePods {
   #add(node: string, key: Key): void {
     this.#byNode.set(node, (this.#byNode.get(node) ?? new Set<Key>()).add(key));
   }
-}
-
-/** The values of all fields `nodeName`. Stored JSON has no spaces, and a node's name no escapes. */
-function nodesNamedIn({ bytes }: StoredObject): string[] {
-  const names: string[] = [];
-  for (let at = bytes.indexOf(FIELD); at >= 0; at = bytes.indexOf(FIELD, at + 1)) {
-    const start = at + FIELD.length;
-    names.push(bytes.toString('latin1', start, bytes.indexOf(QUOTE, start)));
-  }
-  return names;
 }

@@ -1,0 +1,202 @@
+/** A member's side of a join: decides the new node's role, writes its record, and makes its grant. */
+
+import type { Consensus } from '../../consensus/types.ts';
+import { FIRST_LEVELS, levelFault, parseLevels, WORKERS_LEVEL } from '../../consensus/versions.ts';
+import type { ClusterSettings, MemberRecord } from '../../data-directory/data-dir.ts';
+import { keysOf } from '../../encryption/key-set.ts';
+import type { Keyring } from '../../encryption/keyring.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { isNodeName, NODE_NAME_RULE } from '../../settings/setting-readers.ts';
+import { checkUnchanged, objectKey } from '../../store/keys.ts';
+import type { Store } from '../../store/types.ts';
+import {
+  MEMBERS_PREFIX,
+  memberOfNode,
+  memberOfPeer,
+  type PutMemberOutcome,
+  putMember,
+  readAllNodes,
+  readMemberList,
+  readMembers,
+} from '../members.ts';
+import { currentCidrs } from '../second-family.ts';
+import { type WorkerRecord, workerOfNode } from '../worker-records.ts';
+import { putWorker } from '../workers.ts';
+import { type JoinGrant, type JoinRequest, parseMember, type WorkerGrant } from './join-grant.ts';
+import {
+  checkToken,
+  findToken,
+  NEWEST_JOIN_KEY,
+  recordJoin,
+  type TokenInfo,
+} from './join-tokens.ts';
+
+/** A machine that has proven its identity, and that it knows the secret of a token. */
+export type Applicant = { readonly peer: string; readonly tokenId: string };
+
+export type GrantComponents = {
+  readonly cluster: ClusterSettings;
+  readonly keyring: Pick<Keyring, 'keys'>;
+  readonly store: Store;
+  readonly consensus: Pick<Consensus, 'addMember' | 'levels'>;
+};
+
+export type AcceptComponents = GrantComponents & {
+  readonly log: Logger;
+  /** Further nodes join as workers. */
+  readonly replicasMax: number;
+  /** Returns true if the process of a node answers now. */
+  readonly isAlive: (peer: string) => Promise<boolean>;
+  /** Removes a node like `skein remove`. */
+  readonly remove: (node: string) => Promise<unknown>;
+};
+
+/**
+ * Admits a node that has proven its token, as a replica while the cluster has too few, otherwise as a
+ * worker. If its name belongs to a dead node on the same machine, it replaces that node. Otherwise
+ * throws not-admitted with the remedy when its name is taken.
+ */
+export async function acceptJoin(
+  components: AcceptComponents,
+  { peer, tokenId }: Applicant,
+  request: unknown,
+): Promise<JoinGrant | WorkerGrant> {
+  const { cluster, keyring, store, consensus, log } = components;
+  const record = { ...parseMember(request), peer };
+  if (!isNodeName(record.node)) {
+    const text = `"${record.node}" is no valid node name: ${NODE_NAME_RULE}`;
+    throw new SkeinError('not-admitted', text);
+  }
+  refuseOtherVersion(consensus.levels().level, request as Partial<JoinRequest>);
+  const trusted = requireToken(store, tokenId).role === undefined;
+  if (!trusted) refuseTrustedName(store, record);
+  const put = () => putNode(components, { ...record, trusted }, tokenId);
+  const first = await put();
+  if (first.kind === 'name-taken') {
+    await replace(components, first.by, record, (request as Partial<JoinRequest>).former);
+    const second = await put();
+    if (second.kind === 'name-taken') throw nameTaken(second.by, 'somebody else took it meanwhile');
+  }
+  const isReplica = trusted && memberOfPeer(store, peer) !== undefined;
+  log.info({ member: record.node, peer, isReplica }, 'a node joins the cluster');
+  if (isReplica) return grantReplica(components, peer);
+  const { caCertificatePem } = keyring.keys;
+  const settings = { clusterId: cluster.clusterId, ...currentCidrs(store, cluster) };
+  return { role: 'worker', ...settings, caCertificatePem, members: readMembers(store) };
+}
+
+/** Adds a member that has its record as a learner, and returns its grant. */
+export async function grantReplica(
+  { cluster, keyring, store, consensus }: GrantComponents,
+  peer: string,
+): Promise<JoinGrant> {
+  await consensus.addMember(peer);
+  // The keys are those of a state in which it is a member: earlier ones were in no envelope for
+  // it, and those after its removal are not for it.
+  const isMember = () => memberOfPeer(store, peer) !== undefined;
+  if (!isMember()) await store.readBarrier();
+  if (!isMember()) throw new SkeinError('not-admitted', 'this node was removed as it joined');
+  return {
+    clusterId: cluster.clusterId,
+    ...currentCidrs(store, cluster),
+    ...keysOf(keyring.keys),
+    ...readMemberList(store),
+  };
+}
+
+/** Writes the record of a replica or of a worker. A node that repeats its join keeps its role. */
+async function putNode(
+  { store, consensus, replicasMax }: AcceptComponents,
+  { trusted, ...record }: WorkerRecord,
+  tokenId: string,
+): Promise<PutMemberOutcome> {
+  for (;;) {
+    requireToken(store, tokenId);
+    const worker = workerOfNode(store, record.node);
+    const isWorker = worker?.peer === record.peer;
+    const hasRoom =
+      consensus.levels().level < WORKERS_LEVEL || store.count(MEMBERS_PREFIX) < replicasMax;
+    const checks = [checkToken(tokenId)];
+    let outcome: PutMemberOutcome;
+    if (trusted && !isWorker && (hasRoom || memberOfPeer(store, record.peer))) {
+      // Two joins at once must not both take the last place.
+      checks.push(checkUnchanged(NEWEST_JOIN_KEY, store.get(NEWEST_JOIN_KEY)));
+      const along = { checks, operations: [recordJoin(record.peer)] };
+      outcome = await putMember(store, record, { along });
+    } else {
+      refuseSecondName(store, record);
+      const written = { ...record, trusted: isWorker ? worker.trusted : trusted };
+      outcome = await putWorker(store, written, { along: { checks, operations: [] } });
+    }
+    // Each refusal means that another write has succeeded.
+    if (outcome.kind !== 'refused') return outcome;
+  }
+}
+
+function requireToken(store: Store, id: string): TokenInfo {
+  const token = findToken(store, id);
+  if (token !== undefined) return token;
+  throw new SkeinError('not-admitted', 'the token has been revoked; ask for a new token');
+}
+
+/** One identity is one node. */
+function refuseSecondName(store: Store, { peer, node }: MemberRecord): void {
+  const known = readAllNodes(store).find((one) => one.peer === peer && one.node !== node);
+  if (known === undefined) return;
+  throw new SkeinError('not-admitted', `this machine has joined as "${known.node}" already`);
+}
+
+/** An untrusted machine must not get the pods of a node that was trusted, and their Secrets. */
+function refuseTrustedName(store: Store, { node }: MemberRecord): void {
+  if (workerOfNode(store, node)?.trusted === false) return;
+  const key = objectKey({ group: '', plural: 'nodes', name: node });
+  if (memberOfNode(store, node) === undefined && store.get(key) === undefined) return;
+  throw new SkeinError(
+    'not-admitted',
+    `the cluster has a node "${node}" already, which a token of --role worker cannot replace; choose another --node-name, or remove the old one first: skein remove ${node}`,
+  );
+}
+
+/**
+ * Replaces the former identity of a machine that lost its data directory: it holds the name, and
+ * can never return. It is removed like any dead member: refused when the others need it for a
+ * quorum.
+ */
+async function replace(
+  { isAlive, remove, log }: AcceptComponents,
+  old: MemberRecord,
+  record: MemberRecord,
+  former: unknown,
+): Promise<void> {
+  const sameMachine = former === old.peer || hostOf(old.api) === hostOf(record.api);
+  if (!sameMachine) throw nameTaken(old, 'on another machine');
+  if (await isAlive(old.peer)) throw nameTaken(old, 'and it is running');
+  log.warn(
+    { member: old.node, former: old.peer, peer: record.peer },
+    'a node replaces its former identity',
+  );
+  await remove(old.node).catch((cause: unknown) => {
+    throw hasCode(cause, 'config-invalid') ? nameTaken(old, messageOf(cause), cause) : cause;
+  });
+}
+
+/**
+ * Checked before it is admitted: a member that does not support the cluster's level could not
+ * follow, and the others would wait for it.
+ */
+function refuseOtherVersion(level: number, { version, levels }: Partial<JoinRequest>): void {
+  const understood = parseLevels(levels) ?? FIRST_LEVELS;
+  const fault = levelFault(level, understood, String(version ?? 'unknown'));
+  if (fault !== undefined) throw new SkeinError('not-admitted', fault.message, { cause: fault });
+}
+
+function nameTaken(by: MemberRecord, why: string, cause?: unknown): SkeinError {
+  return new SkeinError(
+    'not-admitted',
+    `the cluster has a node "${by.node}" already (${by.api}, ${why}); choose another --node-name, or remove the old one first: skein remove ${by.node}`,
+    { cause },
+  );
+}
+
+const hostOf = (api: string): string => api.slice(0, api.lastIndexOf(':'));

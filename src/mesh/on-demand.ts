@@ -1,0 +1,31 @@
+/**
+ * Peers that are connected only while there is something to do: the workers of a replica, and the
+ * replicas of a worker. They take no part in gossip, and are not among `peers()`.
+ */
+
+import type { PeerId } from './types.ts';
+
+export type OnDemandPeer = {
+  /** A worker may use only the methods and protocols for which `isOpenToWorkers` holds. */
+  readonly role: 'replica' | 'worker';
+  /** Hints. */
+  readonly addresses: readonly string[];
+};
+
+export interface OnDemandMesh {
+  /**
+   * Admits `peer`, or with undefined revokes it and closes its connections. It is dialled by the
+   * first request or stream. A peer that is also in the set of `admit` counts as a member.
+   */
+  admitOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void;
+  /** Calls `listener` when such a peer has been silent for too long, before its streams break. */
+  onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void;
+}
+
+/**
+ * True for the methods `worker.*` and the protocols `/skein/worker/*`. Whatever else a node serves is
+ * closed to workers, so that a new method cannot be open by oversight.
+ */
+export function isOpenToWorkers(name: string): boolean {
+  return name.startsWith('worker.') || name.startsWith('/skein/worker/');
+}

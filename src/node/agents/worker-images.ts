@@ -1,0 +1,90 @@
+/**
+ * Images for workers. They take images from replicas, and no node takes one from them. An untrusted
+ * worker gets only the images of its pods, and those that `skein image load` sends it.
+ */
+
+import { canonicalName, digestTag, imagesOf } from '../../../agents/node/pods/images/names.ts';
+import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
+import type { BlobSource } from '../../contracts/blobs.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import { readMembers } from '../../membership/members.ts';
+import { remoteBlobs, serveWorkerBlobs } from '../../mesh/blob-stream.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
+import type { StoreReader } from '../../store/types.ts';
+import type { Gateway } from '../../workers/replica/gateway.ts';
+import { type ClusterImages, nameIn } from './cluster-images.ts';
+
+export type WorkerImagesComponents = {
+  readonly mesh: Mesh;
+  readonly clock: Clock;
+  readonly gateway: Pick<Gateway, 'workerOf' | 'podsOf'>;
+  readonly images: Pick<ClusterImages, 'imageStore' | 'spreading'> & {
+    readonly nodes: Pick<ClusterImages['nodes'], 'offer' | 'own'>;
+  };
+};
+
+const FIND = 'worker.images.find';
+const FIND_DEADLINE_MS = 2_500;
+
+/** On a replica: offers its images to workers. */
+export function serveWorkerImages(components: WorkerImagesComponents): void {
+  const { mesh, clock, images } = components;
+  mesh.serve(FIND, async (body, from, signal) => {
+    const mayRead = permissionOf(components, from);
+    const offer = await images.nodes.offer(nameIn(body), signal);
+    return offer && mayRead(offer.names) ? offer : null;
+  });
+  const sourceFor = (worker: PeerId): BlobSource => ({
+    async open(request, signal) {
+      const mayRead = permissionOf(components, worker);
+      const image = await images.imageStore.find(request.image, signal);
+      // The source hands out any blob that it has at hand, whatever the image.
+      const isPart = image && [image.configId, ...image.layers].includes(request.digest);
+      if (isPart && mayRead([...image.tags, ...image.digests])) {
+        return images.nodes.own.open(request, signal);
+      }
+      throw new SkeinError('not-admitted', `image ${request.image} is not here for this worker`);
+    },
+  });
+  serveWorkerBlobs(mesh, sourceFor, clock);
+}
+
+/** Returns the check of an image by its names. Throws not-admitted if `peer` is no worker. */
+function permissionOf(
+  { gateway, images }: WorkerImagesComponents,
+  peer: PeerId,
+): (names: readonly string[]) => boolean {
+  const { node, trusted } = gateway.workerOf(peer);
+  if (trusted) return () => true;
+  const sent = [...images.spreading].flatMap((order) => (order.node === node ? order.name : []));
+  const used = [...gateway.podsOf(node).flatMap(imagesOf), ...sent];
+  const allowed = new Set(
+    used.flatMap((name) => [name, digestTag(name) ?? name]).map(canonicalName),
+  );
+  return (names) => names.some((name) => allowed.has(canonicalName(name)));
+}
+
+/** On a worker: the replicas as its sources. Each question connects to all of them for a while. */
+export function imagesOfReplicas(mesh: Mesh, store: StoreReader, clock: Clock): ImagePeers {
+  return {
+    async ask(name, signal) {
+      const options = { deadlineMs: FIND_DEADLINE_MS, signal };
+      const answers = await Promise.allSettled(
+        readMembers(store).map(async ({ node, peer }) => {
+          const offer = await mesh.request(peer, FIND, { name }, options);
+          return offer === null ? [] : [{ ...(offer as Omit<Offer, 'node'>), node }];
+        }),
+      );
+      return answers.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+    },
+    blobsOf: (name) => ({
+      async open(request, signal) {
+        const peer = readMembers(store).find(({ node }) => node === name)?.peer;
+        if (peer !== undefined)
+          return remoteBlobs(mesh, peer, clock, 'worker').open(request, signal);
+        throw new SkeinError('peer-unreachable', `${name} is no replica any more`);
+      },
+    }),
+  };
+}

@@ -1,0 +1,97 @@
+/**
+ * Composes a replica. Order of start: mesh, log and store, then the API, then the agents that use
+ * it; stop is the reverse, after leadership was transferred. Nothing here waits for a quorum: a
+ * node that starts alone keeps its pods and services running and connects to the others when they
+ * return.
+ */
+
+import { unusable } from '../data-directory/data-dir.ts';
+import { recordHostChanges } from '../host/host-changes.ts';
+import { keepIdleMemoryLow } from '../host/idle-memory.ts';
+import { abortableWait } from '../lib/async.ts';
+import { messageOf } from '../lib/errors.ts';
+import { VERSION } from '../lib/version.ts';
+import { startMembership } from '../membership/joining/membership.ts';
+import { type ClusterCore, openCluster } from './cluster-core.ts';
+import type { ConsensusThread } from './consensus-thread.ts';
+import type { NodeRole, RunningParts, Shared, Starting } from './context.ts';
+import { startServices } from './services.ts';
+import { checkApiAddress } from './serving/cluster-names.ts';
+
+const HANDOVER_DEADLINE_MS = 3000;
+
+/** Also the role of a machine that is no member yet. The caller stops `thread` after the node. */
+export function replicaRole(thread: ConsensusThread): NodeRole {
+  const { beats, releaseHeaps } = thread;
+  return { beats, releaseHeaps, start: (starting) => startReplica(starting, thread) };
+}
+
+async function startReplica(starting: Starting, thread: ConsensusThread): Promise<RunningParts> {
+  const { config, paths, shared, stops, signal, begin, given, token, onRemoved, onFatal } =
+    starting;
+  const { clock, random, log, metrics } = shared;
+  const core = await openCluster(
+    {
+      clock,
+      random,
+      log,
+      metrics,
+      signal,
+      thread,
+      onFatal: (error) => {
+        const cause = unusable(config.dataDir, error);
+        onFatal(cause instanceof Error ? cause : new Error(messageOf(cause)));
+      },
+    },
+    { config, given, paths, token, version: VERSION },
+  );
+  stops.add('member facts', async () => core.unfollow());
+  stops.add('mesh', () => core.mesh.stop());
+  stops.add('consensus', () => core.consensus.stop());
+  stops.add('disk space', async () => core.freeSpace.stop());
+  const endIdleMemory = keepIdleMemoryLow({
+    clock,
+    log,
+    history: core.state,
+    consensus: core.consensus,
+    releaseHeaps: thread.releaseHeaps,
+  });
+  stops.add('memory of an idle node', async () => endIdleMemory());
+  const membership = startMembership({
+    clock,
+    random,
+    log,
+    core,
+    config,
+    paths,
+    onRemoved,
+    onFatal,
+  });
+  stops.add('membership', () => membership.stop());
+  await begin('replay');
+  // Agents that followed the replay would put the cluster's past into the kernel and the proxies.
+  await abortableWait(Promise.race([core.consensus.replayed, thread.failed]), signal);
+  checkApiAddress(core, config);
+  await recordHostChanges(config, core.cluster);
+  return {
+    ...(await startServices({ core, config, paths, shared, stops, signal, begin })),
+    detectedAddresses: core.detectedAddresses,
+    transferLeadership: () => transferLeadership(core, shared),
+  };
+}
+
+/** Transfers leadership before a stop. */
+async function transferLeadership(
+  { consensus }: ClusterCore,
+  { clock, log }: Shared,
+): Promise<void> {
+  const { role, confState } = consensus.status();
+  if (role !== 'leader' || confState.voters.length < 2) return;
+  const late = Promise.withResolvers<void>();
+  const timer = clock.after(HANDOVER_DEADLINE_MS, late.resolve);
+  const transferred = consensus.transferLeadership().catch((error: unknown) => {
+    log.warn({ error: messageOf(error) }, 'leadership could not be transferred');
+  });
+  await Promise.race([transferred, late.promise]);
+  timer.cancel();
+}

@@ -1,0 +1,81 @@
+/** Wires src/workers to a replica. */
+
+import type { NodeLiveness } from '../../agents/cluster/index.ts';
+import { createLocalClient } from '../client/local-client.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { VERSION } from '../lib/version.ts';
+import { grantReplica } from '../membership/joining/accept-join.ts';
+import { memberOfPeer } from '../membership/members.ts';
+import { allKinds } from '../resources/registry.ts';
+import { ClusterLiveness } from '../workers/leader/cluster-liveness.ts';
+import {
+  GRANT_METHOD,
+  LEAVE_METHOD,
+  STATUS_METHOD,
+  type WorkerStatus,
+} from '../workers/protocol.ts';
+import { Gateway } from '../workers/replica/gateway.ts';
+import type { NodeContext } from './context.ts';
+import { reportStatus, withWorkers } from './control/status-report.ts';
+import type { LocalApi } from './serving/local-api.ts';
+
+/** Admits workers, and serves their sessions. */
+export function openGateway({ core, shared, stops }: NodeContext, local: LocalApi): Gateway {
+  const { mesh, store, consensus, keyring } = core;
+  const { clock, random, log } = shared;
+  const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
+  const gateway = new Gateway({
+    ...{ mesh, store, clock, log },
+    hasLeader: () => consensus.status().leader !== undefined,
+    tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,
+    createClient: () =>
+      createLocalClient(
+        { ...calls, kinds: allKinds, store, clock, random, logger: log },
+        { user: 'system:anonymous', groups: [] },
+      ),
+  });
+  const unfollowKeys = keyring.onChange(() => gateway.keysChanged());
+  stops.add('workers', async () => {
+    unfollowKeys();
+    gateway.stop();
+  });
+  return gateway;
+}
+
+/** Returns the presences of the workers together with those of the `replicas`. */
+export function watchWorkers(
+  { core: { mesh, store, consensus }, shared: { clock }, stops }: NodeContext,
+  gateway: Gateway,
+  replicas: NodeLiveness,
+): NodeLiveness {
+  const liveness = new ClusterLiveness({
+    ...{ mesh, store, consensus, clock, replicas },
+    followOwn: (listener) => gateway.followAttendance(listener),
+  });
+  stops.add('liveness of workers', async () => liveness.stop());
+  return liveness;
+}
+
+/** Serves a worker's `skein status`, its wish to leave, and the keys after its promotion. */
+export function serveWorkerRequests(
+  { core, config, shared }: NodeContext,
+  gateway: Gateway,
+  remove: (node: string) => Promise<unknown>,
+): void {
+  const { mesh, store } = core;
+  mesh.serve(STATUS_METHOD, async (_, from): Promise<WorkerStatus> => {
+    const own = reportStatus(core, config, { version: VERSION, health: [] });
+    return {
+      report: withWorkers(own, store, [gateway.workerOf(from)]),
+      nowMs: shared.clock.nowMs(),
+    };
+  });
+  mesh.serve(LEAVE_METHOD, async (_, from) => void (await remove(gateway.workerOf(from).node)));
+  mesh.serve(GRANT_METHOD, async (_, from) => {
+    await store.readBarrier();
+    const member = memberOfPeer(store, from);
+    // One that has run as a replica has made promises, which a new log would forget.
+    if (member !== undefined && member.start === undefined) return grantReplica(core, from);
+    throw new SkeinError('not-admitted', 'the keys are granted once, after a promotion');
+  });
+}

@@ -1,0 +1,103 @@
+/** The routes of a worker's control socket. What needs the store or the keys is refused. */
+
+import type { ActorSystem } from '../../actors/types.ts';
+import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
+import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
+import { onlyOnReplicas } from '../../data-directory/data-dir.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
+import { VERSION } from '../../lib/version.ts';
+import { workerOfNode } from '../../membership/worker-records.ts';
+import { apiEndpoint } from '../../settings/own-addresses.ts';
+import type { NodeConfig } from '../../settings/settings.ts';
+import { LEAVE_METHOD, STATUS_METHOD, type WorkerStatus } from '../../workers/protocol.ts';
+import type { ClusterImages } from '../agents/cluster-images.ts';
+import { agentFindings, type HealthSources } from '../control/agent-health.ts';
+import { conditionsOf, describeHealth, ofWorker } from '../control/status-parts.ts';
+import type { WorkerCore } from './worker-core.ts';
+
+export type WorkerControlComponents = {
+  readonly core: WorkerCore;
+  readonly config: NodeConfig;
+  readonly clock: Clock;
+  readonly actors: ActorSystem;
+  readonly images: ClusterImages;
+  readonly health: HealthSources;
+};
+
+const STATUS_DEADLINE_MS = 3000;
+const LEAVE_DEADLINE_MS = 30_000;
+
+export function workerRoutes(components: WorkerControlComponents): ControlRoutes {
+  const { core, config, clock, actors, images } = components;
+  return {
+    'GET /status': () => reportStatus(components),
+    'GET /actors': () => actors.tree(),
+    'GET /manifests': () => [],
+    'GET /clocks': async (): Promise<MemberClock[]> => {
+      const sentMs = clock.nowMs();
+      const home = await askHome(core);
+      if (home === undefined) return [];
+      return [{ node: home.report.node, aheadMs: home.nowMs - (sentMs + clock.nowMs()) / 2 }];
+    },
+    'POST /leave': async () => {
+      await core.uplink.request(LEAVE_METHOD, null, { deadlineMs: LEAVE_DEADLINE_MS });
+      return {};
+    },
+    'POST /images': new ControlUpload(async (archive) => ({ names: await images.load(archive) })),
+    '*': () => {
+      const members = core.membership.replicas;
+      throw new SkeinError('config-invalid', onlyOnReplicas({ node: config.nodeName, members }));
+    },
+  };
+}
+
+/** Undefined without a home, or without its answer. */
+async function askHome({ uplink }: WorkerCore): Promise<WorkerStatus | undefined> {
+  if (uplink.home === undefined) return undefined;
+  const asked = uplink.request(STATUS_METHOD, null, { deadlineMs: STATUS_DEADLINE_MS });
+  return (asked as Promise<WorkerStatus>).catch(() => undefined);
+}
+
+/** The cluster as the home sees it, with this node's own facts. */
+async function reportStatus({
+  core,
+  config,
+  health,
+}: WorkerControlComponents): Promise<NodeStatusReport> {
+  const home = await askHome(core);
+  const cutOff = core.uplink.problem ?? 'its replica does not answer';
+  return {
+    ...(home?.report ?? withoutHome(core)),
+    node: config.nodeName,
+    peer: core.mesh.self,
+    version: VERSION,
+    role: 'worker',
+    apiAddress: `https://${apiEndpoint(config)}`,
+    health: describeHealth([
+      {
+        check: 'quorum',
+        why: home ? undefined : `no replica serves this worker (${cutOff}); its pods go on`,
+      },
+      { check: 'runtime', why: health.pods.runtimeProblem() },
+      ...agentFindings(core, health),
+    ]),
+  };
+}
+
+function withoutHome({ cluster, store, membership }: WorkerCore) {
+  const self = workerOfNode(store, cluster.node);
+  const replicas = membership.replicas.map(
+    ({ node, peer, addresses }): MemberStatus => ({
+      ...{ node, peer, addresses, role: 'member', leader: false, connected: false },
+      ...conditionsOf(store, node),
+    }),
+  );
+  const { objects, bytes } = store.usage();
+  return {
+    ...{ clusterId: cluster.clusterId, leader: undefined, quorum: false },
+    ...{ term: 0, commit: 0, appliedIndex: 0, revision: 0, level: 0, votersWanted: 0 },
+    store: { objects, bytes, quotaBytes: 0, oldestRevision: 0 },
+    members: [...replicas, ...(self ? [ofWorker(store, self, false)] : [])],
+  };
+}

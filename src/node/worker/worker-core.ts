@@ -1,0 +1,127 @@
+/** The core of a worker: identity, mesh, its copy of part of the store, and the uplink that feeds it. */
+
+import { rm } from 'node:fs/promises';
+import type { Vault } from '../../../agents/node/pods/ports.ts';
+import { readNodeFile, type WorkerFile, writeClusterFile } from '../../data-directory/data-dir.ts';
+import { readMachineRecord, writeMachineRecord } from '../../data-directory/machine-record.ts';
+import { ClusterKey } from '../../encryption/cluster-key.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { VERSION } from '../../lib/version.ts';
+import { ownRecord, restartMember } from '../../membership/joining/cluster-bootstrap.ts';
+import { identityFault, refusedError } from '../../membership/joining/own-identity.ts';
+import type { Report } from '../../membership/liveness/protocol.ts';
+import { removedError } from '../../membership/removal.ts';
+import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
+import { createMesh, type MeshNode } from '../../mesh/mesh.ts';
+import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import {
+  completeAddresses,
+  meshAddresses,
+  meshListenAddresses,
+  type OwnAddresses,
+} from '../../settings/own-addresses.ts';
+import { createCopy } from '../../workers/worker/copy.ts';
+import { WORKER_START, WorkerMembership } from '../../workers/worker/membership.ts';
+import { SavedCopy } from '../../workers/worker/saved-copy.ts';
+import { Uplink } from '../../workers/worker/uplink.ts';
+import { VAULT } from '../agents/pod-ports.ts';
+import type { CommonCore, Starting } from '../context.ts';
+
+export type WorkerCore = CommonCore &
+  OwnAddresses & {
+    /** As it was at the start. */
+    readonly cluster: WorkerFile;
+    readonly membership: WorkerMembership;
+    readonly uplink: Uplink;
+    readonly vault: Vault;
+  };
+
+/** Starts the core. It waits for no replica. */
+export async function openWorker(starting: Starting, report: () => Report): Promise<WorkerCore> {
+  const { config, paths, shared, stops } = starting;
+  const { clock, random, log } = shared;
+  const mesh = await startMesh(starting);
+  const cluster = await readMembership(starting, mesh);
+  const addresses = completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs);
+  const vault = ClusterKey.fromText(cluster.localKey).localCipher(VAULT);
+  const copy = createCopy(log, (options) => uplink.readBarrier(options));
+  const saved = new SavedCopy({ copy, vault, clock, log }, paths.copy);
+  await saved.open();
+  let isPromoted = false;
+  stops.add('saved copy', async () => {
+    await saved.close();
+    if (isPromoted) await rm(paths.copy, { force: true });
+  });
+  const onEnd = (why: 'promoted' | 'removed') => {
+    if (why === 'removed') return starting.onRemoved(removedError(cluster.clusterId, paths.root));
+    isPromoted = true;
+    const text = 'this worker was promoted, and starts again as a replica; containers go on';
+    log.info({}, text);
+    starting.onFatal(new SkeinError('role-changed', text));
+  };
+  const membership = new WorkerMembership(
+    { mesh, copy, log, onEnd, save: (file) => writeClusterFile(paths.cluster, file) },
+    cluster,
+    config.peers,
+  );
+  stops.add('membership', () => membership.stop());
+  const { nodeAddresses } = addresses;
+  const uplink: Uplink = new Uplink({
+    ...{ mesh, copy, clock, random, log, report },
+    record: {
+      ...ownRecord(mesh, config),
+      ...(nodeAddresses.length > 1 && { nodeAddresses }),
+      ...(config.link === 'metered' && { metered: true }),
+    },
+    homes: () => membership.homes(),
+    onPromoted: (by) => membership.promoted(by),
+    onRemoved: () => membership.removed(),
+  });
+  stops.add('uplink', () => uplink.stop());
+  const site = new SiteOverlaps(shared, await guardedRanges(cluster, config.cniConfDir));
+  await site.refresh();
+  return { ...addresses, cluster, mesh, store: copy, site, membership, uplink, vault };
+}
+
+/** In this thread: a worker has no election to win, and a second thread would cost memory. */
+async function startMesh({ config, paths, shared, stops, onFatal }: Starting): Promise<MeshNode> {
+  const mesh = await createMesh(
+    { ...shared, logger: shared.log },
+    {
+      identity: paths.identity,
+      listen: meshListenAddresses(config),
+      announce: meshAddresses(config),
+      metered: config.link === 'metered',
+    },
+  );
+  stops.add('mesh', () => mesh.stop());
+  mesh.introduce({
+    start: WORKER_START,
+    check: () => undefined,
+    onRefused: (by, refusal) => onFatal(refusedError(paths.root, by, refusal)),
+  });
+  return mesh;
+}
+
+/** Reads `cluster.json`, with the checks of a replica's restart. */
+async function readMembership(starting: Starting, mesh: MeshNode): Promise<WorkerFile> {
+  const { paths, shared } = starting;
+  const file = await readNodeFile(paths.cluster);
+  // It was read before the directory was locked.
+  if (file?.role !== 'worker') throw new SkeinError('role-changed', 'this node is no worker');
+  const machine = await readMachineRecord(paths.machine);
+  const fault = identityFault({
+    ...{ root: paths.root, machine, hasLog: false, joining: false },
+    file: { ...file, starts: WORKER_START, settled: false },
+  });
+  if (fault !== undefined) throw fault;
+  restartMember(file, mesh, { ...starting, version: VERSION }, shared.log);
+  if (machine === undefined) {
+    const { clusterId, node, peer } = file;
+    await writeMachineRecord(paths.machine, { clusterId, node, peer, start: WORKER_START }).catch(
+      (error: unknown) =>
+        shared.log.warn({ error: messageOf(error) }, 'the machine record could not be written'),
+    );
+  }
+  return file;
+}

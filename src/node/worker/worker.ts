@@ -1,0 +1,134 @@
+/**
+ * Composes a worker: its core, the node agents, the API port and the control socket. Nothing here waits
+ * for a replica: a worker that starts alone runs its pods, Services and names from its disk.
+ */
+
+import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
+import { createNodeAgents } from '../../../agents/node/index.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createActorSystem } from '../../actors/system.ts';
+import type { ActorSystem } from '../../actors/types.ts';
+import { serveControl } from '../../control/server.ts';
+import { startOwnHistory } from '../../diagnostics/history/own-history.ts';
+import { recordHostChanges } from '../../host/host-changes.ts';
+import { keepIdleMemoryLow } from '../../host/idle-memory.ts';
+import { releaseMemory } from '../../host/release-memory.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { createBeatTable } from '../../lib/event-loop/loop-beats.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { reportOf } from '../../membership/liveness/protocol.ts';
+import { listenAddress } from '../../settings/own-addresses.ts';
+import { splitHostPort } from '../../settings/setting-readers.ts';
+import { type Endpoint, passApiThrough } from '../../workers/worker/api-passthrough.ts';
+import { createRemoteClient } from '../../workers/worker/remote-client.ts';
+import { savedTokens } from '../../workers/worker/saved-tokens.ts';
+import { agentOptions } from '../agents/agent-options.ts';
+import { type ClusterImages, startClusterImages } from '../agents/cluster-images.ts';
+import { membersPort } from '../agents/members-port.ts';
+import { openPodPorts } from '../agents/pod-ports.ts';
+import { startAgents } from '../agents/start-agents.ts';
+import { imagesOfReplicas } from '../agents/worker-images.ts';
+import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.ts';
+import { type HealthSources, readinessOf } from '../control/agent-health.ts';
+import { serveUsage } from '../serving/cluster-usage.ts';
+import { serveNodeInternals } from '../serving/node-internals.ts';
+import { unusedSettings } from './unused-settings.ts';
+import { workerRoutes } from './worker-control.ts';
+import { openWorker, type WorkerCore } from './worker-core.ts';
+
+type Context = NodeContext<WorkerCore>;
+
+export function workerRole(log: Logger): NodeRole {
+  const releaseHeaps = () => releaseMemory({ clock: systemClock, log });
+  return {
+    beats: createBeatTable(),
+    releaseHeaps,
+    start: (starting) => startWorker(starting, releaseHeaps),
+  };
+}
+
+async function startWorker(
+  starting: Starting,
+  releaseHeaps: () => Promise<void>,
+): Promise<RunningParts> {
+  const { config, paths, shared, stops, given } = starting;
+  const { clock, random, log, metrics } = shared;
+  let health: HealthSources | undefined;
+  const core = await openWorker(starting, () =>
+    reportOf(health ? readinessOf(health) : 'starting'),
+  );
+  const context = { ...starting, core };
+  const { mesh, store } = core;
+  const endIdleMemory = keepIdleMemoryLow({ clock, log, history: { dropOld() {} }, releaseHeaps });
+  stops.add('memory of an idle node', async () => endIdleMemory());
+  await recordHostChanges(config, core.cluster);
+  const listening = { host: listenAddress(config, core.nodeAddresses), port: config.apiPort };
+  stops.add('api', await passApiThrough(listening, () => apiEndpoints(core)));
+  const actors = createActorSystem({ clock, random, logger: log, metrics }, { node: mesh.self });
+  stops.add('actors', () => actors.shutdown());
+  const images = startClusterImages(context, imagesOfReplicas(mesh, store, clock));
+  const { ruleHealth, ...agents } = await createAgents(context, actors, images);
+  const { pods, addresses } = agents;
+  pods.advertisePort(0);
+  const unused = await unusedSettings(config, given);
+  if (unused !== undefined) log.warn({}, unused);
+  const problems = { priority: () => shared.priorityProblem, settings: () => unused };
+  health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
+  await startAgents(context, { ...agents, images });
+  serveUsage({ mesh, store, clock, random }, config);
+  serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
+  serveHistory(context, actors);
+  const routes = workerRoutes({ core, config, clock, actors, images, health });
+  const control = await serveControl(paths.socket, routes, log);
+  stops.add('control socket', () => control.close());
+  const { detectedAddresses } = core;
+  return { pods, addresses, detectedAddresses, transferLeadership: async () => {} };
+}
+
+async function createAgents(context: Context, actors: ActorSystem, images: ClusterImages) {
+  const { core, config, paths, shared, stops } = context;
+  const { clock, random, log, metrics } = shared;
+  const { store, uplink, vault } = core;
+  const client = createRemoteClient({ store, uplink, clock, random, metrics, logger: log });
+  stops.add('client', async () => client.stop());
+  const ruleHealth = new RuleHealth(clock);
+  const hasLeader = () => uplink.home !== undefined;
+  const directoryOf = (uid: string) => `${paths.pods}/pods/${uid}`;
+  const agents = createNodeAgents(
+    {
+      ...{ actors, client, clock, random, log, metrics, ruleHealth },
+      nodeName: config.nodeName,
+      site: core.site,
+      linkLost: () => shared.links.emit('lost'),
+      members: membersPort({ core, client, clock, hasLeader, uplink }, config),
+      objectApi: undefined,
+      pods: await openPodPorts(context, {
+        ...{ client, images, vault },
+        tokens: (client, log) => savedTokens({ client, log, vault, directoryOf, copy: store }),
+      }),
+    },
+    agentOptions(core, config),
+  );
+  return { ...agents, ruleHealth };
+}
+
+/** The home first: it is known to have a leader. */
+function apiEndpoints({ membership, uplink }: WorkerCore): Endpoint[] {
+  const isHome = ({ peer }: { readonly peer: string }) => Number(peer === uplink.home);
+  return membership.replicas
+    .toSorted((a, b) => isHome(b) - isHome(a))
+    .flatMap(({ api }) => {
+      const { host, port } = splitHostPort(api);
+      return port === undefined ? [] : [{ host, port }];
+    });
+}
+
+function serveHistory({ core, config, paths, shared, stops }: Context, actors: ActorSystem): void {
+  const { clock, random, log } = shared;
+  const runtime = createDockerRuntime({ socketPath: config.dockerSocket, clock, random });
+  const { stop } = startOwnHistory(
+    { mesh: core.mesh, members: () => [], actors, runtime, clock, log },
+    { nodeName: config.nodeName, directory: paths.pods },
+  );
+  stops.add('usage history', async () => stop());
+}

@@ -1,0 +1,148 @@
+/** Follows the store once for all workers of this replica, and tells each feed what concerns it. */
+
+import { NodePods } from '../../api/auth/nodes/node-pods.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
+import { INTERNAL_PREFIX, parseKey } from '../../store/keys.ts';
+import type { Key, StoredObject, StoreEvent, StoreReader, StoreWatch } from '../../store/types.ts';
+import { FOLLOWED, type FollowedKind, prefixOf, TOKEN_KEY_ID } from '../followed.ts';
+import { Feed, type FeedOptions } from './feed.ts';
+import { OwnViews } from './own-view.ts';
+import { type Item, itemOf, PEER_POD, type Projection, sharedProjection } from './shared-view.ts';
+
+export type FeedsComponents = {
+  readonly store: StoreReader;
+  readonly clock: Clock;
+  /** Identifies the key that signs service account tokens. */
+  readonly tokenKeyId: () => string | undefined;
+};
+
+/** Every node's change goes to every worker, so in a large cluster they are collected for a while. */
+const NODE_DELAY = { perWorkerMs: 2, maxMs: 2000 };
+const OF_NODES = [prefixOf('Node'), WORKERS_PREFIX];
+/** They decide whose pods are the peers of policies. */
+const OF_POLICIES = [prefixOf('NetworkPolicy'), prefixOf('Namespace')];
+const PODS = prefixOf('Pod');
+
+export class Feeds {
+  readonly #components: FeedsComponents;
+  readonly #views: OwnViews;
+  readonly #watches: readonly StoreWatch[];
+  readonly #byNode = new Map<string, Feed>();
+  /** Of each feed's own pods. */
+  readonly #podWatches = new Map<Feed, StoreWatch>();
+  #tokenKey: Item;
+
+  constructor(components: FeedsComponents) {
+    const { store, tokenKeyId } = components;
+    this.#components = components;
+    this.#tokenKey = itemOf({ id: tokenKeyId() });
+    this.#views = new OwnViews(store, (node, key) => this.#ownChanged(node, key));
+    const kinds = Object.keys(FOLLOWED) as FollowedKind[];
+    this.#watches = [...kinds.map(prefixOf), INTERNAL_PREFIX].flatMap((prefix) => {
+      const started = store.watch(prefix, undefined, (events) => this.#route(prefix, events));
+      return started.kind === 'watching' ? [started.watch] : [];
+    });
+  }
+
+  /** Resolves when `open` need not index all pods in one turn of the event loop. */
+  whenIndexed(): Promise<void> {
+    return NodePods.in(this.#components.store).whenIndexed(this.#components.clock);
+  }
+
+  /** Starts the feed of a worker, in place of its earlier one. */
+  open(options: FeedOptions): Feed {
+    const tokenKey = () => this.#tokenKey;
+    const feed = new Feed({ ...this.#components, views: this.#views, tokenKey }, options);
+    const { node } = options;
+    const earlier = this.#byNode.get(node);
+    if (earlier !== undefined) this.end(node, earlier);
+    this.#byNode.set(node, feed);
+    const pods = NodePods.in(this.#components.store);
+    this.#podWatches.set(
+      feed,
+      pods.watch(node, ({ object }) => this.#ownChanged(node, object.key)),
+    );
+    return feed;
+  }
+
+  end(node: string, feed: Feed): void {
+    feed.close();
+    this.#podWatches.get(feed)?.close();
+    this.#podWatches.delete(feed);
+    if (this.#byNode.get(node) === feed) this.#byNode.delete(node);
+  }
+
+  /** The pods that are bound to `node`. */
+  podsOf(node: string): StoredObject[] {
+    return this.#views.podsOf(node);
+  }
+
+  /** Tells all workers if another key signs tokens now. */
+  checkTokenKey(): void {
+    const now = itemOf({ id: this.#components.tokenKeyId() });
+    if (now.bytes.equals(this.#tokenKey.bytes)) return;
+    this.#tokenKey = now;
+    for (const feed of this.#byNode.values()) feed.changed(TOKEN_KEY_ID);
+  }
+
+  close(): void {
+    for (const watch of this.#watches) watch.close();
+    for (const [node, feed] of this.#byNode) this.end(node, feed);
+    this.#views.close();
+  }
+
+  #ownChanged(node: string, key: Key): void {
+    const feed = this.#byNode.get(node);
+    if (feed?.owns(key)) feed.changed(key);
+    feed?.viewChanged();
+  }
+
+  #route(prefix: string, events: readonly StoreEvent[]): void {
+    if (prefix === INTERNAL_PREFIX) this.checkTokenKey();
+    if (this.#byNode.size === 0) return;
+    for (const event of events) {
+      if (prefix === PODS) this.#routePeerPod(event);
+      else this.#routeObject(event);
+    }
+    if (OF_POLICIES.includes(prefix)) for (const feed of this.#byNode.values()) feed.viewChanged();
+  }
+
+  #routeObject(event: StoreEvent): void {
+    const { key } = event.object;
+    const project = sharedProjection(key);
+    const isShared = project !== undefined && differs(event, project);
+    const delayMs = OF_NODES.some((prefix) => key.startsWith(prefix)) ? this.#nodeDelayMs() : 0;
+    for (const feed of this.#byNode.values()) {
+      if (feed.owns(key)) {
+        feed.changed(key);
+        // A claim names its volume, and a volume its Secrets.
+        if (project === undefined) feed.viewChanged();
+      } else if (isShared) feed.changed(key, delayMs);
+    }
+  }
+
+  /** A worker's own pods reach it through the index by node. */
+  #routePeerPod(event: StoreEvent): void {
+    const { key } = event.object;
+    const namespace = parseKey(key)?.namespace ?? '';
+    let isChanged: boolean | undefined;
+    for (const feed of this.#byNode.values()) {
+      if (!feed.followsPodsOf(namespace)) continue;
+      isChanged ??= differs(event, PEER_POD);
+      if (isChanged) feed.changed(key);
+    }
+  }
+
+  #nodeDelayMs(): number {
+    const workers = this.#components.store.count(WORKERS_PREFIX);
+    return Math.min(NODE_DELAY.maxMs, workers * NODE_DELAY.perWorkerMs);
+  }
+}
+
+/** True if the event changes what a worker holds. */
+function differs({ type, object, previous }: StoreEvent, project: Projection): boolean {
+  const before = previous && project(previous);
+  const now = type === 'put' ? project(object) : undefined;
+  return before && now ? !before.bytes.equals(now.bytes) : before !== now;
+}

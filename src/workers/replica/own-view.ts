@@ -1,0 +1,174 @@
+/** What one worker holds beyond the shared view: its Node, its pods, and what they refer to. */
+
+import { coversNamespace, type PodPeer, parsePolicy } from '../../../agents/node/policy/policy.ts';
+import { NodePods } from '../../api/auth/nodes/node-pods.ts';
+import { referencesOf } from '../../api/auth/nodes/pod-references.ts';
+import { nodeOfLocalVolume, SELECTED_NODE } from '../../resources/core/volumes/storage.ts';
+import type {
+  Namespace,
+  NetworkPolicy,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  VolumeAttachment,
+} from '../../resources/generated/kinds.ts';
+import { KeyIndex, nodesNamedIn, stringsAfter } from '../../store/key-index.ts';
+import type { Key, StoredObject, StoreReader } from '../../store/types.ts';
+import { type FollowedKind, keyOf, prefixOf } from '../followed.ts';
+import { DNS_CONFIG_KEYS } from './shared-view.ts';
+
+export type OwnView = {
+  /** Held whole. Some may not exist yet. */
+  readonly keys: ReadonlySet<Key>;
+  /** The namespaces whose pods the policies of its pods may select. */
+  readonly peerNamespaces: ReadonlySet<string>;
+};
+
+type PodFacts = {
+  readonly node: string | undefined;
+  readonly namespace: string;
+  readonly keys: readonly Key[];
+};
+
+const REFERRED: Readonly<Record<string, FollowedKind>> = {
+  secrets: 'Secret',
+  configmaps: 'ConfigMap',
+  persistentvolumeclaims: 'PersistentVolumeClaim',
+};
+
+/** Besides pods: how the objects of a node are found in their text, and then checked. */
+const OF_NODE = {
+  PersistentVolumeClaim: {
+    valuesOf: stringsAfter(`${SELECTED_NODE}":"`),
+    nodeOf: ({ metadata }: PersistentVolumeClaim) => metadata.annotations?.[SELECTED_NODE],
+  },
+  PersistentVolume: { valuesOf: stringsAfter('values":["'), nodeOf: nodeOfLocalVolume },
+  VolumeAttachment: {
+    valuesOf: nodesNamedIn,
+    nodeOf: ({ spec }: VolumeAttachment) => spec.nodeName,
+  },
+} as const;
+
+/** A namespace whose policies have more different namespace selectors counts as selecting all. */
+const SELECTORS_MAX = 32;
+
+/** Computes the views of all workers from indexes that follow the store until `close`. */
+export class OwnViews {
+  readonly #store: StoreReader;
+  readonly #indexes: ReadonlyMap<FollowedKind, KeyIndex>;
+  readonly #pods = new WeakMap<StoredObject, PodFacts>();
+  readonly #peers = new Map<string, readonly string[]>();
+  #peersAt = 0;
+
+  /** `onChange` is called when an object that names `node` has changed, unless it is a pod. */
+  constructor(store: StoreReader, onChange: (node: string, key: Key) => void) {
+    this.#store = store;
+    this.#indexes = new Map(
+      Object.entries(OF_NODE).map(([name, { valuesOf }]) => {
+        const kind = name as FollowedKind;
+        return [kind, new KeyIndex(store, { prefix: prefixOf(kind), valuesOf, onChange })];
+      }),
+    );
+  }
+
+  of(node: string): OwnView {
+    const keys = new Set([keyOf('Node', node), keyOf('CSINode', node), ...DNS_CONFIG_KEYS]);
+    const namespaces = new Set<string>();
+    for (const stored of this.podsOf(node)) {
+      const facts = this.#factsOf(stored);
+      namespaces.add(facts.namespace);
+      for (const key of [stored.key, ...facts.keys]) keys.add(key);
+    }
+    const claims = [...keys].filter((key) => key.startsWith(prefixOf('PersistentVolumeClaim')));
+    for (const key of claims.flatMap((claim) => this.#behindClaim(claim))) keys.add(key);
+    for (const [kind, { nodeOf }] of Object.entries(OF_NODE)) {
+      for (const stored of this.#objectsOf(this.#indexes.get(kind as FollowedKind)?.keysOf(node))) {
+        if (nodeOf(stored.object as never) === node) keys.add(stored.key);
+      }
+    }
+    return { keys, peerNamespaces: new Set([...namespaces].flatMap((one) => this.#peersOf(one))) };
+  }
+
+  podsOf(node: string): StoredObject[] {
+    const keys = NodePods.in(this.#store).keysOf(node);
+    return this.#objectsOf(keys).filter((stored) => this.#factsOf(stored).node === node);
+  }
+
+  close(): void {
+    for (const index of this.#indexes.values()) index.close();
+  }
+
+  #objectsOf(keys: Iterable<Key> = []): StoredObject[] {
+    return [...keys].flatMap((key) => this.#store.get(key) ?? []);
+  }
+
+  #factsOf(stored: StoredObject): PodFacts {
+    let facts = this.#pods.get(stored);
+    if (facts === undefined) {
+      const pod = stored.glance() as Pod;
+      const { namespace = '' } = pod.metadata;
+      const keys = [...referencesOf(pod)].flatMap((reference) => {
+        const [resource = '', name = ''] = reference.split('/');
+        const kind = REFERRED[resource];
+        return kind === undefined ? [] : [keyOf(kind, name, namespace)];
+      });
+      facts = { node: pod.spec.nodeName, namespace, keys };
+      this.#pods.set(stored, facts);
+    }
+    return facts;
+  }
+
+  /** The claim's volume, and the Secrets that a CSI driver needs for it on the node. */
+  #behindClaim(key: Key): Key[] {
+    const claim = this.#store.get(key)?.object as PersistentVolumeClaim | undefined;
+    if (!claim?.spec.volumeName) return [];
+    const volumeKey = keyOf('PersistentVolume', claim.spec.volumeName);
+    const { claimRef, csi } = (this.#store.get(volumeKey)?.object as PersistentVolume)?.spec ?? {};
+    // Anybody may write a volume's name into a claim; only the binder makes the volume point back.
+    if (claimRef?.uid !== claim.metadata.uid) return [volumeKey];
+    const secrets = [csi?.nodeStageSecretRef, csi?.nodePublishSecretRef, csi?.nodeExpandSecretRef];
+    return [
+      volumeKey,
+      ...secrets.flatMap((one) => (one?.name ? keyOf('Secret', one.name, one.namespace) : [])),
+    ];
+  }
+
+  #peersOf(namespace: string): readonly string[] {
+    const store = this.#store;
+    const at = Math.max(
+      store.changedAt(prefixOf('NetworkPolicy')),
+      store.changedAt(prefixOf('Namespace')),
+    );
+    if (at !== this.#peersAt) this.#peers.clear();
+    this.#peersAt = at;
+    const known = this.#peers.get(namespace) ?? peerNamespacesOf(store, namespace);
+    this.#peers.set(namespace, known);
+    return known;
+  }
+}
+
+/** The namespaces in which the policies of `namespace` may select pods. */
+function peerNamespacesOf(store: StoreReader, namespace: string): string[] {
+  const peers = new Map<string, PodPeer>();
+  let selectsAll = false;
+  for (const { object } of store.view(`${prefixOf('NetworkPolicy')}${namespace}/`).values()) {
+    const { ingress = [], egress = [] } = parsePolicy(object as NetworkPolicy).rules;
+    for (const rule of [...ingress, ...egress]) {
+      for (const peer of rule.peers === 'all' ? [] : rule.peers.pods) {
+        peers.set(JSON.stringify(peer.namespaces), peer);
+      }
+    }
+    // A named port of a destination is looked up in whichever pod has its address.
+    selectsAll ||= egress.some(
+      ({ peers, ports }) =>
+        ports !== 'all' && ports.names.length > 0 && (peers === 'all' || peers.blocks.length > 0),
+    );
+  }
+  selectsAll ||= peers.size > SELECTORS_MAX;
+  if (!selectsAll && peers.size === 0) return [];
+  return [...store.view(prefixOf('Namespace')).values()].flatMap(({ object }) => {
+    const { name, labels = {} } = (object as Namespace).metadata;
+    const covers = (peer: PodPeer) => coversNamespace(peer, name, labels);
+    return selectsAll || peers.values().some(covers) ? [name] : [];
+  });
+}

@@ -1,0 +1,110 @@
+/** What every worker holds, and what it holds of other nodes' pods. Pure. */
+
+import { CONFIG_MAPS } from '../../../agents/node/dns/config-reading.ts';
+import type { MemberRecord } from '../../data-directory/data-dir.ts';
+import { crc32c } from '../../lib/crc32c.ts';
+import { API_NAMES_PREFIX } from '../../membership/api-names.ts';
+import { MEMBERS_PREFIX } from '../../membership/members.ts';
+import { NETWORK_PREFIX } from '../../membership/second-family.ts';
+import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
+import type { Container, Namespace, Node, Pod } from '../../resources/generated/kinds.ts';
+import { resourcePrefixOf } from '../../store/keys.ts';
+import type { Key, StoredObject } from '../../store/types.ts';
+import { keyOf, prefixOf } from '../followed.ts';
+
+/** An object as a worker gets it. */
+export type Item = Pick<StoredObject, 'bytes' | 'checksum'>;
+/** Undefined if the worker gets nothing of this object. */
+export type Projection = (stored: StoredObject) => Item | undefined;
+
+export const WHOLE: Projection = (stored) => stored;
+
+export function itemOf(value: object): Item {
+  const bytes = Buffer.from(JSON.stringify(value));
+  return { bytes, checksum: crc32c(bytes) >>> 0 };
+}
+
+/**
+ * Computes each version's item once for all workers. Items have no resourceVersion, so that a change
+ * of another field is not sent.
+ */
+function projection<T>(reduce: (object: T) => object | undefined): Projection {
+  const items = new WeakMap<StoredObject, Item | undefined>();
+  return (stored) => {
+    if (!items.has(stored)) {
+      const reduced = reduce(stored.glance() as T);
+      items.set(stored, reduced && itemOf(reduced));
+    }
+    return items.get(stored);
+  };
+}
+
+const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable'];
+
+/** For tunnels, topology and probes. */
+function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
+  const { name, uid, labels, annotations = {} } = metadata;
+  const own = Object.entries(annotations).filter(([key]) => key.startsWith('skein.io/'));
+  const { podCIDR, podCIDRs, unschedulable, taints } = spec;
+  return {
+    metadata: { name, uid, labels, annotations: Object.fromEntries(own) },
+    spec: {
+      ...{ podCIDR, podCIDRs, unschedulable },
+      taints: taints?.map(({ key, effect }) => ({ key, effect })),
+    },
+    status: {
+      addresses: status.addresses,
+      conditions: status.conditions
+        ?.filter(({ type }) => NODE_CONDITIONS.includes(type))
+        .map(({ type, status, reason, message }) => ({ type, status, reason, message })),
+    },
+  } as Node;
+}
+
+/** For the peers of NetworkPolicies. */
+function reducePod({ metadata, spec, status }: Pod): Pod | undefined {
+  if (status?.podIP === undefined || spec.hostNetwork) return undefined;
+  const { name, namespace, uid, labels } = metadata;
+  const reduce = ({ name, restartPolicy, ports }: Container) => ({ name, restartPolicy, ports });
+  return {
+    metadata: { name, namespace, uid, labels },
+    spec: {
+      nodeName: spec.nodeName,
+      containers: spec.containers.map(reduce),
+      initContainers: spec.initContainers?.map(reduce),
+    },
+    status: { phase: status.phase, podIP: status.podIP, podIPs: status.podIPs },
+  } as Pod;
+}
+
+/** Another node's pod, for a worker whose policies may select it. */
+export const PEER_POD = projection(reducePod);
+
+/** By prefix. */
+export const SHARED: ReadonlyMap<string, Projection> = new Map([
+  [prefixOf('Service'), WHOLE],
+  [prefixOf('EndpointSlice'), WHOLE],
+  [prefixOf('NetworkPolicy'), WHOLE],
+  [prefixOf('podranges.skein.io'), WHOLE],
+  [prefixOf('RuntimeClass'), WHOLE],
+  [prefixOf('CSIDriver'), WHOLE],
+  [prefixOf('ClusterTrustBundle'), WHOLE],
+  [
+    prefixOf('Namespace'),
+    projection(({ metadata: { name, labels } }: Namespace) => ({ metadata: { name, labels } })),
+  ],
+  [prefixOf('Node'), projection(reduceNode)],
+  [MEMBERS_PREFIX, projection(({ start: _, incarnation: __, ...place }: MemberRecord) => place)],
+  [WORKERS_PREFIX, WHOLE],
+  [API_NAMES_PREFIX, WHOLE],
+  [NETWORK_PREFIX, WHOLE],
+]);
+
+/** The configuration of every node's resolver. */
+export const DNS_CONFIG_KEYS: readonly Key[] = CONFIG_MAPS.map((name) =>
+  keyOf('ConfigMap', name, 'kube-system'),
+);
+
+/** Returns the projection of a key that every worker holds; undefined for any other. */
+export const sharedProjection = (key: Key): Projection | undefined =>
+  SHARED.get(resourcePrefixOf(key));

@@ -1,0 +1,13 @@
+/** A worker's part of the store, in memory. */
+
+import type { Logger } from '../../lib/logger.ts';
+import { StoreState } from '../../store/state.ts';
+import type { Store } from '../../store/types.ts';
+
+/** Its revisions are its own; objects keep the cluster's resourceVersion in their text. */
+export type Copy = StoreState & Pick<Store, 'readBarrier'>;
+
+/** Returns an empty copy. It keeps no past events: no watch resumes on a worker. */
+export function createCopy(logger: Logger, readBarrier: Store['readBarrier']): Copy {
+  return Object.assign(new StoreState({ logger, historyEventsMax: 0 }), { readBarrier });
+}

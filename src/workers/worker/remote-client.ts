@@ -1,0 +1,81 @@
+/**
+ * The client of a worker's agents. Informers read the worker's copy; calls go to its home. As on a
+ * replica, a write resolves when the informers have it.
+ */
+
+import { ApiError, toApiError } from '../../api/status.ts';
+import { componentOf } from '../../client/client-metrics.ts';
+import type { InformerComponents } from '../../client/informer.ts';
+import { InformerSet } from '../../client/informers.ts';
+import type { LocalClient } from '../../client/local-client.ts';
+import type { Client, KindName, ObjectKey } from '../../client/types.ts';
+import { parseJson } from '../../lib/exact-json.ts';
+import { InvariantError, invariant } from '../../lib/invariant.ts';
+import type { Registry } from '../../lib/metrics.ts';
+import { FOLLOWED } from '../followed.ts';
+import { CALL_METHOD, type Call, type CallAnswer } from '../protocol.ts';
+import type { Uplink } from './uplink.ts';
+
+export type RemoteClientComponents = InformerComponents & {
+  readonly uplink: Pick<Uplink, 'exchange'>;
+  readonly metrics: Pick<Registry, 'instruments'>;
+};
+
+const CALL_DEADLINE_MS = 30_000;
+
+/**
+ * Creates the client of a worker. `as` selects only the page of metrics: the home makes every call as
+ * this node. What only controllers use throws an InvariantError.
+ */
+export function createRemoteClient(components: RemoteClientComponents): LocalClient {
+  const { uplink, metrics } = components;
+  const informers = new InformerSet(components, new Map(Object.entries(FOLLOWED)));
+  const derive = (user: string, manager: string): LocalClient => {
+    const call = <T>(method: Call['method'], ...args: readonly unknown[]) =>
+      send<T>(uplink, { method, manager, text: JSON.stringify(args) });
+    return {
+      instruments: metrics.instruments(componentOf(user)),
+      get: (kind, key, options = {}) => call('get', kind, bare(key), options),
+      list: (kind, options = {}) => call('list', kind, options),
+      create: (kind, object) => call('create', kind, object),
+      update: (kind, object) => call('update', kind, object),
+      patch: (kind, key, patch, options = {}) => call('patch', kind, bare(key), patch, options),
+      delete: async (kind, key, options = {}) =>
+        void (await call('delete', kind, bare(key), options)),
+      requestToken: (account, request) => call('requestToken', bare(account), request),
+      informer(kind: KindName) {
+        invariant(kind in FOLLOWED, 'a worker reads only the kinds that it follows', { kind });
+        return informers.informer(kind);
+      },
+      named: (program) => derive(user, program),
+      as: (other) => derive(other, manager),
+      stop: () => informers.stop(),
+      updateStatus: ofControllers,
+      bind: ofControllers,
+      finalize: ofControllers,
+      definitionOutlines: ofControllers,
+      fenced: ofControllers,
+    } as Client & Pick<LocalClient, 'stop'>;
+  };
+  return derive('system:node:', 'skein');
+}
+
+/** Callers often pass a whole `metadata`. */
+const bare = ({ namespace, name }: ObjectKey): ObjectKey => ({ namespace, name });
+
+function ofControllers(): never {
+  throw new InvariantError('a worker runs no controllers', {});
+}
+
+async function send<T>(uplink: RemoteClientComponents['uplink'], call: Call): Promise<T> {
+  const { answer, session } = await uplink
+    .exchange(CALL_METHOD, call, { deadlineMs: CALL_DEADLINE_MS })
+    .catch((error: unknown) => {
+      throw toApiError(error);
+    });
+  const outcome = answer as CallAnswer;
+  // If the session ends first, the next one begins with a read barrier.
+  await session.applied(outcome.batch);
+  if ('status' in outcome) throw new ApiError(outcome.status);
+  return parseJson(outcome.text) as T;
+}

@@ -1,0 +1,215 @@
+/**
+ * A worker's connection to the cluster: keeps a session with one replica, its home, and moves to the
+ * next when that ends. Requests and read barriers go to the home.
+ */
+
+import { abortableWait, sleep, withDeadline } from '../../lib/async.ts';
+import { backoffMs } from '../../lib/backoff.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
+import { REPORT_METHOD, type Report } from '../../membership/liveness/protocol.ts';
+import type { Mesh, PeerId, RequestOptions } from '../../mesh/types.ts';
+import { type OwnRecord, PING_METHOD, SESSION_PROTOCOL, SYNC_METHOD } from '../protocol.ts';
+import type { Copy } from './copy.ts';
+import { Session } from './session.ts';
+
+export type UplinkComponents = {
+  readonly mesh: Pick<Mesh, 'openStream' | 'request' | 'serve'>;
+  readonly copy: Copy;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** The replicas, in the order in which they are tried. */
+  readonly homes: () => readonly PeerId[];
+  readonly record: OwnRecord;
+  readonly report: () => Report;
+  /** `by` has made this node a member. If it rejects, the next replica is asked. */
+  readonly onPromoted: (by: PeerId) => Promise<void>;
+  readonly onRemoved: () => void;
+};
+
+const OPEN_DEADLINE_MS = 5000;
+/** How long a request waits for a session; as long as a replica waits for a leader. */
+const SESSION_WAIT_MS = 4000;
+const SYNC_DEADLINE_MS = 15_000;
+const PING_DEADLINE_MS = 5000;
+/** Before the next replica is tried, by the number of rounds through all of them. */
+const BACKOFF = { initialMs: 100, maxMs: 5000, factor: 3, jitter: 0.8 };
+/** Interval of the look at this node's readiness, which sends nothing unless that has changed. */
+const CHECK_MS = 1000;
+
+/** Runs from its creation until `stop`. */
+export class Uplink {
+  readonly #components: UplinkComponents;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  /** Set from its first batch on. */
+  #session: Session | undefined;
+  #whenCurrent = Promise.withResolvers<Session>();
+  #pause = new AbortController();
+  #problem = 'no replica has answered yet';
+  #check: Timer | undefined;
+  #isPinging = false;
+  /** The barrier that is under way, and the one that later callers share. */
+  #barrier: Promise<unknown> = Promise.resolve();
+  #nextBarrier: Promise<void> | undefined;
+
+  constructor(components: UplinkComponents) {
+    this.#components = components;
+    // The leader asks only if it knows of no session.
+    components.mesh.serve(REPORT_METHOD, async () => {
+      this.#doubtHome();
+      return this.#stopping.signal.aborted ? null : components.report();
+    });
+    this.#running = this.#run();
+  }
+
+  /** The replica whose changes the copy follows now. */
+  get home(): PeerId | undefined {
+    return this.#session?.home;
+  }
+
+  /** Why there is no home; undefined while there is one. */
+  get problem(): string | undefined {
+    return this.#session === undefined ? this.#problem : undefined;
+  }
+
+  /** Sends a request to the home. Rejects with no-leader if there is none within a few seconds. */
+  async request(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
+    return (await this.exchange(method, body, options)).answer;
+  }
+
+  /** As `request`, with the session whose batches the answer may name. */
+  async exchange(
+    method: string,
+    body: unknown,
+    options: RequestOptions,
+  ): Promise<{ readonly answer: unknown; readonly session: Pick<Session, 'applied'> }> {
+    const session = this.#session ?? (await this.#awaitSession(options.signal));
+    try {
+      const answer = await this.#components.mesh.request(session.home, method, body, options);
+      return { answer, session };
+    } catch (error) {
+      if (hasCode(error, 'deadline-exceeded', 'stream-closed')) this.#doubtHome();
+      throw error;
+    }
+  }
+
+  /** Resolves when the copy has every write that was acknowledged before the call. */
+  readBarrier({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    this.#nextBarrier ??= this.#barrier.then(() => {
+      this.#nextBarrier = undefined;
+      return this.#sync();
+    });
+    this.#barrier = this.#nextBarrier.catch(() => {});
+    return abortableWait(this.#nextBarrier, signal);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#pause.abort();
+    await this.#running;
+  }
+
+  async #sync(): Promise<void> {
+    const { clock } = this.#components;
+    const sync = async (signal: AbortSignal) => {
+      const options = { deadlineMs: SYNC_DEADLINE_MS, signal };
+      const { answer, session } = await this.exchange(SYNC_METHOD, null, options);
+      if (!(await session.applied(Number(answer), signal))) throw this.#cutOff();
+    };
+    const { signal } = this.#stopping;
+    await withDeadline(sync, { deadlineMs: SYNC_DEADLINE_MS, clock, what: 'a read', signal });
+  }
+
+  #awaitSession(signal: AbortSignal | undefined): Promise<Session> {
+    const { clock } = this.#components;
+    const either = AbortSignal.any([this.#stopping.signal, ...(signal ? [signal] : [])]);
+    const options = { deadlineMs: SESSION_WAIT_MS, clock, what: 'the wait', signal: either };
+    return withDeadline(() => this.#whenCurrent.promise, options).catch((error: unknown) => {
+      throw hasCode(error, 'deadline-exceeded') ? this.#cutOff() : error;
+    });
+  }
+
+  #cutOff(): SkeinError {
+    const text = `this worker reaches no replica that has a leader (${this.#problem})`;
+    return new SkeinError('no-leader', text, { retryable: true });
+  }
+
+  async #run(): Promise<void> {
+    const { homes, clock, random, log } = this.#components;
+    const { signal } = this.#stopping;
+    let last: PeerId | undefined;
+    for (let failures = 0; !signal.aborted; failures++) {
+      const order = homes();
+      last = order[(order.indexOf(last ?? '') + 1) % order.length];
+      try {
+        if (last !== undefined) await this.#attach(last, () => (failures = 0));
+      } catch (error) {
+        this.#problem = messageOf(error);
+        const level = this.#session === undefined || signal.aborted ? 'debug' : 'warn';
+        log[level]({ replica: last, reason: this.#problem }, 'this worker has no session');
+      }
+      if (this.#session !== undefined) this.#whenCurrent = Promise.withResolvers();
+      this.#session = undefined;
+      this.#pause = new AbortController();
+      if (signal.aborted) return;
+      const delayMs = backoffMs(Math.floor(failures / Math.max(1, order.length)), random, BACKOFF);
+      await sleep(delayMs, clock, this.#pause.signal).catch(() => {});
+    }
+  }
+
+  async #attach(home: PeerId, onCurrent: () => void): Promise<void> {
+    const { mesh, copy, clock, log, record, onPromoted, onRemoved } = this.#components;
+    const { signal } = this.#stopping;
+    const options = { deadlineMs: OPEN_DEADLINE_MS, signal };
+    const session = new Session(await mesh.openStream(home, SESSION_PROTOCOL, options));
+    const close = () => session.close();
+    signal.addEventListener('abort', close);
+    try {
+      signal.throwIfAborted();
+      const report = this.#components.report();
+      const verdict = await session.open({ kind: 'hello', record, report }, clock);
+      if (verdict.kind === 'promoted') return await onPromoted(home);
+      if (verdict.kind === 'removed') return onRemoved();
+      if (verdict.kind === 'unavailable') {
+        throw new SkeinError('no-leader', `a replica refused the session: ${verdict.why}`);
+      }
+      await session.follow(copy, () => {
+        this.#session = session;
+        this.#whenCurrent.resolve(session);
+        this.#sendReports(session, JSON.stringify(report));
+        log.info({ replica: home }, 'this worker follows a replica');
+        onCurrent();
+      });
+    } finally {
+      signal.removeEventListener('abort', close);
+      this.#check?.cancel();
+      close();
+    }
+  }
+
+  #sendReports(session: Session, sent: string): void {
+    const report = this.#components.report();
+    const text = JSON.stringify(report);
+    // A stream that cannot send also ends `follow`.
+    if (text !== sent) session.send({ kind: 'report', report }).catch(() => {});
+    this.#check = this.#components.clock.after(CHECK_MS, () => this.#sendReports(session, text));
+  }
+
+  /** The link to a home whose main thread is frozen stays up; only a request shows it. */
+  #doubtHome(): void {
+    const session = this.#session;
+    this.#pause.abort();
+    if (session === undefined || this.#isPinging) return;
+    this.#isPinging = true;
+    this.#components.mesh
+      .request(session.home, PING_METHOD, null, { deadlineMs: PING_DEADLINE_MS })
+      .catch(() => session.close())
+      .finally(() => {
+        this.#isPinging = false;
+      });
+  }
+}

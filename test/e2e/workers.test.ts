@@ -1,0 +1,210 @@
+/**
+ * Workers on real hosts. Of four nodes with `--replicas-max 3` the cluster makes one a worker; the fifth
+ * host joins with a token of `--role worker`.
+ */
+
+import { readdir, readFile } from 'node:fs/promises';
+import t from 'tap';
+import { ROLE_LABEL } from '../../agents/common/node-role.ts';
+import { DEFAULT_DATA_DIR } from '../../src/control/client.ts';
+import type { Endpoints, Node, Pod } from '../../src/resources/generated/kinds.ts';
+import { TestCluster, waitFor } from './support/cluster.ts';
+import { httpGet } from './support/http.ts';
+import { SKEIN } from './support/program.ts';
+
+const cluster = await TestCluster.start(t, {
+  name: 'workers',
+  nodes: 4,
+  workers: 1,
+  flags: ['--replicas-max=3'],
+});
+const UNTRUSTED = 'node5';
+const SERVICE_IP = '10.96.7.7';
+const TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
+
+const skein = (host: string, ...args: string[]) => cluster.tryOnHost(host, [SKEIN, ...args]);
+const exec = (pod: string, script: string) =>
+  cluster.kubectl(['exec', pod, '--', 'sh', '-c', script]);
+const dataOf = (host: string) => `${cluster.directory(host)}/root${DEFAULT_DATA_DIR}`;
+
+async function roles(): Promise<Record<string, string | undefined>> {
+  const { items } = JSON.parse(await cluster.kubectl(['get', 'nodes', '-o', 'json'])) as {
+    items: Node[];
+  };
+  return Object.fromEntries(
+    items.map(({ metadata }) => [metadata.name, metadata.labels?.[ROLE_LABEL]]),
+  );
+}
+
+const readyIs = (host: string, status: string) =>
+  waitFor(`${host} to have Ready=${status}`, async () => {
+    const { members } = await cluster.report('node1');
+    return members.find(({ node }) => node === host)?.ready === status;
+  });
+
+async function readyPod(name: string): Promise<Pod> {
+  await cluster.kubectl(['wait', '--for=condition=Ready', `pod/${name}`, '--timeout=55s']);
+  return cluster.get<Pod>('pod', name);
+}
+
+/** A server on one node. `more` is added to the container, `volumes` to the pod. */
+const server = (name: string, host: string, more = '', volumes = '[]') => `
+apiVersion: v1
+kind: Pod
+metadata: {name: ${name}, labels: {app: ${name}}}
+spec:
+  nodeSelector: {kubernetes.io/hostname: ${host}}
+  terminationGracePeriodSeconds: 1
+  tolerations: [{operator: Exists}]
+  volumes: ${volumes}
+  containers:
+  - {name: web, image: "k8s-demo:latest", imagePullPolicy: IfNotPresent, ${more}}
+---
+`;
+
+const OBJECTS = `
+apiVersion: v1
+kind: Service
+metadata: {name: edge}
+spec: {clusterIP: ${SERVICE_IP}, selector: {app: edge}, ports: [{port: 80, targetPort: 3000}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: core}
+spec: {selector: {app: core}, ports: [{port: 80, targetPort: 3000}]}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: settings}
+stringData: {word: flock}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+`;
+
+let trusted = '';
+
+t.test('three nodes are replicas, and the others workers without keys', async (t) => {
+  const found = await waitFor('all labels', async () => {
+    const now = await roles();
+    return Object.values(now).every(Boolean) && now;
+  });
+  t.strictSame(Object.values(found).sort(), [
+    ...['replica', 'replica', 'replica', 'untrusted-worker', 'worker'],
+  ]);
+  t.equal(found[UNTRUSTED], 'untrusted-worker');
+  trusted = Object.keys(found).find((name) => found[name] === 'worker') ?? '';
+  t.match((await skein('node1', 'status')).stdout, /node5 +untrusted-worker +yes +True/);
+  for (const host of [trusted, UNTRUSTED]) {
+    t.notMatch(await readFile(`${dataOf(host)}/cluster.json`, 'utf8'), /PRIVATE KEY|secretsKey/);
+    t.notOk((await readdir(dataOf(host))).includes('consensus'), `${host} has no log`);
+    t.equal((await skein(host, 'status', '--check')).code, 0, `${host} reports no fault`);
+  }
+  t.match(await skein(UNTRUSTED, 'token', 'create'), {
+    code: 1,
+    stderr: /node5 is a worker.* run this command on a replica: node1, node\d, node\d/,
+  });
+  const { subsets = [] } = await cluster.get<Endpoints>('endpoints', 'kubernetes');
+  t.equal(subsets[0]?.addresses?.length, 3, 'only replicas serve the API to pods');
+  t.match(await cluster.kubectl(['get', 'nodes'], { host: UNTRUSTED }), /node5 +Ready/);
+});
+
+t.test('a pod on an untrusted worker has all that it has on a replica', async (t) => {
+  const uses = `envFrom: [{secretRef: {name: settings}}], volumeMounts: [{name: data, mountPath: /data}]`;
+  const volumes = '[{name: data, persistentVolumeClaim: {claimName: data}}]';
+  await cluster.apply(
+    OBJECTS +
+      server('edge', UNTRUSTED, uses, volumes) +
+      server('core', 'node1') +
+      server('other', trusted),
+  );
+  await Promise.all(['edge', 'core', 'other'].map(readyPod));
+  t.equal(await exec('edge', 'echo $word >/data/word; cat /data/word'), 'flock\n');
+  t.match(await exec('edge', `cat ${TOKEN}`), /^eyJ/);
+  const get = (from: string, name: string) => exec(from, `timeout 2 wget -q -O- http://${name}`);
+  t.match(await waitFor('core, from the worker', () => get('edge', 'core')), /hello/);
+  t.match(await waitFor('the worker, from a replica', () => get('core', 'edge')), /hello/);
+  t.match(await waitFor('the worker, from another', () => get('other', 'edge')), /hello/);
+  await cluster.kubectl(['logs', 'edge']);
+  t.match(await waitFor('usage', () => cluster.kubectl(['top', 'pod', 'edge'])), /edge +\d+m/);
+
+  await cluster.apply(`
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: from-core}
+spec: {podSelector: {matchLabels: {app: edge}}, ingress: [{from: [{podSelector: {matchLabels: {app: core}}}]}]}
+`);
+  await waitFor('the policy', () =>
+    get('other', 'edge').then(
+      () => false,
+      () => true,
+    ),
+  );
+  t.match(await get('core', 'edge'), /hello/, "the worker knows the policy's peer");
+  await cluster.kubectl(['delete', 'networkpolicy', 'from-core']);
+  await waitFor('the end of the policy', () => get('other', 'edge'));
+});
+
+t.test(
+  'a worker that reboots while cut off brings back its pods, Services and names',
+  async (t) => {
+    const before = await readyPod('edge');
+    await cluster.isolate(UNTRUSTED);
+    await readyIs(UNTRUSTED, 'Unknown');
+    await cluster.kill(UNTRUSTED, true);
+    await cluster.startHost(UNTRUSTED);
+    t.match(await skein(UNTRUSTED, 'status'), {
+      stdout: /FAILED quorum: no replica serves this worker/,
+    });
+    t.match(
+      await waitFor('the Service', () => httpGet(cluster, UNTRUSTED, `http://${SERVICE_IP}/`)),
+      /hello/,
+    );
+    const inPod = (script: string) =>
+      cluster.onHost(UNTRUSTED, [
+        ...['sh', '-c'],
+        `docker exec $(docker ps -q -f label=io.kubernetes.container.name=web) sh -c '${script}'`,
+      ]);
+    t.match(await inPod(`echo $word; cat /data/word ${TOKEN}`), /^flock\nflock\neyJ/);
+    t.match(
+      await waitFor('the name', () => inPod('timeout 2 wget -q -O- http://edge.default')),
+      /hello/,
+    );
+    await cluster.heal();
+    await readyIs(UNTRUSTED, 'True');
+    t.equal((await readyPod('edge')).metadata.uid, before.metadata.uid);
+  },
+);
+
+t.test('when a replica is removed the trusted worker takes its place', async (t) => {
+  const containers = await cluster.containers(trusted);
+  const gone = ['node2', 'node3', 'node4'].find((host) => host !== trusted) ?? '';
+  t.match(await skein('node1', 'remove', gone), { code: 0 });
+  await waitFor('a third voter', async () => {
+    const { members } = await cluster.report(trusted);
+    return members.find(({ node }) => node === trusted)?.role === 'voter';
+  });
+  t.has(await roles(), { [trusted]: 'replica', [UNTRUSTED]: 'untrusted-worker' });
+  t.strictSame(await cluster.containers(trusted), containers, 'its pods were not restarted');
+  const read = ['get', 'secret', 'settings', '-o', 'jsonpath={.data.word}'];
+  await cluster.kubectl(['config', 'unset', `clusters.${trusted}.tls-server-name`]);
+  t.equal(await cluster.kubectl(read, { host: trusted }), btoa('flock'), 'it has the keys');
+});
+
+t.test('a removed worker ends its pods and stops', async (t) => {
+  await cluster.kubectl(['delete', 'pod', 'edge']);
+  await cluster.kubectl(['delete', 'pvc', 'data']);
+  await waitFor('the volume to be reclaimed', async () => {
+    const left = await readdir(`${dataOf(UNTRUSTED)}/volumes`);
+    return left.length === 0 && (await cluster.kubectl(['get', 'pv', '-o', 'name'])) === '';
+  });
+  await cluster.apply(server('last', UNTRUSTED));
+  await readyPod('last');
+  t.match(await skein('node1', 'remove', UNTRUSTED), { code: 0 });
+  await cluster.ended(UNTRUSTED);
+  t.strictSame(await cluster.containers(UNTRUSTED), []);
+  t.notOk(UNTRUSTED in (await roles()));
+});
