@@ -167,7 +167,12 @@ t.test('membership: machines return as new nodes under their old names', async (
   await cluster.stopHost('node4');
   // For the next test: while this Node has all of the first range, they get subnets of an added one.
   await cluster.apply(
-    '{apiVersion: v1, kind: Node, metadata: {name: rest}, spec: {podCIDR: 10.244.0.0/16}}',
+    JSON.stringify({
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { name: 'rest' },
+      spec: { podCIDR: '10.244.0.0/16' },
+    }),
   );
   t.match(await skein('node2', 'network', 'add-range', '10.245.0.0/16'), /PodRange 10-245-0-0-16/);
   for (const host of ['node4', 'node5']) {
@@ -208,12 +213,19 @@ t.test('membership: a pod of an added range reaches a pod, a Service and DNS', a
   t.match(added?.status?.podIP, /^10\.245\./);
   await cluster.kubectl(['label', 'pod', first?.metadata.name ?? '', 'range=first']);
   await cluster.apply(
-    '{apiVersion: v1, kind: Service, metadata: {name: first}, spec: {selector: {range: first}, ports: [{port: 3000}]}}',
+    JSON.stringify({
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name: 'first' },
+      spec: { selector: { range: 'first' }, ports: [{ port: 3000 }] },
+    }),
   );
   for (const target of [first?.status?.podIP, 'first.default.svc.cluster.local']) {
-    t.ok(await waitFor(`${target}`, () => inPod(added, `wget -T 2 -qO- http://${target}:3000/`)));
+    t.ok(
+      await waitFor(`${target}`, () => inPod(added, `timeout 2 wget -qO- http://${target}:3000/`)),
+    );
   }
-  t.ok(await inPod(first, `wget -T 2 -qO- http://${added?.status?.podIP}:3000/`), 'and back');
+  t.ok(await inPod(first, `timeout 2 wget -qO- http://${added?.status?.podIP}:3000/`), 'and back');
   t.match(
     await cluster.onHost('node1', ['nft', 'list', 'chain', 'ip', 'skein', 'postrouting']),
     /daddr != (10\.244\.0\.0\/15|\{[^}]*10\.245\.)/,

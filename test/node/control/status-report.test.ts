@@ -50,7 +50,12 @@ async function core(members: number, situation: Situation = {}): Promise<Cluster
   }));
   const levels = { level: 2, members: new Map([['p2', { min: 1, max: 3, product: '9.9' }]]) };
   return {
-    cluster: { clusterId: 'c', members: saved },
+    cluster: {
+      clusterId: 'c',
+      members: saved,
+      clusterCidr: '10.244.0.0/16',
+      serviceCidr: '10.96.0.0/16',
+    },
     mesh: { self: 'p1', peers: () => peers },
     consensus: { status: () => status, levels: () => levels },
     store,
