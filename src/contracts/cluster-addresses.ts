@@ -61,10 +61,19 @@ const SPECIAL: readonly (readonly [cidr: string, what: string])[] = [
 /** Machines of one link mostly have addresses this close to each other. */
 const NEIGHBOURHOOD_BITS = { IPv4: 24, IPv6: 120 } as const;
 
+/** Results of `siteWithin` by range: each allocation asks, and each answer reads all nodes. */
+const knownWithin = new WeakMap<ClusterAddresses, Map<string, readonly string[]>>();
+
 /** The site's networks and the nodes' addresses that overlap `range`, as CIDR blocks. */
-export function siteWithin({ nodes, site = [] }: ClusterAddresses, range: string): string[] {
+export function siteWithin(cluster: ClusterAddresses, range: string): readonly string[] {
+  const byRange = knownWithin.get(cluster) ?? new Map<string, readonly string[]>();
+  const known = byRange.get(range);
+  if (known !== undefined) return known;
+  const { nodes, site = [] } = cluster;
   const all = [...site, ...nodes.flatMap(({ addresses }) => addresses.map(hostCidr))];
-  return [...new Set(all)].filter((cidr) => cidrsOverlap(cidr, range));
+  const within = [...new Set(all)].filter((cidr) => cidrsOverlap(cidr, range));
+  knownWithin.set(cluster, byRange.set(range, within));
+  return within;
 }
 
 /**

@@ -8,7 +8,7 @@
 import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
-import { parseRange } from '../../../src/lib/ip.ts';
+import { type IpRange, parseRange } from '../../../src/lib/ip.ts';
 import {
   nodesIn,
   POD_RANGE_FINALIZER,
@@ -70,6 +70,8 @@ class Allocator {
   readonly #options: NodeIpamOptions;
   /** Allocations of this run by uid, in case the cache lags. */
   readonly #handedOut = new Map<string, readonly string[]>();
+  /** By version of a Node: each allocation reads all. */
+  readonly #taken = new WeakMap<Node, readonly IpRange[]>();
 
   constructor(context: ControllerContext, options: NodeIpamOptions) {
     this.#context = context;
@@ -88,8 +90,7 @@ class Allocator {
     const added = listPodRanges(client).filter((range) => !isDeleted(range));
     const ranges = podCidrsOf(clusterCidrs, added);
     // Subnets of nodes that are being deleted count, as do subnets set by hand.
-    const subnets = informer.list().flatMap((one) => this.#subnetsOf(one));
-    const taken = subnets.flatMap((subnet) => parseRange(subnet) ?? []);
+    const taken = informer.list().flatMap((one) => this.#takenBy(one));
     const { podCidrs, exhausted } = decideSubnets(own, taken, ranges, clusterAddresses?.());
     if (exhausted !== undefined) this.waiting.add(name);
     if (podCidrs.length > own.length) await this.#assign(node, podCidrs);
@@ -115,13 +116,21 @@ class Allocator {
     return { kind: 'done' };
   }
 
-  async #assign({ metadata }: Node, podCidrs: readonly string[]): Promise<void> {
-    const { name, resourceVersion, uid = '' } = metadata;
+  async #assign(node: Node, podCidrs: readonly string[]): Promise<void> {
+    const { name, resourceVersion, uid = '' } = node.metadata;
     const spec = { podCIDR: podCidrs[0], podCIDRs: podCidrs };
     const body = { metadata: { resourceVersion }, spec };
     await this.#context.client.patch('Node', { name }, { type: 'merge', body });
+    this.#taken.delete(node);
     const handedOut = this.#handedOut.set(uid, podCidrs);
     if (handedOut.size > HANDED_OUT_MAX) handedOut.delete(handedOut.keys().next().value ?? '');
+  }
+
+  #takenBy(node: Node): readonly IpRange[] {
+    const taken =
+      this.#taken.get(node) ?? this.#subnetsOf(node).flatMap((one) => parseRange(one) ?? []);
+    this.#taken.set(node, taken);
+    return taken;
   }
 
   #subnetsOf(node: Node): readonly string[] {

@@ -84,13 +84,15 @@ const nodeResourcesFit: FilterPlugin = {
     onEvent('pod-left'),
   ],
   begin(info) {
-    const wanted = [...info.requests].filter(([, value]) => value > 0);
+    const wanted = [...info.requests].flatMap(([name, value]) =>
+      value > 0 ? { name, value } : [],
+    );
     return (node) => {
       const refusals: Refusal[] = [];
       if (node.pods.size + 1 > node.podsMax) {
         refusals.push({ reason: 'Too many pods', resolvable: true });
       }
-      for (const [name, value] of wanted) {
+      for (const { name, value } of wanted) {
         if (value <= node.free(name)) continue;
         // More than the node's allocatable: preemption cannot help.
         const resolvable = value <= (node.allocatable.get(name) ?? 0);
