@@ -1,6 +1,8 @@
 import t, { type Test } from 'tap';
+import { sleep } from '../../src/lib/async.ts';
 import type { MeshNode } from '../../src/mesh/mesh.ts';
 import type { PeerEvent } from '../../src/mesh/types.ts';
+import { pacedClock } from '../support/paced-clock.ts';
 import { until } from '../support/until.ts';
 import { portOf, startNode, startRelay } from './support.ts';
 
@@ -24,6 +26,8 @@ async function startTrio(t: Test) {
   second.admit(new Map([relayed, [first.self, first.addresses()] as const]));
   await until(() => nodes.every((node) => linksOf(node) === 2));
   for (const node of nodes) node.followRoles({ leader: first.self, voters: [first.self] });
+  // Unanswered data of the address exchange would have the links probed.
+  await sleep(limits.silenceMs, pacedClock);
   return { first, second, victim, relay };
 }
 
@@ -41,11 +45,13 @@ t.test('suspicion: the leader tells the others whom it has lost to silence', asy
   const { first, second, victim, relay } = await startTrio(t);
   t.equal(first.peers().find(({ metered }) => metered)?.peer, second.self);
   relay.silent = true;
+  await victim.stop();
   t.ok((await silenceOf(second, victim)) < IDLE_MS);
 });
 
 t.test('suspicion: a node that loses the leader checks its other links', async (t) => {
-  const { second, victim, relay } = await startTrio(t);
+  const { first, second, victim, relay } = await startTrio(t);
   relay.silent = true;
+  await Promise.all([first.stop(), second.stop()]);
   t.ok((await silenceOf(victim, second)) < IDLE_MS);
 });
