@@ -4,9 +4,17 @@
  * memory.
  */
 
-import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
+import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 
-const packr = new Packr({ useRecords: false, copyBuffers: true });
+const packr = new Packr({ useRecords: false });
+/**
+ * Refuses msgpackr's references and record definitions, which `encode` never writes. With them a small
+ * message of an untrusted node would grow to gigabytes when it is passed on to another thread.
+ */
+const unpackr = Object.assign(
+  new Unpackr({ useRecords: false, copyBuffers: true, structuredClone: false }),
+  { structures: Object.freeze([]) },
+);
 
 /** Encodes any value of plain objects, arrays, strings, numbers, booleans, null and Uint8Array. */
 export function encode(value: unknown): Uint8Array {
@@ -20,5 +28,5 @@ export function encodeApart(value: unknown): Uint8Array<ArrayBuffer> {
 
 /** Decodes what `encode` made. Throws on damaged bytes. */
 export function decode(bytes: Uint8Array): unknown {
-  return packr.unpack(bytes);
+  return unpackr.unpack(bytes);
 }

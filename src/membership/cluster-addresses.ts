@@ -18,7 +18,7 @@ import type { StoreReader } from '../store/types.ts';
 import { API_NAMES_PREFIX, readApiNames } from './api-names.ts';
 import { MEMBERS_PREFIX, readAllNodes } from './members.ts';
 import { POD_RANGES_PREFIX, readPodCidrs } from './pod-ranges.ts';
-import { WORKERS_PREFIX } from './worker-records.ts';
+import { WORKERS_PREFIX, workerOfNode } from './worker-records.ts';
 
 type OwnConfig = Pick<NodeConfig, 'nodeName' | 'apiPort' | 'meshPort'> & {
   readonly nodeAddresses: readonly string[];
@@ -106,8 +106,11 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
     .filter(({ node }) => node !== config.nodeName)
     .map(addressesOfMember);
   const further = optionalPorts(config);
+  // An untrusted worker that named port 443 would take it from all hostPorts and load balancers.
+  const portsOf = ({ name, ports }: NodeAddresses) =>
+    workerOfNode(store, name)?.trusted === false ? self.ports : [...ports, ...further];
   return {
-    nodes: [self, ...others.map((node) => ({ ...node, ports: [...node.ports, ...further] }))],
+    nodes: [self, ...others.map((node) => ({ ...node, ports: portsOf(node) }))],
     ranges: [
       ...serviceCidrs.map((cidr) => ({ cidr, of: 'Services' })),
       ...readPodCidrs(store, cluster).map((cidr) => ({ cidr, of: 'pods' })),

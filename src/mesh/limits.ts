@@ -58,6 +58,8 @@ export type MeshLimits = {
   readonly workerFrameBytesMax: number;
   /** Concurrent requests served for one worker. Default 256. */
   readonly workerRequestsMax: number;
+  /** Streams that a worker may have opened on one connection. Default 64. */
+  readonly workerStreamsMax: number;
   /** Largest gossip message. Default 64 KiB. */
   readonly gossipBytesMax: number;
 };
@@ -91,5 +93,6 @@ export const MESH_LIMITS: MeshLimits = {
   unusedStayMs: 20_000,
   workerFrameBytesMax: 4 * 1024 * 1024,
   workerRequestsMax: 256,
+  workerStreamsMax: 64,
   gossipBytesMax: 64 * 1024,
 };

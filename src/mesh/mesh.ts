@@ -380,8 +380,10 @@ class Libp2pMesh implements MeshNode {
       if (!link && protocol === CONTROL_PROTOCOL && this.#answerNonMember(stream, connection))
         return;
       if (link === undefined || early) stream.abort(new SkeinError('not-admitted', 'members only'));
-      else if (isOpen || table.onDemandRole(link.peer) !== 'worker') take(stream, link);
-      else stream.abort(closedToWorkers(protocol));
+      else if (table.onDemandRole(link.peer) !== 'worker') take(stream, link);
+      else if (!isOpen) stream.abort(closedToWorkers(protocol));
+      else if (inboundStreams(connection) <= this.#limits.workerStreamsMax) take(stream, link);
+      else stream.abort(new SkeinError('overloaded', 'this worker has too many streams'));
     };
     await host.handle(protocol, guarded, {
       maxInboundStreams: this.#limits.streamsPerProtocolMax,
@@ -398,13 +400,13 @@ class Libp2pMesh implements MeshNode {
       if (isWorker && !isOpenToWorkers(method))
         return () => Promise.reject(closedToWorkers(method));
       const handler = this.#requestHandlers.get(method);
-      return handler && countedOn(link, handler);
+      return handler && countedOn(link, handler, isWorker ? limits.workerRequestsMax : Infinity);
     };
     void serveRequests(link.frame(stream, frameBytesMax), {
       handlers: role === undefined ? this.#requestHandlers : { get },
       clock: this.#components.clock,
       log: this.#log,
-      servedMax: isWorker ? limits.workerRequestsMax : limits.requestsServedMax,
+      servedMax: limits.requestsServedMax,
     });
   }
 
@@ -478,9 +480,19 @@ class Libp2pMesh implements MeshNode {
 const closedToWorkers = (name: string): SkeinError =>
   new SkeinError('not-admitted', `${name} is not open to workers`);
 
-/** A link on demand must not be closed as unused while it serves a request. */
-function countedOn(link: Link, handler: RequestHandler): RequestHandler {
+const inboundStreams = ({ streams }: Connection): number =>
+  streams.filter(({ direction }) => direction === 'inbound').length;
+
+/**
+ * A link on demand must not be closed as unused while it serves a request. The limit is the link's,
+ * since a peer chooses the number of its request streams, and the ids of its requests.
+ */
+function countedOn(link: Link, handler: RequestHandler, servedMax: number): RequestHandler {
   return async (...request) => {
+    if (link.served >= servedMax) {
+      const text = `${link.served} requests are being served here`;
+      throw new SkeinError('overloaded', text, { retryable: true });
+    }
     link.served++;
     try {
       return await handler(...request);

@@ -181,8 +181,12 @@ export function serveJoining(
     removeNode({ store, consensus, mesh, client, clusterId, log }, node);
   serveLeaving(mesh, store, remove);
   const isAlive = (peer: string) => answers(mesh, peer);
-  const { replicasMax } = config;
-  const accepting = { cluster, keyring, store, consensus, log, isAlive, remove, replicasMax };
+  const hasPods = async (node: string) =>
+    (await client.list('Pod', { fieldSelector: `spec.nodeName=${node}` })).items.length > 0;
+  const accepting = {
+    ...{ cluster, keyring, store, consensus, log, isAlive, hasPods, remove },
+    replicasMax: config.replicasMax,
+  };
   const endJoin = serveJoin(mesh, {
     verify: (id) => tokenSecret(store, clock, id),
     accept: (request, peer, tokenId) => acceptJoin(accepting, { peer, tokenId }, request),

@@ -20,13 +20,17 @@ import { reportStatus, withWorkers } from './control/status-report.ts';
 import type { LocalApi } from './serving/local-api.ts';
 
 /** Admits workers, and serves their sessions. */
-export function openGateway({ core, shared, stops }: NodeContext, local: LocalApi): Gateway {
+export function openGateway(
+  { core, config, shared, stops }: NodeContext,
+  local: LocalApi,
+): Gateway {
   const { mesh, store, consensus, keyring } = core;
   const { clock, random, log } = shared;
   const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
   const gateway = new Gateway({
     ...{ mesh, store, clock, log },
     hasLeader: () => consensus.status().leader !== undefined,
+    restrictsNodes: !config.disableAdmissionPlugins.includes('NodeRestriction'),
     tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,
     createClient: () =>
       createLocalClient(

@@ -13,6 +13,7 @@ import {
   PORTS_ANNOTATION,
   portKey,
 } from '../../common/load-balancers.ts';
+import { ROLE_LABEL } from '../../common/node-role.ts';
 import {
   type Assignment,
   addressesOfNode,
@@ -133,13 +134,15 @@ function candidatesOf(service: Service, { nodes, slices, cluster }: View): Candi
 function selectedNodes(service: Service, nodes: readonly Node[]): Node[] {
   const choiceOf = ({ metadata: { labels = {} } }: Node) =>
     labels[SELECT_LABEL] ?? labels[SERVICELB_LABELS.select];
-  const selected = nodes.filter((node) => choiceOf(node) === 'true');
+  // It serves no load balancer, and by labelling itself would keep all other nodes from it.
+  const isUntrusted = ({ metadata }: Node) => metadata.labels?.[ROLE_LABEL] === 'untrusted-worker';
+  const selected = nodes.filter((node) => choiceOf(node) === 'true' && !isUntrusted(node));
   if (selected.length === 0)
     return nodes.filter(({ metadata }) => metadata.labels?.[SERVICELB_LABELS.select] !== 'false');
   const groupOf = ({ metadata }: Node | Service) => metadata.labels?.[SERVICELB_LABELS.group];
   const group = groupOf(service);
   // Without groups of nodes, the Service's label is a leftover.
-  if (!group || !nodes.some(groupOf)) return selected;
+  if (!group || !nodes.some((node) => groupOf(node) && !isUntrusted(node))) return selected;
   return selected.filter((node) => groupOf(node) === group);
 }
 

@@ -4,7 +4,7 @@ import { failure } from '../../api/status.ts';
 import type { ActorTree } from '../../contracts/views.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import type { HistoryQuestion, WeighedSeries } from './node-history.ts';
+import { type HistoryQuestion, isAnswerOf, type WeighedSeries } from './node-history.ts';
 
 export type LocalAnswers = {
   history(question: HistoryQuestion): readonly WeighedSeries[];
@@ -55,7 +55,11 @@ export function serveMembers({ mesh, members }: Components, local: LocalAnswers)
 
   return {
     names: () => members().map(({ node }) => node),
-    history: async (node, question) => (await ask(node, HISTORY, question)) as WeighedSeries[],
+    async history(node, question) {
+      const series = await ask(node, HISTORY, question);
+      if (isAnswerOf(node, question, series)) return series;
+      throw failure(503, 'ServiceUnavailable', `node ${node} gave a malformed answer`);
+    },
     actors: async (node) => (await ask(node, ACTORS, {})) as ActorTree,
   };
 }

@@ -2,6 +2,8 @@
 
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import type { HistoryRange, Metric, UsageSeries } from '../../contracts/views.ts';
+import { isRecord } from '../../lib/is-record.ts';
+import { isText, listOf, optional, withFields } from '../../lib/shapes.ts';
 import { NODE_METRICS, POD_METRICS, type Reading, Track } from './track.ts';
 
 export type PodReading = {
@@ -29,6 +31,8 @@ type Entry = { readonly subject: ObjectRef; readonly track: Track };
 
 /** Series in one answer: a plot with more lines cannot be read. */
 const SERIES_MAX = 6;
+/** Far more than any range has steps. */
+const POINTS_MAX = 10_000;
 /** Pods that have ended but still exist, such as those of Jobs. */
 const ENDED_PODS_MAX = 20;
 
@@ -86,4 +90,20 @@ export class NodeHistory {
 /** The items that one answer has room for, heaviest first. */
 export function heaviest<T extends { readonly weight: number }>(items: readonly T[]): T[] {
   return items.toSorted((a, b) => b.weight - a.weight).slice(0, SERIES_MAX);
+}
+
+/** True if `node` can have answered `question` with `value`. An untrusted worker may send anything. */
+export function isAnswerOf(
+  node: string,
+  { kind, namespace }: HistoryQuestion,
+  value: unknown,
+): value is WeighedSeries[] {
+  const subject = withFields({
+    kind: (given) => given === kind,
+    name: (given) => (kind === 'Node' ? given === node : isText(given)),
+    namespace: namespace === '' ? optional(isText) : (given) => given === namespace,
+  });
+  const points = listOf((point) => point === null || Number.isFinite(point), POINTS_MAX);
+  const values = (given: unknown) => isRecord(given) && Object.values(given).every(points);
+  return listOf(withFields({ subject, values, weight: Number.isFinite }), SERIES_MAX)(value);
 }

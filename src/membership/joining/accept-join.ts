@@ -21,9 +21,15 @@ import {
   readMembers,
 } from '../members.ts';
 import { currentCidrs } from '../second-family.ts';
-import { type WorkerRecord, workerOfNode } from '../worker-records.ts';
+import { readWorkers, type WorkerRecord, workerOfNode } from '../worker-records.ts';
 import { putWorker } from '../workers.ts';
-import { type JoinGrant, type JoinRequest, parseMember, type WorkerGrant } from './join-grant.ts';
+import {
+  type JoinGrant,
+  type JoinRequest,
+  parseMember,
+  parseWorkerPlace,
+  type WorkerGrant,
+} from './join-grant.ts';
 import {
   checkToken,
   findToken,
@@ -48,6 +54,8 @@ export type AcceptComponents = GrantComponents & {
   readonly replicasMax: number;
   /** Returns true if the process of a node answers now. */
   readonly isAlive: (peer: string) => Promise<boolean>;
+  /** Resolves with true if any pod is bound to a node of this name. */
+  readonly hasPods: (node: string) => Promise<boolean>;
   /** Removes a node like `skein remove`. */
   readonly remove: (node: string) => Promise<unknown>;
 };
@@ -63,17 +71,19 @@ export async function acceptJoin(
   request: unknown,
 ): Promise<JoinGrant | WorkerGrant> {
   const { cluster, keyring, store, consensus, log } = components;
-  const record = { ...parseMember(request), peer };
+  const trusted = requireToken(store, tokenId).role === undefined;
+  const record = { ...(trusted ? parseMember : parseWorkerPlace)(request), peer };
   if (!isNodeName(record.node)) {
     const text = `"${record.node}" is no valid node name: ${NODE_NAME_RULE}`;
     throw new SkeinError('not-admitted', text);
   }
   refuseOtherVersion(consensus.levels().level, request as Partial<JoinRequest>);
-  const trusted = requireToken(store, tokenId).role === undefined;
-  if (!trusted) refuseTrustedName(store, record);
+  if (!trusted) await refuseTrustedName(components, record);
   const put = () => putNode(components, { ...record, trusted }, tokenId);
   const first = await put();
   if (first.kind === 'name-taken') {
+    // The holder of the name may have joined since the first check.
+    if (!trusted) await refuseTrustedName(components, record);
     await replace(components, first.by, record, (request as Partial<JoinRequest>).former);
     const second = await put();
     if (second.kind === 'name-taken') throw nameTaken(second.by, 'somebody else took it meanwhile');
@@ -113,6 +123,7 @@ async function putNode(
 ): Promise<PutMemberOutcome> {
   for (;;) {
     requireToken(store, tokenId);
+    refuseSecondName(store, record, trusted);
     const worker = workerOfNode(store, record.node);
     const isWorker = worker?.peer === record.peer;
     const hasRoom =
@@ -125,7 +136,6 @@ async function putNode(
       const along = { checks, operations: [recordJoin(record.peer)] };
       outcome = await putMember(store, record, { along });
     } else {
-      refuseSecondName(store, record);
       const written = { ...record, trusted: isWorker ? worker.trusted : trusted };
       outcome = await putWorker(store, written, { along: { checks, operations: [] } });
     }
@@ -140,18 +150,28 @@ function requireToken(store: Store, id: string): TokenInfo {
   throw new SkeinError('not-admitted', 'the token has been revoked; ask for a new token');
 }
 
-/** One identity is one node. */
-function refuseSecondName(store: Store, { peer, node }: MemberRecord): void {
-  const known = readAllNodes(store).find((one) => one.peer === peer && one.node !== node);
+/** One identity is one node. Only a replica can take another name, with a token for replicas. */
+function refuseSecondName(store: Store, { peer, node }: MemberRecord, trusted: boolean): void {
+  const nodes = trusted ? readWorkers(store) : readAllNodes(store);
+  const known = nodes.find((one) => one.peer === peer && one.node !== node);
   if (known === undefined) return;
   throw new SkeinError('not-admitted', `this machine has joined as "${known.node}" already`);
 }
 
 /** An untrusted machine must not get the pods of a node that was trusted, and their Secrets. */
-function refuseTrustedName(store: Store, { node }: MemberRecord): void {
+async function refuseTrustedName(
+  { store, hasPods }: AcceptComponents,
+  { node }: MemberRecord,
+): Promise<void> {
+  await store.readBarrier();
   if (workerOfNode(store, node)?.trusted === false) return;
   const key = objectKey({ group: '', plural: 'nodes', name: node });
-  if (memberOfNode(store, node) === undefined && store.get(key) === undefined) return;
+  if (memberOfNode(store, node) === undefined && store.get(key) === undefined) {
+    // A removal deletes the Node before its pods.
+    if (!(await hasPods(node))) return;
+    const text = `pods are bound to a node "${node}" already, which a token of --role worker cannot take over; choose another --node-name, or delete these pods first`;
+    throw new SkeinError('not-admitted', text);
+  }
   throw new SkeinError(
     'not-admitted',
     `the cluster has a node "${node}" already, which a token of --role worker cannot replace; choose another --node-name, or remove the old one first: skein remove ${node}`,

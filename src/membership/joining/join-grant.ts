@@ -9,6 +9,8 @@ import type { ClusterSettings, MemberRecord } from '../../data-directory/data-di
 import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { type ClusterKeys, malformedRotationField } from '../../encryption/key-set.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { parseIp, parsePort } from '../../lib/ip.ts';
+import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { MemberList } from '../members.ts';
 
 export type JoinRequest = MemberRecord & {
@@ -30,6 +32,7 @@ export type WorkerGrant = ClusterSettings &
 const TEXT_LENGTH_MAX = 64 * 1024;
 const NAME_LENGTH_MAX = 256;
 const ADDRESSES_MAX = 32;
+const MESH_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/\w+)?$/;
 
 function field(value: unknown, name: string, lengthMax = TEXT_LENGTH_MAX): string {
   const found = (value as Record<string, unknown> | null | undefined)?.[name];
@@ -54,6 +57,22 @@ export function parseMember(value: unknown): MemberRecord {
     api: field(value, 'api', NAME_LENGTH_MAX),
     addresses,
   };
+}
+
+/**
+ * As `parseMember`, and throws not-admitted unless all addresses and ports are valid: they become part
+ * of every node's nftables rules, which the kernel takes or refuses as a whole.
+ */
+export function parseWorkerPlace(value: unknown): MemberRecord {
+  const record = parseMember(value);
+  const { host, port } = splitHostPort(record.api);
+  const mesh = record.addresses.map((address) => MESH_ADDRESS.exec(address) ?? []);
+  const hosts = [host, ...(record.nodeAddresses ?? []), ...mesh.map((parts) => parts[1])];
+  const ports = [port, ...mesh.map((parts) => parts[2])];
+  const isHost = (text: unknown) =>
+    typeof text === 'string' && !text.includes('%') && parseIp(text) !== undefined;
+  if (hosts.every(isHost) && ports.every((one) => parsePort(String(one)))) return record;
+  throw new SkeinError('not-admitted', 'a worker has named an invalid address or port');
 }
 
 /** Parses another node's list of members. Throws not-admitted when it is malformed. */

@@ -16,6 +16,9 @@ export type Report =
 
 export type ConfirmRequest = { readonly peer: PeerId };
 
+/** The reports of all workers of a replica must fit into one frame. */
+const TEXT_LENGTH_MAX = 512;
+
 /** Returns the report of a node with this readiness problem, or with none. */
 export function reportOf(ready: ReportedReadiness | 'starting' | undefined): Report {
   return ready === 'starting' ? { kind: 'starting' } : { kind: 'running', ...(ready && { ready }) };
@@ -30,5 +33,6 @@ export function parseReport(value: unknown): Report | undefined {
   const { status, reason, message } = (ready ?? {}) as Record<string, unknown>;
   if (status !== 'True' && status !== 'False') return undefined;
   if (typeof reason !== 'string' || typeof message !== 'string') return undefined;
-  return { kind, ready: { status, reason, message } };
+  const cut = (text: string) => text.slice(0, TEXT_LENGTH_MAX);
+  return { kind, ready: { status, reason: cut(reason), message: cut(message) } };
 }

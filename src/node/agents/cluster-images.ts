@@ -12,6 +12,7 @@ import { createDockerImages } from '../../../agents/node/pods/runtime/docker-ima
 import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { listOf, type Shape, withFields } from '../../lib/shapes.ts';
 import { memberOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
 import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
 import type { CommonCore, NodeContext, Shared } from '../context.ts';
@@ -42,6 +43,14 @@ const TAKE_DEADLINE_MS = 3_600_000;
 const ARRIVED_TOPIC = 'skein/images/1';
 const NAMES_TOLD_MAX = 100;
 const IMAGES_SHOWN_MAX = 5_000;
+
+/** Names are shown in a terminal. */
+const isPrintable: Shape = (name) => typeof name === 'string' && /^[!-~]{1,4096}$/.test(name);
+const NAMES = listOf(isPrintable);
+const IMAGE_LIST = listOf(
+  withFields({ id: isPrintable, tags: NAMES, digests: NAMES, sizeBytes: Number.isFinite }),
+  IMAGES_SHOWN_MAX,
+);
 
 /** Starts sharing images with the other nodes. `sources` defaults to the connected replicas. */
 export function startClusterImages(
@@ -114,6 +123,7 @@ export class ClusterImages {
         peer === undefined
           ? await this.#own(AbortSignal.timeout(LIST_DEADLINE_MS))
           : await mesh.request(peer, LIST, {}, { deadlineMs: LIST_DEADLINE_MS });
+      if (!IMAGE_LIST(images)) throw new SkeinError('data-damaged', 'its answer is malformed');
       return { images: images as readonly ListedImage[] };
     });
   }

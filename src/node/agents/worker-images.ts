@@ -11,6 +11,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { readMembers } from '../../membership/members.ts';
 import { remoteBlobs, serveWorkerBlobs } from '../../mesh/blob-stream.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Gateway } from '../../workers/replica/gateway.ts';
 import { type ClusterImages, nameIn } from './cluster-images.ts';
@@ -58,7 +59,11 @@ function permissionOf(
   const { node, trusted } = gateway.workerOf(peer);
   if (trusted) return () => true;
   const sent = [...images.spreading].flatMap((order) => (order.node === node ? order.name : []));
-  const used = [...gateway.podsOf(node).flatMap(imagesOf), ...sent];
+  // The worker itself makes its mirror pods, with any image that it likes.
+  const pods = gateway
+    .podsOf(node)
+    .filter((pod) => pod.metadata.annotations?.[MIRROR_ANNOTATION] === undefined);
+  const used = [...pods.flatMap(imagesOf), ...sent];
   const allowed = new Set(
     used.flatMap((name) => [name, digestTag(name) ?? name]).map(canonicalName),
   );

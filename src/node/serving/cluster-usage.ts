@@ -8,7 +8,9 @@ import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { SkeinError } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
+import { isAmount, isText, listOf, withFields } from '../../lib/shapes.ts';
 import { readAllNodes } from '../../membership/members.ts';
 import { workerOfNode } from '../../membership/worker-records.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
@@ -25,6 +27,19 @@ export type ClusterUsageComponents = Pick<CommonCore, 'mesh' | 'store'> & {
 const USAGE_METHOD = 'node.usage';
 /** A node's first measurement takes a second. */
 const ASK_DEADLINE_MS = 3000;
+
+/** Larger figures would be written with an exponent, which is no valid quantity or duration. */
+const isFigure = (value: unknown) => isAmount(value) && (value as number) < 2 ** 63;
+/** A later time would not have four digits for its year. */
+const isTime = (value: unknown) => isAmount(value) && (value as number) < Date.UTC(10_000, 0);
+const USAGE = { cpuNanocores: isFigure, cpuTotalNanoseconds: isFigure, memoryBytes: isFigure };
+const CONTAINERS = listOf(withFields({ ...USAGE, name: isText }));
+const NODE_USAGE = withFields({
+  ...USAGE,
+  atMs: isTime,
+  windowMs: (value) => isAmount(value) && (value as number) < 2 ** 32,
+  pods: listOf(withFields({ namespace: isText, pod: isText, containers: CONTAINERS })),
+});
 
 /** Starts serving other nodes, and returns the client for their usage. */
 export function serveUsage(
@@ -51,9 +66,10 @@ export function serveUsage(
 
 /** An untrusted worker must not steer the autoscaling of other nodes' pods. Throws if it is malformed. */
 function confined(store: StoreReader, node: string, usage: NodeUsage): NodeUsage {
-  const pods = usage.pods.filter(({ namespace, pod: name, containers }) => {
+  if (!NODE_USAGE(usage)) throw new SkeinError('data-damaged', `the usage of ${node} is malformed`);
+  const pods = usage.pods.filter(({ namespace, pod: name }) => {
     const pod = store.get(objectKey({ group: '', plural: 'pods', namespace, name }))?.object;
-    return (pod as Pod | undefined)?.spec.nodeName === node && Array.isArray(containers);
+    return (pod as Pod | undefined)?.spec.nodeName === node;
   });
   return { ...usage, node, pods };
 }

@@ -13,12 +13,12 @@ import {
   volumeFor,
 } from '../../../agents/node/volumes/provisioning.ts';
 import { failure, notFound } from '../../api/status.ts';
-import type { Client, ObjectKey } from '../../client/types.ts';
-import { parseJson } from '../../lib/exact-json.ts';
-import { isRecord } from '../../lib/is-record.ts';
+import type { Client, ObjectKey, PatchBody } from '../../client/types.ts';
+import { optional, shaped } from '../../lib/shapes.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { storageClassOf } from '../../resources/core/volumes/storage.ts';
 import type {
+  Node,
   PersistentVolume,
   PersistentVolumeClaim,
   Pod,
@@ -27,7 +27,8 @@ import type {
 import { objectKey } from '../../store/keys.ts';
 import type { Key, StoreReader } from '../../store/types.ts';
 import { FOLLOWED, keyOf } from '../followed.ts';
-import { CALLS, type Call } from '../protocol.ts';
+import type { Call } from '../protocol.ts';
+import { isObjectKey, type ParsedCall, parseCall } from './parse-call.ts';
 
 export type CallComponents = {
   /** Authorizes the reads of nodes too. */
@@ -41,22 +42,31 @@ export type Caller = {
   readonly owns: (key: Key) => boolean;
 };
 
-/** What node agents read and write through the API; their informers need no calls. */
-const KINDS: readonly unknown[] = [
-  'CSINode',
-  'Event',
-  'Node',
-  'PersistentVolume',
-  'PersistentVolumeClaim',
-  'Pod',
-  'ResourceClaim',
-  'ResourceSlice',
-  'StorageClass',
-];
+/** What node agents read and write through the API, by method; their informers need no calls. */
+const KINDS: Readonly<Record<Exclude<Call['method'], 'requestToken'>, readonly unknown[]>> = {
+  get: [
+    'Node',
+    'PersistentVolume',
+    'PersistentVolumeClaim',
+    'Pod',
+    'ResourceClaim',
+    'StorageClass',
+  ],
+  list: ['ResourceSlice'],
+  create: ['CSINode', 'Event', 'Node', 'PersistentVolume', 'Pod'],
+  update: ['CSINode'],
+  patch: ['Event', 'Node', 'PersistentVolume', 'PersistentVolumeClaim', 'Pod'],
+  delete: ['PersistentVolume', 'Pod', 'ResourceSlice'],
+};
 const PROVISIONER = 'local-volume-provisioner';
-const MANAGER = /^[\w.-]{1,128}$/;
 /** They would draw the traffic of Ingresses and load balancers to the worker. */
 const REPLICAS_ANNOTATIONS = [PROXY_ANNOTATION, PORTS_ANNOTATION];
+
+const anything = () => true;
+const PRECONDITIONS = { uid: anything, resourceVersion: anything };
+/** Without its annotation a mirror pod would pass for one that a user has made. */
+const STATUS_PATCH = shaped({ metadata: optional(shaped(PRECONDITIONS)), status: anything });
+const FINALIZERS_PATCH = shaped({ metadata: shaped({ ...PRECONDITIONS, finalizers: anything }) });
 
 /** Resolves with the call's result. Rejects with an ApiError, as the client does. */
 export async function makeCall(
@@ -64,57 +74,34 @@ export async function makeCall(
   caller: Caller,
   call: unknown,
 ): Promise<unknown> {
-  const { method, args, manager } = parseCall(call);
-  if (method !== 'requestToken' && !KINDS.includes(args[0])) {
-    throw forbidden(caller, `use the kind ${JSON.stringify(args[0])}`);
+  const parsed = parseCall(call);
+  const { method, args, manager } = parsed;
+  const [kind, target] = args;
+  if (method !== 'requestToken' && !KINDS[method].includes(kind)) {
+    throw forbidden(caller, `${method} the kind ${JSON.stringify(kind)}`);
   }
-  if (method === 'list') return listOwnSlices(client, caller, args);
-  if (args[0] === 'Pod' && isObjectKey(args[1])) hideOthersPod(store, caller, args[1]);
-  if (args[0] === 'Node' && method !== 'get') checkNodeWrite(caller, method, args);
-  const account = isOfOwnVolume(store, caller, method, args)
-    ? PROVISIONER
-    : `system:node:${caller.node}`;
+  if (method === 'list') return listOwnSlices(client, caller, args[1]);
+  if (kind === 'Pod' && isObjectKey(target)) hideOthersPod(store, caller, target);
+  if (kind === 'Pod' && method === 'patch' && !STATUS_PATCH(writtenBy(parsed))) {
+    throw forbidden(caller, 'change more of a pod than its status');
+  }
+  if (kind === 'Node' && method !== 'get') checkNodeWrite(caller, writtenBy(parsed));
+  const account = isOfOwnVolume(store, caller, parsed) ? PROVISIONER : `system:node:${caller.node}`;
   const { user, groups } = identityOf(account);
   const acting = client.as(user, groups).named(manager);
   return Reflect.apply(acting[method], acting, args);
 }
 
-function parseCall(call: unknown): Omit<Call, 'text'> & { readonly args: readonly unknown[] } {
-  const { method, text, manager } = (call ?? {}) as Partial<Record<keyof Call, unknown>>;
-  const known = CALLS.find((one) => one === method);
-  if (known === undefined) throw malformed(`method must be one of ${CALLS.join(', ')}`);
-  if (typeof manager !== 'string' || !MANAGER.test(manager)) throw malformed('manager is invalid');
-  let args: unknown;
-  try {
-    args = parseJson(String(text));
-  } catch {
-    throw malformed('text is no JSON');
-  }
-  if (!Array.isArray(args) || !args.slice(1).every(isRecord)) {
-    throw malformed('text must be a list of arguments');
-  }
-  // The client spreads a key into the request's target.
-  const key = known === 'requestToken' ? args[0] : args[1];
-  if (!['list', 'create', 'update'].includes(known) && !isObjectKey(key)) {
-    throw malformed('a key has a name, a namespace, and nothing else');
-  }
-  return { method: known, args, manager };
-}
+/** The object that a call writes, or the body of its patch. */
+const writtenBy = ({ method, args }: ParsedCall): object =>
+  method === 'patch' ? (args[2] as PatchBody).body : (args[1] as object);
 
-function isObjectKey(value: unknown): value is ObjectKey {
-  if (!isRecord(value)) return false;
-  const { name, namespace = '', ...others } = value;
-  const isSegment = (text: unknown) => typeof text === 'string' && !text.includes('/');
-  return isSegment(name) && name !== '' && isSegment(namespace) && Object.keys(others).length === 0;
-}
-
-/** The only list that a node needs. The client cannot authorize by selector, so it is added here. */
-function listOwnSlices(client: Client, caller: Caller, [kind, options]: readonly unknown[]) {
-  if (kind !== 'ResourceSlice') throw forbidden(caller, `list the kind ${JSON.stringify(kind)}`);
-  const { fieldSelector } = (options ?? {}) as { fieldSelector?: unknown };
+/** The client cannot authorize by selector, so the selector is added here. */
+function listOwnSlices(client: Client, caller: Caller, options: unknown) {
+  const { fieldSelector } = options as { fieldSelector?: string };
   const selectors = [`spec.nodeName=${caller.node}`, ...(fieldSelector ? [fieldSelector] : [])];
   const { user, groups } = identityOf(API_SERVER);
-  return client.as(user, groups).list(kind, { fieldSelector: selectors.join() });
+  return client.as(user, groups).list('ResourceSlice', { fieldSelector: selectors.join() });
 }
 
 /** When a pod's name has passed to a pod of another node, the worker must learn that its own is gone. */
@@ -123,24 +110,21 @@ function hideOthersPod(store: CallComponents['store'], { node }: Caller, key: Ob
   if (pod !== undefined && pod.spec.nodeName !== node) throw notFound(FOLLOWED.Pod, key.name);
 }
 
-/** Allows the writes whose annotations can be read here: an object, or a merge patch. */
-function checkNodeWrite(caller: Caller, method: Call['method'], args: readonly unknown[]): void {
-  const { type, body } = (args[2] ?? {}) as { type?: unknown; body?: unknown };
-  if (method === 'patch' && type !== 'merge' && type !== 'strategic') {
-    throw forbidden(caller, 'send a Node a patch other than a merge patch');
-  }
-  const written = (method === 'patch' ? body : args[1]) as Partial<PersistentVolume> | undefined;
-  const set = REPLICAS_ANNOTATIONS.find((key) => written?.metadata?.annotations?.[key] != null);
+function checkNodeWrite(caller: Caller, { metadata, spec }: Partial<Node>): void {
+  const set = REPLICAS_ANNOTATIONS.find((key) => metadata?.annotations?.[key] != null);
   if (set !== undefined) throw forbidden(caller, `set the annotation ${set}`);
+  // Every node would route that range to the worker, even if it is another node's.
+  if (spec?.podCIDR != null || spec?.podCIDRs != null) throw forbidden(caller, 'set its podCIDR');
 }
 
 /** True for the calls with which a node provisions and reclaims its own local volumes. */
 function isOfOwnVolume(
   store: CallComponents['store'],
   { node, owns }: Caller,
-  method: Call['method'],
-  [kind, target, patch]: readonly unknown[],
+  call: ParsedCall,
 ): boolean {
+  const { method } = call;
+  const [kind, target] = call.args;
   if (kind === 'StorageClass') return method === 'get';
   if (kind !== 'PersistentVolume' && kind !== 'PersistentVolumeClaim') return false;
   if (method === 'create') return kind === 'PersistentVolume' && isOwnNew(store, node, target);
@@ -151,7 +135,7 @@ function isOfOwnVolume(
   if (method === 'get') return stored === undefined || owns(key);
   if (kind !== 'PersistentVolume' || stored === undefined) return false;
   if (decideReclaim(stored as PersistentVolume, node) === 'keep') return false;
-  return method === 'delete' || (method === 'patch' && patchesFinalizers(patch));
+  return method === 'delete' || FINALIZERS_PATCH(writtenBy(call));
 }
 
 /** True if `volume` is the one that the provisioner makes for a claim that waits for this node. */
@@ -170,16 +154,5 @@ function isOwnNew(store: CallComponents['store'], node: string, volume: unknown)
   return sameMeaning(volume, volumeFor(seen, storageClass, { node, path: `${local?.path}` }));
 }
 
-function patchesFinalizers(patch: unknown): boolean {
-  const { type, body } = (patch ?? {}) as { type?: unknown; body?: unknown };
-  if (type !== 'merge' || !isRecord(body) || Object.keys(body).join() !== 'metadata') return false;
-  const { metadata } = body;
-  const allowed = ['uid', 'resourceVersion', 'finalizers'];
-  return isRecord(metadata) && Object.keys(metadata).every((field) => allowed.includes(field));
-}
-
 const forbidden = ({ node }: Caller, what: string) =>
   failure(403, 'Forbidden', `the worker "${node}" may not ${what}`);
-
-const malformed = (why: string) =>
-  failure(400, 'BadRequest', `a worker's call is malformed: ${why}`);

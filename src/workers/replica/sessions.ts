@@ -1,12 +1,12 @@
 /** The sessions of the workers whose home this replica is, and the requests that need one. */
 
 import { toApiError } from '../../api/status.ts';
-import { withDeadline } from '../../lib/async.ts';
+import { sleep, withDeadline } from '../../lib/async.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { decode, encode } from '../../lib/codec.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { parseMember } from '../../membership/joining/join-grant.ts';
+import { parseWorkerPlace } from '../../membership/joining/join-grant.ts';
 import { parseReport, type Report } from '../../membership/liveness/protocol.ts';
 import { memberOfPeer } from '../../membership/members.ts';
 import type { WorkerRecord } from '../../membership/worker-records.ts';
@@ -31,6 +31,8 @@ export type SessionsComponents = FeedsComponents &
     readonly clock: Clock;
     readonly log: Logger;
     readonly hasLeader: () => boolean;
+    /** False if NodeRestriction is disabled: a node could then make a pod that uses any Secret. */
+    readonly restrictsNodes: boolean;
     readonly workerOf: (peer: PeerId) => WorkerRecord | undefined;
     readonly onAttendance: (attendance: Attendance) => void;
   };
@@ -47,6 +49,8 @@ const HELLO_DEADLINE_MS = 10_000;
 const BARRIER_DEADLINE_MS = 4000;
 /** After this many checks without a leader the workers are sent away: another replica may have one. */
 const LEADERLESS = { checkMs: 2000, checksMax: 2 };
+/** Each report goes on to the leader, and may become a write. A worker sends one a second at most. */
+const REPORT_GAP_MS = 500;
 const KEY_LENGTH_MAX = 1024;
 
 export class Sessions {
@@ -158,13 +162,17 @@ export class Sessions {
 
   /** After a read barrier, so that the worker's copy never goes back in time when it changes homes. */
   async #admit(peer: PeerId, hello: { readonly record: OwnRecord }): Promise<ReplicaFrame> {
-    const { store, hasLeader, workerOf } = this.#components;
+    const { store, hasLeader, workerOf, restrictsNodes } = this.#components;
     if (!hasLeader()) return { kind: 'unavailable', why: 'it knows no leader' };
     await store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS });
     const known = workerOf(peer);
     if (known === undefined) return { kind: memberOfPeer(store, peer) ? 'promoted' : 'removed' };
     const { node, trusted } = known;
-    const place = parseMember(hello.record);
+    if (!trusted && !restrictsNodes) {
+      const why = 'untrusted workers need NodeRestriction; see its --disable-admission-plugins';
+      return { kind: 'unavailable', why };
+    }
+    const place = parseWorkerPlace(hello.record);
     const link = hello.record.metered === true && ({ metered: true } as const);
     const record = { ...place, peer, node, trusted, ...link };
     const { kind } = await putWorker(store, record, { mustExist: true });
@@ -192,6 +200,7 @@ export class Sessions {
       if (this.#sessions.get(stream.peer) !== session) return;
       session.report = report;
       this.#components.onAttendance({ peer: stream.peer, report });
+      await sleep(REPORT_GAP_MS, this.#components.clock, stream.closed);
     }
   }
 
