@@ -7,3 +7,4 @@ await import('./streams.test.ts');
 await import('./requests.test.ts');
 await import('./join.test.ts');
 await import('./container-tunnel.test.ts');
+await import('./on-demand.test.ts');

@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { createActorSystem } from '../../src/actors/system.ts';
+import type { Client } from '../../src/client/types.ts';
 import { serveControl } from '../../src/control/server.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
@@ -27,6 +28,7 @@ import { startNodeJournal } from '../../src/node/serving/diagnostics.ts';
 import { keepKeys } from '../../src/node/serving/keys.ts';
 import { openLocalApi } from '../../src/node/serving/local-api.ts';
 import { StopList } from '../../src/node/stop-list.ts';
+import { openGateway, serveWorkerRequests, watchWorkers } from '../../src/node/worker-gateway.ts';
 import { SecretsAtRest } from '../../src/rotation/secrets-at-rest.ts';
 import { resolveConfig } from '../../src/settings/config.ts';
 
@@ -35,18 +37,27 @@ export type ApiNodeSettings = {
   readonly dataDir: string;
   readonly apiPort: number;
   readonly meshPort: number;
+  readonly replicasMax?: number;
 };
 
-export type ApiNode = { readonly core: ClusterCore; stop(): Promise<void> };
+export type ApiNode = {
+  readonly core: ClusterCore;
+  readonly client: Client;
+  stop(): Promise<void>;
+};
 
 /** What only node agents and diagnostics provide; no request of these tests reaches it. */
 const NO_SOURCES = { health: [], diagnostics: {} } as unknown as ApiSources;
 
-/** Creates a cluster, joins one with `token`, or returns to its own. */
-export async function startApiNode(settings: ApiNodeSettings, token?: string): Promise<ApiNode> {
+export function configOf(settings: ApiNodeSettings) {
   const local = { advertiseAddress: '127.0.0.1', bindAddress: '127.0.0.1', localDiscovery: 'off' };
   const flags = { ...settings, ...local, kubeletPort: 0, diskReserveMib: 16 };
-  const { config, given } = resolveConfig({ flags, environment: {} });
+  return resolveConfig({ flags, environment: {} });
+}
+
+/** Creates a cluster, joins one with `token`, or returns to its own. */
+export async function startApiNode(settings: ApiNodeSettings, token?: string): Promise<ApiNode> {
+  const { config, given } = configOf(settings);
   const paths = dataPaths(config.dataDir);
   await mkdir(paths.root, { recursive: true, mode: 0o700 });
   const log = process.env['SKEIN_TEST_LOG'] ? createLogger('info') : silentLogger;
@@ -77,15 +88,16 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
     const membership = startMembership({ ...shared, core, config, paths, onRemoved, onFatal });
     stops.add('membership', () => membership.stop());
     await core.consensus.replayed;
-    await startServices({ core, config, paths, shared, stops, signal, begin: async () => {} });
-    return { core, stop: () => stops.run() };
+    const begin = async () => {};
+    const client = await startServices({ core, config, paths, shared, stops, signal, begin });
+    return { core, client, stop: () => stops.run() };
   } catch (error) {
     await stops.run();
     throw error;
   }
 }
 
-async function startServices(context: NodeContext): Promise<void> {
+async function startServices(context: NodeContext): Promise<Client> {
   const { core, config, paths, shared, stops } = context;
   const { encryption } = core.state;
   const secrets = new SecretsAtRest({ ...shared, ...core, encryption }, { takeOver: true });
@@ -98,12 +110,14 @@ async function startServices(context: NodeContext): Promise<void> {
   const api = await startApi(context, local, NO_SOURCES);
   const { authorizer } = permissions;
   const leases = connectNodeLeases({ ...core, ...shared }, config.nodeLeaseDurationSeconds);
+  const gateway = openGateway(context, local);
   const readiness = () => undefined;
-  const liveness = new Liveness({ ...core, ...shared, actors, readiness }, config.nodeName);
-  stops.add('liveness', async () => liveness.stop());
+  const replicas = new Liveness({ ...shared, ...core, actors, readiness }, config.nodeName);
+  stops.add('liveness', async () => replicas.stop());
+  const liveness = watchWorkers(context, gateway, replicas);
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
   startControllers(context, { ...api, ...sources, actors, client, authorizer });
-  serveJoining(context, client);
+  serveWorkerRequests(context, gateway, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({
     ...{ ...shared, core, config, client, actors, secrets, rotation, version },
@@ -112,4 +126,5 @@ async function startServices(context: NodeContext): Promise<void> {
   });
   const control = await serveControl(paths.socket, routes, shared.log);
   stops.add('control socket', () => control.close());
+  return client;
 }

@@ -38,7 +38,7 @@ const grantOf = async (cluster: ClusterFile) => {
     addMember: async () => {},
     levels: () => ({ level: 2, members: new Map() }),
   };
-  const alive = { isAlive: async () => true, remove: async () => {} };
+  const alive = { hasPods: async () => false, isAlive: async () => true, remove: async () => {} };
   const parts = {
     cluster,
     keyring: { keys: cluster },

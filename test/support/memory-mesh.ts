@@ -6,6 +6,7 @@
 
 import { Packr } from 'msgpackr';
 import { abortError } from '../../src/lib/async.ts';
+import type { Clock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import type {
   Mesh,
@@ -30,6 +31,13 @@ type Link = { state: LinkState; delayMs: number; held: (() => void)[] };
 export class MemoryNetwork {
   readonly #nodes = new Map<PeerId, MemoryMesh>();
   readonly #links = new Map<string, Link>();
+
+  /** For delays and deadlines. */
+  readonly clock: Clock;
+
+  constructor(clock = pacedClock) {
+    this.clock = clock;
+  }
 
   /** Starts (or restarts) the node `self`. */
   start(self: PeerId): Mesh {
@@ -116,7 +124,7 @@ export class MemoryNetwork {
       if (link.state === 'silent') link.held.push(deliver);
       else if (link.state === 'up') action();
     };
-    if (link.delayMs > 0) pacedClock.after(link.delayMs, deliver);
+    if (link.delayMs > 0) this.clock.after(link.delayMs, deliver);
     else setImmediate(deliver);
   }
 }
@@ -156,7 +164,12 @@ class MemoryMesh implements Mesh {
       });
     });
     this.#streams.add(ours);
-    await bounded(opened, options, `opening ${protocol} to ${peer}`, new Set());
+    await bounded(
+      opened,
+      { ...options, clock: this.#network.clock },
+      `opening ${protocol} to ${peer}`,
+      new Set(),
+    );
     return ours;
   }
 
@@ -189,7 +202,12 @@ class MemoryMesh implements Mesh {
       pending = new Set();
       this.#requests.set(peer, pending);
     }
-    return bounded(answered, options, `${method} to ${peer}`, pending);
+    return bounded(
+      answered,
+      { ...options, clock: this.#network.clock },
+      `${method} to ${peer}`,
+      pending,
+    );
   }
 
   publish(topic: string, data: Uint8Array): void {
@@ -235,7 +253,10 @@ class MemoryMesh implements Mesh {
 
   accept(stream: MemoryStream, handler: StreamHandler): void {
     this.#streams.add(stream);
-    handler(stream);
+    // As in the real mesh, the error of a broken stream is expected.
+    void Promise.resolve(handler(stream)).catch((error: unknown) => {
+      if (!stream.closed.aborted) throw error;
+    });
   }
 
   async answer(method: string, body: unknown, from: PeerId): Promise<unknown> {
@@ -353,17 +374,17 @@ class MemoryStream implements MeshStream {
  */
 function bounded<T>(
   work: Promise<T>,
-  options: RequestOptions,
+  options: RequestOptions & { readonly clock: Clock },
   what: string,
   failures: Set<(error: SkeinError) => void>,
 ): Promise<T> {
-  const { deadlineMs, signal } = options;
+  const { deadlineMs, signal, clock } = options;
   return new Promise<T>((resolve, reject) => {
     const fail = (error: unknown) => {
       done();
       reject(error);
     };
-    const timer = pacedClock.after(deadlineMs, () =>
+    const timer = clock.after(deadlineMs, () =>
       fail(new SkeinError('deadline-exceeded', `${what} took more than ${deadlineMs} ms`)),
     );
     const onAbort = () => signal && fail(abortError(signal));

@@ -53,6 +53,7 @@ function cluster() {
     },
     log: silentLogger,
     replicasMax: 9,
+    hasPods: async () => false,
     isAlive: async (peer: string) => alive.has(peer),
     remove: async (node: string) => {
       if (spared.fault !== undefined) throw spared.fault;

@@ -134,6 +134,7 @@ export class KeyOperator {
       {
         ...{ cluster: CLUSTER, keyring, store, log: silentLogger, replicasMax: Infinity },
         consensus: { addMember, levels: () => consensus.levels() },
+        hasPods: async () => false,
         isAlive: async () => false,
         remove: async () => {},
       },

@@ -5,6 +5,7 @@ import { POOL_KIND } from '../../../../agents/common/address-pools.ts';
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
 import { INDEPENDENT_PORTS_ANNOTATION } from '../../../../agents/common/load-balancers.ts';
+import { ROLE_LABEL } from '../../../../agents/common/node-role.ts';
 import { deviceFor } from '../../../../agents/node/announcer/plan.ts';
 import { until } from '../../../support/until.ts';
 import { node, pod } from '../support.ts';
@@ -69,7 +70,10 @@ t.test('load balancer: addresses follow hosts, labels and endpoints, not process
   const label = (labels: object) => patch('Node', 'a', { metadata: { labels } });
   await label({ 'skein.io/load-balancer': 'true' });
   t.same(ips('web'), [A]);
+  await label({ [ROLE_LABEL]: 'untrusted-worker' });
+  t.ok(ips('web').includes(B), 'the label of an untrusted worker excludes nobody');
   await label({
+    [ROLE_LABEL]: null,
     'skein.io/load-balancer': null,
     'node.kubernetes.io/exclude-from-external-load-balancers': '',
   });

@@ -1,0 +1,86 @@
+import { buffer } from 'node:stream/consumers';
+import t from 'tap';
+import { putMember } from '../../../src/membership/members.ts';
+import {
+  imagesOfReplicas,
+  serveWorkerImages,
+  type WorkerImagesComponents,
+} from '../../../src/node/agents/worker-images.ts';
+import type { Pod } from '../../../src/resources/generated/kinds.ts';
+import { createLocalStore } from '../../support/local-store.ts';
+import { MemoryNetwork } from '../../support/memory-mesh.ts';
+import { pacedClock as clock } from '../../support/paced-clock.ts';
+
+const NAMES = ['app:1', 'private:1', 'static:1'];
+const digestOf = (name: string, part: number) =>
+  `sha256:${`${NAMES.indexOf(name)}${part}`.repeat(32)}`;
+const STORED = NAMES.map((name) => ({
+  ...{ tags: [name], digests: [] },
+  ...{ configId: digestOf(name, 0), layers: [digestOf(name, 1)] },
+}));
+const podOf = (image: string, annotations = {}): Pod => ({
+  metadata: { name: 'p', annotations },
+  spec: { containers: [{ name: 'main', image }] },
+});
+const PODS = [
+  podOf('docker.io/library/app:1'),
+  podOf('static:1', { 'kubernetes.io/config.mirror': '' }),
+];
+
+/** A replica with three images, and a worker that has a pod of `app:1` and a mirror pod. */
+async function setUp(trusted: boolean) {
+  const network = new MemoryNetwork();
+  const store = createLocalStore();
+  await putMember(store, { node: 'a', peer: 'a', api: '', addresses: [] });
+  const find = (name: string) => STORED.find((one) => [one.configId, ...one.tags].includes(name));
+  const spreading = new Set<{ node: string; name: string }>();
+  const open = async () => ({ sizeBytes: 1, chunks: ReadableStream.from([Uint8Array.of(7)]) });
+  const images = {
+    spreading,
+    imageStore: { find: async (name: string) => find(name) },
+    nodes: { offer: async (name: string) => ({ names: find(name)?.tags }), own: { open } },
+  } as unknown as WorkerImagesComponents['images'];
+  const record = { node: 'w', peer: 'w', api: '', addresses: [], trusted };
+  const gateway = { workerOf: () => record, podsOf: () => PODS };
+  serveWorkerImages({ mesh: network.start('a'), clock, gateway, images });
+  const replicas = imagesOfReplicas(network.start('w'), store, clock);
+  const { signal } = new AbortController();
+  const canRead = (image: string, layerOf = image) =>
+    replicas
+      .blobsOf('a')
+      .open({ image: digestOf(image, 0), digest: digestOf(layerOf, 1), offset: 0 }, signal)
+      .then(
+        async ({ chunks }) => (await buffer(chunks))[0] === 7,
+        () => false,
+      );
+  /** The images that it is offered, and those that it can read. */
+  const reach = async () => {
+    const offers = await Promise.all(NAMES.map((name) => replicas.ask(name, signal)));
+    const readable = await Promise.all(NAMES.map((name) => canRead(name)));
+    return [offers.flat().flatMap(({ names }) => names), NAMES.filter((_, at) => readable[at])];
+  };
+  return { spreading, canRead, reach };
+}
+
+t.test('worker images: a trusted worker gets every image', async (t) => {
+  t.strictSame(await (await setUp(true)).reach(), [NAMES, NAMES]);
+});
+
+t.test(
+  'worker images: an untrusted worker gets those of its pods, but not of its mirror pods',
+  async (t) => {
+    const { reach, canRead } = await setUp(false);
+    t.strictSame(await reach(), [['app:1'], ['app:1']]);
+    t.notOk(await canRead('app:1', 'private:1'), "another image's layer");
+  },
+);
+
+t.test(
+  'worker images: an untrusted worker gets an image while it is sent to this worker',
+  async (t) => {
+    const { reach, spreading } = await setUp(false);
+    spreading.add({ node: 'w', name: 'static:1' }).add({ node: 'v', name: 'private:1' });
+    const names = ['app:1', 'static:1'];
+    t.strictSame(await reach(), [names, names]);
+  },
+);

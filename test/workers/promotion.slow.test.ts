@@ -1,0 +1,70 @@
+/** The life of a trusted worker among real replicas: join, recovery of the cluster, promotion, removal. */
+
+import t from 'tap';
+import { callControl } from '../../src/control/client.ts';
+import { dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
+import { nodeRoles } from '../../src/membership/node-roles.ts';
+import { recoverNode } from '../../src/recovery/recover.ts';
+import { keyOf } from '../../src/workers/followed.ts';
+import { GRANT_METHOD } from '../../src/workers/protocol.ts';
+import type { ApiNode } from '../rotation/api-node.ts';
+import { until } from '../support/until.ts';
+import { post, type RealWorker, realNodes } from './real-nodes.ts';
+
+t.setTimeout(0);
+const nodes = await realNodes(t, 1);
+const [one, two, three] = [
+  await nodes.settingsOf('one'),
+  await nodes.settingsOf('two'),
+  await nodes.settingsOf('three'),
+];
+let replica: ApiNode = await nodes.startReplica(one);
+await until(() => replica.core.store.get(keyOf('Namespace', 'default')) !== undefined);
+const { token } = await post<{ token: string }>(one, '/tokens');
+const [promoted, removed] = [
+  await nodes.startWorker(two, token),
+  await nodes.startWorker(three, token),
+];
+
+const conditionOf = (name: string) =>
+  replica.client
+    .informer('Node')
+    .get({ name })
+    ?.status?.conditions?.find(({ type }) => type === 'Ready');
+
+async function register({ core, client }: RealWorker): Promise<void> {
+  await until(() => core.uplink.home !== undefined);
+  const status = { conditions: [{ type: 'Ready', status: 'True', reason: 'KubeletReady' }] };
+  await client.create('Node', { metadata: { name: core.cluster.node }, spec: {}, status });
+}
+
+t.test('workers: a removed worker is told, and its Node is deleted', async (t) => {
+  await register(removed);
+  await callControl(dataPaths(one.dataDir).socket, { method: 'DELETE', path: '/nodes/three' });
+  t.match(await removed.ended, { code: 'not-admitted', message: /was removed/ });
+  await removed.stop();
+  t.equal(replica.core.store.get(keyOf('Node', 'three')), undefined);
+});
+
+t.test('workers: a worker follows the survivor of a recovery, and is promoted there', async (t) => {
+  await register(promoted);
+  await replica.stop();
+  const { clusterId } = await recoverNode(one.dataDir, { nowMs: Date.now() });
+  replica = await nodes.startReplica({ ...one, replicasMax: 2 });
+  t.match(await promoted.ended, { code: 'role-changed' });
+  await promoted.stop();
+  const { caKeyPem } = replica.core.keyring.keys;
+  t.match(await readClusterFile(dataPaths(two.dataDir).cluster), { clusterId, caKeyPem });
+
+  const { core } = await nodes.startReplica({ ...two, replicasMax: 2 });
+  await until(() => nodeRoles(core.store).roleOf('two') === 'replica');
+  await until(() => conditionOf('two')?.status === 'True');
+  const asked = () =>
+    core.mesh.request(replica.core.mesh.self, GRANT_METHOD, null, { deadlineMs: 20_000 });
+  await until(() =>
+    asked().then(
+      () => false,
+      ({ message }) => /granted once/.test(message),
+    ),
+  );
+});
