@@ -14,6 +14,7 @@ t.test(
     registerHooks({ resolve: (name, context, next) => (loaded.push(name), next(name, context)) });
     await import('${source('cli/program.ts')}');
     await import('${source('node/node.ts')}');
+    await import('${source('node/replica.ts')}');
     console.log(JSON.stringify([...new Set(loaded), ...process.moduleLoadList]));`;
     const output = execFileSync(process.execPath, ['--input-type=module', '-e', script]);
     const loaded: string[] = JSON.parse(output.toString());

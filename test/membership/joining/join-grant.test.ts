@@ -37,10 +37,10 @@ const REQUEST = {
 
 const withToken = (peer: string) => ({ peer, tokenId: 't' });
 
-function cluster() {
+async function cluster() {
   const added: string[] = [];
   const store = createLocalStore();
-  void store.transact({ checks: [], operations: [put('/skein/join-tokens//t', {})] });
+  await store.transact({ checks: [], operations: [put('/skein/join-tokens//t', {})] });
   const alive = new Set<string>();
   const spared = { fault: undefined as SkeinError | undefined };
   const components = {
@@ -68,7 +68,7 @@ t.test('join: a parsed grant equals the issued one', async (t) => {
 });
 
 t.test('join: a token that was revoked during the exchange admits nobody', async (t) => {
-  const { components, store, added } = cluster();
+  const { components, store, added } = await cluster();
   await t.rejects(acceptJoin(components, { peer: 'p2', tokenId: 'revoked' }, REQUEST), {
     code: 'not-admitted',
     message: /the token has been revoked/,
@@ -77,14 +77,14 @@ t.test('join: a token that was revoked during the exchange admits nobody', async
 });
 
 t.test('join: a node that is removed while it joins gets no keys', async (t) => {
-  const { components, store } = cluster();
+  const { components, store } = await cluster();
   const consensus = {
     ...components.consensus,
     addMember: (peer: string) => deleteMember(store, peer),
   };
   await t.rejects(acceptJoin({ ...components, consensus }, withToken('p2'), REQUEST), {
     code: 'not-admitted',
-    message: /node2 was removed as it joined/,
+    message: /this node was removed as it joined/,
   });
 });
 
@@ -137,7 +137,7 @@ t.test('join: garbage from the network is an ordinary refusal, never a crash', a
       ['taken', 'refused'].includes(outcome(() => parseGrant(value))),
     ),
   );
-  const { components, store } = cluster();
+  const { components, store } = await cluster();
   await fc.assert(
     fc.asyncProperty(fc.anything(), async (value) => {
       const verdict = await acceptJoin(components, withToken('p9'), value).then(
@@ -153,7 +153,7 @@ t.test('join: garbage from the network is an ordinary refusal, never a crash', a
 t.test(
   'join: a joining node is identified by the key of its connection, not by what it claims',
   async (t) => {
-    const { added, store, components } = cluster();
+    const { added, store, components } = await cluster();
     await putMember(store, MEMBER);
     const grant = parseGrant(await acceptJoin(components, withToken('p2'), REQUEST));
     t.strictSame(added, ['p2']);
@@ -167,7 +167,7 @@ t.test(
 );
 
 t.test('join: a retry after a lost response adds no second member', async (t) => {
-  const { added, store, components } = cluster();
+  const { added, store, components } = await cluster();
   await acceptJoin(components, withToken('p2'), REQUEST);
   await acceptJoin(components, withToken('p2'), REQUEST);
   t.equal(readMembers(store).length, 1);
@@ -175,7 +175,7 @@ t.test('join: a retry after a lost response adds no second member', async (t) =>
 });
 
 t.test('join: a name that is taken is refused with the remedy', async (t) => {
-  const { added, components, alive, spared } = cluster();
+  const { added, components, alive, spared } = await cluster();
   await acceptJoin(components, withToken('p2'), REQUEST);
   const elsewhere = { ...REQUEST, api: '10.0.0.7:6443' };
   await t.rejects(acceptJoin(components, withToken('p3'), elsewhere), {
@@ -201,7 +201,7 @@ for (const [what, request] of [
   ['has the same address', REQUEST],
 ] as const) {
   t.test(`join: a machine that lost its data takes its old place if it ${what}`, async (t) => {
-    const { added, store, components } = cluster();
+    const { added, store, components } = await cluster();
     await acceptJoin(components, withToken('p2'), REQUEST);
     const grant = await acceptJoin(components, withToken('p3'), request);
     t.strictSame(
@@ -217,7 +217,7 @@ for (const [what, request] of [
 t.test(
   'join: a version that does not support the cluster’s level is refused, both named',
   async (t) => {
-    const { components, store } = cluster();
+    const { components, store } = await cluster();
     for (const levels of [undefined, { min: 1, max: 1 }, 'x']) {
       await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, levels }), {
         code: 'not-admitted',
@@ -230,7 +230,7 @@ t.test(
 );
 
 t.test('join: an invalid node name is refused', async (t) => {
-  const { components, store } = cluster();
+  const { components, store } = await cluster();
   for (const node of ['Node2', 'a/b', '../x', 'a..b', 'x'.repeat(64)]) {
     await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, node }), {
       code: 'not-admitted',
@@ -241,7 +241,7 @@ t.test('join: an invalid node name is refused', async (t) => {
 });
 
 t.test('join: too many or too long addresses are refused', async (t) => {
-  const { components } = cluster();
+  const { components } = await cluster();
   for (const addresses of [Array(33).fill('/ip4/1.2.3.4'), ['x'.repeat(257)], [7], 'x']) {
     await t.rejects(acceptJoin(components, withToken('p2'), { ...REQUEST, addresses }), {
       code: 'not-admitted',
@@ -250,7 +250,7 @@ t.test('join: too many or too long addresses are refused', async (t) => {
 });
 
 t.test('join: the grant has a family that was added since this node started', async (t) => {
-  const { components } = cluster();
+  const { components } = await cluster();
   const consensus = { levels: () => ({ level: 3, members: new Map() }) };
   const cidrs = await addFamily({ ...components, consensus, nodes: [] }, {});
   t.has(parseGrant(await acceptJoin(components, withToken('p2'), REQUEST)), cidrs);
