@@ -115,6 +115,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   enableAdmissionPlugins: [['Quota', 'LimitRanger,'], /LimitRanger, .*ResourceQuota|non-empty/],
   disableAdmissionPlugins: [['resourcequota'], /LimitRanger, .*ResourceQuota/],
   votersMax: [['0', '2', '4', '7', 'all'], /1 to 5|1, 3 or 5/],
+  replicasMax: [['0', '101', 'all'], /1 to 100/],
   reads: [['fast', 'LEASE'], /quorum, lease/],
   link: [['slow', 'METERED'], /normal, metered/],
   zone: [['-a', 'a b', 'x'.repeat(64)], /value of a label/],
