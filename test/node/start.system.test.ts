@@ -1,9 +1,11 @@
-/** A failed start ends with a clear error, soon, and leaves nothing behind. */
+/** A failed start ends with a clear error, soon, and leaves nothing behind; a good one ends in an idle node. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import t from 'tap';
+import { parseSleeps } from '../../scripts/benchmarks/idle/usage.ts';
 import { observeStart, START_STEPS, STEP_FILE } from '../../src/control/start-progress.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { createIdentity } from '../../src/mesh/identity.ts';
@@ -12,6 +14,8 @@ import { startDockerd, until, WITHOUT_DAEMONS } from '../support/dockerd.ts';
 
 const MAIN = new URL('../../src/cli/main.ts', import.meta.url).pathname;
 const START_DEADLINE_MS = 30_000;
+/** An idle node has about 60 wake-ups in a window; one more timer of 200 ms exceeds the limit. */
+const IDLE = { windowMs: 5000, wakeUpsMax: 80, windowsMax: 16 };
 
 const dockerd = await startDockerd();
 t.teardown(() => dockerd.stop());
@@ -183,3 +187,27 @@ t.test('start: a second signal ends the process even while it stops', async (t) 
   again.child.kill('SIGTERM');
   t.equal((await again.ended).code, 0, 'what it left behind is no obstacle');
 });
+
+t.test('idle: once the start is over, the event loops of a node rarely wake', async (t) => {
+  const run = skein(`${dockerd.directory}/idle`, ['up']);
+  t.teardown(() => run.child.kill('SIGTERM') && run.ended);
+  await until('the node to be up', START_DEADLINE_MS, () => run.said().includes('the node is up'));
+  const counts: number[] = [];
+  const isQuiet = () => Number(counts.at(-1)) <= IDLE.wakeUpsMax;
+  while (!isQuiet() && counts.length < IDLE.windowsMax) {
+    const before = await wakeUpsOf(run.child.pid ?? 0);
+    await pause(IDLE.windowMs);
+    counts.push((await wakeUpsOf(run.child.pid ?? 0)) - before);
+  }
+  t.ok(isQuiet(), `wake-ups in ${IDLE.windowMs} ms each: ${counts}`);
+});
+
+/** How often the main thread and the consensus thread have slept so far. */
+async function wakeUpsOf(pid: number): Promise<number> {
+  let sum = 0;
+  for (const thread of await readdir(`/proc/${pid}/task`)) {
+    const status = await readFile(`/proc/${pid}/task/${thread}/status`, 'utf8').catch(() => '');
+    if (Number(thread) === pid || /^Name:\tconsensus$/m.test(status)) sum += parseSleeps(status);
+  }
+  return sum;
+}
