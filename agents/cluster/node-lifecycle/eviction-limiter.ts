@@ -39,6 +39,9 @@ export class EvictionLimiter {
   readonly #last = new Map<string, { readonly node: string; readonly atMs: number }>();
   #zoneStates = '';
   #haveZonesChanged = false;
+  #observed:
+    | { readonly nodes: readonly Node[]; readonly zones: ReadonlyMap<string, Zone> }
+    | undefined;
 
   /** The permit of `node`, which is one of `nodes` and not ready. A grant takes its zone's turn. */
   permit(node: Node, nodes: readonly Node[], nowMs: number): EvictionPermit {
@@ -69,7 +72,9 @@ export class EvictionLimiter {
   }
 
   #observe(nodes: readonly Node[]): ReadonlyMap<string, Zone> {
+    if (this.#observed?.nodes === nodes) return this.#observed.zones;
     const zones = zonesOf(nodes);
+    this.#observed = { nodes, zones };
     const intervals = [...zones].map(([key, zone]) => [key, intervalOf(zone)]);
     const states = JSON.stringify([isNoNodeReady(zones), intervals]);
     if (states !== this.#zoneStates) this.#haveZonesChanged = true;

@@ -131,6 +131,8 @@ class NodeLifecycle {
   readonly #limiter = new EvictionLimiter();
   /** The last permit of each node that is not ready. */
   readonly #permits = new Map<string, EvictionPermit['kind']>();
+  /** Kept until the next look: the permits of a lost zone would each look at all nodes. */
+  #asHeard: readonly Node[] | undefined;
 
   constructor(
     context: ControllerContext,
@@ -166,7 +168,8 @@ class NodeLifecycle {
 
   lookAround(): void {
     const { client, clock } = this.#context;
-    const affected = this.#permits.size === 0 ? [] : this.#limiter.affected(this.#nodesAsHeard());
+    this.#asHeard = this.#permits.size === 0 ? undefined : this.#nodesAsHeard();
+    const affected = this.#asHeard === undefined ? [] : this.#limiter.affected(this.#asHeard);
     for (const { metadata } of affected) this.#reconciler.add(metadata.name);
     this.isAtRest = this.#permits.size === 0;
     for (const node of client.informer('Node').list()) {
@@ -238,7 +241,13 @@ class NodeLifecycle {
       this.#permits.delete(name);
       return undefined;
     }
-    const permit = this.#limiter.permit(node, this.#nodesAsHeard(), clock.monotonicMs());
+    const nowMs = clock.monotonicMs();
+    let permit = this.#asHeard && this.#limiter.permit(node, this.#asHeard, nowMs);
+    // A grant costs pods, so it rests on the nodes of this moment. The next look corrects a refusal.
+    if (permit === undefined || permit.kind === 'granted') {
+      this.#asHeard = this.#nodesAsHeard();
+      permit = this.#limiter.permit(node, this.#asHeard, nowMs);
+    }
     const why = HELD[permit.kind];
     if (why !== undefined && this.#permits.get(name) !== permit.kind) {
       const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };

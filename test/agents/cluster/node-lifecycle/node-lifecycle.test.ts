@@ -410,3 +410,19 @@ t.test('node lifecycle: presences take over from heartbeats, and need no tick', 
   presences.set(present, 'n2');
   await cluster.until('untainted', () => taintKeys(cluster, 'n2').length === 0, 100);
 });
+
+t.test('node lifecycle: the permits of a lost zone do not each look at all nodes', async (t) => {
+  const { cluster, nodes, presences } = await start(t);
+  const names = Array.from({ length: 200 }, (_, at) => `w${at}`);
+  presences.set({ kind: 'present', ready: undefined }, ...names);
+  await nodes.register(...names.map((name) => node(name)));
+  await cluster.pass(3000);
+  const { lookups } = presences;
+  const lost = names.slice(0, 100);
+  presences.set({ kind: 'lost' }, ...lost);
+  await cluster.pass(1000);
+  t.ok(lost.every((name) => readiness(cluster, name) === 'Unknown'));
+  t.equal(lost.filter((name) => taintKeys(cluster, name).length === 2).length, 1, 'one is emptied');
+  const made = presences.lookups - lookups;
+  t.ok(made < lost.length * names.length, `${made} lookups`);
+});
