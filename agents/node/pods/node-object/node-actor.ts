@@ -165,6 +165,23 @@ async function updateNode(
   const call = { clock, signal };
   const key = { name: options.nodeName };
   const nowMs = clock.nowMs();
+  const patchesOf = (current: Node) => {
+    const labels = missingEntries(current.metadata.labels, nodeLabels(options, facts));
+    const annotations = missingEntries(current.metadata.annotations, NODE_ANNOTATIONS);
+    const reported = (current.status?.conditions ?? []).some(({ type }) => type === 'Ready');
+    const previous = reported ? current.status : undefined;
+    const desired = nodeStatus(options, observation, { current: current.status, previous, nowMs });
+    return {
+      metadata: (labels || annotations) && {
+        ...(labels && { labels }),
+        ...(annotations && { annotations }),
+      },
+      status: nodeStatusPatch(current.status, desired),
+    };
+  };
+  // A read through the API asks the leader, which a thousand idle nodes would keep busy.
+  const cached = client.informer('Node').get(key);
+  if (cached !== undefined && !Object.values(patchesOf(cached)).some(Boolean)) return;
   const node = await withTimeout('api', call, () => client.get('Node', key)).catch(
     (error: unknown) => {
       if (isNotFound(error)) return undefined;
@@ -177,19 +194,14 @@ async function updateNode(
     );
   }
   const current = node ?? (await withTimeout('api', call, () => client.get('Node', key)));
-  const labels = missingEntries(current.metadata.labels, nodeLabels(options, facts));
-  const annotations = missingEntries(current.metadata.annotations, NODE_ANNOTATIONS);
-  if (labels || annotations) {
-    const body = { metadata: { ...(labels && { labels }), ...(annotations && { annotations }) } };
+  const { metadata, status } = patchesOf(current);
+  if (metadata !== undefined) {
+    const body = { metadata };
     await withTimeout('api', call, () => client.patch('Node', key, { type: 'merge', body }));
   }
-  const reported = (current.status?.conditions ?? []).some(({ type }) => type === 'Ready');
-  const previous = reported ? current.status : undefined;
-  const desired = nodeStatus(options, observation, { current: current.status, previous, nowMs });
-  const body = nodeStatusPatch(current.status, desired);
-  if (body === undefined) return;
+  if (status === undefined) return;
   await withTimeout('api', call, () =>
-    client.patch('Node', key, { type: 'strategic', body }, { subresource: 'status' }),
+    client.patch('Node', key, { type: 'strategic', body: status }, { subresource: 'status' }),
   );
 }
 

@@ -6,6 +6,7 @@ import type { Pod } from '../../../../agents/common/kinds.ts';
 import { LABEL } from '../../../../agents/node/pods/common/labels.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { until } from '../../../support/dockerd.ts';
+import { interceptClient } from '../../../support/intercept-client.ts';
 import { MemoryImages } from './memory-images.ts';
 import { isReady, NODE } from './support/cluster.ts';
 import { CutClient } from './support/cut-client.ts';
@@ -39,6 +40,38 @@ t.test('node: a new extended resource becomes allocatable immediately', async (t
     });
     t.equal((await shown())?.capacity?.[name], '3');
   }
+});
+
+t.test('node: a sync without a change does not call the API', async (t) => {
+  const { node, runtime } = await world(t);
+  const own = () => node.client.informer('Node').get({ name: NODE });
+  await until('the node is there', 5_000, async () => own()?.status?.images?.length === 2);
+  let [syncs, reads] = [0, 0];
+  const images = runtime.images.bind(runtime);
+  runtime.images = (...args) => {
+    syncs++;
+    return images(...args);
+  };
+  const client = interceptClient(node.client, (method, inner) =>
+    method !== 'get'
+      ? undefined
+      : (...args: Parameters<typeof inner.get>) => {
+          if (args[0] === 'Node') reads++;
+          return inner.get(...args);
+        },
+  );
+  await node.restartAgent({ client });
+  const syncAgain = async (times: number) => {
+    const wanted = syncs + times;
+    await until('further syncs', 10_000, async () => {
+      runtime.reconnect();
+      return syncs >= wanted;
+    });
+  };
+  await syncAgain(3);
+  const before = reads;
+  await syncAgain(5);
+  t.equal(reads, before);
 });
 
 t.test('pods: old dead containers are removed and their status is kept', async (t) => {
