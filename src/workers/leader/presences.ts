@@ -14,6 +14,11 @@ const MOVE_MS = 1000;
 /** The same when the leader is new, or has lost a replica: hundreds of workers move at once then. */
 const MASS_MOVE_MS = 6000;
 const ASK_AGAIN_MS = 500;
+/**
+ * Open questions. Each costs a handshake: hundreds would keep the workers that they ask about from
+ * opening a session. One that has not had its turn MASS_MOVE_MS after it was due to be lost is lost.
+ */
+const QUESTIONS_MAX = 16;
 
 type Absence = {
   /** Infinity while a question is open, and once the worker is lost. */
@@ -22,6 +27,9 @@ type Absence = {
   /** Its last answer to a question. */
   answer: Report | 'none' | undefined;
 };
+
+const isAsked = ({ askAtMs, answer }: Absence): boolean =>
+  askAtMs === Infinity && answer !== 'none';
 
 export class Presences {
   /** By worker and replica; the newest report is the last. */
@@ -67,7 +75,7 @@ export class Presences {
   answered(worker: PeerId, report: Report | undefined, nowMs: number): void {
     const absence = this.#absent.get(worker);
     // Otherwise the question belongs to an earlier absence.
-    if (absence?.askAtMs !== Infinity || absence.answer === 'none') return;
+    if (absence === undefined || !isAsked(absence)) return;
     if (report !== undefined) {
       this.#absent.set(worker, {
         askAtMs: nowMs + LOST_MS,
@@ -82,10 +90,13 @@ export class Presences {
   step(nowMs: number): { readonly ask: readonly PeerId[]; readonly nextMs: number } {
     const ask: PeerId[] = [];
     let nextMs = Infinity;
+    const open = [...this.#absent.values()].filter(isAsked).length;
     for (const [worker, absence] of this.#absent) {
       if (absence.askAtMs <= nowMs) {
-        absence.askAtMs = Infinity;
-        ask.push(worker);
+        const hasTurn = open + ask.length < QUESTIONS_MAX;
+        if (hasTurn) ask.push(worker);
+        else if (nowMs >= absence.lostAtMs + MASS_MOVE_MS) absence.answer = 'none';
+        absence.askAtMs = hasTurn || absence.answer === 'none' ? Infinity : nowMs + ASK_AGAIN_MS;
       }
       nextMs = Math.min(nextMs, absence.askAtMs);
     }

@@ -29,6 +29,8 @@ const OPEN_DEADLINE_MS = 3000;
 const REOPEN_MS = 1000;
 /** Changes are collected, since each makes the node-lifecycle controller look at all nodes. */
 const STEP_MS = 50;
+/** After such a look the next one waits for this long for each worker. */
+const REST_PER_WORKER_MS = 0.25;
 
 /** Watches from its creation until `stop`. Sends nothing while the cluster has no workers. */
 export class WorkerWatch {
@@ -41,6 +43,7 @@ export class WorkerWatch {
   #step: { readonly timer: Timer; readonly dueMs: number } | undefined;
   #reopen: Timer | undefined;
   #isChanged = false;
+  #restUntilMs = 0;
   #isStopped = false;
 
   constructor(components: WorkerWatchComponents) {
@@ -135,7 +138,7 @@ export class WorkerWatch {
 
   #changed(): void {
     this.#isChanged = true;
-    this.#stepAt(this.#components.clock.monotonicMs() + STEP_MS);
+    this.#stepAt(Math.max(this.#components.clock.monotonicMs() + STEP_MS, this.#restUntilMs));
   }
 
   #stepAt(dueMs: number): void {
@@ -149,6 +152,7 @@ export class WorkerWatch {
       this.#stepAt(nextMs);
       if (!this.#isChanged) return;
       this.#isChanged = false;
+      this.#restUntilMs = clock.monotonicMs() + this.#workers.size * REST_PER_WORKER_MS;
       onChange();
     });
     this.#step = { timer, dueMs };
