@@ -96,11 +96,17 @@ export function createMemoryStorage(disk: MemoryDisk, owner: LogIdentity): Stora
     },
     async compact(upTo) {
       const newest = disk.records.findLast((record) => record.type === 'hard-state');
-      const reset = disk.records.findLastIndex((record) => record.type === 'reset');
-      // Deletes the record of a reset with the entries that it made void.
-      disk.records = disk.records.filter((record, at) =>
-        record.type === 'entry' ? at > reset && record.entry.index > upTo : record === newest,
-      );
+      // Deletes the records that made others void, so those go too.
+      const live = [];
+      let voidFrom = Number.POSITIVE_INFINITY;
+      for (const record of disk.records.toReversed()) {
+        if (record === newest) live.push(record);
+        if (record.type === 'reset') voidFrom = 0;
+        if (record.type !== 'entry' || record.entry.index >= voidFrom) continue;
+        voidFrom = record.entry.index;
+        if (voidFrom > upTo) live.push(record);
+      }
+      disk.records = live.reverse();
     },
     async roll() {},
     async oldest() {

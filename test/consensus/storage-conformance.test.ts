@@ -281,6 +281,33 @@ for (const [name, make] of Object.entries(benches)) {
     await third.close();
   });
 
+  for (const how of ['entries', 'reset'] as const) {
+    test(`a longer tail that ${how} made void does not delay a compaction`, async (t, bench) => {
+      let storage = bench.next();
+      await storage.open();
+      // The tail spans several segments.
+      for (let from = 1; from < 900; from += 100)
+        await storage.append({ entries: range(from, from + 99) });
+      if (how === 'entries')
+        await storage.append({ entries: range(19, 21, 2), hardState: hard(2, 21) });
+      await writeSnapshot(storage, meta(21, 2), 'the state');
+      if (how === 'reset') {
+        await storage.append({ reset: meta(21, 2), entries: [], hardState: hard(2, 21) });
+        await storage.close();
+        storage = bench.next();
+        await storage.open();
+      }
+      await storage.roll(asIndex(21));
+      await storage.compact(asIndex(21));
+      const { entry: oldest = Number.POSITIVE_INFINITY } = await storage.oldest();
+      t.ok(oldest > 21, `the oldest entry is ${oldest}`);
+      await storage.close();
+      const next = bench.next();
+      t.has(await next.open(), { hardState: hard(2, 21), entries: { length: 0 } });
+      await next.close();
+    });
+  }
+
   test('an aborted snapshot leaves the former one', async (t, bench) => {
     const storage = bench.next();
     await storage.open();

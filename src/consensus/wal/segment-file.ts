@@ -37,7 +37,7 @@ export class SegmentFile {
   position: number;
   /** Smallest index of any entry in it, live or not; undefined while there is none. */
   firstIndex: number | undefined;
-  /** Largest index of any entry in it, live or not. */
+  /** Where the log ends after its records; entries in it beyond that are void. */
   lastIndex = 0;
 
   private constructor(handle: FileHandle, header: SegmentHeader, position: number) {

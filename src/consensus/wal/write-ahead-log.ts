@@ -50,7 +50,8 @@ type Waiting = {
 type ClosedSegment = {
   readonly segment: number;
   readonly firstIndex: number | undefined;
-  readonly lastIndex: number;
+  /** No live entry in it is later. */
+  lastIndex: number;
 };
 
 type Phase =
@@ -128,7 +129,7 @@ export class WriteAheadLog {
     return indexes.length === 0 ? undefined : Math.min(...indexes);
   }
 
-  /** Deletes whole segments without entries after `upTo`, oldest first, never the current one. */
+  /** Deletes segments without live entries after `upTo`, oldest first, never the current one. */
   async compact(upTo: LogIndex): Promise<void> {
     let deleted = 0;
     for (let oldest = this.#closed[0]; oldest !== undefined && oldest.lastIndex <= upTo; ) {
@@ -168,7 +169,8 @@ export class WriteAheadLog {
       refuseGap(path, scanned, former);
       for (const record of scanned.records) this.#replay(record, replay);
       const last = position === numbers.length - 1;
-      const { firstIndex, lastIndex } = indexesOf(scanned.records);
+      const { firstIndex, lastIndex = 0, cutAt } = indexesOf(scanned.records);
+      this.#cutClosed(cutAt);
       if (!last) this.#closed.push({ segment, firstIndex, lastIndex });
       else {
         const { header, end, torn } = scanned;
@@ -236,12 +238,21 @@ export class WriteAheadLog {
       offset = encodeRecord(buffer, offset, record, place);
       if (record.type === 'hard-state') this.#hardState = record.hardState;
     }
-    const { firstIndex, lastIndex } = indexesOf(records);
+    const { firstIndex, lastIndex, cutAt } = indexesOf(records);
     segment.firstIndex = smaller(segment.firstIndex, firstIndex);
-    segment.lastIndex = Math.max(segment.lastIndex, lastIndex);
+    segment.lastIndex = lastIndex ?? segment.lastIndex;
     await segment.write(buffer);
+    this.#cutClosed(cutAt);
     if (this.#stored !== undefined) this.#locate(records, segment.header, batchStart);
     this.#onCommit?.({ batches: group.length, bytes, ms: clock.monotonicMs() - startMs });
+  }
+
+  /**
+   * Earlier entries after `index` are void. Otherwise a former leader's long tail would keep its
+   * segments until the log has grown past it, which may be never in an idle cluster.
+   */
+  #cutClosed(index = Number.POSITIVE_INFINITY): void {
+    for (const closed of this.#closed) closed.lastIndex = Math.min(closed.lastIndex, index);
   }
 
   #locate(records: readonly WalRecord[], { segment, salt }: SegmentHeader, from: number): void {
@@ -316,18 +327,23 @@ function recordsOf(batch: LogBatch): WalRecord[] {
   return records;
 }
 
-function indexesOf(records: readonly WalRecord[]): {
-  readonly firstIndex: number | undefined;
-  readonly lastIndex: number;
-} {
+/**
+ * `firstIndex`: the smallest of any entry. `lastIndex`: the end of the log after the records.
+ * `cutAt`: the smallest index at which it ends after one of them. Undefined where no record tells.
+ */
+function indexesOf(
+  records: readonly WalRecord[],
+): Record<'firstIndex' | 'lastIndex' | 'cutAt', number | undefined> {
   let firstIndex: number | undefined;
-  let lastIndex = 0;
+  let lastIndex: number | undefined;
+  let cutAt: number | undefined;
   for (const record of records) {
-    if (record.type !== 'entry') continue;
-    firstIndex = smaller(firstIndex, record.entry.index);
-    lastIndex = Math.max(lastIndex, record.entry.index);
+    if (record.type === 'hard-state') continue;
+    lastIndex = record.type === 'entry' ? record.entry.index : record.snapshot.index;
+    if (record.type === 'entry') firstIndex = smaller(firstIndex, lastIndex);
+    cutAt = smaller(cutAt, lastIndex);
   }
-  return { firstIndex, lastIndex };
+  return { firstIndex, lastIndex, cutAt };
 }
 
 function smaller(one: number | undefined, other: number | undefined): number | undefined {
