@@ -32,6 +32,9 @@ const QUICK: Readonly<Record<string, number>> = {
   'terms are not made durable': 1,
   'the fence accepts an older term': 27,
   'a transaction ignores its checks': 2,
+  'a rotation overlooks a node that is removed': 1,
+  'an unreachable node counts as confirmed': 1,
+  'an old log brings an earlier phase back': 4,
 };
 /** Enough for the rarest of them. */
 const SEEDS = 60;

@@ -29,15 +29,10 @@ export const rotationMutants: readonly Mutant[] = [
   ]),
   lostEnvelope,
   { ...lostEnvelope, name: `${lostEnvelope.name}, by its consequences`, skip: ['rotation'] },
-  mutant('an old log brings old keys back', [
-    'encryption/keyring.ts',
-    'envelope.generation <= generation',
-    'envelope.generation === generation',
-  ]),
-  mutant('former cluster keys are forgotten', [
-    'rotation/next-keys.ts',
-    '[keysOf(present).secretsKey, ...formerSecretsKeys(present)]',
-    '[]',
+  mutant('an old log brings an earlier phase back', [
+    'encryption/key-set.ts',
+    '!isBefore(rotation, stage)',
+    'rotation.phase === stage.phase',
   ]),
   mutant('an unreachable node counts as confirmed', [
     'rotation/decide.ts',

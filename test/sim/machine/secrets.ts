@@ -56,7 +56,9 @@ export function openKeyring(id: string, components: KeyringComponents): Keyring 
   checkers.rotation.holds(id, before, before);
   keyring.onChange(() => {
     const { keys } = keyring;
-    checkers.rotation.holds(id, stageOf(keys), before);
+    // A violation ends the run as a rejection; thrown in a microtask, it would end the thread.
+    const check = async () => checkers.rotation.holds(id, stageOf(keys), before);
+    void check();
     before = stageOf(keys);
     clock.after(SAVE_MS, () => {
       file.keys = keys;
