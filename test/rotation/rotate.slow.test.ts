@@ -145,6 +145,35 @@ const publishedKeyIds = async (): Promise<string[]> =>
     ({ kid }: { kid: string }) => kid,
   );
 
+/** Registers a backend that trusts the one published CA of the front proxy, and asks it. */
+async function askAggregated(name: string): Promise<string> {
+  const trust = () => dataOf('/core/configmaps/kube-system/extension-apiserver-authentication');
+  await until(() => trust()['requestheader-client-ca-file']?.match(/BEGIN/g)?.length === 1);
+  const { certificatePem: cert, keyPem: key } = await createAuthority();
+  const { server } = new ExtensionServer(async () => '', trust(), { cert, key });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const service = { namespace: 'default', name };
+  const { port } = server.address() as AddressInfo;
+  const apiService = 'apiservice/v1.wardle.example.com';
+  try {
+    await create('/api/v1/namespaces/default/services', {
+      metadata: service,
+      spec: { type: 'ExternalName', externalName: '127.0.0.1' },
+    });
+    await create('/apis/apiregistration.k8s.io/v1/apiservices', {
+      metadata: { name: 'v1.wardle.example.com' },
+      spec: {
+        ...{ group: 'wardle.example.com', version: 'v1', service: { ...service, port } },
+        ...{ groupPriorityMinimum: 2000, versionPriority: 10, insecureSkipTLSVerify: true },
+      },
+    });
+    await kubectl(ADMIN, 'wait', '--for=condition=Available', '--timeout=20s', apiService);
+    return await kubectl(ADMIN, 'get', '--raw', WARDLE);
+  } finally {
+    await kubectl(ADMIN, 'delete', apiService).finally(() => server.close().closeAllConnections());
+  }
+}
+
 const backUp = (name: string) =>
   skein('backup', `${root}/${name}`, `--passphrase-file=${root}/passphrase`);
 
@@ -175,6 +204,7 @@ const first = {
   ...{ file: await fileOf(one), keyIds: await publishedKeyIds() },
 };
 await writeFile(`${root}/passphrase`, PASSPHRASE, { mode: 0o600 });
+await askAggregated('old');
 await backUp('before');
 await skein('backup', `${root}/keyless`, '--without-keys');
 
@@ -223,28 +253,7 @@ t.test('rotate: after --finish only the new ones work, and old watches end', asy
 });
 
 t.test('rotate: an aggregated API server that trusts only the new CA is served', async (t) => {
-  const trust = () => dataOf('/core/configmaps/kube-system/extension-apiserver-authentication');
-  await until(() => trust()['requestheader-client-ca-file']?.match(/BEGIN/g)?.length === 1);
-  const { certificatePem: cert, keyPem: key } = await createAuthority();
-  const backend = new ExtensionServer(async () => '', trust(), { cert, key });
-  await once(backend.server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => backend.server.close().closeAllConnections());
-  const { port } = backend.server.address() as AddressInfo;
-  const service = { namespace: 'default', name: 'backend' };
-  await create('/api/v1/namespaces/default/services', {
-    metadata: service,
-    spec: { type: 'ExternalName', externalName: '127.0.0.1' },
-  });
-  await create('/apis/apiregistration.k8s.io/v1/apiservices', {
-    metadata: { name: 'v1.wardle.example.com' },
-    spec: {
-      ...{ group: 'wardle.example.com', version: 'v1', service: { ...service, port } },
-      ...{ groupPriorityMinimum: 2000, versionPriority: 10, insecureSkipTLSVerify: true },
-    },
-  });
-  await kubectl(ADMIN, 'wait', '--for=condition=Available', 'apiservice/v1.wardle.example.com');
-  t.match(await kubectl(ADMIN, 'get', '--raw', WARDLE), /flunders/);
-  await kubectl(ADMIN, 'delete', 'apiservice/v1.wardle.example.com');
+  t.match(await askAggregated('new'), /flunders/);
 });
 
 t.test('rotate: after a theft --revoke ends all that the machine holds', async (t) => {
