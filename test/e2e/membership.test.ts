@@ -228,7 +228,8 @@ t.test('membership: a pod of an added range reaches a pod, a Service and DNS', a
   t.ok(await inPod(first, `timeout 2 wget -qO- http://${added?.status?.podIP}:3000/`), 'and back');
   t.match(
     await cluster.onHost('node1', ['nft', 'list', 'chain', 'ip', 'skein', 'postrouting']),
-    /daddr != (10\.244\.0\.0\/15|\{[^}]*10\.245\.)/,
+    // nft merges the two ranges.
+    /daddr != (\{ )?10\.244\.0\.0\/15/,
     'a node that was not restarted does not masquerade towards it',
   );
   await t.rejects(
