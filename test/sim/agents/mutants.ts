@@ -40,7 +40,7 @@ export const clusterMutants: readonly Mutant[] = [
   ]),
   agent('a pod subnet is allocated without checking the others', [
     'cluster/node-ipam/node-ipam-controller.ts',
-    'const taken = informer.list().flatMap(subnetsOf);',
+    'const taken = informer.list().flatMap((one) => this.#takenBy(one));',
     'const taken = [];',
   ]),
   agent('a recovered node keeps its taints', [
