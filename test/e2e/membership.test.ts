@@ -277,3 +277,19 @@ t.test('membership: a machine joins under a leader that joined late itself', asy
   await voters(await cluster.leader(), NODES);
   await writes(t, gone, 'by-the-last-to-join');
 });
+
+t.test('membership: a metered node loses its vote, and is missed when it is cut off', async (t) => {
+  const leader = await cluster.leader();
+  const host = cluster.hosts.find((one) => one !== leader) ?? '';
+  const seen = async () => (await members(leader)).find(({ node }) => node === host);
+  await cluster.stopHost(host);
+  await cluster.startHost(host, ['--link=metered']);
+  await voters(leader, 3);
+  await waitFor(`${host} to be ready`, async () => (await seen())?.ready === 'True');
+  t.equal((await seen())?.role, 'learner');
+  await writes(t, host, 'by-the-metered');
+  await cluster.isolate(host);
+  await waitFor(`${host} to be lost`, async () => (await seen())?.ready === 'Unknown');
+  await cluster.heal();
+  await waitFor(`${host} to be back`, async () => (await seen())?.ready === 'True');
+});

@@ -9,7 +9,7 @@ import { readFile } from 'node:fs/promises';
 import type { Test } from 'tap';
 import { ApiClient } from '../../../src/chaos/api-client.ts';
 import { labLogFile } from '../../../src/lab/index.ts';
-import type { TestCluster } from '../support/cluster.ts';
+import { type TestCluster, waitFor } from '../support/cluster.ts';
 import { CAUSES, electionsAfter } from '../support/elections.ts';
 import { Writes } from '../support/writes.ts';
 
@@ -71,6 +71,9 @@ export async function leaderSuite(t: Test, cluster: TestCluster): Promise<void> 
   await t.test('failover: a leader whose API hangs hands over by itself, and says why', (t) =>
     hungApi(t, scene),
   );
+  await t.test('failover: a follower whose API hangs is NotReady, although its links hold', (t) =>
+    hungFollower(t, scene),
+  );
   for (const loss of LOSSES) {
     await t.test(`failover: ${loss.claim}`, async (t) => {
       for (let round = 0; round < loss.rounds; round++) await loseLeader(t, scene, loss);
@@ -122,6 +125,20 @@ async function hungApi(t: Test, { cluster, client, writes }: Scene): Promise<voi
   const log = await readFile(await labLogFile(cluster.name, leader), 'utf8');
   t.match(log, /the state machine does not take what is committed/);
   t.ok(await writes.write(leader, 'awake'), `${leader} takes writes again`);
+}
+
+async function hungFollower(t: Test, { cluster }: Scene): Promise<void> {
+  const { leader, term, survivor } = await rolesOf(cluster);
+  const seenAs = (ready: string) =>
+    waitFor(`Ready=${ready} of ${survivor}`, async () => {
+      const { members } = await cluster.report(leader);
+      return members.find((member) => member.node === survivor && member.ready === ready);
+    });
+  await seenAs('True');
+  const [lost] = await Promise.all([seenAs('Unknown'), holdMainThread(cluster, survivor, HUNG_MS)]);
+  t.equal(lost.connected, true);
+  await seenAs('True');
+  t.equal(await cluster.term(), term);
 }
 
 /** Runs in Node's debugger, which SIGUSR1 has started: blocks the main thread for this long. */
