@@ -7,6 +7,7 @@
 
 import { createHash } from 'node:crypto';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { KUBERNETES_VERSION } from '../../lib/version.ts';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { KindCatalog, Serving } from '../discovery/catalog.ts';
@@ -39,8 +40,6 @@ export interface RemoteOpenApi {
 
 const V2 = '/openapi/v2';
 const V3 = '/openapi/v3';
-/** Maximum time of writing before yielding to the event loop. */
-const SLICE_MS = 8;
 
 type Form = 'json' | 'protobuf';
 /** The ETag of a group version's document, valid as long as its kinds are the same. */
@@ -220,13 +219,12 @@ export class OpenApiDocuments {
     return this.#catalog.servings(group, version);
   }
 
-  /** Resolves at once, or in the next turn of the event loop if this one has taken long enough. */
+  /** In a shared budget: the index writes many documents, whose own slices would add up in one turn. */
   #slices(): () => Promise<void> {
-    let startMs = this.#clock.monotonicMs();
+    const timeBudget = TimeBudget.shared(this.#clock, 'readers');
+    let slicesUsed = 0;
     return async () => {
-      if (this.#clock.monotonicMs() - startMs < SLICE_MS) return;
-      await new Promise<void>((resolve) => this.#clock.soon(resolve));
-      startMs = this.#clock.monotonicMs();
+      while (timeBudget.isSpent) await timeBudget.yieldNow(++slicesUsed);
     };
   }
 }
