@@ -91,6 +91,7 @@ export async function acceptJoin(
   const isReplica = trusted && memberOfPeer(store, peer) !== undefined;
   log.info({ member: record.node, peer, isReplica }, 'a node joins the cluster');
   if (isReplica) return grantReplica(components, peer);
+  if (workerOfNode(store, record.node)?.peer !== peer) throw removedMeanwhile();
   const { caCertificatePem } = keyring.keys;
   const settings = { clusterId: cluster.clusterId, ...currentCidrs(store, cluster) };
   return { role: 'worker', ...settings, caCertificatePem, members: readMembers(store) };
@@ -106,7 +107,7 @@ export async function grantReplica(
   // it, and those after its removal are not for it.
   const isMember = () => memberOfPeer(store, peer) !== undefined;
   if (!isMember()) await store.readBarrier();
-  if (!isMember()) throw new SkeinError('not-admitted', 'this node was removed as it joined');
+  if (!isMember()) throw removedMeanwhile();
   return {
     clusterId: cluster.clusterId,
     ...currentCidrs(store, cluster),
@@ -218,5 +219,7 @@ function nameTaken(by: MemberRecord, why: string, cause?: unknown): SkeinError {
     { cause },
   );
 }
+
+const removedMeanwhile = () => new SkeinError('not-admitted', 'this node was removed as it joined');
 
 const hostOf = (api: string): string => api.slice(0, api.lastIndexOf(':'));

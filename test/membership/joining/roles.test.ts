@@ -7,7 +7,7 @@ import type { ClusterFile } from '../../../src/data-directory/data-dir.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { clusterAddressesOf } from '../../../src/membership/cluster-addresses.ts';
 import { acceptJoin } from '../../../src/membership/joining/accept-join.ts';
-import { putMember, readAllNodes } from '../../../src/membership/members.ts';
+import { deleteMember, putMember, readAllNodes } from '../../../src/membership/members.ts';
 import { nodeRoles } from '../../../src/membership/node-roles.ts';
 import { removeNode } from '../../../src/membership/removal.ts';
 import type { Store } from '../../../src/store/types.ts';
@@ -163,6 +163,14 @@ t.test('roles: only a trusted worker is promoted', async (t) => {
   for (const node of ['u', 'r', 'nobody', 'w', 'w']) promoted.push(await roles.promote(node));
   t.strictSame(promoted, [false, false, false, true, false]);
   t.strictSame(census(), { first: 'replica', r: 'replica', u: 'untrusted-worker', w: 'replica' });
+});
+
+t.test('roles: a replica that is removed as its record is written gets no grant of a worker', async (t) => {
+  const { store, direct, join } = await setUp();
+  const transact: Store['transact'] = (...args) =>
+    direct.transact(...args).finally(() => deleteMember(direct, 'r'));
+  Object.assign(store, { transact });
+  await t.rejects(join('any', 'r'), { code: 'not-admitted', message: /removed as it joined/ });
 });
 
 /** Runs `race` with 200 orders of its transactions and barriers. */
