@@ -91,7 +91,9 @@ export async function acceptJoin(
   const isReplica = trusted && memberOfPeer(store, peer) !== undefined;
   log.info({ member: record.node, peer, isReplica }, 'a node joins the cluster');
   if (isReplica) return grantReplica(components, peer);
-  if (workerOfNode(store, record.node)?.peer !== peer) throw removedMeanwhile();
+  const isWorker = () => workerOfNode(store, record.node)?.peer === peer;
+  if (!isWorker()) await store.readBarrier();
+  if (!isWorker()) throw removedMeanwhile();
   const { caCertificatePem } = keyring.keys;
   const settings = { clusterId: cluster.clusterId, ...currentCidrs(store, cluster) };
   return { role: 'worker', ...settings, caCertificatePem, members: readMembers(store) };

@@ -12,6 +12,18 @@ const OF_REPLICAS: Partial<Record<SettingKey, (config: NodeConfig) => boolean>> 
   ingress: ({ ingress }) => ingress === 'on',
   loadBalancer: ({ loadBalancer }) => loadBalancer === 'on',
   kubeletPort: ({ kubeletPort }) => kubeletPort !== 0,
+  // The API port leads to a replica, whose settings decide who gets in and what is audited.
+  anonymousAuth: () => true,
+  auditLogPath: () => true,
+  auditPolicyFile: () => true,
+  auditWebhookConfigFile: () => true,
+  authorizationMode: () => true,
+  authorizationPolicyFile: () => true,
+  console: () => true,
+  disableAdmissionPlugins: () => true,
+  enableAdmissionPlugins: () => true,
+  oidcIssuerUrl: () => true,
+  tokenAuthFile: () => true,
 };
 
 /** Returns a warning if any of them is given, or the folder of manifests has files. */

@@ -165,13 +165,16 @@ t.test('roles: only a trusted worker is promoted', async (t) => {
   t.strictSame(census(), { first: 'replica', r: 'replica', u: 'untrusted-worker', w: 'replica' });
 });
 
-t.test('roles: a replica that is removed as its record is written gets no grant of a worker', async (t) => {
-  const { store, direct, join } = await setUp();
-  const transact: Store['transact'] = (...args) =>
-    direct.transact(...args).finally(() => deleteMember(direct, 'r'));
-  Object.assign(store, { transact });
-  await t.rejects(join('any', 'r'), { code: 'not-admitted', message: /removed as it joined/ });
-});
+t.test(
+  'roles: a replica that is removed as its record is written gets no grant of a worker',
+  async (t) => {
+    const { store, direct, join } = await setUp();
+    const transact: Store['transact'] = (...args) =>
+      direct.transact(...args).finally(() => deleteMember(direct, 'r'));
+    Object.assign(store, { transact });
+    await t.rejects(join('any', 'r'), { code: 'not-admitted', message: /removed as it joined/ });
+  },
+);
 
 /** Runs `race` with 200 orders of its transactions and barriers. */
 function inAnyOrder(race: (options: Options) => Promise<void>): Promise<void> {

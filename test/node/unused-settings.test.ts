@@ -1,0 +1,15 @@
+import t from 'tap';
+import { unusedSettings } from '../../src/node/worker/unused-settings.ts';
+import { resolveConfig } from '../../src/settings/config.ts';
+
+function warningFor(flags: Record<string, unknown>): Promise<string | undefined> {
+  const manifestsDir = t.testdir();
+  const { config, given } = resolveConfig({ flags: { ...flags, manifestsDir }, environment: {} });
+  return unusedSettings(config, given);
+}
+
+t.test('worker: it warns of the settings that only a replica obeys', async (t) => {
+  t.equal(await warningFor({ ingress: 'off', logLevel: 'debug' }), undefined);
+  t.match(await warningFor({ ingress: 'on' }), /no effect: --ingress;/);
+  t.match(await warningFor({ auditLogPath: '/var/log/audit' }), /no effect: --audit-log-path;/);
+});
