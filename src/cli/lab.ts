@@ -7,6 +7,7 @@ import type { HostFaults, LabFamilies, LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, oneOf, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
+import { addHollowCommands } from './lab-hollow.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
 
 const outputFormat = oneOf('text', 'json');
@@ -36,6 +37,7 @@ export function addLabCommands(program: Command): void {
   addLifeCommands(lab);
   addFaultCommands(lab);
   addAccessCommands(lab);
+  addHollowCommands(lab, sub);
   addChaosCommand(lab);
 }
 
@@ -167,8 +169,13 @@ export function describeLab(status: LabStatus): string {
         `delay: ${a} - ${b}: ${delayMs} ms, ${lossPercent} % lost`,
     ),
     ...status.hosts.flatMap(({ host, faults }) => describeFaults(host, faults)),
+    ...(status.hollow ? [describeHollow(status.hollow)] : []),
     `kubeconfig: ${status.kubeconfig}`,
   ].join('\n');
+}
+
+function describeHollow({ nodes, zones, cut, off }: NonNullable<LabStatus['hollow']>): string {
+  return `hollow workers: ${nodes} in ${zones} zones, ${cut.length} cut, ${off.length} without power`;
 }
 
 /** Formats the faults of a host's disk and clock, one line each. */

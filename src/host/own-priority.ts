@@ -9,7 +9,7 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PROCESS_NICE, raiseProcessPriority } from '../lib/linux/thread-priority.ts';
+import { raiseProcessPriority, raiseSession } from '../lib/linux/thread-priority.ts';
 import type { Logger } from '../lib/logger.ts';
 import { exists } from '../lib/missing-files.ts';
 
@@ -94,19 +94,6 @@ async function lowerOomScore(own: string): Promise<boolean> {
   } catch {
     return false;
   }
-}
-
-/**
- * Outside of cgroups the kernel may weigh sessions (autogroups) instead of threads. The session of
- * a terminal is left alone: other programs started there would get the same weight.
- */
-async function raiseSession(own: string): Promise<void> {
-  const stat = await readFile(join(own, 'stat'), 'utf8').catch(() => '');
-  // After the name, which may contain anything: state, parent, group, session, terminal.
-  const terminal = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[4];
-  if (terminal !== '0') return;
-  // The file is missing in kernels without autogroups.
-  await writeFile(join(own, 'autogroup'), String(PROCESS_NICE)).catch(() => {});
 }
 
 /** Sets the weight of this process's cgroups, unless they contain other processes. */

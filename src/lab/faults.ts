@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { SkeinError } from '../lib/errors.ts';
 import { entropyRandom } from '../lib/random.ts';
 import { type DiskCondition, diskFaultsOf } from './disk-condition.ts';
+import { setHollowFaults } from './hollow-faults.ts';
 import { killHost, removeCgroups } from './host.ts';
 import {
   CLOCK_OFFSET_MS_MAX,
@@ -124,6 +125,7 @@ export async function labHeal(name: string): Promise<void> {
       await resume(lab, host);
     }
     await healLinks(lab);
+    if (lab.state.hollow) await setHollowFaults(lab, { cut: [] });
   });
 }
 

@@ -4,12 +4,13 @@
  */
 
 import { awaitProgress } from '../control/await-progress.ts';
-import { callControl, DEFAULT_DATA_DIR } from '../control/client.ts';
+import { DEFAULT_DATA_DIR } from '../control/client.ts';
 import { observeStart } from '../control/start-progress.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
 import { cgroupOf, killHost, removeCgroups, startInit, waitForInit } from './host.ts';
 import { buildShim, shimEnvironment } from './host-faults.ts';
+import { endAllIn } from './host-processes.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
 import { endOf } from './launch.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
@@ -23,7 +24,7 @@ import {
 import { checkNewAddress, type HostPlan, hostOf, type LabFamilies } from './plan.ts';
 import { isAlive, pause, signalProcess, waitGone } from './processes.ts';
 import { startDockerd, startSkein, waitForDockerd } from './programs.ts';
-import { controlSocketOf, LabSession, nameFlag, onLab, type Report } from './session.ts';
+import { LabSession, nameFlag, onLab, type Report } from './session.ts';
 import {
   createState,
   type DockerSetup,
@@ -35,7 +36,7 @@ import {
   withLabLock,
 } from './state.ts';
 import { statusOf } from './status.ts';
-import { waitUntil } from './wait.ts';
+import { newToken } from './tokens.ts';
 
 export type LabUpOptions = LabDaemons & {
   readonly name: string;
@@ -60,7 +61,6 @@ const READY_DEADLINE_MS = 180_000;
 /** A node gives up its own stop after 30 s. */
 const STOP_DEADLINE_MS = 35_000;
 const POLL_MS = 100;
-const TOKEN_TTL_SECONDS = 600;
 const NODE1 = 'node1';
 /**
  * Flags for labs: hosts are killed on purpose, so controllers react sooner than after five minutes.
@@ -147,8 +147,10 @@ export async function labDown(name: string, report: Report): Promise<void> {
         await removeCgroups(lab.plan, host);
       }),
     );
+    const { hosts, hollowHost } = lab.plan;
+    await endAllIn(hollowHost.netns);
     await endFaults(lab);
-    for (const host of lab.plan.hosts) await removeHostLink(lab.plan, host);
+    for (const host of [...hosts, hollowHost]) await removeHostLink(lab.plan, host);
     await removeSwitch(lab.plan);
     await removeLab(name);
     report(`lab "${name}" is gone`);
@@ -292,37 +294,6 @@ async function createsCluster(lab: LabSession, host: HostPlan): Promise<boolean>
   if (host.name !== NODE1) return false;
   const joined = await Promise.all(lab.plan.hosts.map(hasJoined));
   return !joined.includes(true);
-}
-
-/** Returns the join token for `newcomer`. A new cluster admits workers once it has raised its level. */
-function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
-  const { nodes, workers = 0 } = lab.state;
-  const position = lab.plan.hosts.findIndex(({ name }) => name === newcomer.name);
-  if (position < nodes - workers) return askForToken(lab, '/tokens');
-  return waitUntil('a token for a worker', () => askForToken(lab, '/worker-tokens', 'worker'), {
-    deadlineMs: READY_DEADLINE_MS,
-  });
-}
-
-/** Returns a join token from the first host that issues one. */
-async function askForToken(lab: LabSession, path: string, role?: string): Promise<string> {
-  let failure: unknown;
-  for (const host of lab.plan.hosts) {
-    if (!(await isAlive(lab.processesOf(host).skein))) continue;
-    try {
-      const answer = await callControl<{ token: string }>(controlSocketOf(host), {
-        method: 'POST',
-        path,
-        body: { ttlSeconds: TOKEN_TTL_SECONDS, role },
-      });
-      return answer.token;
-    } catch (error) {
-      failure = error;
-    }
-  }
-  throw new SkeinError('no-leader', 'no host of the lab could issue a join token', {
-    cause: failure,
-  });
 }
 
 async function waitNodesReady(lab: LabSession, report: Report): Promise<void> {

@@ -6,6 +6,7 @@
 
 import { familyOf } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
+import { HOLLOW_CIDR } from './hollow-plan.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 
 const BRIDGE = 'br0';
@@ -92,6 +93,24 @@ export async function ensureHostLink(plan: LabPlan, host: HostPlan): Promise<voi
     [`link set ${host.port} master ${BRIDGE}`, `link set ${host.port} up`],
     plan.switchNetns,
   );
+  await routeToHollow(plan, [host]);
+}
+
+/** Connects the namespace of the hollow workers, in which all their addresses are local. */
+export async function ensureHollowLink(plan: LabPlan): Promise<void> {
+  await ensureHostLink(plan, plan.hollowHost);
+  await ipBatch([`route replace local ${HOLLOW_CIDR} dev lo`], plan.hollowHost.netns);
+  await routeToHollow(plan, plan.hosts);
+}
+
+/** Does nothing in a lab without hollow workers, or for a host that is unplugged. */
+async function routeToHollow({ hollowHost }: LabPlan, hosts: readonly HostPlan[]): Promise<void> {
+  const existing = await namespaces();
+  if (!existing.has(hollowHost.netns)) return;
+  for (const { netns } of hosts) {
+    if (netns === hollowHost.netns || !existing.has(netns)) continue;
+    await ipBatch([`route replace ${HOLLOW_CIDR} via ${hollowHost.address}`], netns);
+  }
 }
 
 /**
@@ -103,6 +122,7 @@ export async function changeAddress(plan: LabPlan, host: HostPlan): Promise<void
   // Delete the old one first: Linux deletes secondary addresses of a subnet with the first one. Its
   // routes are deleted as well.
   await ipBatch([`addr flush dev eth0 scope global`, ...addressHost(plan, host)], host.netns);
+  await routeToHollow(plan, [host]);
 }
 
 /** Unplugs a host and removes its namespace: its peers get no more packets, not even a refusal. */

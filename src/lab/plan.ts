@@ -47,6 +47,8 @@ export type LabPlan = {
   /** The primary family first. */
   readonly subnets: readonly SubnetPlan[];
   readonly hosts: readonly HostPlan[];
+  /** The namespace of all hollow workers, which exists only if the lab has some. */
+  readonly hollowHost: HostPlan;
 };
 
 export const LAB_NODES_MAX = 50;
@@ -79,6 +81,7 @@ const FAMILIES = { ipv4: ['IPv4'], dual: ['IPv4', 'IPv6'], ipv6: ['IPv6'] } as c
 const GATEWAY_BYTE = 1;
 const FIRST_HOST_BYTE = 11;
 const FIRST_SPARE_BYTE = 192;
+const HOLLOW_BYTE = 253;
 const UPLINK_BYTE = 254;
 
 /** Returns the plan of a lab. Throws config-invalid for an invalid name or number of nodes. */
@@ -93,6 +96,19 @@ export function planLab(options: PlanOptions): LabPlan {
   }
   const dir = `${root}/${name}`;
   const subnets = FAMILIES[ipFamilies].map((family) => planSubnet(family, index));
+  const planHost = (host: string, last: number): HostPlan => {
+    const byte = lastByte(addresses[host] ?? '') ?? last;
+    const own = subnets.map(({ cidr }) => nthAddress(cidr, byte));
+    return {
+      name: host,
+      address: own[0] ?? '',
+      addresses: own,
+      netns: `skein-${name}-${host}`,
+      port: `p-${host}`,
+      mac: `02:77:00:00:${hex(index)}:${hex(last)}`,
+      dir: `${dir}/${host}`,
+    };
+  };
   return {
     name,
     index,
@@ -100,21 +116,10 @@ export function planLab(options: PlanOptions): LabPlan {
     switchNetns: `skein-${name}-switch`,
     uplink: `skein${index}`,
     subnets,
-    hosts: Array.from({ length: nodes }, (_, position) => {
-      const host = `node${position + 1}`;
-      const last = FIRST_HOST_BYTE + position;
-      const byte = lastByte(addresses[host] ?? '') ?? last;
-      const own = subnets.map(({ cidr }) => nthAddress(cidr, byte));
-      return {
-        name: host,
-        address: own[0] ?? '',
-        addresses: own,
-        netns: `skein-${name}-${host}`,
-        port: `p-${host}`,
-        mac: `02:77:00:00:${hex(index)}:${hex(last)}`,
-        dir: `${dir}/${host}`,
-      };
-    }),
+    hosts: Array.from({ length: nodes }, (_, at) =>
+      planHost(`node${at + 1}`, FIRST_HOST_BYTE + at),
+    ),
+    hollowHost: planHost('hollow', HOLLOW_BYTE),
   };
 }
 
@@ -125,7 +130,7 @@ export function checkNewAddress(plan: LabPlan, host: HostPlan, address: string):
     ({ cidr }) => parseIp(nthAddress(cidr, last)) === parseIp(address),
   );
   const isTaken = plan.hosts.some((other) => other !== host && lastByte(other.address) === last);
-  if (isOnLink && last > GATEWAY_BYTE && last < UPLINK_BYTE && !isTaken) return;
+  if (isOnLink && last > GATEWAY_BYTE && last < HOLLOW_BYTE && !isTaken) return;
   throw new SkeinError(
     'config-invalid',
     `"${address}" cannot be an address of lab ${plan.name}: it must lie in ${plan.subnets.map(({ cidr }) => cidr.replace('/64', '/120')).join(' or ')} and be free`,

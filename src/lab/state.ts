@@ -7,6 +7,7 @@ import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile } from '../lib/linux/file-lock.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
+import type { HollowSize } from './hollow-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { type ProcessId, pause } from './processes.ts';
 
@@ -39,6 +40,14 @@ export type LabDaemons = {
   readonly containerdStores?: readonly string[] | undefined;
 };
 
+/** The hollow workers, by their numbers. */
+export type HollowState = HollowSize & {
+  readonly processes: Readonly<Record<number, ProcessId>>;
+  readonly cut: readonly number[];
+  /** Killed with `--whole-host`, and not started since. */
+  readonly off: readonly number[];
+};
+
 export type LabState = LabDaemons & {
   readonly index: number;
   /** All hosts. */
@@ -46,6 +55,7 @@ export type LabState = LabDaemons & {
   /** So many of the last hosts are untrusted workers. Default 0. */
   readonly workers?: number;
   readonly hosts: Readonly<Record<string, HostProcesses>>;
+  readonly hollow?: HollowState;
   /** Pairs of hosts whose link is cut. */
   readonly cuts: readonly (readonly [string, string])[];
   /** Pairs of sender and receiver whose frames are dropped; the other direction works. */

@@ -9,7 +9,7 @@ import { type HostFaults, NO_FAULTS, readFaults } from './host-faults.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { controlSocketOf, type LabSession, openLab } from './session.ts';
-import type { DelayRule, LabState } from './state.ts';
+import type { DelayRule, HollowState, LabState } from './state.ts';
 
 export type LabHostStatus = {
   readonly host: string;
@@ -28,6 +28,7 @@ export type LabStatus = {
   readonly cuts: LabState['cuts'];
   readonly oneWayCuts: LabState['cuts'];
   readonly delays: readonly DelayRule[];
+  readonly hollow?: HollowState;
   readonly kubeconfig: string;
 };
 
@@ -53,8 +54,9 @@ export async function labStatus(name: string): Promise<LabStatus> {
       };
     }),
   );
-  const { cuts, oneWayCuts = [], delays } = state;
-  return { name, hosts, cuts, oneWayCuts, delays, kubeconfig: kubeconfigPath(plan) };
+  const { cuts, oneWayCuts = [], delays, hollow } = state;
+  const kubeconfig = kubeconfigPath(plan);
+  return { name, hosts, cuts, oneWayCuts, delays, ...(hollow && { hollow }), kubeconfig };
 }
 
 /** Returns the report of a host's Skein process, or undefined while none answers. */

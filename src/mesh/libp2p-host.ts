@@ -27,6 +27,7 @@ export type HostOptions = {
   readonly identity: Identity;
   readonly listen: readonly string[];
   readonly announce: readonly string[];
+  readonly dialFrom?: string | undefined;
   readonly limits: MeshLimits;
   readonly admission: Admission;
   readonly gossip: Gossip;
@@ -36,7 +37,7 @@ export type HostOptions = {
 
 /** Creates and starts the libp2p node. Throws if it cannot listen. */
 export function createHost(options: HostOptions): Promise<Libp2p> {
-  const { limits, identity, admission } = options;
+  const { limits, identity, admission, dialFrom } = options;
   return createLibp2p({
     privateKey: identity.privateKey,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
@@ -47,7 +48,7 @@ export function createHost(options: HostOptions): Promise<Libp2p> {
         // The link, not the socket, decides when a silent connection is closed.
         inboundSocketInactivityTimeout: 0,
         outboundSocketInactivityTimeout: 0,
-        dialOpts: { noDelay: true, keepAlive: false },
+        dialOpts: { noDelay: true, keepAlive: false, ...(dialFrom && { localAddress: dialFrom }) },
         listenOpts: { noDelay: true, keepAlive: false },
       }),
     ],

@@ -53,6 +53,8 @@ export type MeshOptions = PeerAddressesOptions & {
   readonly listen?: readonly string[];
   /** Multiaddrs that others dial, if they differ from the listen addresses. Default: those. */
   readonly announce?: readonly string[];
+  /** The source address of its connections. Default: the kernel chooses. */
+  readonly dialFrom?: string;
   /** True if this node pays for its traffic: its links are probed less often. Default false. */
   readonly metered?: boolean;
   /** Overrides of MESH_LIMITS. */
@@ -141,12 +143,18 @@ class Libp2pMesh implements MeshNode {
     this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from));
   }
 
-  async start({ listen = [], announce = [], metered = false }: MeshOptions): Promise<void> {
+  async start({
+    listen = [],
+    announce = [],
+    dialFrom,
+    metered = false,
+  }: MeshOptions): Promise<void> {
     const { clock, random } = this.#components;
     const host = await createHost({
       identity: this.#identity,
       listen,
       announce,
+      dialFrom,
       limits: this.#limits,
       admission: this.#admission,
       gossip: this.#gossip,

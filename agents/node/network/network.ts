@@ -53,7 +53,7 @@ export interface NetworkAgent extends NodeAgent {
 type Running = NetworkDeps & NodeAgentContext;
 
 const AGENT = { name: 'network', manager: 'skein' };
-const PROBE_BACK = 'pod-network/probe-back';
+export const PROBE_BACK = 'pod-network/probe-back';
 /** The peer's probes take up to 3.5 s. */
 const PROBE_BACK_DEADLINE_MS = 10_000;
 

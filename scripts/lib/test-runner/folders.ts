@@ -35,6 +35,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/data-directory/': [...STORED, ...COMMANDS, ...labs('disk')],
   'src/diagnostics/': labs('console'),
   'src/diagnostics/why/': labs('applications', 'console'),
+  'src/hollow/': labs('hollow'),
   'src/host/': [...EVERY_LAB, 'test/cli/'],
   'src/host/doctor/': [...COMMANDS, ...INSTALLED],
   'src/lab/': EVERY_LAB,

@@ -4,8 +4,9 @@
  * step is a factor of 1.25. The I/O priority follows from it.
  */
 
-import { readdir } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { getPriority, setPriority } from 'node:os';
+import { join } from 'node:path';
 
 /**
  * Three times an ordinary thread's weight. With ten times, a few busy nodes on one machine leave the
@@ -30,6 +31,19 @@ export function raiseThreadPriority(): boolean {
 export async function raiseProcessPriority(): Promise<boolean> {
   const threads = (await readdir('/proc/self/task')).map(Number);
   return threads.map((thread) => setNice(thread, PROCESS_NICE)).every(Boolean);
+}
+
+/**
+ * Outside of cgroups the kernel may weigh sessions (autogroups) instead of threads. The session of
+ * a terminal is left alone: other programs started there would get the same weight.
+ */
+export async function raiseSession(own = '/proc/self'): Promise<void> {
+  const stat = await readFile(join(own, 'stat'), 'utf8').catch(() => '');
+  // After the name, which may contain anything: state, parent, group, session, terminal.
+  const terminal = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[4];
+  if (terminal !== '0') return;
+  // The file is missing in kernels without autogroups.
+  await writeFile(join(own, 'autogroup'), String(PROCESS_NICE)).catch(() => {});
 }
 
 /** `thread` 0 is the calling thread. */

@@ -2,10 +2,15 @@
 
 import type { Logger } from '../../lib/logger.ts';
 import { StoreState } from '../../store/state.ts';
-import type { Store } from '../../store/types.ts';
+import type { Store, StoredObject } from '../../store/types.ts';
 
 /** Its revisions are its own; objects keep the cluster's resourceVersion in their text. */
 export type Copy = StoreState & Pick<Store, 'readBarrier'>;
+
+/** What a session needs of a copy. */
+export type FedCopy = Pick<Copy, 'mirror'> & {
+  view(prefix: string): { values(): Iterable<Pick<StoredObject, 'key' | 'checksum'>> };
+};
 
 /** Returns an empty copy. It keeps no past events: no watch resumes on a worker. */
 export function createCopy(logger: Logger, readBarrier: Store['readBarrier']): Copy {

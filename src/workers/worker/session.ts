@@ -7,7 +7,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import type { MeshStream, PeerId } from '../../mesh/types.ts';
 import type { Key, Operation } from '../../store/types.ts';
 import { type Change, HELD_MAX, type ReplicaFrame, type WorkerFrame } from '../protocol.ts';
-import type { Copy } from './copy.ts';
+import type { FedCopy } from './copy.ts';
 
 export type Verdict = Exclude<ReplicaFrame, { readonly kind: 'changes' }>;
 
@@ -40,7 +40,7 @@ export class Session {
   }
 
   /** Keeps `copy` up to date, and calls `onCurrent` after the first batch. Rejects at the end. */
-  async follow(copy: Copy, onCurrent: () => void): Promise<never> {
+  async follow(copy: FedCopy, onCurrent: () => void): Promise<never> {
     let unnamed = await this.#sendHeld(copy);
     let changes = new Map<Key, Change[1]>();
     for (;;) {
@@ -76,7 +76,7 @@ export class Session {
   }
 
   /** Names what the copy has, so that only differences are sent. Returns the keys beyond the limit. */
-  async #sendHeld(copy: Copy): Promise<readonly Key[]> {
+  async #sendHeld(copy: FedCopy): Promise<readonly Key[]> {
     const objects = [...copy.view('/').values()];
     const named = Math.min(objects.length, HELD_MAX);
     for (let at = 0, last = false; !last; at += HELD_PER_FRAME) {

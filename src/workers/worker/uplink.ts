@@ -12,12 +12,12 @@ import type { Random } from '../../lib/random.ts';
 import { REPORT_METHOD, type Report } from '../../membership/liveness/protocol.ts';
 import type { Mesh, PeerId, RequestOptions } from '../../mesh/types.ts';
 import { type OwnRecord, PING_METHOD, SESSION_PROTOCOL, SYNC_METHOD } from '../protocol.ts';
-import type { Copy } from './copy.ts';
+import type { FedCopy } from './copy.ts';
 import { Session } from './session.ts';
 
 export type UplinkComponents = {
   readonly mesh: Pick<Mesh, 'openStream' | 'request' | 'serve'>;
-  readonly copy: Copy;
+  readonly copy: FedCopy;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;

@@ -1,0 +1,21 @@
+/** What the lab tells a process of hollow workers, and how their Nodes are marked. */
+
+export type HollowSpec = {
+  readonly name: string;
+  /** An IPv4 address of this process's network namespace that no other worker has. */
+  readonly address: string;
+  readonly zone: string;
+};
+
+/** The body of `POST /start`. `token` admits those that have not joined yet. */
+export type StartRequest = { readonly workers: readonly HollowSpec[]; readonly token?: string };
+
+/** The body of `POST /stop`. */
+export type StopRequest = { readonly names: readonly string[] };
+
+/** The key of a label and of a NoSchedule taint, both with the value `true`. */
+export const HOLLOW_KEY = 'skein.io/hollow';
+/** An annotation that names the phase in which a pod stays. */
+export const PHASE_ANNOTATION = 'skein.io/hollow-phase';
+/** With a number, the name of a hollow worker. */
+export const HOLLOW_PREFIX = 'hollow';

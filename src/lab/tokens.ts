@@ -1,0 +1,46 @@
+/** Join tokens of a lab's cluster. */
+
+import { callControl } from '../control/client.ts';
+import { SkeinError } from '../lib/errors.ts';
+import type { HostPlan } from './plan.ts';
+import { isAlive } from './processes.ts';
+import { controlSocketOf, type LabSession } from './session.ts';
+import { waitUntil } from './wait.ts';
+
+const TOKEN_TTL_SECONDS = 600;
+const LEVEL_DEADLINE_MS = 180_000;
+
+/** Returns the join token for `newcomer`. */
+export function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
+  const { nodes, workers = 0 } = lab.state;
+  const isWorker = lab.plan.hosts.indexOf(newcomer) >= nodes - workers;
+  return isWorker ? workerToken(lab) : askForToken(lab, '/tokens');
+}
+
+/** Returns a token for untrusted workers, which a new cluster issues once it has raised its level. */
+export function workerToken(lab: LabSession): Promise<string> {
+  return waitUntil('a token for a worker', () => askForToken(lab, '/worker-tokens', 'worker'), {
+    deadlineMs: LEVEL_DEADLINE_MS,
+  });
+}
+
+/** Returns a join token from the first host that issues one. */
+async function askForToken(lab: LabSession, path: string, role?: string): Promise<string> {
+  let failure: unknown;
+  for (const host of lab.plan.hosts) {
+    if (!(await isAlive(lab.processesOf(host).skein))) continue;
+    try {
+      const answer = await callControl<{ token: string }>(controlSocketOf(host), {
+        method: 'POST',
+        path,
+        body: { ttlSeconds: TOKEN_TTL_SECONDS, role },
+      });
+      return answer.token;
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw new SkeinError('no-leader', 'no host of the lab could issue a join token', {
+    cause: failure,
+  });
+}
