@@ -34,8 +34,10 @@ import {
 } from './benchmarks/network/part.ts';
 import { benchPressure } from './benchmarks/node/pressure.ts';
 import { benchPods } from './benchmarks/pods/startup.ts';
+import { parseSizes } from './benchmarks/scale/figures.ts';
+import { benchScale } from './benchmarks/scale/index.ts';
 
-const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
+const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [scale] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
   all parts without a name; exits with 1 if a figure misses its limit
   failover [${Object.keys(FAILOVER_PARTS).join('] [')}]
   console  the web console in chromium; takes --quick, too
@@ -44,16 +46,19 @@ const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [api] [pods] [s
   --kube-proxy=PATH, --coredns=PATH
            network: programs to compare with, or KUBE_PROXY and COREDNS; else those of the search path
   --kube-apiserver=PATH, --etcd=PATH
-           kubernetes, idle, everyday: programs to compare with, or KUBE_APISERVER and ETCD; else those of the
+           kubernetes, idle, everyday, scale: programs to compare with, or KUBE_APISERVER and ETCD; else those of the
            search path. kube-scheduler and kube-controller-manager are taken from beside kube-apiserver
+  --sizes=NODESxPODS,...
+           scale: other sizes than 10x1000,100x10000,1000x100000
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
   --save   writes the tables, without the goals, to docs/reference/benchmarks.md
-  --quick  idle, everyday, consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
+  --quick  idle, everyday, scale, consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
 
 const PARTS = [
   'idle',
   'everyday',
+  'scale',
   'api',
   'pods',
   'start',
@@ -81,9 +86,10 @@ const networkParts = namedOf('network', NETWORK_PARTS);
 const failoverParts = namedOf('failover', FAILOVER_PARTS);
 const isPath = (arg: string) =>
   Object.keys(PEER_PROGRAMS).some((name) => arg.startsWith(`--${name}=`));
+const sizes = parts.includes('scale') ? args.find((arg) => arg.startsWith('--sizes=')) : undefined;
 const unknown = args.filter(
   (arg) =>
-    !['--save', '--quick', ...PARTS, ...networkParts, ...failoverParts].includes(arg) &&
+    !['--save', '--quick', sizes, ...PARTS, ...networkParts, ...failoverParts].includes(arg) &&
     !isPath(arg),
 );
 if (unknown.length > 0) {
@@ -96,6 +102,7 @@ const wants = (part: string) => parts.length === 0 || parts.includes(part);
 
 if (wants('idle')) await benchAlone('Idle node', 'idle', benchIdle);
 if (wants('everyday')) await benchAlone('Everyday work', 'everyday', benchEveryday);
+if (wants('scale')) await benchSizes();
 if (wants('api')) await benchProduct();
 if (wants('pods')) await benchNode();
 if (wants('start')) {
@@ -135,6 +142,14 @@ async function benchFaults(): Promise<void> {
   }
 }
 
+async function benchSizes(): Promise<void> {
+  await unlessFailed('Scale', async () => {
+    const given = sizes === undefined ? undefined : parseSizes(sizes.slice('--sizes='.length));
+    const text = await benchScale({ quick, pathOf }, given);
+    await show('Scale', `scale ${sizes ?? ''}`.trim(), `Machine: ${describeMachine()}. ${text}`);
+  });
+}
+
 async function benchStalls(): Promise<void> {
   const measured = await measureStalls((table) => console.log(table));
   await show('Stalls of the event loop', 'stalls', stallsSection(measured, describeMachine()));
@@ -151,10 +166,16 @@ async function benchNetwork(): Promise<void> {
   }
 }
 
+function benchAlone(heading: string, part: string, measure: NetworkBenchPart): Promise<void> {
+  return unlessFailed(heading, async () =>
+    publish(heading, part, await measure({ quick, pathOf })),
+  );
+}
+
 /** A part that fails, as for want of its peer program, does not stop the others. */
-async function benchAlone(heading: string, part: string, measure: NetworkBenchPart): Promise<void> {
+async function unlessFailed(heading: string, work: () => Promise<void>): Promise<void> {
   try {
-    await publish(heading, part, await measure({ quick, pathOf }));
+    await work();
   } catch (error) {
     console.error(`${heading} is not measured: ${messageOf(error)}`);
     process.exitCode = 1;

@@ -12,9 +12,11 @@ import type { LoadTarget } from './http-load.ts';
 /** The fields of objects that benchmarks wait for. */
 export type Listed = {
   readonly metadata: { readonly name: string; readonly generation?: number };
+  readonly spec?: { readonly taints?: readonly { readonly effect: string }[] };
   readonly status?: {
     readonly observedGeneration?: number;
     readonly replicas?: number;
+    readonly readyReplicas?: number;
     readonly updatedReplicas?: number;
     readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
@@ -28,10 +30,13 @@ const POLL_MS = 250;
 
 export class ApiClient {
   readonly #target: LoadTarget;
+  readonly #deadlineMs: number;
   readonly #agent = new Agent({ keepAlive: true });
 
-  constructor(target: LoadTarget) {
+  /** `deadlineMs` ends each request and each wait. */
+  constructor(target: LoadTarget, deadlineMs = DEADLINE_MS) {
     this.#target = target;
+    this.#deadlineMs = deadlineMs;
   }
 
   /** Resolves with the answer's text; rejects if it is a refusal. A PATCH is a merge patch. */
@@ -73,7 +78,7 @@ export class ApiClient {
    * not sent again. The server need not listen yet.
    */
   async pollUntil(path: string, word: string): Promise<void> {
-    const endMs = performance.now() + DEADLINE_MS;
+    const endMs = performance.now() + this.#deadlineMs;
     let headers = {};
     let last = '';
     while (performance.now() < endMs) {
@@ -88,7 +93,9 @@ export class ApiClient {
       }
       await pause(POLL_MS);
     }
-    throw new Error(`${path} does not contain "${word}" after ${DEADLINE_MS / 1000} s: ${last}`);
+    throw new Error(
+      `${path} does not contain "${word}" after ${this.#deadlineMs / 1000} s: ${last}`,
+    );
   }
 
   close(): void {
@@ -102,7 +109,7 @@ export class ApiClient {
       path,
       headers: { accept: 'application/json', ...asked.headers },
       agent: this.#agent,
-      signal: AbortSignal.timeout(DEADLINE_MS),
+      signal: AbortSignal.timeout(this.#deadlineMs),
     });
     // After the head has arrived, errors reach the reader of the response.
     sent.on('error', () => {}).end(body && JSON.stringify(body));

@@ -24,6 +24,8 @@ export type BenchLab = {
 export type BenchLabOptions = {
   /** Further flags of every node. Default none. */
   readonly flags?: readonly string[];
+  /** Further hosts, which are untrusted workers. Default 0. */
+  readonly workers?: number;
   /** Enables faults of disks and clocks. Default false. */
   readonly faults?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
@@ -41,13 +43,14 @@ const decode = (text: string): string => Buffer.from(text, 'base64').toString('u
 export async function startBenchLab(
   name: string,
   nodes: number,
-  { flags = [], faults = false, program }: BenchLabOptions = {},
+  { flags = [], workers = 0, faults = false, program }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
   await labDown(name, report);
   const kubeconfig = await labUp({
     name,
     nodes,
+    workers,
     report,
     faults,
     ...(program && { program }),

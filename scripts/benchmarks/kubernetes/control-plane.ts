@@ -40,10 +40,10 @@ export async function findControlPlane(
   };
 }
 
-/** Resolves when all four work. The API listens at the host's address. */
+/** Resolves when all four work, or the three others without a controller manager. The API listens at the host's address. */
 export async function startControlPlane(
   host: HostPlan,
-  programs: ControlPlanePrograms,
+  programs: Omit<ControlPlanePrograms, 'controllerManager'> & Partial<ControlPlanePrograms>,
   etcdDirectory?: string,
 ): Promise<KubeApiServer> {
   const server = await startKubeApiServer(host, programs, { address: host.address, etcdDirectory });
@@ -55,6 +55,8 @@ export async function startControlPlane(
     const kubeconfig = await writeKubeconfig(server);
     const flags = [`--kubeconfig=${kubeconfig}`, '--secure-port=0', ...WITHOUT_RATE_LIMITS];
     await server.add('kube-scheduler', [programs.scheduler, ...flags]);
+    await wait('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', 'kube-scheduler');
+    if (programs.controllerManager === undefined) return server;
     await server.add('kube-controller-manager', [
       programs.controllerManager,
       ...flags,
@@ -63,7 +65,6 @@ export async function startControlPlane(
       // It creates this directory, by default below /usr.
       `--flex-volume-plugin-dir=${server.files.directory}/volume-plugins`,
     ]);
-    await wait('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', 'kube-scheduler');
     await wait('/api/v1/namespaces/default/serviceaccounts/default', 'default');
     return server;
   } catch (error) {

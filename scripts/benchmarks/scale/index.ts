@@ -1,0 +1,129 @@
+/** `scripts/bench scale`: three replicas with hollow workers, in a new lab for each size. */
+
+import { readFile } from 'node:fs/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+import { labHollow } from '../../../src/lab/index.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { ApiClient } from '../common/api-client.ts';
+import { buildProgram } from '../common/built-program.ts';
+import type { LoadTarget } from '../common/http-load.ts';
+import { startBenchLab } from '../common/lab.ts';
+import { checkRoles, rolesOf } from '../common/roles.ts';
+import { findControlPlane } from '../kubernetes/control-plane.ts';
+import type { NetworkBenchOptions } from '../network/part.ts';
+import {
+  HOLLOW_NODES,
+  measureDeadNode,
+  measurePowerCut,
+  measureZoneLoss,
+  type Scene,
+} from './faults.ts';
+import {
+  type ScaleFigures,
+  SIZES,
+  type Size,
+  type SkeinFigures,
+  scaleTable,
+  scheduledOf,
+} from './figures.ts';
+import { measureKubernetes } from './kubernetes.ts';
+import {
+  calmDown,
+  costOf,
+  DEADLINE_MS,
+  deploy,
+  PODS,
+  readyPods,
+  schedule,
+  WARM_UP_PODS,
+} from './workload.ts';
+
+type Pace = (typeof PACES)[keyof typeof PACES];
+type Stage = Scene & { readonly target: LoadTarget; readonly workerPid: number };
+
+const LAB = 'benchscale';
+const REAL_WORKER = 'node4';
+/** Room for 2,048 nodes. */
+const FLAGS = ['--cluster-cidr=10.240.0.0/13'];
+/** A node collects the garbage of its start for the last time some 40 s after it. */
+const PACES = {
+  full: { settleMs: 45_000, idleMs: 30_000, deaths: 5 },
+  quick: { settleMs: 3000, idleMs: 10_000, deaths: 1 },
+} as const;
+
+/** Builds dist/, and resolves with the table. Throws if a program is missing. */
+export async function benchScale(
+  { quick, pathOf }: NetworkBenchOptions,
+  sizes: readonly Size[] = SIZES[quick ? 'quick' : 'full'],
+): Promise<string> {
+  const programs = await findControlPlane(pathOf);
+  const program = await buildProgram();
+  const all: ScaleFigures[] = [];
+  for (const size of sizes) {
+    const { figures, nodes } = await measureLab(program, size, PACES[quick ? 'quick' : 'full']);
+    const kubernetes = await measureKubernetes(LAB, programs, { nodes, pods: scheduledOf(size) });
+    all.push({ ...size, ...figures, kubernetes });
+  }
+  return `Peer: ${programs.versions}.\n\n${scaleTable(all)}`;
+}
+
+/** The leader serves the requests. Also resolves with the hollow workers' Nodes. */
+async function measureLab(program: string, size: Size, pace: Pace) {
+  const lab = await startBenchLab(LAB, 3, { program, workers: 1, flags: FLAGS });
+  try {
+    const roles = await rolesOf(LAB);
+    const pids = await Promise.all([roles.leader, ...roles.voters].map(lab.skeinPid));
+    const target = lab.target(Number(roles.leader.slice('node'.length)) - 1);
+    const client = new ApiClient(target, DEADLINE_MS);
+    try {
+      const workerPid = await lab.skeinPid(REAL_WORKER);
+      const figures = await measure({ lab: LAB, client, pids, target, workerPid }, size, pace);
+      await checkRoles(LAB, roles);
+      return { figures, nodes: JSON.parse(await client.send('GET', HOLLOW_NODES)).items as Node[] };
+    } finally {
+      client.close();
+    }
+  } finally {
+    await lab.end();
+  }
+}
+
+async function measure(stage: Stage, size: Size, pace: Pace): Promise<SkeinFigures> {
+  const { client, pids, target, workerPid } = stage;
+  const { nodes, pods } = size;
+  const step = async <T>(what: string, work: () => Promise<T>): Promise<T> => {
+    await calmDown(pids);
+    const result = await work();
+    const rounded = (_: string, value: unknown) =>
+      typeof value === 'number' ? Math.round(value) : value;
+    console.log(`${nodes} nodes, ${what}: ${JSON.stringify(result, rounded)}`);
+    return result;
+  };
+  const timed = (what: string, work: () => Promise<unknown>) =>
+    step(what, () => costOf(pids, work));
+  const join = await timed('join', () => labHollow({ name: LAB, nodes, report: () => {} }));
+  await pause(pace.settleMs);
+  const idle = await timed('idle', () => pause(pace.idleMs));
+  const before = await step("a worker's memory", () => residentMib(workerPid));
+  const deadNodeMs: number[] = [];
+  for (let n = 1; n <= pace.deaths; n++) {
+    deadNodeMs.push(await step('dead host', () => measureDeadNode(stage, `hollow${n}`)));
+  }
+  await schedule(client, target, WARM_UP_PODS);
+  const scheduling = await timed('scheduling', () => schedule(client, target, scheduledOf(size)));
+  await client.send('DELETE', `${PODS}?gracePeriodSeconds=0`);
+  const running = await timed('pods', async () => {
+    await deploy(client, pods);
+    await readyPods(client, (ready) => ready === pods);
+  });
+  const after = await step("a worker's memory", () => residentMib(workerPid));
+  const leaderMib = await residentMib(pids[0] ?? 0);
+  const zone = await step('zone', () => measureZoneLoss(stage, pods));
+  const back = await step('power cut', () => measurePowerCut(stage, pods));
+  const workerMib = { before, after };
+  return { join, idle, deadNodeMs, scheduling, running, workerMib, leaderMib, zone, ...back };
+}
+
+async function residentMib(pid: number): Promise<number> {
+  return Number(/^VmRSS:\s+(\d+)/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+}
