@@ -7,6 +7,7 @@
 import { clusterMutants } from './agents/mutants.ts';
 import type { ClusterOptions } from './agents/swarm.ts';
 import type { CheckerName } from './checkers/failing.ts';
+import { roleMutants } from './role-mutants.ts';
 import { rotationMutants } from './rotation-mutants.ts';
 import type { Edit } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
@@ -475,5 +476,6 @@ export const mutants: readonly Mutant[] = [
     ]),
   ),
   ...rotationMutants.map(amidKeys),
+  ...roleMutants.map(amidKeys),
   ...clusterMutants,
 ];

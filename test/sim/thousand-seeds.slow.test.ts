@@ -87,6 +87,12 @@ const EXPECTED = [
   'rotation revoke',
   'guest joined',
   'guest removed',
+  'replica joined',
+  'trusted worker joined',
+  'untrusted worker joined',
+  'worker moved',
+  'worker promoted',
+  'node removed',
 ];
 
 t.test(`sim: the product violates no law and recovers under ${SEEDS} seeds`, async (t) => {

@@ -22,6 +22,7 @@ import { History } from './history.ts';
 import { LogCheckers, type LogCheckersComponents } from './logs.ts';
 import type { Observed } from './observed.ts';
 import { ProposalCheckers } from './proposals.ts';
+import { RoleCheckers } from './roles.ts';
 import { RotationCheckers } from './rotation.ts';
 import { WatchCheckers } from './watches.ts';
 
@@ -39,6 +40,7 @@ export class Checkers {
   readonly elections: ElectionCheckers;
   readonly applied: AppliedCheckers;
   readonly proposals: ProposalCheckers;
+  readonly roles: RoleCheckers;
   readonly rotation: RotationCheckers;
   readonly watches: WatchCheckers;
   readonly #logs: LogCheckers;
@@ -53,9 +55,11 @@ export class Checkers {
     this.applied = new AppliedCheckers(fail, history);
     this.proposals = new ProposalCheckers(fail);
     this.watches = new WatchCheckers(fail, history);
+    this.roles = new RoleCheckers(fail);
     this.rotation = new RotationCheckers(fail);
     const committed: LogCheckersComponents['committed'] = (index, outcome) => {
       this.proposals.committed(index, outcome);
+      this.roles.committed(index, outcome);
       this.rotation.committed(index, outcome);
     };
     this.#logs = new LogCheckers({ fail, history, elections: this.elections, committed, holds });

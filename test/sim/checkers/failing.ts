@@ -22,6 +22,7 @@ export const checkerNames = [
   'watches',
   'fencing',
   'rotation',
+  'roles',
   'linearizability',
   'durability',
   'liveness',

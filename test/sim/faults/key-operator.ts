@@ -17,6 +17,7 @@ import type { Host } from '../machine/host.ts';
 import type { Process, Services } from '../machine/process.ts';
 import { exponential, type SwarmOptions } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';
+import { CLUSTER, RoleChanges } from './role-changes.ts';
 
 export type KeyOperatorComponents = {
   readonly world: World;
@@ -34,7 +35,6 @@ const GRACES_MS = [0, 200, 2_000];
 const TOKEN_SECONDS = 3_600;
 /** Mean duration of each exchange with a joining machine. */
 const JOIN_STEP_MS = 50;
-const CLUSTER = { clusterId: 'sim', clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' };
 
 const recordOf = (peer: string) => ({ peer, node: peer, addresses: [], api: `${peer}:6443` });
 
@@ -53,6 +53,14 @@ export class KeyOperator {
     world.after(0, () => this.#enrol());
     this.#every(keyChangeEveryMs, (_, services) => this.#rotate(services));
     this.#every(keyChangeEveryMs / 2, (process, services) => this.#changeGuests(process, services));
+    const roles = new RoleChanges(this.#components);
+    const act: Command = (process, services) => roles.act(process, services);
+    // Three at once, so that they race.
+    this.#every(keyChangeEveryMs / 2, (process, services) => {
+      this.#run(act);
+      this.#run(act);
+      return act(process, services);
+    });
   }
 
   end(): void {

@@ -19,6 +19,9 @@ import type * as threadCalls from '../../../src/lib/event-loop/thread-calls.ts';
 import type * as joining from '../../../src/membership/joining/accept-join.ts';
 import type * as joinTokens from '../../../src/membership/joining/join-tokens.ts';
 import type * as members from '../../../src/membership/members.ts';
+import type * as roles from '../../../src/membership/node-roles.ts';
+import type * as removal from '../../../src/membership/removal.ts';
+import type * as workers from '../../../src/membership/workers.ts';
 import type * as keyRotation from '../../../src/rotation/key-rotation.ts';
 import type * as rotationRecord from '../../../src/rotation/record.ts';
 import type * as secrets from '../../../src/rotation/secrets-at-rest.ts';
@@ -42,7 +45,10 @@ export type Product = Pick<typeof core, 'createRaftNode' | 'decodeConfChange'> &
   Pick<typeof keyring, 'Keyring'> &
   Pick<typeof keyRotation, 'KeyRotation'> &
   Pick<typeof rotationRecord, 'followPhase'> &
-  Pick<typeof joining, 'acceptJoin'> &
+  Pick<typeof joining, 'acceptJoin' | 'grantReplica'> &
+  Pick<typeof roles, 'nodeRoles'> &
+  Pick<typeof removal, 'removeNode'> &
+  Pick<typeof workers, 'putWorker'> &
   Pick<typeof joinTokens, 'issueToken' | 'tokenSecret'> &
   Pick<typeof members, 'deleteMember'> &
   Pick<typeof replicatedStore, 'createReplicatedStore'> &
@@ -83,6 +89,9 @@ const DOORS = [
   'src/membership/joining/accept-join.ts',
   'src/membership/joining/join-tokens.ts',
   'src/membership/members.ts',
+  'src/membership/node-roles.ts',
+  'src/membership/removal.ts',
+  'src/membership/workers.ts',
   'src/store/replicated-store.ts',
   'src/store/state.ts',
 ];
