@@ -45,7 +45,7 @@ export class RoleChanges {
     const { random, checkers } = this.#components;
     if (keyring === undefined || services.consensus.levels().level < WORKERS_LEVEL) return undefined;
     if (checkers.roles.replicasMax === Infinity) {
-      checkers.roles.replicasMax = checkers.roles.replicas + 2;
+      checkers.roles.replicasMax = checkers.roles.replicas + 1;
     }
     return this[random.pick(ACTS)]({ ...services, clock, keyring }, random.pick(NAMES));
   }
@@ -54,11 +54,11 @@ export class RoleChanges {
     const { world, random, checkers } = this.#components;
     const { store, clock } = member;
     const trust = random.pick(['trusted', 'trusted', 'untrusted'] as const);
-    const tokenId = this.#tokens[trust] ?? '';
+    let tokenId = this.#tokens[trust] ?? '';
     if (!world.product.tokenSecret(store, clock, tokenId)) {
       const role = trust === 'untrusted' ? 'worker' : undefined;
-      this.#tokens[trust] = (await world.product.issueToken(store, clock, TOKEN_SECONDS, role)).id;
-      return undefined;
+      tokenId = (await world.product.issueToken(store, clock, TOKEN_SECONDS, role)).id;
+      this.#tokens[trust] = tokenId;
     }
     const peer = `${EDGE[trust]}${++this.#machines}`;
     const grant = await world.product.acceptJoin(
