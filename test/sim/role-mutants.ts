@@ -8,9 +8,17 @@ const mutant = (
 ): Mutant => ({ name, edits: [{ file: `src/membership/${file}`, find, replace }] });
 
 export const roleMutants: readonly Mutant[] = [
-  mutant('an untrusted worker is promoted', ['node-roles.ts', 'trusted !== true', 'trusted === undefined']),
+  mutant('an untrusted worker is promoted', [
+    'node-roles.ts',
+    'trusted !== true',
+    'trusted === undefined',
+  ]),
   mutant('a rotation overlooks a promotion', ['node-roles.ts', ', recordJoin(record.peer)]', ']']),
-  mutant("a promotion keeps the worker's record", ['node-roles.ts', "{ op: 'delete', key } as const, ", '']),
+  mutant("a promotion keeps the worker's record", [
+    'node-roles.ts',
+    "{ op: 'delete', key } as const, ",
+    '',
+  ]),
   mutant('two joins take the last place of a replica', [
     'joining/accept-join.ts',
     'checks.push(checkUnchanged(NEWEST_JOIN_KEY, store.get(NEWEST_JOIN_KEY)));',

@@ -6,9 +6,9 @@
 import { OUR_LEVELS, WORKERS_LEVEL } from '../../../src/consensus/versions.ts';
 import { stageOf } from '../../../src/encryption/key-set.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
+import type { Random } from '../../../src/lib/random.ts';
 import type { JoinGrant } from '../../../src/membership/joining/join-grant.ts';
 import { workerOfNode } from '../../../src/membership/worker-records.ts';
-import type { Random } from '../../../src/lib/random.ts';
 import type { Checkers } from '../checkers/checkers.ts';
 import { EDGE } from '../checkers/roles.ts';
 import type { Process, Services } from '../machine/process.ts';
@@ -29,7 +29,11 @@ const NAMES = ['east', 'west', 'north'];
 const TOKEN_SECONDS = 3_600;
 const ACTS = ['join', 'join', 'join', 'announce', 'promote', 'remove'] as const;
 /** Edge machines have neither a Node nor pods. */
-const NO_OBJECTS = { get: async () => ({}), list: async () => ({ items: [] }), delete: async () => {} };
+const NO_OBJECTS = {
+  get: async () => ({}),
+  list: async () => ({ items: [] }),
+  delete: async () => {},
+};
 
 export class RoleChanges {
   readonly #components: Components;
@@ -43,7 +47,8 @@ export class RoleChanges {
   /** Does one thing through this member. Resolves with its name, if it had an effect. */
   async act({ clock, keyring }: Process, services: Services): Promise<string | undefined> {
     const { random, checkers } = this.#components;
-    if (keyring === undefined || services.consensus.levels().level < WORKERS_LEVEL) return undefined;
+    if (keyring === undefined || services.consensus.levels().level < WORKERS_LEVEL)
+      return undefined;
     if (checkers.roles.replicasMax === Infinity) {
       checkers.roles.replicasMax = checkers.roles.replicas + 1;
     }
@@ -81,7 +86,9 @@ export class RoleChanges {
     const known = workerOfNode(store, node);
     if (known === undefined) return undefined;
     const record = { ...known, ...this.#place() };
-    const { kind } = await this.#components.world.product.putWorker(store, record, { mustExist: true });
+    const { kind } = await this.#components.world.product.putWorker(store, record, {
+      mustExist: true,
+    });
     return kind === 'written' ? 'worker moved' : undefined;
   }
 
