@@ -13,8 +13,8 @@ const LEVEL_DEADLINE_MS = 180_000;
 /** Returns the join token for `newcomer`. */
 export function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
   const { nodes, workers = 0 } = lab.state;
-  const isWorker = lab.plan.hosts.indexOf(newcomer) >= nodes - workers;
-  return isWorker ? workerToken(lab) : askForToken(lab, '/tokens');
+  const position = lab.plan.hosts.findIndex(({ name }) => name === newcomer.name);
+  return position >= nodes - workers ? workerToken(lab) : askForToken(lab, '/tokens');
 }
 
 /** Returns a token for untrusted workers, which a new cluster issues once it has raised its level. */
