@@ -14,13 +14,12 @@ import type {
   Message,
   NodeId,
   RaftStatus,
-  SnapshotMeta,
   Term,
 } from '../../raft/types.ts';
 import { abortableWait, abortError } from '../lib/async.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { PeerEvent } from '../mesh/types.ts';
-import { LeaseClock, Ticker } from './clocks.ts';
+import { LeaseClock } from './clocks.ts';
 import { ConsensusMetrics } from './consensus-metrics.ts';
 import type { ConsensusComponents } from './consensus-options.ts';
 import { type ConsensusOptions, type Timing, timingOf } from './consensus-options.ts';
@@ -32,17 +31,17 @@ import { Forwarder, PROPOSE_METHOD, serveProposals } from './forwarding.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
 import { LevelKeeper, type LevelReport } from './level-keeper.ts';
-import { atLevel, lostDataError } from './open-state.ts';
+import { lostDataError } from './open-state.ts';
+import { Pace } from './pace.ts';
 import { ProposalRouter } from './proposal-router.ts';
 import { type LocalOutcome, Proposals } from './proposals.ts';
 import { QuorumProbe } from './quorum-probe.ts';
 import { diskSilence, ReadBarrier } from './read-barrier.ts';
 import { SilenceNotice } from './silence-notice.ts';
-import type { SnapshotVerdict } from './snapshot/receiver.ts';
-import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
-import { SnapshotTransfer } from './snapshot/transfer.ts';
+import type { Snapshotter } from './snapshot/snapshotter.ts';
+import type { SnapshotTransfer } from './snapshot/transfer.ts';
+import { createSnapshotParts } from './snapshot-parts.ts';
 import type { OldestStored } from './storage.ts';
-import { ticksToDefer } from './tick-plan.ts';
 import { Transport } from './transport.ts';
 import {
   type ConsensusMember,
@@ -53,12 +52,10 @@ import {
   STATUS_METHOD,
 } from './types.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
-import { FIRST_LEVELS, OUR_LEVELS, QUIET_LEVEL, REMEMBERING_LEVEL } from './versions.ts';
+import { OUR_LEVELS, QUIET_LEVEL, REMEMBERING_LEVEL } from './versions.ts';
 
 const READ_DEADLINE_MS = 5_000;
 const RAISE_AFTER_MS = 30_000;
-/** Interval of heartbeats to an idle learner. */
-const LEARNER_HEARTBEAT_MS = 30_000;
 
 type MemberComponents = ConsensusComponents & { readonly stateMachine: VersionedMachine };
 
@@ -82,15 +79,10 @@ export class Member implements ConsensusMember {
   readonly #levels: LevelKeeper;
   readonly #quorumProbe: QuorumProbe;
   readonly #control: Control;
-  readonly #ticker: Ticker;
+  readonly #pace: Pace;
   readonly #metrics: ConsensusMetrics;
-  readonly #timing: Timing;
   readonly #silenceNotice: SilenceNotice;
   #status: RaftStatus;
-  /** The applied index at the last tick, and whether a leader was heard since. */
-  #lastTick = { applied: 0, heardLeader: false };
-  /** The status whose roles were passed on; undefined below QUIET_LEVEL. */
-  #rolesOf: RaftStatus | undefined;
   #stopped = false;
   #forgetPeers: () => void = () => {};
   #notifyStatus: () => void = () => {};
@@ -112,7 +104,6 @@ export class Member implements ConsensusMember {
     this.#leadership = new Leadership(logger);
     this.#causes = new ElectionCauses(clock);
     const timing = timingOf(options);
-    this.#timing = timing;
     this.#silenceNotice = new SilenceNotice(mesh);
     this.#engine = this.#createEngine(snapshotIndex, timing);
     this.#transport = new Transport(
@@ -123,8 +114,21 @@ export class Member implements ConsensusMember {
       },
       options.transport,
     );
-    this.#transfer = this.#createSnapshotTransfer();
-    this.#snapshotter = this.#createSnapshotter(snapshotIndex);
+    const use = (action: (core: RaftNode) => void) => this.#whileRunning(action);
+    const { transfer, snapshotter } = createSnapshotParts(
+      {
+        ...components,
+        raft,
+        engine: this.#engine,
+        use,
+        step: (message) => this.#step(message),
+        onFatal: (error) => this.#onFatal(error),
+      },
+      snapshotIndex,
+      options,
+    );
+    this.#transfer = transfer;
+    this.#snapshotter = snapshotter;
     this.#snapshotter.begin(initial.retained?.entries ?? []);
     const append = (data: readonly Uint8Array[]) => this.#append(data);
     this.#proposals = new Proposals(append, clock, options.proposals);
@@ -163,7 +167,18 @@ export class Member implements ConsensusMember {
       quorumProbe: this.#quorumProbe,
       changeContext,
     });
-    this.#ticker = this.#createTicker(timing);
+    this.#pace = new Pace(
+      {
+        ...components,
+        raft,
+        status: () => this.#status,
+        pending: () =>
+          this.#proposals.pending > 0 || this.#barrier.busy || this.#engine.writeAgeMs > 0,
+        tick: (count) => this.#tick(count),
+        onLate: (lateMs) => this.#duties.electionTimeout.late(lateMs),
+      },
+      timing,
+    );
     this.#duties = new LeaderDuties(
       {
         clock,
@@ -172,7 +187,7 @@ export class Member implements ConsensusMember {
         machine: stateMachine,
         quorumProbe: this.#quorumProbe,
         changeContext,
-        use: (action) => this.#whileRunning(action),
+        use,
       },
       timing,
       options.membership,
@@ -199,56 +214,6 @@ export class Member implements ConsensusMember {
       onStatus: (status) => this.#onStatus(status),
       onFatal: (error) => this.#onFatal(error),
     });
-  }
-
-  #createSnapshotTransfer(): SnapshotTransfer {
-    return new SnapshotTransfer(
-      this.#components,
-      {
-        onSent: (node, ok) => this.#whileRunning((core) => core.reportSnapshot(node, ok)),
-        onReceived: (message) => this.#step(message),
-        verdict: (meta) => this.#checkSnapshot(meta),
-        progressOf: (node) => this.#raft.status().progress.find((one) => one.node === node),
-        lastIndex: () => this.#raft.status().lastIndex,
-      },
-      this.#options.snapshotTransfer,
-    );
-  }
-
-  #createSnapshotter(snapshotIndex: LogIndex): Snapshotter {
-    const { storage, stateMachine, clock, logger } = this.#components;
-    return new Snapshotter(
-      {
-        storage,
-        machine: stateMachine,
-        clock,
-        logger,
-        lowestMatchIndex: () => lowestMatchIndex(this.#raft.status()),
-        applied: () => (this.#engine.installing ? undefined : this.#engine.applied),
-        whenSettled: (action) => this.#engine.whenSettled(action),
-        metaAt: (index) => atLevel(this.#raft.snapshotMeta(index), stateMachine.level),
-        retain: () => this.#transfer.oldestNeeded,
-        compact: (meta, keepFrom) => this.#whileRunning((core) => core.compact(meta, keepFrom)),
-        onFatal: (error) => this.#onFatal(error),
-      },
-      snapshotIndex,
-      this.#options.snapshots,
-    );
-  }
-
-  #createTicker({ tickMs }: Timing): Ticker {
-    const { clock, logger } = this.#components;
-    return new Ticker(
-      clock,
-      (count) => this.#tick(count),
-      () => this.#status.role !== 'leader',
-      {
-        tickMs,
-        onLate: (lateMs) => this.#duties.electionTimeout.late(lateMs),
-        // loop-watch.ts warns of it, with its cause and at a limited rate.
-        onStall: (lateMs) => logger.debug({ lateMs: Math.round(lateMs) }, 'a tick came late'),
-      },
-    );
   }
 
   #createLevelKeeper(): LevelKeeper {
@@ -280,7 +245,7 @@ export class Member implements ConsensusMember {
     mesh.serve(STATUS_METHOD, () => Promise.resolve(this.status()));
     this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
     this.#levels.start();
-    this.#ticker.start();
+    this.#pace.start();
     this.#engine.wake();
     const { voters } = this.#status.confState;
     // A sole voter needs no answer from peers.
@@ -364,7 +329,7 @@ export class Member implements ConsensusMember {
   /** Stops everything that can stop at once. */
   #stopParts(): void {
     this.#stopped = true;
-    this.#ticker.stop();
+    this.#pace.stop();
     this.#fastCampaign.stop();
     this.#router.stop();
     this.#forgetPeers();
@@ -381,9 +346,9 @@ export class Member implements ConsensusMember {
 
   #step(message: Message): void {
     const { role, term, confState } = this.#status;
-    if (role !== 'leader' || message.term > term) this.#ticker.catchUp();
+    if (role !== 'leader' || message.term > term) this.#pace.catchUp();
     if ((message.type === 'heartbeat' || message.type === 'append') && message.term >= term) {
-      this.#lastTick.heardLeader = true;
+      this.#pace.heardLeader();
       // The pauses between a learner's heartbeats are no lateness.
       if (!isVoter(confState, this.nodeId)) this.#duties.electionTimeout.forget(message.from);
     }
@@ -413,16 +378,6 @@ export class Member implements ConsensusMember {
     this.#duties.sent(message);
     if (message.type === 'snapshot') this.#transfer.send(message);
     else this.#transport.send(message);
-  }
-
-  #checkSnapshot(meta: SnapshotMeta): SnapshotVerdict {
-    if (!this.#engine.running || this.#engine.installing) return 'busy';
-    const fault = this.#components.stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
-    if (fault !== undefined) {
-      this.#onFatal(fault);
-      return 'busy';
-    }
-    return meta.index > this.#engine.applied ? 'wanted' : 'known';
   }
 
   #append(data: readonly Uint8Array[]): ReturnType<RaftNode['propose']> {
@@ -469,34 +424,12 @@ export class Member implements ConsensusMember {
     this.#metrics.observe(status, this.#proposals.pending);
     if (changed.leader || was.role !== status.role || was.term !== status.term)
       this.#notifyStatus();
-    this.#followRoles(status);
-    this.#planTicks(status);
-  }
-
-  #followRoles(status: RaftStatus): void {
-    const { stateMachine, onRoles } = this.#components;
-    const { leader, confState } = status;
-    const was = this.#rolesOf;
-    if (stateMachine.level < QUIET_LEVEL) return;
-    if (was?.confState === confState && was.leader === leader) return;
-    this.#rolesOf = status;
-    const { tickMs, heartbeatTicks } = this.#timing;
-    this.#raft.restLearners(Math.floor(LEARNER_HEARTBEAT_MS / (tickMs * heartbeatTicks)));
-    onRoles?.({ leader, voters: [...new Set([...confState.voters, ...confState.votersOutgoing])] });
-  }
-
-  #planTicks(status: RaftStatus): void {
-    const { applied, heardLeader } = this.#lastTick;
-    const pending =
-      this.#proposals.pending > 0 || this.#barrier.busy || this.#engine.writeAgeMs > 0;
-    const busy = pending || applied !== status.applied;
-    this.#ticker.defer(ticksToDefer({ status, busy, heardLeader }, this.#timing));
+    this.#pace.observe(status);
   }
 
   #tick(count: number): void {
     // Before the core's tick, whose quorum check marks all peers inactive for a round trip.
     this.#notifyStatus();
-    this.#lastTick = { applied: this.#status.applied, heardLeader: false };
     this.#duties.tick();
     this.#whileRunning((core) => {
       for (let left = count; left > 0; left--) core.tick();
@@ -508,7 +441,7 @@ export class Member implements ConsensusMember {
   }
 
   #onPeer(event: PeerEvent): void {
-    if (this.#status.role !== 'leader') this.#ticker.catchUp();
+    if (this.#status.role !== 'leader') this.#pace.catchUp();
     if (event.kind === 'connected') this.#levels.connected(event.peer);
     else {
       this.#levels.disconnected(event.peer);

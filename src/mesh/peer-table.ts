@@ -1,69 +1,36 @@
 /**
- * Keeps one working connection with every member: dials with backoff, chooses between simultaneous
- * connections, sets the pace at which each is watched, and reports peers as connected or not. A peer
- * on demand is dialled only for a request or a stream, and its link is closed when it is not used.
+ * Keeps one working connection with every member: chooses between simultaneous connections, sets
+ * the pace at which each is watched, and reports peers as connected or not. A peer on demand is
+ * dialled only for a request or a stream, and its link is closed when it is not used.
  */
 
-import type { Connection, Libp2p } from '@libp2p/interface';
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { abortError } from '../lib/async.ts';
-import { backoffMs } from '../lib/backoff.ts';
-import type { Clock, Timer } from '../lib/clock.ts';
+import type { Connection } from '@libp2p/interface';
+import type { Timer } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
-import type { Logger } from '../lib/logger.ts';
-import type { Random } from '../lib/random.ts';
+import { Dialler, type DiallerOptions } from './dialler.ts';
 import type { Introduction, Refusal } from './introduction.ts';
-import type { MeshLimits } from './limits.ts';
 import { chooseLink, type Hello, Link } from './link.ts';
 import { decideLinkPace, type Roles } from './link-pace.ts';
-import type { MeshMetrics } from './mesh-metrics.ts';
 import type { OnDemandPeer } from './on-demand.ts';
+import { addressesOf, type Entry, newEntry } from './peer-entry.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 
-export type PeerTableOptions = {
-  readonly self: PeerId;
-  readonly host: Libp2p;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly limits: MeshLimits;
+export type PeerTableOptions = DiallerOptions & {
   /** Identifies this start of the process. */
   readonly incarnation: string;
   /** True if this node pays for its traffic. */
   readonly metered: boolean;
   /** Returns the current introduction: our start, and the checks of others'. */
   readonly introduction: () => Introduction;
-  readonly metrics: MeshMetrics;
   /** The link in use with a peer changed; undefined if none is left. */
   readonly onActive: (peer: PeerId, link: Link | undefined, previous: Link | undefined) => void;
   /** The link with a peer on demand is closed because the peer fell silent. */
   readonly onSilence: (peer: PeerId, silentMs: number) => void;
 };
 
-type Entry = {
-  readonly peer: PeerId;
-  /** The role of a peer on demand; undefined for a member. */
-  readonly onDemand: OnDemandPeer['role'] | undefined;
-  /** Addresses from the replicated state. */
-  hints: readonly string[];
-  /** Addresses from the peer's last hello message. */
-  learned: readonly string[];
-  /** Addresses from the peer's newest signed record. */
-  signed: readonly string[];
-  /** From the peer's last hello message. */
-  metered: boolean;
-  readonly links: Set<Link>;
-  active: Link | undefined;
-  dialling: Promise<void> | undefined;
-  attempt: number;
-  redial: Timer | undefined;
-  lastFailure: SkeinError | undefined;
-  /** Until then callers get the last failure instead of another dial. */
-  nextDialMs: number;
-};
-
 export class PeerTable {
   readonly #options: PeerTableOptions;
+  readonly #dialler: Dialler;
   /** The members. */
   readonly #entries = new Map<PeerId, Entry>();
   readonly #onDemand = new Map<PeerId, Entry>();
@@ -78,6 +45,10 @@ export class PeerTable {
 
   constructor(options: PeerTableOptions) {
     this.#options = options;
+    this.#dialler = new Dialler(options, {
+      isMember: (entry) => !this.#stopped && this.#entries.get(entry.peer) === entry,
+      linkOf: (connection) => this.linkOf(connection),
+    });
   }
 
   /** Updates the set of members: dials new ones, closes the connections of former ones. */
@@ -91,8 +62,7 @@ export class PeerTable {
       if (entry === undefined) this.#addMember(peer, hints);
       else if (hints.join() !== entry.hints.join()) {
         entry.hints = hints;
-        entry.attempt = 0;
-        if (entry.active === undefined) this.#scheduleDial(entry, 0);
+        this.#dialler.relocated(entry);
       }
     }
     for (const link of this.#links()) link.adaptPace();
@@ -126,8 +96,7 @@ export class PeerTable {
     const entry = this.#entries.get(peer);
     if (entry === undefined) return;
     entry.signed = addresses;
-    entry.attempt = 0;
-    if (entry.active === undefined) this.#scheduleDial(entry, 0);
+    this.#dialler.relocated(entry);
   }
 
   /** Takes over a new connection with an admitted peer. */
@@ -182,20 +151,7 @@ export class PeerTable {
     if (entry === undefined) {
       throw new SkeinError('not-admitted', `${peer} is no member of this cluster`);
     }
-    if (entry.active !== undefined) return entry.active;
-    const { clock } = this.#options;
-    if (
-      entry.dialling === undefined &&
-      entry.lastFailure &&
-      clock.monotonicMs() < entry.nextDialMs
-    ) {
-      throw entry.lastFailure;
-    }
-    const dialled = this.#dial(entry);
-    await waitFor(dialled, clock, options, `connecting to ${peer}`);
-    const link = entry.active;
-    if (link === undefined) throw entry.lastFailure ?? unreachable(peer, 'the connection broke');
-    return link;
+    return entry.active ?? (await this.#dialler.connect(entry, options));
   }
 
   peers(): readonly PeerInfo[] {
@@ -203,7 +159,7 @@ export class PeerTable {
       peer: entry.peer,
       connected: entry.active !== undefined,
       ...(entry.metered && { metered: true }),
-      addresses: [...new Set([...entry.signed, ...entry.hints, ...entry.learned])],
+      addresses: addressesOf(entry),
     }));
   }
 
@@ -242,21 +198,13 @@ export class PeerTable {
     this.updateOnDemand(peer, undefined);
     const entry = newEntry(peer, hints, undefined);
     this.#entries.set(peer, entry);
-    this.#scheduleDial(entry, this.#deferMs(peer));
+    this.#dialler.added(entry);
   }
 
   #remove(entry: Entry): void {
     entry.redial?.cancel();
     (entry.onDemand === undefined ? this.#entries : this.#onDemand).delete(entry.peer);
     for (const link of [...entry.links]) link.close('the peer is no member any more');
-  }
-
-  /**
-   * The member with the lower id dials first, so that two nodes rarely dial each other at the same
-   * time.
-   */
-  #deferMs(peer: PeerId): number {
-    return this.#options.self < peer ? 0 : this.#options.limits.dialDeferMs;
   }
 
   #hello(sequence: number): Hello {
@@ -288,62 +236,8 @@ export class PeerTable {
     return { kind: 'in-use', detail };
   }
 
-  #scheduleDial(entry: Entry, delayMs: number): void {
-    entry.redial?.cancel();
-    if (this.#stopped || this.#entries.get(entry.peer) !== entry) return;
-    entry.redial = this.#options.clock.after(delayMs, () => {
-      entry.redial = undefined;
-      if (entry.active === undefined) void this.#dial(entry).catch(() => {});
-    });
-  }
-
-  #dial(entry: Entry): Promise<void> {
-    entry.dialling ??= this.#tryDial(entry).finally(() => {
-      entry.dialling = undefined;
-      if (entry.active === undefined && entry.redial === undefined) {
-        this.#scheduleDial(entry, this.#backoffMs(entry));
-      }
-    });
-    return entry.dialling;
-  }
-
-  async #tryDial(entry: Entry): Promise<void> {
-    const { host, clock, limits, log } = this.#options;
-    try {
-      const waiting = [...entry.links].find((link) => !link.up && !link.dialledByUs);
-      if (waiting !== undefined) {
-        await waiting.ready.catch(() => {});
-        if (entry.active !== undefined) return;
-      }
-      const known = dialable(entry.peer, [...entry.signed, ...entry.hints, ...entry.learned]);
-      if (known.length === 0) throw new Error('no address is known');
-      const addresses = rotated(known, entry.attempt);
-      const connection = await host.dial(addresses, { signal: AbortSignal.timeout(limits.dialMs) });
-      const link = this.linkOf(connection);
-      if (link === undefined) throw new Error('the connection closed at once');
-      await link.ready;
-      entry.lastFailure = undefined;
-    } catch (cause) {
-      if (entry.active !== undefined) return;
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      entry.lastFailure = unreachable(entry.peer, reason, cause);
-      this.#options.metrics.dialFailed();
-      entry.nextDialMs = clock.monotonicMs() + limits.redialInitialMs;
-      log.debug({ peer: entry.peer, attempt: entry.attempt, reason }, 'a dial failed');
-      throw entry.lastFailure;
-    }
-  }
-
-  #backoffMs(entry: Entry): number {
-    const { random, limits } = this.#options;
-    const { redialInitialMs: initialMs, redialMaxMs: maxMs } = limits;
-    return backoffMs(entry.attempt++, random, { initialMs, maxMs });
-  }
-
   #onUp(entry: Entry, link: Link): void {
-    entry.attempt = 0;
-    entry.redial?.cancel();
-    entry.redial = undefined;
+    this.#dialler.connected(entry);
     entry.learned = link.remote?.addresses ?? [];
     entry.metered = link.remote?.metered === true;
     // Links of an earlier incarnation lead to a process that has ended.
@@ -369,9 +263,7 @@ export class PeerTable {
     }
     if (entry.active === undefined && link.silentMs !== undefined)
       this.#spreadSuspicion(entry.peer);
-    if (entry.active === undefined && entry.redial === undefined && entry.dialling === undefined) {
-      this.#scheduleDial(entry, this.#deferMs(entry.peer) + this.#backoffMs(entry));
-    }
+    this.#dialler.disconnected(entry);
   }
 
   /**
@@ -457,78 +349,4 @@ export class PeerTable {
       }
     });
   }
-}
-
-function newEntry(peer: PeerId, hints: readonly string[], onDemand: Entry['onDemand']): Entry {
-  return {
-    peer,
-    onDemand,
-    hints,
-    learned: [],
-    signed: [],
-    metered: false,
-    links: new Set(),
-    active: undefined,
-    dialling: undefined,
-    attempt: 0,
-    redial: undefined,
-    lastFailure: undefined,
-    nextDialMs: 0,
-  };
-}
-
-function unreachable(peer: PeerId, reason: string, cause?: unknown): SkeinError {
-  return new SkeinError('peer-unreachable', `cannot reach ${peer}: ${reason}`, {
-    cause,
-    retryable: true,
-  });
-}
-
-/** Parses addresses to multiaddrs that end with the peer's id; leaves out invalid ones. */
-function dialable(peer: PeerId, addresses: readonly string[]): Multiaddr[] {
-  const unique = new Map<string, Multiaddr>();
-  for (const address of addresses) {
-    const bare = address.replace(/\/p2p\/[^/]+$/, '');
-    try {
-      unique.set(bare, multiaddr(`${bare}/p2p/${peer}`));
-    } catch {
-      // Skip an invalid address; the others may be valid.
-    }
-  }
-  return [...unique.values()];
-}
-
-/**
- * Rotates the addresses per attempt: one dial tries them in turn and has no time for many dead
- * ones. The first attempt begins with the best.
- */
-function rotated<T>(items: readonly T[], attempt: number): T[] {
-  const start = attempt % items.length;
-  return [...items.slice(start), ...items.slice(0, start)];
-}
-
-/** Waits for `work` until the caller's deadline; the work itself continues for others. */
-function waitFor(
-  work: Promise<void>,
-  clock: Clock,
-  options: RequestOptions,
-  what: string,
-): Promise<void> {
-  const { deadlineMs, signal } = options;
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) return reject(abortError(signal));
-    const onAbort = () => signal && reject(abortError(signal));
-    signal?.addEventListener('abort', onAbort, { once: true });
-    const timer = clock.after(deadlineMs, () =>
-      reject(
-        new SkeinError('deadline-exceeded', `${what} took longer than ${deadlineMs} ms`, {
-          retryable: true,
-        }),
-      ),
-    );
-    work.then(resolve, reject).finally(() => {
-      timer.cancel();
-      signal?.removeEventListener('abort', onAbort);
-    });
-  });
 }

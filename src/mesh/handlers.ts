@@ -1,0 +1,180 @@
+/** The handlers of a node's protocols and request methods, and which admitted peer may use them. */
+
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import { abortError, withDeadline } from '../lib/async.ts';
+import type { Clock } from '../lib/clock.ts';
+import { decode, encode } from '../lib/codec.ts';
+import { SkeinError, toOperational } from '../lib/errors.ts';
+import type { Logger } from '../lib/logger.ts';
+import type { MeshLimits } from './limits.ts';
+import { CONTROL_PROTOCOL, type Link, RPC_PROTOCOL } from './link.ts';
+import { isOpenToWorkers } from './on-demand.ts';
+import type { PeerTable } from './peer-table.ts';
+import { serveRequests } from './rpc-server.ts';
+import type {
+  MeshStream,
+  PeerId,
+  RequestHandler,
+  RequestOptions,
+  StreamHandler,
+  StreamOptions,
+} from './types.ts';
+
+type Components = {
+  readonly self: PeerId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly limits: MeshLimits;
+  /** Returns the parts of the running mesh; throws once it has stopped. */
+  readonly running: () => {
+    readonly host: Libp2p;
+    readonly table: Pick<PeerTable, 'linkOf' | 'onDemandRole'>;
+  };
+  /** Returns true if it answers this hello message of a peer that is not admitted. */
+  readonly answerHello: (stream: Stream, connection: Connection) => boolean;
+};
+
+export class Handlers {
+  readonly #components: Components;
+  readonly #limits: MeshLimits;
+  readonly #log: Logger;
+  readonly #requestHandlers = new Map<string, RequestHandler>();
+  readonly #protocols = new Set<string>();
+
+  constructor(components: Components) {
+    this.#components = components;
+    this.#limits = components.limits;
+    this.#log = components.log;
+  }
+
+  /** Registers the mesh's own protocols. */
+  async start(): Promise<void> {
+    await this.#register(CONTROL_PROTOCOL, (stream, link) => link.acceptControl(stream));
+    await this.#register(RPC_PROTOCOL, (stream, link) => this.#serveRequests(stream, link));
+  }
+
+  /** See `Mesh.handle`. */
+  handle(protocol: string, handler: StreamHandler, options: StreamOptions = {}): void {
+    if (this.#protocols.has(protocol)) throw new Error(`${protocol} has a handler already`);
+    const { frameBytesMax = this.#limits.frameBytesMax } = options;
+    this.#register(protocol, (stream, link) => {
+      void runHandler(link.frame(stream, frameBytesMax), handler, this.#log);
+    }).catch((error: unknown) => this.#log.error({ protocol, error }, 'cannot serve a protocol'));
+  }
+
+  /** See `Mesh.serve`. */
+  serve(method: string, handler: RequestHandler): void {
+    if (this.#requestHandlers.has(method)) throw new Error(`${method} has a handler already`);
+    this.#requestHandlers.set(method, handler);
+  }
+
+  /** Requests to ourselves are encoded as well, so that no caller relies on shared objects. */
+  requestSelf(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
+    const handler = this.#requestHandlers.get(method);
+    if (handler === undefined) {
+      return Promise.reject(new SkeinError('remote-failed', `the peer does not serve ${method}`));
+    }
+    if (options.signal?.aborted) return Promise.reject(abortError(options.signal));
+    const work = async (signal: AbortSignal) => {
+      try {
+        return decode(encode(await handler(decode(encode(body)), this.#components.self, signal)));
+      } catch (error) {
+        throw toOperational(error, method);
+      }
+    };
+    return withDeadline(work, { ...options, clock: this.#components.clock, what: method });
+  }
+
+  /** Registers a protocol for admitted peers; for workers only if it is open to them. */
+  async #register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
+    this.#protocols.add(protocol);
+    const { host, table } = this.#components.running();
+    const isOpen = [CONTROL_PROTOCOL, RPC_PROTOCOL].includes(protocol) || isOpenToWorkers(protocol);
+    const guarded = (stream: Stream, connection: Connection) => {
+      const link = table.linkOf(connection);
+      // Before the hello message is accepted only the control protocol is allowed.
+      const early = link?.up === false && protocol !== CONTROL_PROTOCOL;
+      if (
+        !link &&
+        protocol === CONTROL_PROTOCOL &&
+        this.#components.answerHello(stream, connection)
+      )
+        return;
+      if (link === undefined || early) stream.abort(new SkeinError('not-admitted', 'members only'));
+      else if (table.onDemandRole(link.peer) !== 'worker') take(stream, link);
+      else if (!isOpen) stream.abort(closedToWorkers(protocol));
+      else if (inboundStreams(connection) <= this.#limits.workerStreamsMax) take(stream, link);
+      else stream.abort(new SkeinError('overloaded', 'this worker has too many streams'));
+    };
+    await host.handle(protocol, guarded, {
+      maxInboundStreams: this.#limits.streamsPerProtocolMax,
+      maxOutboundStreams: this.#limits.streamsPerProtocolMax,
+    });
+  }
+
+  #serveRequests(stream: Stream, link: Link): void {
+    const limits = this.#limits;
+    const role = this.#components.running().table.onDemandRole(link.peer);
+    const isWorker = role === 'worker';
+    const frameBytesMax = isWorker ? limits.workerFrameBytesMax : limits.rpcFrameBytesMax;
+    const get = (method: string): RequestHandler | undefined => {
+      if (isWorker && !isOpenToWorkers(method))
+        return () => Promise.reject(closedToWorkers(method));
+      const handler = this.#requestHandlers.get(method);
+      return handler && countedOn(link, handler, isWorker ? limits.workerRequestsMax : Infinity);
+    };
+    void serveRequests(link.frame(stream, frameBytesMax), {
+      handlers: role === undefined ? this.#requestHandlers : { get },
+      clock: this.#components.clock,
+      log: this.#log,
+      servedMax: limits.requestsServedMax,
+    });
+  }
+}
+
+/** Runs the handler of a stream; if it fails, the stream is aborted. Never rejects. */
+export async function runHandler(
+  stream: MeshStream,
+  handler: StreamHandler,
+  log: Logger,
+): Promise<void> {
+  try {
+    await handler(stream);
+  } catch (error) {
+    // An error of a broken stream is expected; any other is the handler's failure.
+    if (!stream.closed.aborted) {
+      log.error({ protocol: stream.protocol, error }, 'a stream handler failed');
+    }
+    stream.abort(toOperational(error, stream.protocol));
+  }
+}
+
+/** The error of whatever is asked of a mesh that has stopped. */
+export function stopped(): SkeinError {
+  return new SkeinError('aborted', 'the mesh has stopped');
+}
+
+const closedToWorkers = (name: string): SkeinError =>
+  new SkeinError('not-admitted', `${name} is not open to workers`);
+
+const inboundStreams = ({ streams }: Connection): number =>
+  streams.filter(({ direction }) => direction === 'inbound').length;
+
+/**
+ * A link on demand must not be closed as unused while it serves a request. The limit is the link's,
+ * since a peer chooses the number of its request streams, and the ids of its requests.
+ */
+function countedOn(link: Link, handler: RequestHandler, servedMax: number): RequestHandler {
+  return async (...request) => {
+    if (link.served >= servedMax) {
+      const text = `${link.served} requests are being served here`;
+      throw new SkeinError('overloaded', text, { retryable: true });
+    }
+    link.served++;
+    try {
+      return await handler(...request);
+    } finally {
+      link.served--;
+    }
+  };
+}

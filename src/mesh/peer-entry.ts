@@ -1,0 +1,57 @@
+/** What a node knows of one admitted peer: its addresses, its links, and the state of dialling. */
+
+import type { Timer } from '../lib/clock.ts';
+import type { SkeinError } from '../lib/errors.ts';
+import type { Link } from './link.ts';
+import type { OnDemandPeer } from './on-demand.ts';
+import type { PeerId } from './types.ts';
+
+export type Entry = {
+  readonly peer: PeerId;
+  /** The role of a peer on demand; undefined for a member. */
+  readonly onDemand: OnDemandPeer['role'] | undefined;
+  /** Addresses from the replicated state. */
+  hints: readonly string[];
+  /** Addresses from the peer's last hello message. */
+  learned: readonly string[];
+  /** Addresses from the peer's newest signed record. */
+  signed: readonly string[];
+  /** From the peer's last hello message. */
+  metered: boolean;
+  readonly links: Set<Link>;
+  active: Link | undefined;
+  dialling: Promise<void> | undefined;
+  attempt: number;
+  redial: Timer | undefined;
+  lastFailure: SkeinError | undefined;
+  /** Until then callers get the last failure instead of another dial. */
+  nextDialMs: number;
+};
+
+/** Returns the entry of a peer that has never been connected. */
+export function newEntry(
+  peer: PeerId,
+  hints: readonly string[],
+  onDemand: Entry['onDemand'],
+): Entry {
+  return {
+    peer,
+    onDemand,
+    hints,
+    learned: [],
+    signed: [],
+    metered: false,
+    links: new Set(),
+    active: undefined,
+    dialling: undefined,
+    attempt: 0,
+    redial: undefined,
+    lastFailure: undefined,
+    nextDialMs: 0,
+  };
+}
+
+/** Returns all known addresses of the peer, the most trusted first. */
+export function addressesOf({ signed, hints, learned }: Entry): string[] {
+  return [...new Set([...signed, ...hints, ...learned])];
+}
