@@ -12,9 +12,12 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { sleep } from '../lib/async.ts';
+import { backoffMs } from '../lib/backoff.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
 import { hasCode, messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
+import { entropyRandom } from '../lib/random.ts';
 import { type JoinToken, peerOf } from './join-token.ts';
 import type { JoinableMesh } from './mesh.ts';
 import type { MeshStream, PeerId, RequestOptions } from './types.ts';
@@ -32,6 +35,10 @@ export type JoinServerOptions = {
 };
 
 const NONCE_BYTES = 32;
+/** Before the members are asked again. Hundreds of machines may have been started together. */
+const AGAIN = { initialMs: 500, maxMs: 4000, jitter: 0.9 };
+/** Failures of a dial that waiting does not mend. */
+const NO_SUCH_MEMBER = /ECONNREFUSED|E(?:HOST|NET)UNREACH|does not match expected/;
 
 /** Serves the join protocol until the returned function is called. */
 export function serveJoin(mesh: JoinableMesh, options: JoinServerOptions): () => Promise<void> {
@@ -43,9 +50,10 @@ export function serveJoin(mesh: JoinableMesh, options: JoinServerOptions): () =>
 }
 
 /**
- * Requests to join from the token's members in turn, and returns the grant. The caller must check
- * that the granted CA certificate has the token's hash. Rejects with not-admitted if the token is
- * refused or a member does not know the secret, peer-unreachable if no address answers.
+ * Requests to join from the token's members in turn, and returns the grant. Members that are busy are
+ * asked again until the deadline. The caller must check that the granted CA certificate has the
+ * token's hash. Rejects with not-admitted if the token is refused or a member does not know the
+ * secret, peer-unreachable if no address answers.
  */
 export async function requestJoin(
   mesh: JoinableMesh,
@@ -53,34 +61,42 @@ export async function requestJoin(
   request: unknown,
   options: RequestOptions & { readonly clock?: Clock },
 ): Promise<unknown> {
-  const { clock = systemClock } = options;
+  const { clock = systemClock, signal } = options;
   const endMs = clock.monotonicMs() + options.deadlineMs;
-  const byPeer = Map.groupBy(token.addresses, peerOf);
-  byPeer.delete(mesh.self);
-  const failures: string[] = [];
-  let last: SkeinError | undefined;
-  for (const [peer, addresses] of byPeer) {
-    const deadlineMs = endMs - clock.monotonicMs();
-    if (deadlineMs <= 0) break;
-    try {
-      const stream = await mesh.approach(peer, addresses, JOIN_PROTOCOL, {
-        ...options,
-        deadlineMs,
-      });
-      return await ask(mesh.self, stream, token, request, { ...options, deadlineMs, clock });
-    } catch (error) {
-      // Another member may succeed after a retryable error; any other refusal is the cluster's
-      // answer.
-      if (!(error instanceof SkeinError) || !error.retryable) throw error;
-      last = error;
-      failures.push(`${peer}: ${messageOf(error)}`);
+  const leftMs = () => endMs - clock.monotonicMs();
+  const members = Map.groupBy(token.addresses, peerOf);
+  members.delete(mesh.self);
+  const failures = new Map<PeerId, SkeinError>();
+  for (let round = 0; ; round++) {
+    for (const [peer, addresses] of members) {
+      const limits = { ...options, deadlineMs: leftMs(), clock };
+      if (limits.deadlineMs <= 0) break;
+      try {
+        const stream = await mesh.approach(peer, addresses, JOIN_PROTOCOL, limits);
+        return await ask(mesh.self, stream, token, request, limits);
+      } catch (error) {
+        // Another member may succeed after a retryable error; any other is the cluster's answer.
+        if (!(error instanceof SkeinError) || !error.retryable) throw error;
+        // The deadline may have cut this attempt short; an earlier one says more.
+        if (leftMs() > 0 || !failures.has(peer)) failures.set(peer, error);
+      }
     }
+    const waitMs = backoffMs(round, entropyRandom(), AGAIN);
+    if (waitMs >= leftMs() || ![...failures.values()].some(mayBeBusy)) throw joinFailure(failures);
+    await sleep(waitMs, clock, signal);
   }
-  if (last !== undefined && !hasCode(last, 'peer-unreachable')) throw last;
-  const tried = failures.length === 0 ? 'the token names no other machine' : failures.join('; ');
-  throw new SkeinError('peer-unreachable', `no member of the cluster answered: ${tried}`, {
-    retryable: true,
-  });
+}
+
+/** A member that takes no more handshakes or non-members closes the connection, or leaves it waiting. */
+const mayBeBusy = (error: SkeinError): boolean =>
+  hasCode(error, 'peer-unreachable') && !NO_SUCH_MEMBER.test(error.message);
+
+function joinFailure(failures: ReadonlyMap<PeerId, SkeinError>): SkeinError {
+  const last = [...failures.values()].at(-1);
+  if (last !== undefined && !hasCode(last, 'peer-unreachable')) return last;
+  const tried = [...failures].map(([peer, { message }]) => `${peer}: ${message}`).join('; ');
+  const text = `no member of the cluster answered: ${tried || 'the token names no other machine'}`;
+  return new SkeinError('peer-unreachable', text, { retryable: true });
 }
 
 async function receive(

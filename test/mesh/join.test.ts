@@ -146,3 +146,15 @@ t.test('join: an error of accept reaches the newcomer', async (t) => {
     retryable: true,
   });
 });
+
+t.test('join: more newcomers at once than a member takes all get their grant', async (t) => {
+  const member = await startNode(t, { limits: { nonMembersMax: 1 } });
+  const newcomers = await Promise.all([startNode(t), startNode(t), startNode(t)]);
+  const token = tokenFor([member]);
+  serveJoin(member, { verify: () => token.secret, accept: async (_, from) => from });
+  const join = (one: JoinableMesh) => requestJoin(one, token, {}, { deadlineMs: 30_000 });
+  t.strictSame(
+    await Promise.all(newcomers.map(join)),
+    newcomers.map(({ self }) => self),
+  );
+});
