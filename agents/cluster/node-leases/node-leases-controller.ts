@@ -1,6 +1,6 @@
 /** Renews the Leases of all nodes that the leader hears, in the rounds in which they have a reader. */
 
-import { runReconciler } from '../../../src/client/reconciler.ts';
+import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { isHeard, LEASE_NAMESPACE, periodMsOf, renewedLease, roundStartMs } from './rounds.ts';
@@ -19,20 +19,20 @@ export type NodeLeasesOptions = {
 };
 
 const NAME = 'node-leases';
-const ALL = 'all';
-const all = () => [ALL];
+/** The key of the rounds; no Node has this name. */
+const ROUNDS = '/rounds';
 
 /** Creates the controller of node Leases. */
 export function createNodeLeasesController(deps: ControllerDeps, options: NodeLeasesOptions) {
   const { leaseDurationSeconds, requests } = options;
   return controller(deps, { name: NAME, component: 'node-controller' }, (context) => {
     const mutex = new KeyedMutex();
-    const renew = async () => {
-      const release = await mutex.take(ALL, context.signal);
-      return renewDue(context, leaseDurationSeconds).finally(release);
+    const renew = async (only?: string) => {
+      const release = await mutex.take(ROUNDS, context.signal);
+      return renewDue(context, leaseDurationSeconds, only).finally(release);
     };
-    requests.answer(renew, context.signal);
-    return runReconciler({
+    requests.answer(() => renew(), context.signal);
+    const reconciler = runReconciler({
       ...context,
       name: NAME,
       concurrency: 1,
@@ -41,27 +41,40 @@ export function createNodeLeasesController(deps: ControllerDeps, options: NodeLe
       watches: [
         {
           kind: 'Node',
-          keys: all,
+          keys: OWN_KEY,
           filter: (event) =>
             event.type !== 'modified' || isHeard(event.previous) !== isHeard(event.object),
         },
-        { kind: 'Lease', keys: all, since: 'now', filter: ({ type }) => type === 'deleted' },
+        {
+          kind: 'Lease',
+          keys: ({ metadata }) => (metadata.namespace === LEASE_NAMESPACE ? [metadata.name] : []),
+          since: 'now',
+          filter: ({ type }) => type === 'deleted',
+        },
       ],
-      reconcile: async () => {
-        const afterMs = await renew();
-        return requests.areSent() ? { kind: 'done' } : { kind: 'again', afterMs };
+      async reconcile(key) {
+        if (key !== ROUNDS) await renew(key);
+        else if (!requests.areSent()) return { kind: 'again', afterMs: await renew() };
+        return { kind: 'done' };
       },
-    }).stopped;
+    });
+    reconciler.add(ROUNDS);
+    return reconciler.stopped;
   });
 }
 
-/** Resolves with the time until the next round. */
-async function renewDue(context: ControllerContext, leaseDurationSeconds: number): Promise<number> {
+/** Renews the Leases of all nodes, or of `only` one. Resolves with the time until the next round. */
+async function renewDue(
+  context: ControllerContext,
+  leaseDurationSeconds: number,
+  only: string | undefined,
+): Promise<number> {
   const { client, clock, signal } = context;
   const [nodes, leases] = [client.informer('Node'), client.informer('Lease')];
   await Promise.all([nodes.whenSynced(signal), leases.whenSynced(signal)]);
   const round = { nowMs: clock.nowMs(), leaseDurationSeconds };
-  const writes = nodes.list().map((node) => {
+  const chosen = only === undefined ? nodes.list() : [nodes.get({ name: only }) ?? []].flat();
+  const writes = chosen.map((node) => {
     const present = leases.get({ namespace: LEASE_NAMESPACE, name: node.metadata.name });
     const lease = renewedLease(node, present, round);
     return lease && (present ? client.update('Lease', lease) : client.create('Lease', lease));

@@ -123,3 +123,13 @@ t.test('node leases: a reader waits for an election, but not for a lost quorum',
   t.equal((await read()).waitedMs, 3000);
   t.equal((await read()).waitedMs, 0);
 });
+
+t.test("node leases: a node that is lost or back causes no write of another's", async (t) => {
+  const { cluster, ageMs, setReady } = await start(t, 4);
+  await cluster.pass(10_000);
+  await setReady('Unknown');
+  await cluster.pass(4000);
+  await setReady('True');
+  await cluster.until('its renewal', () => ageMs('b') < 100, 100);
+  t.ok(ageMs('a') > 10_000);
+});
