@@ -120,8 +120,17 @@ function describeCluster(store: StoreReader, config: OwnConfig, cluster: Ranges)
   };
 }
 
+/** By record: each join reads those of all nodes. */
+const knownAddresses = new WeakMap<MemberRecord, NodeAddresses>();
+
 /** The addresses and ports in a member's record. */
 export function addressesOfMember(member: MemberRecord): NodeAddresses {
+  const known = knownAddresses.get(member) ?? parseAddresses(member);
+  knownAddresses.set(member, known);
+  return known;
+}
+
+function parseAddresses(member: MemberRecord): NodeAddresses {
   const { node, addresses, api, nodeAddresses = [] } = member;
   const { host: apiHost, port: apiPort } = splitHostPort(api);
   const mesh = addresses.flatMap((address) => {

@@ -44,7 +44,7 @@ import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.t
 export type NodeLifecycleOptions = TrackerOptions & {
   /** Default tolerationSeconds of a pod for the not-ready and unreachable taints. Default 300 s. */
   readonly defaultTolerationSeconds?: number;
-  /** Interval of the check of verdicts, while a node is not present or not ready. Default 200 ms. */
+  /** Interval of the check of verdicts, while a node is not present or not ready. Default TICK. */
   readonly tickMs?: number;
   /** Default: the host of a silent node counts as dead. */
   readonly probeHost?: ProbeHost;
@@ -53,6 +53,8 @@ export type NodeLifecycleOptions = TrackerOptions & {
 const NAME = 'node-lifecycle';
 /** Maximum of queued heartbeats; one per node suffices, since a newer one replaces an older one. */
 const MAILBOX_MAX = 4096;
+/** A tick looks at all nodes. The longest interval is that of the probes of hosts. */
+const TICK = { minMs: 200, perNodeMs: 1, maxMs: 750 };
 /** Why a node's pods stay, as its event says. */
 const HELD: Partial<Record<EvictionPermit['kind'], string>> = {
   'no-node-ready': 'no node is ready',
@@ -88,7 +90,7 @@ export function createNodeLifecycleController(
         () => lifecycle.stopped,
         (): NodeLifecycleMessage => ({ kind: 'ended' }),
       );
-      actor.startTimer('tick', options.tickMs ?? 200, { kind: 'tick' });
+      actor.startTimer('tick', options.tickMs ?? TICK.minMs, { kind: 'tick' });
       return lifecycle;
     },
     receive(lifecycle, message, actor) {
@@ -99,8 +101,8 @@ export function createNodeLifecycleController(
         case 'changed':
         case 'tick':
           lifecycle.lookAround();
-          if (!lifecycle.isAtRest)
-            actor.startTimer('tick', options.tickMs ?? 200, { kind: 'tick' });
+          if (lifecycle.isAtRest) break;
+          actor.startTimer('tick', options.tickMs ?? lifecycle.tickMs, { kind: 'tick' });
           break;
         case 'ended':
           actor.stop();
@@ -156,6 +158,10 @@ class NodeLifecycle {
       reconcile: (node) => this.#reconcile(node),
     });
     this.stopped = this.#reconciler.stopped;
+  }
+
+  get tickMs(): number {
+    return Math.min(TICK.maxMs, Math.max(TICK.minMs, this.#verdicts.size * TICK.perNodeMs));
   }
 
   recordHeartbeat(heartbeat: NodeHeartbeat): void {
@@ -264,8 +270,10 @@ class NodeLifecycle {
       .informer('Node')
       .list()
       .map((node) => {
-        if (!isNodeReady(node)) return node;
-        const conditions = decideConditions(node, this.#view(node.metadata.name), clock.nowMs());
+        const { name } = node.metadata;
+        const isSettled = this.#tracker.isPresent(name) && !this.#saysNews(name);
+        if (isSettled || !isNodeReady(node)) return node;
+        const conditions = decideConditions(node, this.#view(name), clock.nowMs());
         return conditions === undefined ? node : { ...node, status: { conditions } };
       });
   }

@@ -19,6 +19,12 @@ export type MemberIdentity = {
 /** `--api-address` with its port: the address of the API that moves between the nodes. */
 export type ApiAddress = { readonly address: string; readonly port: number };
 
+/**
+ * The rest after work over all of so many nodes. However many of them change at once, such work then
+ * takes the same share of the processor in any cluster.
+ */
+export const restAfterNodesMs = (nodes: number): number => Math.min(5000, 5 * nodes);
+
 /** The `follow` methods return the function that stops them. */
 export interface Members {
   /** The member that runs this node. */
@@ -28,7 +34,7 @@ export interface Members {
   isMetered(nodeName: string): boolean;
   /** The reserved addresses and ports of all nodes; the same object until they change. */
   addresses(): ClusterAddresses;
-  /** Calls `changed` now, and after each change of a member's record. */
+  /** Calls `changed` now, and after changes of the nodes' records; for workers at a limited rate. */
   follow(changed: () => void): () => void;
   /**
    * Calls `changed` with the names of the nodes that this one cannot reach, whenever they change.

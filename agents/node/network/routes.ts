@@ -6,8 +6,10 @@
 import type { Informer } from '../../../src/client/types.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
+import { Pacer } from '../../../src/lib/pacer.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
+import { restAfterNodesMs } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
@@ -84,11 +86,16 @@ export class NodeRoutes {
       backoff: RETRY,
       run: () => this.#reconcile().then(() => ({ kind: 'again', afterMs: REPAIR_MS })),
     });
+    const restMs = () => restAfterNodesMs(this.#nodes.list().length);
+    const ofOthers = new Pacer(agent.clock, restMs, () => this.requeue());
     const unsubscribe = this.#nodes.subscribe((event) => {
       const isSame =
         event.type === 'modified' && this.#inputOf(event.object) === this.#inputOf(event.previous);
-      if (!isSame) this.requeue();
+      if (isSame) return;
+      if (event.key.name === this.#nodeName) this.requeue();
+      else ofOthers.request();
     });
+    agent.defer(() => ofOthers.cancel());
     agent.defer(unsubscribe);
     if (encryption) agent.defer(followPodRanges(agent.client, () => this.requeue()));
     agent.background(this.#nodes.whenSynced(agent.signal).then(() => this.requeue()));

@@ -1,10 +1,11 @@
 /** The port through which node agents see the member records and the mesh. */
 
-import type { Members } from '../../../agents/node/common/members.ts';
+import { type Members, restAfterNodesMs } from '../../../agents/node/common/members.ts';
 import type { Client } from '../../client/types.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { Pacer } from '../../lib/pacer.ts';
 import { followApiNames, readApiNames } from '../../membership/api-names.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import {
@@ -76,10 +77,12 @@ export function membersPort(
     },
     addresses,
     follow(changed) {
-      const workers = store.watch(WORKERS_PREFIX, undefined, () => changed());
+      const pacer = new Pacer(clock, () => restAfterNodesMs(store.count(WORKERS_PREFIX)), changed);
+      const workers = store.watch(WORKERS_PREFIX, undefined, () => pacer.request());
       const unfollow = followMembers(store, () => changed());
       return () => {
         unfollow();
+        pacer.cancel();
         if (workers.kind === 'watching') workers.watch.close();
       };
     },

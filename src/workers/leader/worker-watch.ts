@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { decode } from '../../lib/codec.ts';
 import { parseReport, REPORT_METHOD } from '../../membership/liveness/protocol.ts';
 import { readMembers } from '../../membership/members.ts';
-import { followWorkers, workerOfNode } from '../../membership/worker-records.ts';
+import { followWorkers } from '../../membership/worker-records.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { ATTENDANCE_PROTOCOL, type Attendance } from '../protocol.ts';
@@ -36,7 +36,9 @@ const REST_PER_WORKER_MS = 0.25;
 export class WorkerWatch {
   readonly #components: WorkerWatchComponents;
   readonly #presences = new Presences();
-  readonly #workers = new Set<PeerId>();
+  /** The names of the workers by their peer ids, and the other way round. */
+  readonly #workers = new Map<PeerId, string>();
+  readonly #peers = new Map<string, PeerId>();
   /** The replicas whose attendance is being read. */
   readonly #reading = new Map<PeerId, AbortController>();
   readonly #unfollow: readonly (() => void)[];
@@ -53,10 +55,12 @@ export class WorkerWatch {
       followOwn((attendance) => this.#record(mesh.self, attendance)),
       followWorkers(store, (peer, record) => {
         if (record === undefined) {
+          this.#peers.delete(this.#workers.get(peer) ?? '');
           this.#workers.delete(peer);
           this.#presences.remove(peer);
         } else {
-          this.#workers.add(peer);
+          this.#workers.set(peer, record.node);
+          this.#peers.set(record.node, peer);
           this.#presences.add(peer, clock.monotonicMs());
         }
         this.#changed();
@@ -69,7 +73,7 @@ export class WorkerWatch {
 
   /** Undefined for a node that is no worker. */
   presenceOf(node: string): Presence | undefined {
-    const peer = workerOfNode(this.#components.store, node)?.peer;
+    const peer = this.#peers.get(node);
     return peer === undefined ? undefined : this.#presences.presenceOf(peer);
   }
 
