@@ -9,8 +9,11 @@ import { dirname } from 'node:path';
 /** What an interrupted write of `path` leaves. The next write or removal deletes it. */
 export const temporaryOf = (path: string): string => `${path}.new`;
 
-/** Replaces a file durably, with mode 0600. */
-export async function writePrivateFile(path: string, content: string | Uint8Array): Promise<void> {
+/** Replaces a file durably, with mode 0600. The event loop runs between the parts of an iterable. */
+export async function writePrivateFile(
+  path: string,
+  content: string | Uint8Array | Iterable<Uint8Array>,
+): Promise<void> {
   const temporary = temporaryOf(path);
   await rm(temporary, { force: true });
   const file = await open(temporary, 'wx', 0o600);

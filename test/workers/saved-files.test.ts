@@ -2,9 +2,11 @@
 
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
+import { TokenManager } from '../../agents/node/pods/volumes/tokens.ts';
 import { failure } from '../../src/api/status.ts';
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
+import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { TOKEN_KEY_ID } from '../../src/workers/followed.ts';
 import { type Copy, createCopy } from '../../src/workers/worker/copy.ts';
 import { SavedCopy } from '../../src/workers/worker/saved-copy.ts';
@@ -55,6 +57,30 @@ t.test('saved copy: a large one waits longer, and a stop saves it at once', asyn
   t.equal((await start(path)).copy.count('/'), 0);
 });
 
+t.test(
+  'saved copy: a large one is encrypted in parts, and holds the state of one moment',
+  async (t) => {
+    const path = `${await scratch(t)}/copy`;
+    const sizes: number[] = [];
+    const cipher: typeof vault = Object.assign(Object.create(null), {
+      decrypt: (place: string, bytes: Uint8Array) => vault.decrypt(place, bytes),
+      encrypt(place: string, bytes: Uint8Array) {
+        sizes.push(bytes.length);
+        set(copy, `${SECRET}399`, null);
+        return vault.encrypt(place, bytes);
+      },
+    });
+    const { copy, saved } = await start(path, cipher);
+    for (let n = 100; n < 400; n++) set(copy, `${SECRET}${n}`, { word: 'x'.repeat(10_000) });
+    await saved.close();
+    t.ok(Math.max(...sizes) < 300_000, `parts of ${sizes}`);
+    t.equal((await start(path)).copy.count('/'), 300);
+    const bytes = await readFile(path);
+    await writeFile(path, bytes.subarray(0, 4 + bytes.readUInt32BE(0)));
+    t.equal((await start(path)).copy.count('/'), 0, 'the first part alone counts as damaged');
+  },
+);
+
 t.test("saved copy: a damaged file, or another machine's, counts as missing", async (t) => {
   const path = `${await scratch(t)}/copy`;
   const { copy, saved } = await start(path);
@@ -68,43 +94,63 @@ t.test("saved copy: a damaged file, or another machine's, counts as missing", as
   }
 });
 
+t.test('saved tokens: the last one serves only the same request, without a replica', async (t) => {
+  const root = await scratch(t);
+  const copy = emptyCopy();
+  set(copy, TOKEN_KEY_ID, { id: 'first' });
+  let [issued, code] = [0, 200];
+  const requestToken = async () => {
+    if (code !== 200)
+      throw failure(
+        code,
+        code === 403 ? 'Forbidden' : 'ServiceUnavailable',
+        `refused with ${code}`,
+      );
+    return { token: `token ${++issued}`, expiresAtMs: 1 };
+  };
+  const directoryOf = (uid: string) => `${root}/${uid}`;
+  const create = (change: object = {}) =>
+    savedTokens({ client: { requestToken }, copy, vault, log, directoryOf }).create(
+      {
+        ...{ namespace: 'default', serviceAccount: 'app', pod: { name: 'web', uid: 'u' } },
+        ...{ audiences: [], expirationSeconds: 600, ...change },
+      },
+      new AbortController().signal,
+    );
+  await create();
+  await create();
+  const [file] = await readdir(directoryOf('u'));
+  t.notMatch(await readFile(`${directoryOf('u')}/${file}`, 'latin1'), /token/);
+  code = 503;
+  t.match(await create(), { token: 'token 2', expiresAtMs: 1 });
+  await t.rejects(create({ audiences: ['vault'] }), { message: 'refused with 503' });
+  await t.rejects(create({ pod: { name: 'web', uid: 'v' } }), { message: 'refused with 503' });
+  code = 403;
+  await t.rejects(create(), { message: 'refused with 403' });
+});
+
 t.test(
-  'saved tokens: the last one serves only the same request, without a replica, under the same key',
+  'saved tokens: a worker that is cut off amid a rotation starts its pod, and renews the token later',
   async (t) => {
     const root = await scratch(t);
-    const copy = emptyCopy();
-    set(copy, TOKEN_KEY_ID, { id: 'first' });
-    let [issued, code] = [0, 200];
+    const [copy, clock] = [emptyCopy(), new VirtualClock()];
+    let token: string | undefined = 'of the first key';
     const requestToken = async () => {
-      if (code !== 200)
-        throw failure(
-          code,
-          code === 403 ? 'Forbidden' : 'ServiceUnavailable',
-          `refused with ${code}`,
-        );
-      return { token: `token ${++issued}`, expiresAtMs: 1 };
+      if (token === undefined) throw failure(503, 'ServiceUnavailable', 'cut off');
+      return { token, expiresAtMs: clock.nowMs() + 3_600_000 };
     };
-    const directoryOf = (uid: string) => `${root}/${uid}`;
-    const create = (change: object = {}) =>
-      savedTokens({ client: { requestToken }, copy, vault, log, directoryOf }).create(
-        {
-          ...{ namespace: 'default', serviceAccount: 'app', pod: { name: 'web', uid: 'u' } },
-          ...{ audiences: [], expirationSeconds: 600, ...change },
-        },
-        new AbortController().signal,
-      );
-    await create();
-    await create();
-    const [file] = await readdir(directoryOf('u'));
-    t.notMatch(await readFile(`${directoryOf('u')}/${file}`, 'latin1'), /token/);
-    code = 503;
-    t.match(await create(), { token: 'token 2', expiresAtMs: 1 });
-    await t.rejects(create({ audiences: ['vault'] }), { message: 'refused with 503' });
-    await t.rejects(create({ pod: { name: 'web', uid: 'v' } }), { message: 'refused with 503' });
-    code = 403;
-    await t.rejects(create(), { message: 'refused with 403' });
-    code = 503;
+    const components = { client: { requestToken }, copy, vault, log, directoryOf: () => root };
+    const reboot = () => new TokenManager(savedTokens(components), clock);
+    const pod = { metadata: { name: 'web', uid: 'u' }, spec: {} } as Pod;
+    const tokenOf = async (manager: TokenManager) =>
+      (await manager.tokenFor(pod, { key: 'token' }, new AbortController().signal)).token;
+    set(copy, TOKEN_KEY_ID, { id: 'first' });
+    await tokenOf(reboot());
     set(copy, TOKEN_KEY_ID, { id: 'second' });
-    await t.rejects(create(), { message: 'refused with 503' });
+    token = undefined;
+    const manager = reboot();
+    t.equal(await tokenOf(manager), 'of the first key');
+    token = 'of the second key';
+    t.equal(await tokenOf(manager), 'of the second key');
   },
 );

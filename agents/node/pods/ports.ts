@@ -355,10 +355,15 @@ export type TokenRequest = {
 export interface ServiceAccountTokens {
   /** Identifies the signing key: tokens of another one are replaced. Default: it never changes. */
   keyId?(): string | undefined;
+  /** Without the API it may resolve with an earlier token, and that token's `keyId`. */
   create(
     request: TokenRequest,
     signal: AbortSignal,
-  ): Promise<{ readonly token: string; readonly expiresAtMs: number }>;
+  ): Promise<{
+    readonly token: string;
+    readonly expiresAtMs: number;
+    readonly keyId?: string | undefined;
+  }>;
 }
 
 /** Encrypts checkpoints, which contain Secrets. A ciphertext is bound to its `place`. */

@@ -6,12 +6,12 @@
 import { readFile } from 'node:fs/promises';
 import type { Vault } from '../../../agents/node/pods/ports.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { decode, encodeApart } from '../../lib/codec.ts';
+import { decode, encode } from '../../lib/codec.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { writePrivateFile } from '../../lib/private-file.ts';
 import type { StoreState } from '../../store/state.ts';
-import type { StoreWatch } from '../../store/types.ts';
+import type { StoredObject, StoreWatch } from '../../store/types.ts';
 import type { Change } from '../protocol.ts';
 import { operationOf } from './session.ts';
 
@@ -22,7 +22,9 @@ export type SavedCopyComponents = {
   readonly log: Logger;
 };
 
-const PLACE = 'copy 1';
+/** The file is a row of parts, each encrypted in a turn of its own and preceded by its length. */
+const PART_BYTES = 256 * 1024;
+const LENGTH_BYTES = 4;
 const DELAY_MIN_MS = 1000;
 /** The whole file is written each time, so a larger one waits longer: 50 kB a second at most. */
 const BYTES_PER_MS = 50;
@@ -43,8 +45,8 @@ export class SavedCopy {
   async open(): Promise<void> {
     const { copy, vault, clock, log } = this.#components;
     const bytes = await readFile(this.#path).catch(() => undefined);
-    const plain = bytes && vault.decrypt(PLACE, bytes);
-    if (plain) copy.mirror((decode(plain) as Change[]).map(operationOf));
+    const changes = bytes && decodeParts(bytes, vault);
+    if (changes) copy.mirror(changes.map(operationOf));
     else if (bytes)
       log.warn({ path: this.#path }, 'the saved copy is damaged, and is fetched again');
     const started = copy.watch('/', undefined, () => {
@@ -65,12 +67,49 @@ export class SavedCopy {
     const { copy, vault, log } = this.#components;
     this.#timer?.cancel();
     this.#timer = undefined;
-    const write = () => {
-      const all = [...copy.view('/').values()].map(({ key, bytes }): Change => [key, bytes]);
-      return writePrivateFile(this.#path, vault.encrypt(PLACE, encodeApart(all)));
-    };
+    const write = () =>
+      writePrivateFile(this.#path, encodeParts([...copy.view('/').values()], vault));
     this.#writing = this.#writing.then(write).catch((error: unknown) => {
       log.warn({ path: this.#path, error: messageOf(error) }, 'the copy could not be saved');
     });
   }
+}
+
+/** Binds a part to its position, so that a file that has lost its end does not decrypt. */
+const placeOf = (offset: number, isLast: boolean): string => `copy ${offset} ${isLast}`;
+
+function* encodeParts(objects: readonly StoredObject[], vault: Vault): Generator<Uint8Array> {
+  const left = objects.values();
+  for (let offset = 0, taken = 0, isLast = false; !isLast; ) {
+    const changes: Change[] = [];
+    let size = 0;
+    for (const { key, bytes } of left) {
+      changes.push([key, bytes]);
+      size += bytes.length;
+      if (size >= PART_BYTES) break;
+    }
+    taken += changes.length;
+    isLast = taken === objects.length;
+    const encrypted = vault.encrypt(placeOf(offset, isLast), encode(changes));
+    const part = Buffer.concat([Buffer.alloc(LENGTH_BYTES), encrypted]);
+    part.writeUInt32BE(encrypted.length);
+    offset += part.length;
+    yield part;
+  }
+}
+
+/** Undefined if the file is damaged. */
+function decodeParts(file: Buffer, vault: Vault): Change[] | undefined {
+  const parts: Change[][] = [];
+  for (let offset = 0; offset + LENGTH_BYTES <= file.length; ) {
+    const start = offset + LENGTH_BYTES;
+    const end = start + file.readUInt32BE(offset);
+    const isLast = end === file.length;
+    const plain = vault.decrypt(placeOf(offset, isLast), file.subarray(start, end));
+    if (plain === undefined) break;
+    parts.push(decode(plain) as Change[]);
+    if (isLast) return parts.flat();
+    offset = end;
+  }
+  return undefined;
 }

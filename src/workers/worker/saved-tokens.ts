@@ -39,8 +39,7 @@ export function savedTokens(components: SavedTokensComponents): ServiceAccountTo
         return issued;
       } catch (error) {
         const saved = isTransient(error) ? await load(components, wanted) : undefined;
-        // The caller would take a token of the former key for a new one, and keep it.
-        if (saved === undefined || saved.keyId !== keyId()) throw error;
+        if (saved === undefined) throw error;
         log.info({ namespace, pod: request.pod.name }, 'without a replica: used a saved token');
         return saved;
       }

@@ -68,7 +68,7 @@ export class TokenManager {
         },
         signal,
       );
-      const fresh = { ...issued, keyId, issuedAtMs: this.#clock.nowMs() };
+      const fresh = { keyId, ...issued, issuedAtMs: this.#clock.nowMs() };
       cache.set(key, fresh);
       return fresh;
     } catch (error) {
