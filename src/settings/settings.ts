@@ -288,7 +288,7 @@ export const SETTINGS = {
   },
   replicasMax: {
     describe:
-      "number of nodes that hold the whole store and the cluster's keys; further nodes join as workers, and one is promoted when a replica is lost. Set the same value on all nodes. Lowering it makes no replica a worker",
+      "number of nodes that hold the whole store and the cluster's keys; further nodes join as workers, and one is promoted when a replica is lost. Up to three more are promoted to spread the voters over zones. Set the same value on all nodes. Lowering it makes no replica a worker",
     shownDefault: '9',
     fallback: () => 9,
     read: whole(1, 100),

@@ -12,19 +12,29 @@ export type RoleFacts = {
 };
 
 export type Promotion =
-  | { readonly kind: 'promote'; readonly node: string }
+  | { readonly kind: 'promote'; readonly node: string; readonly why: 'too-few' | 'zones' }
   /** A replica is away, but may still return. */
   | { readonly kind: 'wait'; readonly forMs: number }
   | { readonly kind: 'none' };
 
+export type PromotionLimits = {
+  readonly replicasMax: number;
+  /** Returns how many of so many replicas vote. */
+  readonly votersOf: (replicas: number) => number;
+  /** How long a replica may be away before another takes its place. Default 2 minutes. */
+  readonly replaceAfterMs?: number;
+};
+
 /** A reboot must not hand the keys to another machine. */
 const REPLACE_AFTER_MS = 120_000;
 
-/** Of the ready, trusted workers it takes one from the zone with the fewest replicas. */
+/**
+ * Of the ready, trusted workers it takes one from the zone with the fewest replicas: while there are
+ * fewer than `replicasMax`, and beyond that while one helps the voters to survive the loss of a zone.
+ */
 export function decidePromotion(
   nodes: readonly RoleFacts[],
-  replicasMax: number,
-  replaceAfterMs = REPLACE_AFTER_MS,
+  { replicasMax, votersOf, replaceAfterMs = REPLACE_AFTER_MS }: PromotionLimits,
 ): Promotion {
   const candidates = nodes.filter(({ role, isReady }) => role === 'worker' && isReady);
   const replicas = nodes.filter((one) => one.role === 'replica' && one.lostForMs < replaceAfterMs);
@@ -32,7 +42,25 @@ export function decidePromotion(
   const crowd = ({ zone }: RoleFacts) => byZone.get(zone)?.length ?? 0;
   const [best] = candidates.sort((a, b) => crowd(a) - crowd(b) || (a.name < b.name ? -1 : 1));
   if (best === undefined) return { kind: 'none' };
-  if (replicas.length < replicasMax) return { kind: 'promote', node: best.name };
+  if (replicas.length < replicasMax) return { kind: 'promote', node: best.name, why: 'too-few' };
+  const share = zoneShareWanted(replicas, votersOf);
+  const helper = candidates.find((one) => one.zone !== undefined && crowd(one) < share);
+  if (helper !== undefined) return { kind: 'promote', node: helper.name, why: 'zones' };
   const longestMs = Math.max(0, ...replicas.map(({ lostForMs }) => lostForMs));
   return longestMs > 0 ? { kind: 'wait', forMs: replaceAfterMs - longestMs } : { kind: 'none' };
+}
+
+/**
+ * Returns the number of voters that one zone may have, a minority, if the zones cannot supply all
+ * voters within that number; otherwise 0. As for Raft, a replica without a zone is alone in its own.
+ */
+export function zoneShareWanted(
+  replicas: readonly RoleFacts[],
+  votersOf: PromotionLimits['votersOf'],
+): number {
+  const voters = votersOf(replicas.length);
+  const share = Math.floor(voters / 2);
+  const zones = Map.groupBy(replicas, (replica) => replica.zone ?? replica);
+  const supplied = zones.values().reduce((sum, { length }) => sum + Math.min(length, share), 0);
+  return supplied < voters ? share : 0;
 }

@@ -1,4 +1,4 @@
-/** Labels each Node with its role, and promotes a worker when the cluster has too few replicas. */
+/** Labels each Node with its role, and promotes a worker when replicas are too few, or too alike in zone. */
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
@@ -13,7 +13,12 @@ import {
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { decidePromotion, type RoleFacts } from './decide-promotion.ts';
+import {
+  decidePromotion,
+  type PromotionLimits,
+  type RoleFacts,
+  zoneShareWanted,
+} from './decide-promotion.ts';
 
 /** The cluster's records of its replicas and workers. */
 export type NodeRoles = {
@@ -28,12 +33,7 @@ export type NodeRoles = {
   promote(node: string): Promise<boolean>;
 };
 
-export type NodeRolesOptions = {
-  readonly roles: NodeRoles;
-  readonly replicasMax: number;
-  /** How long a replica may be away before another takes its place. Default 2 minutes. */
-  readonly replaceAfterMs?: number;
-};
+export type NodeRolesOptions = PromotionLimits & { readonly roles: NodeRoles };
 
 const NAME = 'node-roles';
 /** No Node has this name. */
@@ -56,7 +56,9 @@ export function createNodeRolesController(
           kind: 'Node',
           keys: () => [PROMOTION],
           filter: (event) =>
-            event.type !== 'modified' || readyOf(event.object) !== readyOf(event.previous),
+            event.type !== 'modified' ||
+            readyOf(event.object) !== readyOf(event.previous) ||
+            zoneOf(event.object) !== zoneOf(event.previous),
         },
       ],
       reconcile: (key) =>
@@ -72,6 +74,8 @@ export function createNodeRolesController(
 
 const readyOf = (node: Node | undefined): string | undefined =>
   node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
+
+const zoneOf = (node: Node | undefined): string | undefined => node?.metadata.labels?.[ZONE];
 
 async function label(
   { client }: ControllerContext,
@@ -102,22 +106,25 @@ class Promoter {
 
   async reconcile(): Promise<ReconcileResult> {
     const { client, events, logger } = this.#context;
-    const { roles, replicasMax, replaceAfterMs } = this.#options;
+    const { roles, replicasMax, votersOf } = this.#options;
     const replicas = this.#replicas();
     // Spares a cluster with all its replicas a look at every worker.
-    const isComplete = replicas.filter(({ lostForMs }) => lostForMs === 0).length >= replicasMax;
-    if (isComplete) return { kind: 'done' };
+    const isComplete = replicas.length >= replicasMax && replicas.every((one) => !one.lostForMs);
+    if (isComplete && zoneShareWanted(replicas, votersOf) === 0) return { kind: 'done' };
     const workers = client
       .informer('Node')
       .list()
       .filter(({ metadata: { name } }) => roles.roleOf(name) === 'worker' && !roles.isMetered(name))
       .map((node) => factsOf(node.metadata.name, 'worker', node, 0));
-    const decision = decidePromotion([...replicas, ...workers], replicasMax, replaceAfterMs);
+    const decision = decidePromotion([...replicas, ...workers], this.#options);
     if (decision.kind === 'wait') return { kind: 'again', afterMs: decision.forMs };
     if (decision.kind === 'none') return { kind: 'done' };
-    const { node: name } = decision;
+    const { node: name, why } = decision;
     if (!(await roles.promote(name))) return { kind: 'retry', reason: `${name} has changed` };
-    const text = `${name} becomes a replica, since the cluster has fewer than ${replicasMax}`;
+    const text =
+      why === 'zones'
+        ? `${name} becomes a replica, so that the voters can spread over the zones`
+        : `${name} becomes a replica, since the cluster has fewer than ${replicasMax}`;
     const { metadata = { name } } = client.informer('Node').get({ name }) ?? {};
     events.event({ apiVersion: 'v1', kind: 'Node', metadata }, 'Normal', 'Promoted', text);
     logger.info({ worker: name }, text);
@@ -142,5 +149,5 @@ class Promoter {
 
 function factsOf(name: string, role: NodeRole, node: Node | undefined, lostForMs: number) {
   const isReady = node !== undefined && isNodeReady(node);
-  return { name, role, zone: node?.metadata.labels?.[ZONE], isReady, lostForMs };
+  return { name, role, zone: zoneOf(node), isReady, lostForMs };
 }

@@ -12,6 +12,7 @@ import type { ActorSystem } from '../../actors/types.ts';
 import type { Aggregator } from '../../api/aggregation/aggregator.ts';
 import type { Authorizer } from '../../api/auth/authorizer.ts';
 import type { Client } from '../../client/types.ts';
+import { votersTarget } from '../../consensus/membership.ts';
 import { GATEWAY_LEVEL } from '../../consensus/versions.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { ClusterUsage, CustomMetrics } from '../../contracts/usage.ts';
@@ -86,7 +87,11 @@ export function startControllers(
       liveness: components.liveness,
       probeHost: (node) => probeHost(store, node),
     },
-    nodeRoles: { roles: nodeRoles(store), replicasMax: config.replicasMax },
+    nodeRoles: {
+      roles: nodeRoles(store),
+      replicasMax: config.replicasMax,
+      votersOf: (replicas) => votersTarget(replicas, config.votersMax),
+    },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
   });
   stops.add('controllers', () => host.stop());

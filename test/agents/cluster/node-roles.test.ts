@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import {
   decidePromotion,
@@ -5,7 +6,8 @@ import {
   type RoleFacts,
 } from '../../../agents/cluster/node-roles/decide-promotion.ts';
 import { type NodeRole, ROLE_LABEL } from '../../../agents/common/node-role.ts';
-import { deleteMember, putMember } from '../../../src/membership/members.ts';
+import { votersTarget } from '../../../src/consensus/membership.ts';
+import { deleteMember, putMember, ZONE_LABEL } from '../../../src/membership/members.ts';
 import { nodeRoles } from '../../../src/membership/node-roles.ts';
 import { putWorker } from '../../../src/membership/workers.ts';
 import { node, TestCluster } from './support.ts';
@@ -15,10 +17,15 @@ const facts = (name: string, role: NodeRole, more: Partial<RoleFacts> = {}): Rol
   ...more,
 });
 
+const limitsOf = (replicasMax: number, votersMax = 5) => ({
+  replicasMax,
+  votersOf: (replicas: number) => votersTarget(replicas, votersMax),
+});
+
 t.test('promotion: decided by the replicas that count, and by the zones', async (t) => {
   const [a, w] = [facts('a', 'replica', { zone: 'east' }), facts('w', 'worker', { zone: 'east' })];
   const away = (lostForMs: number) => facts('b', 'replica', { lostForMs, zone: 'west' });
-  const promote = (node: string): Promotion => ({ kind: 'promote', node });
+  const promote = (node: string): Promotion => ({ kind: 'promote', node, why: 'too-few' });
   const none: Promotion = { kind: 'none' };
   const cases: readonly (readonly [string, readonly RoleFacts[], Promotion])[] = [
     ['complete', [a, away(0), w], none],
@@ -32,7 +39,55 @@ t.test('promotion: decided by the replicas that count, and by the zones', async 
     ['by zone', [a, away(120_000), w, facts('x', 'worker', { zone: 'west' })], promote('x')],
   ];
   for (const [name, nodes, expected] of cases)
-    t.strictSame(decidePromotion(nodes, 2), expected, name);
+    t.strictSame(decidePromotion(nodes, limitsOf(2)), expected, name);
+});
+
+/** Promotes until nothing is left to do. Zones are letters, `-` is none. Returns those of the replicas. */
+function settle(replicas: string, workers: string, votersMax = 5): string {
+  const of = (role: NodeRole) => (zone: string, at: number) =>
+    facts(`${role}${at}`, role, { zone: zone === '-' ? undefined : zone });
+  let nodes = [...[...replicas].map(of('replica')), ...[...workers].map(of('worker'))];
+  for (;;) {
+    const decision = decidePromotion(nodes, limitsOf(replicas.length, votersMax));
+    if (decision.kind !== 'promote') break;
+    nodes = nodes.map((one) => (one.name === decision.node ? { ...one, role: 'replica' } : one));
+  }
+  return nodes.flatMap(({ role, zone = '-' }) => (role === 'replica' ? zone : [])).join('');
+}
+
+t.test(
+  'promotion: beyond --replicas-max only as far as the voters need it to spread',
+  async (t) => {
+    const cases: readonly (readonly [string, string, string, number?])[] = [
+      ['aaaaaaaaa', 'aabbbccc', 'aaaaaaaaabbc'],
+      ['aaaaaaaaa', 'bcdefg', 'aaaaaaaaabcd'],
+      ['aaaaaaaaa', 'bbbb', 'aaaaaaaaabb'],
+      ['aaaaaaaaa', 'bbcc', 'aaaaaaaaabc', 3],
+      ['aaaaaaaaa', 'bbcc', 'aaaaaaaaa', 1],
+      ['aaaaaaaaa', 'aa--', 'aaaaaaaaa'],
+      ['aaaaaabbc', 'bcd', 'aaaaaabbc'],
+      ['---------', 'abc', '---------'],
+      ['abc', 'abcd', 'abc'],
+      ['aab', 'abc', 'aabc'],
+      ['a', 'bc', 'a'],
+    ];
+    for (const [replicas, workers, expected, votersMax] of cases)
+      t.equal(settle(replicas, workers, votersMax), expected, `${replicas} + ${workers}`);
+  },
+);
+
+t.test('promotion: with three zones no zone needs a majority of the voters', async () => {
+  const zones = (minLength: number) =>
+    fc.string({ unit: fc.constantFrom(...'abcd'), minLength, maxLength: 9 });
+  const property = fc.property(zones(3), zones(0), fc.constantFrom(3, 5), (first, more, max) => {
+    const replicas = [...settle(first, `${more}aabbcc`, max)];
+    const voters = votersTarget(replicas.length, max);
+    const chosen = [...Map.groupBy(replicas, String).values()].flatMap((zone) =>
+      zone.slice(0, (voters - 1) / 2),
+    );
+    return chosen.length >= voters && replicas.length <= first.length + 3;
+  });
+  fc.assert(property);
 });
 
 /** Two replicas of two, two trusted workers and an untrusted one. */
@@ -42,7 +97,8 @@ async function setUp(t: Test) {
     get roles() {
       return roles;
     },
-    ...{ replicasMax: 2, replaceAfterMs: 1000 },
+    ...limitsOf(2),
+    replaceAfterMs: 1000,
   };
   const cluster = await TestCluster.start({ agents: { nodeRoles: options } });
   t.teardown(() => cluster.stop());
@@ -110,3 +166,19 @@ t.test(
     t.equal(await labelsAfter(500), replaced);
   },
 );
+
+t.test('node roles: a worker is promoted when its zone label shows that it helps', async (t) => {
+  const { cluster, labelsAfter } = await setUp(t);
+  const setZone = (name: string, zone: string) => {
+    const body = { metadata: { labels: { [ZONE_LABEL]: zone } } };
+    return cluster.client.patch('Node', { name }, { type: 'merge', body });
+  };
+  await putMember(cluster.store, { node: 'c', peer: 'c', api: '', addresses: [] });
+  await cluster.client.create('Node', node('c'));
+  for (const name of ['a', 'b', 'c', 'v']) await setZone(name, 'east');
+  await setZone('u', 'west');
+  t.equal(await labelsAfter(100), `replica ${AT_FIRST}`);
+  await setZone('w', 'west');
+  t.equal(await labelsAfter(100), 'replica replica replica untrusted-worker worker replica');
+  t.match(cluster.list('Event'), [{ reason: 'Promoted', message: /spread over the zones/ }]);
+});
