@@ -173,13 +173,18 @@ async function showStatus(
   if (isUnwell) process.exitCode = EXIT_UNWELL;
 }
 
-type Removal = { readonly node: string; readonly untold?: string };
+type Removal = { readonly node: string; readonly untold?: string; readonly wasWorker?: boolean };
 
 const COMPROMISED_ADVICE = `
 The machine still has the keys of the cluster, which make it an administrator. Now:
   1. check in skein status that you know every node, and remove any other
   2. replace the keys: skein rotate --revoke
   3. change every password and key that is stored in a Secret`;
+
+const COMPROMISED_WORKER_ADVICE = `
+The machine was a worker, so the keys of the cluster need no rotation. Now:
+  1. check in skein status that you know every node, and remove any other
+  2. change every password and key in the Secrets that its pods used`;
 
 function addMemberCommands(program: Command): void {
   localCommand(
@@ -204,7 +209,7 @@ function addMemberCommands(program: Command): void {
         say(`it could not be told (${removal.untold}): whatever runs there goes on until it is`);
         say('stopped; if the machine is to be used again, run there: skein reset --yes');
       }
-      if (compromised) say(COMPROMISED_ADVICE);
+      if (compromised) say(removal.wasWorker ? COMPROMISED_WORKER_ADVICE : COMPROMISED_ADVICE);
     });
 }
 

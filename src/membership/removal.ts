@@ -32,6 +32,8 @@ export type RemovalComponents = {
 export type Removed = {
   readonly node: string;
   readonly peer: string | undefined;
+  /** True if it was a worker to the end, and so never had the cluster's keys. */
+  readonly wasWorker: boolean;
   /**
    * Undefined if the node was informed: it stops. Otherwise the reason why not: it continues to
    * run, disconnected, until it is stopped by hand.
@@ -77,24 +79,26 @@ export async function removeNode(components: RemovalComponents, name: string): P
       `${name} is the node of this machine: it cannot see its own removal through; run this command on another node`,
     );
   }
-  const untold = member ? await removeMember(components, member) : 'it is no member';
+  const { untold, wasWorker } = member
+    ? await removeMember(components, member)
+    : { untold: 'it is no member', wasWorker: false };
   await deleteNodeObject(components, name);
   await deletePods(components, name);
   log.info({ member: name, peer: member?.peer, untold }, 'a node was removed from the cluster');
-  return { node: name, peer: member?.peer, untold };
+  return { node: name, peer: member?.peer, untold, wasWorker };
 }
 
-/** Resolves with the reason why the node could not be informed, or undefined. */
 async function removeMember(
   components: RemovalComponents,
   member: MemberRecord,
-): Promise<string | undefined> {
+): Promise<Pick<Removed, 'untold' | 'wasWorker'>> {
   const { store, consensus } = components;
   const { node, peer } = member;
   if (workerOfNode(store, node) !== undefined) {
     const untold = await tell(components, peer);
-    // Otherwise it was promoted meanwhile, or is gone.
-    if ((await deleteWorker(store, member)) || !memberOfPeer(store, peer)) return untold;
+    const wasWorker = await deleteWorker(store, member);
+    // Otherwise it was promoted meanwhile.
+    if (wasWorker || !memberOfPeer(store, peer)) return { untold, wasWorker };
   }
   try {
     await consensus.removeMember(peer);
@@ -107,7 +111,7 @@ async function removeMember(
   // Before its connections are closed: afterwards it cannot be informed.
   const untold = await tell(components, peer);
   await deleteMember(store, peer);
-  return untold;
+  return { untold, wasWorker: false };
 }
 
 async function tell(

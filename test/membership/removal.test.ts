@@ -81,6 +81,7 @@ t.test(
       node: 'node3',
       peer: 'peer-node3',
       untold: undefined,
+      wasWorker: false,
     });
     t.strictSame(world.done, [
       'group without peer-node3',

@@ -41,7 +41,7 @@ export const roleMutants: readonly Mutant[] = [
   ]),
   mutant('a removal overlooks a promotion', [
     'removal.ts',
-    '(await deleteWorker(store, member)) || !memberOfPeer(store, peer)',
-    '(await deleteWorker(store, member)) || true',
+    'wasWorker || !memberOfPeer(store, peer)',
+    'true',
   ]),
 ];

@@ -12,10 +12,12 @@ import { checkUnchanged, objectKey } from '../../store/keys.ts';
 import type { Store } from '../../store/types.ts';
 import {
   MEMBERS_PREFIX,
+  memberKey,
   memberOfNode,
   memberOfPeer,
   type PutMemberOutcome,
   putMember,
+  putRecord,
   readAllNodes,
   readMemberList,
   readMembers,
@@ -36,6 +38,7 @@ import {
   NEWEST_JOIN_KEY,
   recordJoin,
   type TokenInfo,
+  workerJoinKey,
 } from './join-tokens.ts';
 
 /** A machine that has proven its identity, and that it knows the secret of a token. */
@@ -62,8 +65,8 @@ export type AcceptComponents = GrantComponents & {
 
 /**
  * Admits a node that has proven its token, as a replica while the cluster has too few, otherwise as a
- * worker. If its name belongs to a dead node on the same machine, it replaces that node. Otherwise
- * throws not-admitted with the remedy when its name is taken.
+ * worker. With a token for replicas it replaces a dead node of its name on the same machine.
+ * Otherwise throws not-admitted with the remedy when its name is taken.
  */
 export async function acceptJoin(
   components: AcceptComponents,
@@ -78,12 +81,11 @@ export async function acceptJoin(
     throw new SkeinError('not-admitted', text);
   }
   refuseOtherVersion(consensus.levels().level, request as Partial<JoinRequest>);
-  if (!trusted) await refuseTrustedName(components, record);
+  if (!trusted) await refuseUsedName(components, record);
   const put = () => putNode(components, { ...record, trusted }, tokenId);
   const first = await put();
   if (first.kind === 'name-taken') {
-    // The holder of the name may have joined since the first check.
-    if (!trusted) await refuseTrustedName(components, record);
+    if (!trusted) throw cannotReplace(record.node);
     await replace(components, first.by, record, (request as Partial<JoinRequest>).former);
     const second = await put();
     if (second.kind === 'name-taken') throw nameTaken(second.by, 'somebody else took it meanwhile');
@@ -131,7 +133,13 @@ async function putNode(
     const isWorker = worker?.peer === record.peer;
     const hasRoom =
       consensus.levels().level < WORKERS_LEVEL || store.count(MEMBERS_PREFIX) < replicasMax;
-    const checks = [checkToken(tokenId)];
+    // Two joins of one identity must not both succeed, under two names.
+    const joinKey = workerJoinKey(record.peer);
+    const ofPeer = [joinKey, memberKey(record.peer)];
+    const checks = [
+      checkToken(tokenId),
+      ...ofPeer.map((key) => checkUnchanged(key, store.get(key))),
+    ];
     let outcome: PutMemberOutcome;
     if (trusted && !isWorker && (hasRoom || memberOfPeer(store, record.peer))) {
       // Two joins at once must not both take the last place.
@@ -140,7 +148,8 @@ async function putNode(
       outcome = await putMember(store, record, { along });
     } else {
       const written = { ...record, trusted: isWorker ? worker.trusted : trusted };
-      outcome = await putWorker(store, written, { along: { checks, operations: [] } });
+      const operations = [putRecord(joinKey, { peer: record.peer })];
+      outcome = await putWorker(store, written, { along: { checks, operations } });
     }
     // Each refusal means that another write has succeeded.
     if (outcome.kind !== 'refused') return outcome;
@@ -161,13 +170,17 @@ function refuseSecondName(store: Store, { peer, node }: MemberRecord, trusted: b
   throw new SkeinError('not-admitted', `this machine has joined as "${known.node}" already`);
 }
 
-/** An untrusted machine must not get the pods of a node that was trusted, and their Secrets. */
-async function refuseTrustedName(
+/**
+ * An untrusted machine must not get the pods of another node, and their Secrets, nor expel a worker
+ * that is cut off. That it is that node's machine would be its own word only.
+ */
+async function refuseUsedName(
   { store, hasPods }: AcceptComponents,
-  { node }: MemberRecord,
+  { node, peer }: MemberRecord,
 ): Promise<void> {
   await store.readBarrier();
-  if (workerOfNode(store, node)?.trusted === false) return;
+  const known = workerOfNode(store, node);
+  if (known?.peer === peer && !known.trusted) return;
   const key = objectKey({ group: '', plural: 'nodes', name: node });
   if (memberOfNode(store, node) === undefined && store.get(key) === undefined) {
     // A removal deletes the Node before its pods.
@@ -175,7 +188,11 @@ async function refuseTrustedName(
     const text = `pods are bound to a node "${node}" already, which a token of --role worker cannot take over; choose another --node-name, or delete these pods first`;
     throw new SkeinError('not-admitted', text);
   }
-  throw new SkeinError(
+  throw cannotReplace(node);
+}
+
+function cannotReplace(node: string): SkeinError {
+  return new SkeinError(
     'not-admitted',
     `the cluster has a node "${node}" already, which a token of --role worker cannot replace; choose another --node-name, or remove the old one first: skein remove ${node}`,
   );

@@ -13,6 +13,11 @@ const AREA = 'join-tokens';
 export const JOIN_TOKENS_PREFIX = `/skein/${AREA}/`;
 /** Written by every join, so that a transaction can check that no node has joined. */
 export const NEWEST_JOIN_KEY = internalKey('joins', 'newest');
+/**
+ * Written by every join of this worker, and of the few whose ids end alike: one key for all would make
+ * hundreds of joins take turns, and one for each would have to be deleted again.
+ */
+export const workerJoinKey = (peer: string): string => internalKey('joins', peer.slice(-1));
 const SECRET_BYTES = 32;
 /** Members without a time service drift apart, but by less than this. */
 const CLOCK_SKEW_MS_MAX = 30 * 86_400_000;

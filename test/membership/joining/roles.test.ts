@@ -135,10 +135,15 @@ t.test(
   },
 );
 
-t.test('roles: an untrusted machine that lost its disk replaces its former self', async (t) => {
-  const { join, census } = await setUp();
+t.test('roles: an untrusted worker that is off keeps its name until it is removed', async (t) => {
+  const { join, remove, census } = await setUp();
   await join('worker', 'u');
-  await join('worker', 'u', { peer: 'new' });
+  const again = () => join('worker', 'u', { peer: 'new', former: 'u' });
+  await t.rejects(again(), { code: 'not-admitted', message: /cannot replace.*skein remove u$/ });
+  await join('worker', 'u');
+  t.strictSame(census(), { first: 'replica', u: 'untrusted-worker' });
+  await remove('u');
+  await again();
   t.strictSame(census(), { first: 'replica', new: 'untrusted-worker' });
 });
 
@@ -219,8 +224,24 @@ t.test('roles: a worker that is removed during its promotion is gone', async (t)
   await inAnyOrder(async (options) => {
     const { join, remove, roles, census } = await setUp(options);
     for (const node of ['r', 'w']) await join('any', node);
-    const [promoted] = await Promise.all([roles.promote('w'), remove('w')]);
-    outcomes.add(`${promoted}: ${Object.keys(census())}`);
+    const [promoted, { wasWorker }] = await Promise.all([roles.promote('w'), remove('w')]);
+    outcomes.add(`${promoted}, ${wasWorker}: ${Object.keys(census())}`);
   });
-  t.strictSame([...outcomes].sort(), ['false: first,r', 'true: first,r']);
+  t.strictSame([...outcomes].sort(), ['false, true: first,r', 'true, false: first,r']);
+});
+
+t.test('roles: one identity that joins under two names at once gets one record', async (t) => {
+  for (const tokens of [
+    ['worker', 'worker'],
+    ['worker', 'any'],
+    ['any', 'any'],
+  ]) {
+    const counts = new Set<number>();
+    await inAnyOrder(async (options) => {
+      const { store, join } = await setUp(options);
+      await Promise.allSettled(tokens.map((token, at) => join(token, `n${at}`, { peer: 'p' })));
+      counts.add(readAllNodes(store).filter(({ peer }) => peer === 'p').length);
+    });
+    t.strictSame([...counts], [1], `${tokens}`);
+  }
 });
