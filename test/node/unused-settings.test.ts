@@ -12,4 +12,8 @@ t.test('worker: it warns of the settings that only a replica obeys', async (t) =
   t.equal(await warningFor({ ingress: 'off', logLevel: 'debug' }), undefined);
   t.match(await warningFor({ ingress: 'on' }), /no effect: --ingress;/);
   t.match(await warningFor({ auditLogPath: '/var/log/audit' }), /no effect: --audit-log-path;/);
+  t.match(
+    await warningFor({ storeQuotaMib: 512, votersMax: 3 }),
+    /--store-quota-mib, --voters-max;/,
+  );
 });

@@ -11,6 +11,10 @@ export function gitVersion(skeinVersion: string): string {
   return `v${major}.${minor}.${patch}+skein${skeinVersion}`;
 }
 
+/** Returns Skein's own version in a result of `gitVersion`; undefined for any other text. */
+export const skeinVersionOf = (text: string): string | undefined =>
+  /\+skein([\w.-]{1,40})$/.exec(text)?.[1];
+
 /** The body of /version. `skeinVersion` becomes build metadata of the semantic version. */
 export function versionInfo(skeinVersion: string): Readonly<Record<string, string>> {
   const { major, minor } = KUBERNETES_VERSION;

@@ -1,6 +1,7 @@
 /** The parts of `skein status` that replicas and workers report alike. */
 
 import { faultsOf } from '../../../agents/node/common/node-faults.ts';
+import { skeinVersionOf } from '../../api/discovery/version.ts';
 import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import type { WorkerRecord } from '../../membership/worker-records.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
@@ -26,9 +27,7 @@ export function conditionsOf(
   store: StoreReader,
   name: string,
 ): Pick<MemberStatus, 'ready' | 'faults'> {
-  const node = store.get(objectKey({ group: '', plural: 'nodes', name }))?.object as
-    | Node
-    | undefined;
+  const node = nodeOf(store, name);
   const status = node?.status?.conditions?.find(({ type }) => type === 'Ready')?.status;
   const faults = faultsOf(node);
   return {
@@ -43,5 +42,10 @@ export function ofWorker(store: StoreReader, worker: WorkerRecord, quorum: boole
   const conditions = conditionsOf(store, node);
   const role = trusted ? 'worker' : 'untrusted-worker';
   const connected = quorum && conditions.ready !== 'Unknown';
-  return { node, peer, role, leader: false, connected, addresses, ...conditions };
+  const version = skeinVersionOf(nodeOf(store, node)?.status?.nodeInfo?.kubeletVersion ?? '');
+  const known = { ...conditions, ...(version && { version }) };
+  return { node, peer, role, leader: false, connected, addresses, ...known };
 }
+
+const nodeOf = (store: StoreReader, name: string) =>
+  store.get(objectKey({ group: '', plural: 'nodes', name }))?.object as Node | undefined;

@@ -1,39 +1,47 @@
 /** The settings that a node may be given before it knows that it becomes a worker. */
 
 import { readdir } from 'node:fs/promises';
+import { ACCESS_SETTINGS } from '../../settings/access-settings.ts';
+import { AUDIT_SETTINGS } from '../../settings/audit-settings.ts';
 import { flagOf, type NodeConfig, type SettingKey } from '../../settings/settings.ts';
 
-/** They ask for something of this machine that only a replica provides. */
-const OF_REPLICAS: Partial<Record<SettingKey, (config: NodeConfig) => boolean>> = {
-  apiAddress: () => true,
-  clusterName: () => true,
-  tlsSan: () => true,
-  loadBalancerAddresses: () => true,
-  ingress: ({ ingress }) => ingress === 'on',
-  loadBalancer: ({ loadBalancer }) => loadBalancer === 'on',
-  kubeletPort: ({ kubeletPort }) => kubeletPort !== 0,
+/**
+ * They ask for something of this machine that only a replica provides. `--replicas-max` is not among
+ * them: it is why the node is a worker.
+ */
+const OF_REPLICAS: readonly SettingKey[] = [
   // The API port leads to a replica, whose settings decide who gets in and what is audited.
-  anonymousAuth: () => true,
-  auditLogPath: () => true,
-  auditPolicyFile: () => true,
-  auditWebhookConfigFile: () => true,
-  authorizationMode: () => true,
-  authorizationPolicyFile: () => true,
-  console: () => true,
-  disableAdmissionPlugins: () => true,
-  enableAdmissionPlugins: () => true,
-  oidcIssuerUrl: () => true,
-  tokenAuthFile: () => true,
-};
+  ...(Object.keys({ ...ACCESS_SETTINGS, ...AUDIT_SETTINGS }) as SettingKey[]),
+  'apiAddress',
+  'clusterName',
+  'tlsSan',
+  'disableAdmissionPlugins',
+  'enableAdmissionPlugins',
+  'ingress',
+  'ingressAccessLog',
+  'loadBalancer',
+  'loadBalancerAddresses',
+  // Of the store, Raft and the controllers.
+  'diskReserveMib',
+  'historyMib',
+  'historyMinutes',
+  'storeQuotaMib',
+  'secretsEncryption',
+  'reads',
+  'votersMax',
+  'cloudVolumes',
+  'defaultTolerationSeconds',
+  'nodeLeaseDurationSeconds',
+];
 
 /** Returns a warning if any of them is given, or the folder of manifests has files. */
 export async function unusedSettings(
   config: NodeConfig,
   given: ReadonlySet<SettingKey>,
 ): Promise<string | undefined> {
-  const flags = [...given].filter((key) => OF_REPLICAS[key]?.(config)).map(flagOf);
+  const flags = OF_REPLICAS.filter((key) => given.has(key) && config[key] !== 'off').map(flagOf);
   const files = await readdir(config.manifestsDir).catch(() => []);
   const unused = [...flags, ...(files.length > 0 ? [`the files in ${config.manifestsDir}`] : [])];
   if (unused.length === 0) return undefined;
-  return `this node is a worker, where these have no effect: ${unused.join(', ')}; give them to a replica`;
+  return `this node is a worker, where these have no effect: ${unused.join(', ')}; they count only on a replica`;
 }

@@ -27,6 +27,7 @@ export type WorkerControlComponents = {
 
 const STATUS_DEADLINE_MS = 3000;
 const LEAVE_DEADLINE_MS = 30_000;
+const CUT_OFF_REMEDY = 'check its network, and run skein status on a replica';
 
 export function workerRoutes(components: WorkerControlComponents): ControlRoutes {
   const { core, config, clock, actors, images } = components;
@@ -77,7 +78,9 @@ async function reportStatus({
     health: describeHealth([
       {
         check: 'quorum',
-        why: home ? undefined : `no replica serves this worker (${cutOff}); its pods go on`,
+        why: home
+          ? undefined
+          : `no replica serves this worker (${cutOff}), but its pods go on; ${CUT_OFF_REMEDY}`,
       },
       { check: 'runtime', why: health.pods.runtimeProblem() },
       ...agentFindings(core, health),
