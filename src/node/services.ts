@@ -117,7 +117,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     usage,
     customMetrics,
   });
-  serveWorkerRequests(context, gateway, serveJoining(context, client));
+  serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const controlled = { actors, secrets, rotation, images, client, diagnostics };
   await serveControlSocket(context, controlled, health);

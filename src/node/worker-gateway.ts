@@ -6,10 +6,12 @@ import { SkeinError } from '../lib/errors.ts';
 import { VERSION } from '../lib/version.ts';
 import { grantReplica } from '../membership/joining/accept-join.ts';
 import { memberOfPeer } from '../membership/members.ts';
+import { duplexOf } from '../mesh/stream-duplex.ts';
 import { allKinds } from '../resources/registry.ts';
 import { ClusterLiveness } from '../workers/leader/cluster-liveness.ts';
 import {
   GRANT_METHOD,
+  KUBELET_PROTOCOL,
   LEAVE_METHOD,
   STATUS_METHOD,
   type WorkerStatus,
@@ -17,6 +19,7 @@ import {
 import { Gateway } from '../workers/replica/gateway.ts';
 import type { NodeContext } from './context.ts';
 import { reportStatus, withWorkers } from './control/status-report.ts';
+import type { NodeApi } from './serving/api-server.ts';
 import type { LocalApi } from './serving/local-api.ts';
 
 /** Admits workers, and serves their sessions. */
@@ -60,10 +63,10 @@ export function watchWorkers(
   return liveness;
 }
 
-/** Serves a worker's `skein status`, its wish to leave, and the keys after its promotion. */
+/** Serves a worker's `skein status`, its kubelet port, its wish to leave, and the keys after its promotion. */
 export function serveWorkerRequests(
   { core, config, shared }: NodeContext,
-  gateway: Gateway,
+  { gateway, api }: { readonly gateway: Gateway; readonly api: NodeApi },
   remove: (node: string) => Promise<unknown>,
 ): void {
   const { mesh, store } = core;
@@ -74,6 +77,9 @@ export function serveWorkerRequests(
       nowMs: shared.clock.nowMs(),
     };
   });
+  mesh.handle(KUBELET_PROTOCOL, (stream) =>
+    api.workerKubelets.accept(gateway.workerOf(stream.peer), duplexOf(stream)),
+  );
   mesh.serve(LEAVE_METHOD, async (_, from) => void (await remove(gateway.workerOf(from).node)));
   mesh.serve(GRANT_METHOD, async (_, from) => {
     await store.readBarrier();

@@ -8,6 +8,8 @@ import type { Key } from '../store/types.ts';
 
 /** A worker's stream to its home: the copy goes down, the worker's report goes up. */
 export const SESSION_PROTOCOL = '/skein/worker/session/1';
+/** The bytes of one connection to a worker's kubelet port, which its home serves. */
+export const KUBELET_PROTOCOL = '/skein/worker/kubelet/1';
 /** The leader's stream to a replica, which reports the workers that it serves. */
 export const ATTENDANCE_PROTOCOL = '/skein/attendance/1';
 

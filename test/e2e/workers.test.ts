@@ -3,10 +3,12 @@
  * host joins with a token of `--role worker`.
  */
 
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import t from 'tap';
 import { ROLE_LABEL } from '../../agents/common/node-role.ts';
 import { DEFAULT_DATA_DIR } from '../../src/control/client.ts';
+import { labKubeconfig } from '../../src/lab/index.ts';
 import type { Endpoints, Node, Pod } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { httpGet } from './support/http.ts';
@@ -98,6 +100,8 @@ t.test('three nodes are replicas, and the others workers without keys', async (t
   t.equal(found[UNTRUSTED], 'untrusted-worker');
   trusted = Object.keys(found).find((name) => found[name] === 'worker') ?? '';
   t.match((await skein('node1', 'status')).stdout, /node5 +untrusted-worker +yes +True/);
+  const { version, members } = await cluster.report('node1');
+  t.equal(members.find(({ node }) => node === UNTRUSTED)?.version, version);
   for (const host of [trusted, UNTRUSTED]) {
     t.notMatch(await readFile(`${dataOf(host)}/cluster.json`, 'utf8'), /PRIVATE KEY|secretsKey/);
     t.notOk((await readdir(dataOf(host))).includes('consensus'), `${host} has no log`);
@@ -149,6 +153,20 @@ spec: {podSelector: {matchLabels: {app: edge}}, ingress: [{from: [{podSelector: 
 });
 
 t.test(
+  "an untrusted worker's kubelet port serves its pages to those who may read them",
+  async (t) => {
+    const { status } = await cluster.get<Node>('node', UNTRUSTED);
+    const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
+    const server = `--server=https://${cluster.address(UNTRUSTED)}:${port}`;
+    const page = (path: string) =>
+      cluster.kubectl([server, 'get', '--raw', path], { host: 'node1' });
+    t.match(await page('/metrics/resource'), /container_memory_working_set_bytes.*pod="edge"/);
+    t.match(await page('/metrics/cadvisor'), /container_cpu_usage_seconds_total.*pod="edge"/);
+    t.match(JSON.parse(await page('/stats/summary')), { node: { nodeName: UNTRUSTED } });
+  },
+);
+
+t.test(
   'a worker that reboots while cut off brings back its pods, Services and names',
   async (t) => {
     const before = await readyPod('edge');
@@ -159,6 +177,9 @@ t.test(
     t.match(await skein(UNTRUSTED, 'status'), {
       stdout: /FAILED quorum: no replica serves this worker/,
     });
+    const { stdout: diagnosis } = await skein(UNTRUSTED, 'doctor');
+    t.match(diagnosis, /run skein status on a replica/);
+    t.notMatch(diagnosis, /skein (remove|recover)/);
     t.match(
       await waitFor('the Service', () => httpGet(cluster, UNTRUSTED, `http://${SERVICE_IP}/`)),
       /hello/,
@@ -178,6 +199,34 @@ t.test(
     t.equal((await readyPod('edge')).metadata.uid, before.metadata.uid);
   },
 );
+
+t.test('after a rotation the pods of workers have new credentials, also if cut off', async (t) => {
+  const credentialsOf = async (pod: string) => ({
+    token: await exec(pod, `cat ${TOKEN}`),
+    ca: await exec(pod, `cat ${dirname(TOKEN)}/ca.crt`),
+  });
+  const before = { other: await credentialsOf('other'), edge: await credentialsOf('edge') };
+  await cluster.isolate(UNTRUSTED);
+  await readyIs(UNTRUSTED, 'Unknown');
+  t.match(await skein('node1', 'rotate', '--revoke'), { code: 0 });
+  await labKubeconfig(cluster.name);
+  await cluster.heal();
+  await readyIs(UNTRUSTED, 'True');
+  for (const [pod, old] of Object.entries(before)) {
+    const { token, ca } = await waitFor(`new credentials in ${pod}`, async () => {
+      const now = await credentialsOf(pod);
+      return now.token !== old.token && now.ca !== old.ca && now;
+    });
+    const file = `${cluster.directory('node1')}/${pod}.crt`;
+    await writeFile(file, ca);
+    const server = `--server=https://${cluster.address('node1')}:6443`;
+    const asPod = ['--kubeconfig=/dev/null', server, `--certificate-authority=${file}`];
+    const ask = (bearer: string) =>
+      cluster.tryKubectl([...asPod, `--token=${bearer}`, 'get', '--raw', '/api']);
+    t.match(await ask(token), { code: 0 }, pod);
+    t.match(await ask(old.token), { code: 1, stderr: /must be logged in/ }, pod);
+  }
+});
 
 t.test('when a replica is removed the trusted worker takes its place', async (t) => {
   const containers = await cluster.containers(trusted);
@@ -203,7 +252,10 @@ t.test('a removed worker ends its pods and stops', async (t) => {
   });
   await cluster.apply(server('last', UNTRUSTED));
   await readyPod('last');
-  t.match(await skein('node1', 'remove', UNTRUSTED), { code: 0 });
+  t.match(await skein('node1', 'remove', UNTRUSTED, '--compromised'), {
+    code: 0,
+    stdout: /need no rotation/,
+  });
   await cluster.ended(UNTRUSTED);
   t.strictSame(await cluster.containers(UNTRUSTED), []);
   t.notOk(UNTRUSTED in (await roles()));

@@ -5,19 +5,25 @@ import t from 'tap';
 
 const source = (path: string) => new URL(`../../src/${path}`, import.meta.url).href;
 
-t.test(
-  'memory: the main thread loads neither the mesh nor libraries that few clusters need',
-  async (t) => {
-    const script = `
+/** Returns the names of all modules that a process has loaded for the role in `path`. */
+function loadedBy(path: string): string[] {
+  const script = `
     import { registerHooks } from 'node:module';
     const loaded = [];
     registerHooks({ resolve: (name, context, next) => (loaded.push(name), next(name, context)) });
     await import('${source('cli/program.ts')}');
     await import('${source('node/node.ts')}');
-    await import('${source('node/replica.ts')}');
+    await import('${source(path)}');
     console.log(JSON.stringify([...new Set(loaded), ...process.moduleLoadList]));`;
-    const output = execFileSync(process.execPath, ['--input-type=module', '-e', script]);
-    const loaded: string[] = JSON.parse(output.toString());
+  return JSON.parse(
+    execFileSync(process.execPath, ['--input-type=module', '-e', script]).toString(),
+  );
+}
+
+t.test(
+  'memory: the main thread loads neither the mesh nor libraries that few clusters need',
+  async (t) => {
+    const loaded = loadedBy('node/replica.ts');
     t.ok(loaded.includes('msgpackr'), 'libraries are seen');
     t.strictSame(
       loaded.filter((name) => /undici|^(@connectrpc|@bufbuild|libp2p|parse5|re2js)/.test(name)),
@@ -25,3 +31,12 @@ t.test(
     );
   },
 );
+
+t.test('memory: a worker loads no library for certificates and tokens', async (t) => {
+  const loaded = loadedBy('node/worker/worker.ts');
+  t.ok(loaded.includes('libp2p'), 'libraries are seen');
+  t.strictSame(
+    loaded.filter((name) => /undici|^(@peculiar|jose)/.test(name)),
+    [],
+  );
+});

@@ -117,7 +117,7 @@ async function startServices(context: NodeContext): Promise<Client> {
   const liveness = watchWorkers(context, gateway, replicas);
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };
   startControllers(context, { ...api, ...sources, actors, client, authorizer });
-  serveWorkerRequests(context, gateway, serveJoining(context, client));
+  serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({
     ...{ ...shared, core, config, client, actors, secrets, rotation, version },

@@ -136,6 +136,7 @@ t.test("liveness: a worker's report, its death and its return reach the leader",
   const verdicts = lead('c');
   await world.pass(500);
   worker.report = { kind: 'running', ready: NOT_READY };
+  worker.uplink.reportChanged();
   await world.pass(2000);
   world.network.kill('w');
   await worker.stop();

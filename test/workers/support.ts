@@ -31,6 +31,7 @@ import { VirtualClock } from '../support/virtual-clock.ts';
 export type TestReplica = { readonly mesh: Mesh; readonly gateway: Gateway };
 
 export type TestWorker = {
+  readonly mesh: Mesh;
   readonly copy: Copy;
   readonly uplink: Uplink;
   readonly client: LocalClient;
@@ -108,7 +109,7 @@ export class World {
       await uplink.stop();
     };
     this.#stops.push(stop);
-    return Object.assign(own, { copy, uplink, client, stop });
+    return Object.assign(own, { mesh, copy, uplink, client, stop });
   }
 
   /** Lets `ms` of virtual time pass; between two timers all frames arrive. */

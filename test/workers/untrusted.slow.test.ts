@@ -11,6 +11,7 @@ import { post, realNodes } from './real-nodes.ts';
 /** Before a name is added here, its handler must check its input and find the caller by peer id. */
 const OPEN = [
   '/skein/worker/blobs/1',
+  '/skein/worker/kubelet/1',
   '/skein/worker/session/1',
   'worker.call',
   'worker.images.find',

@@ -51,6 +51,8 @@ type KubeletOptions = PodsAgentOptions & { readonly kubeletPort: number };
 type KubeletDeps = PodsAgentDeps & {
   readonly metrics: KubeletMetrics;
   readonly isShuttingDown: () => boolean;
+  /** Called when `problem` has changed. */
+  readonly onProblem: () => void;
 };
 
 export class Kubelet {
@@ -178,7 +180,9 @@ export class Kubelet {
         if (problem === undefined && isKnown) log.info({}, 'the container runtime is ready');
         if (problem !== undefined && !isKnown)
           log.warn({ error: problem }, 'the container runtime is not ready');
+        if (problem === this.problem) return;
         this.problem = problem;
+        this.#deps.onProblem();
       },
     });
     return {

@@ -28,6 +28,8 @@ export interface PodsAgent extends NodeAgent {
   readonly details: () => Promise<NodeDetails>;
   /** The runtime's current error; undefined while it is healthy. */
   runtimeProblem(): string | undefined;
+  /** Calls `listener` soon after `runtimeProblem` or `isShuttingDown` may have changed. */
+  onReadiness(listener: () => void): void;
 }
 
 const AGENT = { name: 'kubelet', manager: 'skein-pods', component: 'kubelet' };
@@ -42,10 +44,21 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   const log = deps.log.child({ agent: 'pods' });
   let isShuttingDown = false;
   let kubeletPort = 0;
+  const listeners: (() => void)[] = [];
+  // Not at once: `agent.current` changes after the start and the abort of a kubelet.
+  const tell = () => {
+    for (const listener of listeners) deps.clock.soon(listener);
+  };
   const agent = nodeAgent({ ...deps, nodeName: options.nodeName }, AGENT, async (context) => {
     const own = { runtime, metrics, log, details, isShuttingDown: () => isShuttingDown };
-    const kubelet = new Kubelet(context, { ...deps, ...own }, { ...options, kubeletPort });
+    const kubelet = new Kubelet(
+      context,
+      { ...deps, ...own, onProblem: tell },
+      { ...options, kubeletPort },
+    );
     await kubelet.start();
+    context.signal.addEventListener('abort', tell);
+    tell();
     return kubelet;
   });
   async function details(): Promise<NodeDetails> {
@@ -60,12 +73,14 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
     stop: () => agent.stop(),
     shutDown(limitMs, signal) {
       isShuttingDown = true;
+      tell();
       const endMs = deps.clock.monotonicMs() + limitMs;
       const leftMs = () => Math.max(0, endMs - deps.clock.monotonicMs());
       return agent.ask((kubelet) => kubelet.stopPods(leftMs(), signal), signal);
     },
     cancelShutdown() {
       isShuttingDown = false;
+      tell();
       agent.current?.shutdown?.cancel();
     },
     isShuttingDown: () => isShuttingDown,
@@ -87,6 +102,7 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
       }
     },
     details,
+    onReadiness: (listener) => void listeners.push(listener),
     runtimeProblem: () => (agent.current ? agent.current.problem : RUNTIME_UNTRIED),
   };
 }

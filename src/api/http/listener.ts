@@ -60,6 +60,8 @@ export interface Listener {
    * all connections.
    */
   close(graceMs?: number): Promise<void>;
+  /** Serves a connection that has arrived by another way than the port, from its TLS handshake on. */
+  accept(connection: Duplex): void;
   /** Changes the serving certificate for new connections. */
   renew(tls: ListenerOptions['tls']): void;
   /** Ends all connections, with their watches and streams, and goes on listening. */
@@ -138,6 +140,7 @@ export function createListener(
     async listen() {
       address = await listen(server, options, logger);
     },
+    accept: (connection) => void server.emit('connection', connection),
     renew: (tls) => server.setSecureContext(tlsOptions(tls)),
     disconnect() {
       for (const socket of sockets) socket.destroy();

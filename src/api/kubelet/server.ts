@@ -38,7 +38,11 @@ export async function startKubeletServer(
   });
 }
 
-function createKubeletServer(components: KubeletComponents, options: ListenerOptions): Listener {
+/** Creates the server of the node `nodeName`, without listening. */
+export function createKubeletServer(
+  components: KubeletComponents,
+  options: ListenerOptions,
+): Listener {
   const { authenticator, clock } = components;
   const running = new Set<AbortController>();
   const handle: Handler['handle'] = async (request, response, upgrade) => {

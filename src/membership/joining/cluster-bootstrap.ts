@@ -13,7 +13,6 @@ import {
   type ClusterFile,
   type DataPaths,
   logDirectory,
-  type MemberRecord,
   type NodeFile,
   readClusterFile,
   writeClusterFile,
@@ -31,68 +30,22 @@ import type { Logger } from '../../lib/logger.ts';
 import { requestJoin } from '../../mesh/join.ts';
 import { parseToken } from '../../mesh/join-token.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
-import { apiEndpoint } from '../../settings/own-addresses.ts';
-import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { refuseOtherCidrs } from '../second-family.ts';
 import { rangesOfNewCluster } from '../site-overlaps.ts';
 import { parseGrant, parseWorkerGrant, type WorkerGrant } from './join-grant.ts';
-import { identityFault, rejoinRemedy } from './own-identity.ts';
+import { identityFault } from './own-identity.ts';
+import { ownRecord, type RestartOptions, restartMember } from './own-record.ts';
 
 export type BootstrapComponents = {
   readonly log: Logger;
   readonly signal: AbortSignal;
 };
 
-export type BootstrapOptions = {
-  readonly config: NodeConfig;
-  /** Settings that were set explicitly. */
-  readonly given: ReadonlySet<SettingKey>;
-  readonly paths: DataPaths;
-  readonly token?: string | undefined;
-  readonly version: string;
-};
+export type BootstrapOptions = RestartOptions & { readonly version: string };
 
 const JOIN_DEADLINE_MS = 30_000;
 const AUTHORITY_EXTENDED =
   "the cluster's CA was made while the clock was not set, and has been extended; replace copies of kubeconfigs with `skein kubeconfig`";
-
-/** Returns this node's member record. */
-export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number): MemberRecord {
-  return {
-    peer: mesh.self,
-    node: config.nodeName,
-    addresses: mesh.addresses(),
-    api: apiEndpoint(config),
-    ...(start === undefined ? {} : { start, incarnation: mesh.incarnation }),
-  };
-}
-
-/** Returns `file` if it fits this node's key and settings. Throws data-damaged or config-invalid. */
-export function restartMember<File extends NodeFile>(
-  file: File,
-  mesh: Pick<JoinableMesh, 'self'>,
-  options: BootstrapOptions,
-  log: Logger,
-): File {
-  const { config, paths, token } = options;
-  if (file.peer !== mesh.self) {
-    throw new SkeinError(
-      'data-damaged',
-      `${paths.identity} is the key of ${mesh.self}, but ${paths.cluster} belongs to ${file.peer}; put the key back, or ${rejoinRemedy(paths.root)}`,
-    );
-  }
-  if (file.node !== config.nodeName) {
-    throw new SkeinError(
-      'config-invalid',
-      `this node joined as "${file.node}" and cannot become "${config.nodeName}"; use --node-name ${file.node}, or, if ${paths.root} was copied from that node, delete it and join`,
-    );
-  }
-  refuseOtherCidrs(file, config, options.given);
-  if (token !== undefined) {
-    log.info({ cluster: file.clusterId }, 'already a member of a cluster; the token is not needed');
-  }
-  return file;
-}
 
 /**
  * Reads, creates or requests this node's membership in a cluster, and counts the start. Rejects with

@@ -27,8 +27,8 @@ import type { Store } from '../../store/types.ts';
 import { admissionOf, followMembers, type MemberList, putMember } from '../members.ts';
 import { REMOVED_METHOD, removedError } from '../removal.ts';
 import { currentCidrs, followCidrs } from '../second-family.ts';
-import { ownRecord } from './cluster-bootstrap.ts';
 import { parseMemberList } from './join-grant.ts';
+import { ownRecord } from './own-record.ts';
 import type { Supersession } from './superseded.ts';
 import { acceptsSuperseded, supersededError } from './superseded.ts';
 

@@ -8,8 +8,8 @@ import { BuiltInMetrics } from '../../api/custom-metrics/built-in.ts';
 import { createMetricsClient } from '../../api/custom-metrics/client.ts';
 import { fixedKinds, KindCatalog } from '../../api/discovery/catalog.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
-import type { Listener, ListenerOptions } from '../../api/http/listener.ts';
-import { type KubeletComponents, startKubeletServer } from '../../api/kubelet/server.ts';
+import type { Listener } from '../../api/http/listener.ts';
+import { startKubeletServer } from '../../api/kubelet/server.ts';
 import type { DiagnosticRoutes } from '../../api/server/diagnostic-routes.ts';
 import { createApiServer } from '../../api/server/server.ts';
 import type { StreamsFor } from '../../api/streams/endpoints.ts';
@@ -28,6 +28,7 @@ import { openIdOf, tokenLookups } from './access.ts';
 import { authorityOf, servingCertificate } from './certificates.ts';
 import { maybeConsoleGate } from './console.ts';
 import type { LocalApi } from './local-api.ts';
+import { WorkerKubelets } from './worker-kubelets.ts';
 
 /** What the listeners serve besides the verbs. */
 export type ApiSources = {
@@ -43,6 +44,7 @@ export type NodeApi = {
   readonly customMetrics: CustomMetrics;
   /** 0 if the kubelet API is off; another port than `--kubelet-port` if that was taken. */
   readonly kubeletPort: number;
+  readonly workerKubelets: Pick<WorkerKubelets, 'accept'>;
   /** The keys of the first serving certificate. */
   readonly firstKeys: ClusterKeys;
   /** Uses a fresh serving certificate for new connections. */
@@ -90,19 +92,30 @@ export async function startApi(
     },
   );
   const listeners: Listener[] = [server];
-  const unfollow = disconnectOnDrop(keyring, listeners);
+  const catalog = new KindCatalog(fixedKinds(allKinds));
+  const ofKubelets = { ...common, catalog, logger: log.child({ part: 'kubelet' }) };
+  const workerKubelets = new WorkerKubelets(ofKubelets);
+  const unfollow = onDrop(keyring, () => {
+    for (const one of [...listeners, workerKubelets]) one.disconnect();
+  });
   await server.listen();
   stops.add('api', async () => {
     unfollow();
+    workerKubelets.disconnect();
     await Promise.all(listeners.map((listener) => listener.close()));
     aggregator.close();
   });
-  const kubelet = await maybeServeKubeletApi(common, listening, config);
+  const { nodeName, kubeletPort: port } = config;
+  const kubelet =
+    port === 0
+      ? undefined
+      : await startKubeletServer({ ...ofKubelets, nodeName }, { ...listening, port });
   if (kubelet !== undefined) listeners.push(kubelet);
   return {
     aggregator,
     customMetrics: createMetricsClient(served),
     kubeletPort: kubelet?.address.port ?? 0,
+    workerKubelets,
     firstKeys,
     async renewCertificate() {
       const tls = await issueTls();
@@ -112,16 +125,16 @@ export async function startApi(
 }
 
 /**
- * Ends all connections when a key loses its trust: a watch or a stream is authenticated only at its
+ * Calls `disconnect` when a key loses its trust: a watch or a stream is authenticated only at its
  * start. Returns the function that stops it.
  */
-function disconnectOnDrop(keyring: Keyring, listeners: readonly Listener[]): () => void {
+function onDrop(keyring: Keyring, disconnect: () => void): () => void {
   let before = keyring.trusted;
   return keyring.onChange(() => {
     const present = new Set(keyring.trusted.map(({ caKeyPem }) => caKeyPem));
     const hasDropped = before.some(({ caKeyPem }) => !present.has(caKeyPem));
     before = keyring.trusted;
-    if (hasDropped) for (const listener of listeners) listener.disconnect();
+    if (hasDropped) disconnect();
   });
 }
 
@@ -142,16 +155,4 @@ async function openAuthentication(
     { authorityPems: () => keyring.authorityPems, anonymous: config.anonymousAuth },
   );
   return { authenticator, gate };
-}
-
-/** Undefined if the port is turned off. */
-async function maybeServeKubeletApi(
-  components: ApiComponents & Pick<KubeletComponents, 'verbs' | 'authenticator' | 'authorizer'>,
-  listening: Omit<ListenerOptions, 'port'>,
-  { nodeName, kubeletPort: port }: NodeConfig,
-): Promise<Listener | undefined> {
-  if (port === 0) return undefined;
-  const catalog = new KindCatalog(fixedKinds(allKinds));
-  const logger = components.log.child({ part: 'kubelet' });
-  return startKubeletServer({ ...components, nodeName, catalog, logger }, { ...listening, port });
 }

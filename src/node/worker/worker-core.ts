@@ -6,9 +6,8 @@ import { readNodeFile, type WorkerFile, writeClusterFile } from '../../data-dire
 import { readMachineRecord, writeMachineRecord } from '../../data-directory/machine-record.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { VERSION } from '../../lib/version.ts';
-import { ownRecord, restartMember } from '../../membership/joining/cluster-bootstrap.ts';
 import { identityFault, refusedError } from '../../membership/joining/own-identity.ts';
+import { ownRecord, restartMember } from '../../membership/joining/own-record.ts';
 import type { Report } from '../../membership/liveness/protocol.ts';
 import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
@@ -24,6 +23,7 @@ import { createCopy } from '../../workers/worker/copy.ts';
 import { WORKER_START, WorkerMembership } from '../../workers/worker/membership.ts';
 import { SavedCopy } from '../../workers/worker/saved-copy.ts';
 import { Uplink } from '../../workers/worker/uplink.ts';
+import { returnToZone } from '../../workers/worker/zone-return.ts';
 import { VAULT } from '../agents/pod-ports.ts';
 import type { CommonCore, Starting } from '../context.ts';
 
@@ -78,6 +78,8 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     onRemoved: () => membership.removed(),
   });
   stops.add('uplink', () => uplink.stop());
+  const unfollowZone = returnToZone({ uplink, mesh, copy, clock, random }, cluster);
+  stops.add('return to the zone', async () => unfollowZone());
   const site = new SiteOverlaps(shared, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
   return { ...addresses, cluster, mesh, store: copy, site, membership, uplink, vault };
@@ -115,7 +117,7 @@ async function readMembership(starting: Starting, mesh: MeshNode): Promise<Worke
     file: { ...file, starts: WORKER_START, settled: false },
   });
   if (fault !== undefined) throw fault;
-  restartMember(file, mesh, { ...starting, version: VERSION }, shared.log);
+  restartMember(file, mesh, starting, shared.log);
   if (machine === undefined) {
     const { clusterId, node, peer } = file;
     await writeMachineRecord(paths.machine, { clusterId, node, peer, start: WORKER_START }).catch(

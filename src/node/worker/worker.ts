@@ -1,5 +1,5 @@
 /**
- * Composes a worker: its core, the node agents, the API port and the control socket. Nothing here waits
+ * Composes a worker: its core, the node agents, its two ports and the control socket. Nothing here waits
  * for a replica: a worker that starts alone runs its pods, Services and names from its disk.
  */
 
@@ -19,7 +19,11 @@ import type { Logger } from '../../lib/logger.ts';
 import { reportOf } from '../../membership/liveness/protocol.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
-import { type Endpoint, passApiThrough } from '../../workers/worker/api-passthrough.ts';
+import {
+  type Endpoint,
+  passApiThrough,
+  passKubeletThrough,
+} from '../../workers/worker/passthrough.ts';
 import { createRemoteClient } from '../../workers/worker/remote-client.ts';
 import { savedTokens } from '../../workers/worker/saved-tokens.ts';
 import { agentOptions } from '../agents/agent-options.ts';
@@ -62,14 +66,14 @@ async function startWorker(
   const endIdleMemory = keepIdleMemoryLow({ clock, log, history: { dropOld() {} }, releaseHeaps });
   stops.add('memory of an idle node', async () => endIdleMemory());
   await recordHostChanges(config, core.cluster);
-  const listening = { host: listenAddress(config, core.nodeAddresses), port: config.apiPort };
-  stops.add('api', await passApiThrough(listening, () => apiEndpoints(core)));
+  const kubeletPort = await openPorts(context);
   const actors = createActorSystem({ clock, random, logger: log, metrics }, { node: mesh.self });
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context, imagesOfReplicas(mesh, store, clock));
   const { ruleHealth, ...agents } = await createAgents(context, actors, images);
   const { pods, addresses } = agents;
-  pods.advertisePort(0);
+  pods.advertisePort(kubeletPort);
+  pods.onReadiness(() => core.uplink.reportChanged());
   const unused = await unusedSettings(config, given);
   if (unused !== undefined) log.warn({}, unused);
   const problems = { priority: () => shared.priorityProblem, settings: () => unused };
@@ -110,6 +114,17 @@ async function createAgents(context: Context, actors: ActorSystem, images: Clust
     agentOptions(core, config),
   );
   return { ...agents, ruleHealth };
+}
+
+/** Listens on the API port and the kubelet port. Resolves with the latter; 0 if it is turned off. */
+async function openPorts({ core, config, shared: { log }, stops }: Context): Promise<number> {
+  const host = listenAddress(config, core.nodeAddresses);
+  const api = await passApiThrough({ host, port: config.apiPort }, () => apiEndpoints(core));
+  stops.add('api', api.close);
+  if (config.kubeletPort === 0) return 0;
+  const kubelet = await passKubeletThrough({ ...core, log }, { host, port: config.kubeletPort });
+  stops.add('kubelet port', kubelet.close);
+  return kubelet.port;
 }
 
 /** The home first: it is known to have a leader. */

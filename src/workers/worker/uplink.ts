@@ -5,7 +5,7 @@
 
 import { abortableWait, sleep, withDeadline } from '../../lib/async.ts';
 import { backoffMs } from '../../lib/backoff.ts';
-import type { Clock, Timer } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -24,6 +24,7 @@ export type UplinkComponents = {
   /** The replicas, in the order in which they are tried. */
   readonly homes: () => readonly PeerId[];
   readonly record: OwnRecord;
+  /** Call `reportChanged` when its result may have changed. */
   readonly report: () => Report;
   /** `by` has made this node a member. If it rejects, the next replica is asked. */
   readonly onPromoted: (by: PeerId) => Promise<void>;
@@ -37,8 +38,6 @@ const SYNC_DEADLINE_MS = 15_000;
 const PING_DEADLINE_MS = 5000;
 /** Before the next replica is tried, by the number of rounds through all of them. */
 const BACKOFF = { initialMs: 100, maxMs: 5000, factor: 3, jitter: 0.8 };
-/** Interval of the look at this node's readiness, which sends nothing unless that has changed. */
-const CHECK_MS = 1000;
 
 /** Runs from its creation until `stop`. */
 export class Uplink {
@@ -50,7 +49,11 @@ export class Uplink {
   #whenCurrent = Promise.withResolvers<Session>();
   #pause = new AbortController();
   #problem = 'no replica has answered yet';
-  #check: Timer | undefined;
+  /** The newest report that the home was sent, as JSON. */
+  #reported = '';
+  /** The replica that is tried next, out of turn. */
+  #wanted: PeerId | undefined;
+  readonly #homeListeners = new Set<() => void>();
   #isPinging = false;
   /** The barrier that is under way, and the one that later callers share. */
   #barrier: Promise<unknown> = Promise.resolve();
@@ -74,6 +77,28 @@ export class Uplink {
   /** Why there is no home; undefined while there is one. */
   get problem(): string | undefined {
     return this.#session === undefined ? this.#problem : undefined;
+  }
+
+  /** Calls `listener` whenever there is a new home. Returns the function that stops it. */
+  onHome(listener: () => void): () => void {
+    this.#homeListeners.add(listener);
+    return () => void this.#homeListeners.delete(listener);
+  }
+
+  /** Ends the session, and tries `replica` first for the next. */
+  moveTo(replica: PeerId): void {
+    this.#wanted = replica;
+    this.#session?.close();
+  }
+
+  /** Sends the report to the home, unless that has it. */
+  reportChanged(): void {
+    const report = this.#components.report();
+    const text = JSON.stringify(report);
+    if (this.#session === undefined || text === this.#reported) return;
+    this.#reported = text;
+    // A stream that cannot send also ends `follow`.
+    this.#session.send({ kind: 'report', report }).catch(() => {});
   }
 
   /** Sends a request to the home. Rejects with no-leader if there is none within a few seconds. */
@@ -144,12 +169,14 @@ export class Uplink {
     let last: PeerId | undefined;
     for (let failures = 0; !signal.aborted; failures++) {
       const order = homes();
-      last = order[(order.indexOf(last ?? '') + 1) % order.length];
+      last = this.#wanted ?? order[(order.indexOf(last ?? '') + 1) % order.length];
+      this.#wanted = undefined;
       try {
         if (last !== undefined) await this.#attach(last, () => (failures = 0));
       } catch (error) {
         this.#problem = messageOf(error);
-        const level = this.#session === undefined || signal.aborted ? 'debug' : 'warn';
+        const isLost = this.#session !== undefined && this.#wanted === undefined && !signal.aborted;
+        const level = isLost ? 'warn' : 'debug';
         log[level]({ replica: last, reason: this.#problem }, 'this worker has no session');
       }
       if (this.#session !== undefined) this.#whenCurrent = Promise.withResolvers();
@@ -180,23 +207,16 @@ export class Uplink {
       await session.follow(copy, () => {
         this.#session = session;
         this.#whenCurrent.resolve(session);
-        this.#sendReports(session, JSON.stringify(report));
+        this.#reported = JSON.stringify(report);
+        this.reportChanged();
         log.info({ replica: home }, 'this worker follows a replica');
         onCurrent();
+        for (const listener of this.#homeListeners) listener();
       });
     } finally {
       signal.removeEventListener('abort', close);
-      this.#check?.cancel();
       close();
     }
-  }
-
-  #sendReports(session: Session, sent: string): void {
-    const report = this.#components.report();
-    const text = JSON.stringify(report);
-    // A stream that cannot send also ends `follow`.
-    if (text !== sent) session.send({ kind: 'report', report }).catch(() => {});
-    this.#check = this.#components.clock.after(CHECK_MS, () => this.#sendReports(session, text));
   }
 
   /** The link to a home whose main thread is frozen stays up; only a request shows it. */

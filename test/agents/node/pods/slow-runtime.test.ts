@@ -73,13 +73,17 @@ t.test('slow runtime: the node is not ready while it waits, and then is', async 
 t.test('slow runtime: one that hangs makes the node not ready within 50 s', async (t) => {
   const delays: Delays = {};
   const { agent, pass, until } = await setUp(t, delays);
-  t.ok(await until(() => agent.runtimeProblem() === undefined));
+  let told = agent.runtimeProblem();
+  agent.onReadiness(() => {
+    told = agent.runtimeProblem();
+  });
+  t.ok(await until(() => told === undefined));
   for (const name of CALLS) delays[name] = HANG;
   await pass(52);
-  t.match(agent.runtimeProblem(), /the list call did not end within 20000 ms/);
+  t.match(told, /the list call did not end within 20000 ms/);
   for (const name of CALLS) delete delays[name];
   await pass(23);
-  t.equal(agent.runtimeProblem(), undefined);
+  t.equal(told, undefined);
 });
 
 t.test('slow runtime: a call that is never answered is made again', async (t) => {

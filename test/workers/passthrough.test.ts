@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { type Endpoint, passApiThrough } from '../../src/workers/worker/api-passthrough.ts';
+import { type Endpoint, passApiThrough } from '../../src/workers/worker/passthrough.ts';
 import { freePort } from '../support/free-port.ts';
 import { until } from '../support/until.ts';
 
@@ -23,7 +23,7 @@ async function startReplica(t: Test, name: string) {
 
 async function startWorker(t: Test, replicas: readonly Endpoint[]) {
   const port = await freePort();
-  const stop = await passApiThrough({ host, port }, () => replicas);
+  const { close: stop } = await passApiThrough({ host, port }, () => replicas);
   const dial = () => connect({ host, port }).on('error', () => {});
   t.teardown(stop);
   return { dial, stop };

@@ -1,0 +1,104 @@
+/**
+ * A worker's API port and kubelet port: they pass each TCP connection on to a replica. TLS runs between
+ * the client and that replica, so the worker sees no content.
+ */
+
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import { type Duplex, pipeline } from 'node:stream';
+import { messageOf } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { duplexOf } from '../../mesh/stream-duplex.ts';
+import type { Mesh } from '../../mesh/types.ts';
+import { KUBELET_PROTOCOL } from '../protocol.ts';
+import type { Uplink } from './uplink.ts';
+
+export type Endpoint = { readonly host: string; readonly port: number };
+export type Passthrough = { readonly port: number; readonly close: () => Promise<void> };
+
+export type KubeletPortComponents = {
+  readonly mesh: Pick<Mesh, 'openStream'>;
+  readonly uplink: Pick<Uplink, 'home'>;
+  readonly log: Logger;
+};
+
+const CONNECT_DEADLINE_MS = 2000;
+const API_CONNECTIONS_MAX = 4096;
+/** Half of the streams that the mesh allows a worker: its session and its images need theirs. */
+const KUBELET_CONNECTIONS_MAX = 32;
+/** Finds a dead replica or client behind a silent watch. */
+const KEEP_ALIVE_MS = 30_000;
+
+/** Passes connections to the API port of the first of `replicas` that takes them. */
+export function passApiThrough(
+  listening: Endpoint,
+  replicas: () => readonly Endpoint[],
+): Promise<Passthrough> {
+  return passThrough(listening, API_CONNECTIONS_MAX, () => connectToAny(replicas()));
+}
+
+/** Passes connections over the mesh to the home. Uses any free port if this one is taken. */
+export function passKubeletThrough(
+  { mesh, uplink, log }: KubeletPortComponents,
+  listening: Endpoint,
+): Promise<Passthrough> {
+  const open = async () => {
+    if (uplink.home === undefined) return undefined;
+    const options = { deadlineMs: CONNECT_DEADLINE_MS };
+    return mesh.openStream(uplink.home, KUBELET_PROTOCOL, options).then(duplexOf, () => undefined);
+  };
+  return passThrough(listening, KUBELET_CONNECTIONS_MAX, open).catch(async (error: unknown) => {
+    const other = await passThrough({ ...listening, port: 0 }, KUBELET_CONNECTIONS_MAX, open);
+    const facts = { error: messageOf(error), port: other.port };
+    log.warn(facts, '--kubelet-port is not free: the kubelet API uses another port');
+    return other;
+  });
+}
+
+async function passThrough(
+  listening: Endpoint,
+  connectionsMax: number,
+  open: () => Promise<Duplex | undefined>,
+): Promise<Passthrough> {
+  const clients = new Set<Socket>();
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, async (client) => {
+    clients.add(client);
+    client.on('error', () => {}).once('close', () => clients.delete(client));
+    const upstream = await open();
+    if (upstream === undefined) return void client.destroy();
+    for (const end of [client, upstream]) {
+      if (end instanceof Socket) end.setKeepAlive(true, KEEP_ALIVE_MS);
+    }
+    // A client that never closes its half must not keep its place.
+    upstream.once('end', () => client.setTimeout(KEEP_ALIVE_MS, () => client.destroy()));
+    // A failure of either end destroys both.
+    pipeline(client, upstream, client, () => {
+      client.destroy();
+      upstream.destroy();
+    });
+  });
+  server.maxConnections = connectionsMax;
+  await once(server.listen(listening), 'listening');
+  return {
+    port: (server.address() as AddressInfo).port,
+    async close() {
+      const closed = once(server.close(), 'close');
+      for (const client of clients) client.destroy();
+      await closed;
+    },
+  };
+}
+
+async function connectToAny(endpoints: readonly Endpoint[]): Promise<Socket | undefined> {
+  for (const endpoint of endpoints) {
+    const socket = connect({ ...endpoint, allowHalfOpen: true, noDelay: true });
+    socket.on('error', () => {});
+    try {
+      await once(socket, 'connect', { signal: AbortSignal.timeout(CONNECT_DEADLINE_MS) });
+      return socket;
+    } catch {
+      socket.destroy();
+    }
+  }
+  return undefined;
+}

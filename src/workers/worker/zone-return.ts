@@ -1,0 +1,89 @@
+/**
+ * Moves a worker to a replica of its own zone: after it had to leave one, and after its first start,
+ * when it had no Node yet and so no zone. No timer runs while there is nowhere to move.
+ */
+
+import { isNodeReady } from '../../../agents/common/host-state.ts';
+import { backoffMs } from '../../lib/backoff.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import type { Random } from '../../lib/random.ts';
+import { readMembers, ZONE_LABEL } from '../../membership/members.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
+import type { Node } from '../../resources/generated/kinds.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { keyOf, prefixOf } from '../followed.ts';
+import { type OwnRecord, STATUS_METHOD, type WorkerStatus } from '../protocol.ts';
+import { orderHomes } from './homes.ts';
+import type { Uplink } from './uplink.ts';
+
+export type ZoneReturnComponents = {
+  readonly uplink: Pick<Uplink, 'home' | 'moveTo' | 'onHome'>;
+  readonly mesh: Pick<Mesh, 'request'>;
+  readonly copy: StoreReader;
+  readonly clock: Clock;
+  readonly random: Random;
+};
+
+/** The workers of a zone do not all move at once, nor often to a replica that keeps failing. */
+const BACKOFF = { initialMs: 60_000, maxMs: 1_800_000, jitter: 0.5 };
+/** After this long without a try the backoff begins again. */
+const CALM_MS = 3_600_000;
+const ASK_DEADLINE_MS = 5000;
+
+/** Runs until the returned function is called. */
+export function returnToZone(
+  { uplink, mesh, copy, clock, random }: ZoneReturnComponents,
+  self: Pick<OwnRecord, 'node' | 'peer'>,
+): () => void {
+  const stopping = new AbortController();
+  /** Set until its try has ended. */
+  let timer: Timer | undefined;
+  let [tries, triedAtMs] = [0, 0];
+  const check = () => {
+    if (timer || stopping.signal.aborted || !nearerHome(copy, self, uplink.home)) return;
+    if (clock.monotonicMs() - triedAtMs > CALM_MS) tries = 0;
+    timer = clock.after(backoffMs(tries, random, BACKOFF), () => void tryMove());
+  };
+  const tryMove = async () => {
+    [tries, triedAtMs] = [tries + 1, clock.monotonicMs()];
+    const nearer = nearerHome(copy, self, uplink.home, tries);
+    // A session that works is not given up for a replica that only the others reach.
+    if (nearer !== undefined && (await hasQuorum(nearer))) uplink.moveTo(nearer);
+    timer = undefined;
+    check();
+  };
+  const hasQuorum = (peer: PeerId) =>
+    mesh
+      .request(peer, STATUS_METHOD, null, { deadlineMs: ASK_DEADLINE_MS, signal: stopping.signal })
+      .then((status) => (status as WorkerStatus).report.quorum)
+      .catch(() => false);
+  const started = copy.watch(prefixOf('Node'), undefined, check);
+  const unfollow = uplink.onHome(check);
+  return () => {
+    stopping.abort();
+    timer?.cancel();
+    unfollow();
+    if (started.kind === 'watching') started.watch.close();
+  };
+}
+
+/** Returns a Ready replica of the worker's zone, another at each `turn`, if its home is elsewhere. */
+function nearerHome(
+  copy: StoreReader,
+  self: Pick<OwnRecord, 'node' | 'peer'>,
+  home: PeerId | undefined,
+  turn = 0,
+): PeerId | undefined {
+  const nodeOf = (name: string) => copy.get(keyOf('Node', name))?.object as Node | undefined;
+  const zoneOf = (name: string) => nodeOf(name)?.metadata.labels?.[ZONE_LABEL];
+  const zone = zoneOf(self.node);
+  if (home === undefined || zone === undefined) return undefined;
+  const near = readMembers(copy).filter(({ node }) => zoneOf(node) === zone);
+  if (near.some(({ peer }) => peer === home)) return undefined;
+  const ready = near.filter(({ node }) => isNodeReady(nodeOf(node) as Node));
+  const order = orderHomes(
+    { peer: self.peer, zone },
+    ready.map(({ peer }) => ({ peer, zone })),
+  );
+  return order[turn % order.length];
+}
