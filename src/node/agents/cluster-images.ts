@@ -3,7 +3,7 @@
  * There is no replicated list: each node is asked when it is needed, so the answer is current.
  */
 
-import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
+import type { ImagePeers } from '../../../agents/node/pods/images/peer-images.ts';
 import { PeerImages } from '../../../agents/node/pods/images/peer-images.ts';
 import { type Removal, removeImage } from '../../../agents/node/pods/images/removal.ts';
 import type { ImageStore, StoredImage } from '../../../agents/node/pods/images/store.ts';
@@ -13,9 +13,10 @@ import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-ru
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { listOf, type Shape, withFields } from '../../lib/shapes.ts';
-import { memberOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
-import { remoteBlobs, serveBlobs } from '../../mesh/blob-stream.ts';
+import { memberOfNode, readAllNodes } from '../../membership/members.ts';
+import { serveBlobs } from '../../mesh/blob-stream.ts';
 import type { CommonCore, NodeContext, Shared } from '../context.ts';
+import { FIND, imagesOfReplicas } from './image-sources.ts';
 
 /** Its `id` is the same on all nodes, whatever their image store. */
 type ListedImage = Omit<StoredImage, 'configId'> & { readonly pinned?: boolean };
@@ -30,11 +31,9 @@ export type RemovalOnNode =
   | { readonly node: string; readonly removal: Removal }
   | { readonly node: string; readonly error: string };
 
-const FIND = 'images.find';
 const LIST = 'images.list';
 const REMOVE = 'images.remove';
 const TAKE = 'images.take';
-const FIND_DEADLINE_MS = 2_000;
 const LIST_DEADLINE_MS = 10_000;
 const REMOVE_DEADLINE_MS = 120_000;
 /** Enough for a large image over a slow link. */
@@ -87,7 +86,7 @@ export class ClusterImages {
     this.nodes = new PeerImages(
       {
         store: this.imageStore,
-        nodes: sources ?? this.#replicas(),
+        nodes: sources ?? imagesOfReplicas(this.#components, 'replica'),
         disk: (signal) => imageDisk(runtime, signal),
         clock,
         random,
@@ -101,7 +100,7 @@ export class ClusterImages {
   /** Starts serving other nodes. */
   start(): void {
     const { mesh, clock } = this.#components;
-    mesh.serve(FIND, async (body, _from, signal) => {
+    mesh.serve(FIND.replica.method, async (body, _from, signal) => {
       return (await this.nodes.offer(nameIn(body), signal)) ?? null;
     });
     mesh.serve(LIST, (_body, _from, signal) => this.#own(signal));
@@ -233,32 +232,6 @@ export class ClusterImages {
         ),
       ),
     );
-  }
-
-  #replicas(): ImagePeers {
-    const { mesh, store, clock } = this.#components;
-    return {
-      ask: async (name, signal) => {
-        const reached = new Set(mesh.peers().flatMap((one) => (one.connected ? one.peer : [])));
-        const asked = readMembers(store).filter(({ peer }) => reached.has(peer));
-        const options = { deadlineMs: FIND_DEADLINE_MS, signal };
-        const answers = await Promise.allSettled(
-          asked.map(async ({ node, peer }) => {
-            const offer = await mesh.request(peer, FIND, { name }, options);
-            return offer === null ? [] : [{ ...(offer as Omit<Offer, 'node'>), node }];
-          }),
-        );
-        return answers.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-      },
-      blobsOf: (node) => ({
-        open: async (request, signal) => {
-          const member = memberOfNode(store, node);
-          if (member !== undefined)
-            return remoteBlobs(mesh, member.peer, clock).open(request, signal);
-          throw new SkeinError('peer-unreachable', `${node} is no member any more`);
-        },
-      }),
-    };
   }
 }
 

@@ -4,17 +4,15 @@
  */
 
 import { canonicalName, digestTag, imagesOf } from '../../../agents/node/pods/images/names.ts';
-import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
 import type { BlobSource } from '../../contracts/blobs.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
-import { readMembers } from '../../membership/members.ts';
-import { remoteBlobs, serveWorkerBlobs } from '../../mesh/blob-stream.ts';
+import { serveWorkerBlobs } from '../../mesh/blob-stream.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
-import type { StoreReader } from '../../store/types.ts';
 import type { Gateway } from '../../workers/replica/gateway.ts';
 import { type ClusterImages, nameIn } from './cluster-images.ts';
+import { FIND } from './image-sources.ts';
 
 export type WorkerImagesComponents = {
   readonly mesh: Mesh;
@@ -25,13 +23,10 @@ export type WorkerImagesComponents = {
   };
 };
 
-const FIND = 'worker.images.find';
-const FIND_DEADLINE_MS = 2_500;
-
 /** On a replica: offers its images to workers. */
 export function serveWorkerImages(components: WorkerImagesComponents): void {
   const { mesh, clock, images } = components;
-  mesh.serve(FIND, async (body, from, signal) => {
+  mesh.serve(FIND.worker.method, async (body, from, signal) => {
     const mayRead = permissionOf(components, from);
     const offer = await images.nodes.offer(nameIn(body), signal);
     return offer && mayRead(offer.names) ? offer : null;
@@ -68,28 +63,4 @@ function permissionOf(
     used.flatMap((name) => [name, digestTag(name) ?? name]).map(canonicalName),
   );
   return (names) => names.some((name) => allowed.has(canonicalName(name)));
-}
-
-/** On a worker: the replicas as its sources. Each question connects to all of them for a while. */
-export function imagesOfReplicas(mesh: Mesh, store: StoreReader, clock: Clock): ImagePeers {
-  return {
-    async ask(name, signal) {
-      const options = { deadlineMs: FIND_DEADLINE_MS, signal };
-      const answers = await Promise.allSettled(
-        readMembers(store).map(async ({ node, peer }) => {
-          const offer = await mesh.request(peer, FIND, { name }, options);
-          return offer === null ? [] : [{ ...(offer as Omit<Offer, 'node'>), node }];
-        }),
-      );
-      return answers.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-    },
-    blobsOf: (name) => ({
-      async open(request, signal) {
-        const peer = readMembers(store).find(({ node }) => node === name)?.peer;
-        if (peer !== undefined)
-          return remoteBlobs(mesh, peer, clock, 'worker').open(request, signal);
-        throw new SkeinError('peer-unreachable', `${name} is no replica any more`);
-      },
-    }),
-  };
 }

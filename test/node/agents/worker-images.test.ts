@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
 import { putMember } from '../../../src/membership/members.ts';
+import { imagesOfReplicas } from '../../../src/node/agents/image-sources.ts';
 import {
-  imagesOfReplicas,
   serveWorkerImages,
   type WorkerImagesComponents,
 } from '../../../src/node/agents/worker-images.ts';
@@ -43,7 +43,7 @@ async function setUp(trusted: boolean) {
   const record = { node: 'w', peer: 'w', api: '', addresses: [], trusted };
   const gateway = { workerOf: () => record, podsOf: () => PODS };
   serveWorkerImages({ mesh: network.start('a'), clock, gateway, images });
-  const replicas = imagesOfReplicas(network.start('w'), store, clock);
+  const replicas = imagesOfReplicas({ mesh: network.start('w'), store, clock }, 'worker');
   const { signal } = new AbortController();
   const canRead = (image: string, layerOf = image) =>
     replicas
