@@ -156,7 +156,7 @@ async function createAgents(
     agentOptions(core, config),
   );
   const problems = { ...created.problems, priority: () => shared.priorityProblem };
-  const health = new NodeHealthChecks(core, config, { pods: created.pods, ruleHealth, problems });
+  const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems });
   return { ...created, health };
 }
 

@@ -2,21 +2,18 @@
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
-import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { agentFindings, type HealthSources, readinessOf } from './agent-health.ts';
 import type { NodeHealth } from './status-parts.ts';
-import { reportStatus } from './status-report.ts';
+import { hasQuorum } from './status-report.ts';
 
 /** A node's checks. */
 export class NodeHealthChecks {
   readonly #core: ClusterCore;
-  readonly #config: NodeConfig;
   readonly #sources: HealthSources;
 
-  constructor(core: ClusterCore, config: NodeConfig, sources: HealthSources) {
+  constructor(core: ClusterCore, sources: HealthSources) {
     this.#core = core;
-    this.#config = config;
     this.#sources = sources;
   }
 
@@ -47,10 +44,9 @@ export class NodeHealthChecks {
   }
 
   #quorumProblem(): string | undefined {
-    const { core, config } = { core: this.#core, config: this.#config };
-    const { quorum, leader } = reportStatus(core, config, { version: '', health: [] });
-    if (quorum) return undefined;
-    return leader === undefined
+    const status = this.#core.consensus.status();
+    if (hasQuorum(status, this.#core.mesh)) return undefined;
+    return status.leader === undefined
       ? 'no leader is known: writes are refused, workloads and services go on'
       : 'the leader is out of reach of a majority';
   }

@@ -2,6 +2,7 @@
 
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
+import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { MemberStatus, NodeStatusReport, RotationStatus } from '../../control/types.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
@@ -15,6 +16,8 @@ import type { StoreReader } from '../../store/types.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { conditionsOf, describeHealth, type NodeHealth, ofWorker } from './status-parts.ts';
 
+type Peers = Pick<ClusterCore['mesh'], 'self' | 'peers'>;
+
 /** Returns the current report, without the workers. */
 export function reportStatus(
   { mesh, consensus, store, cluster, quota }: ClusterCore,
@@ -26,12 +29,9 @@ export function reportStatus(
   const { objects, bytes } = store.usage();
   const members = readMembers(store);
   const known = members.length > 0 ? members : cluster.members;
-  const connected = new Set(
-    mesh.peers().flatMap(({ peer, connected: open }) => (open ? [peer] : [])),
-  );
+  const connected = connectedPeers(mesh);
   const { voters, votersOutgoing, learners } = status.confState;
   const voting = new Set([...voters, ...votersOutgoing]);
-  const reachable = voters.filter((peer) => peer === mesh.self || connected.has(peer)).length;
   const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
   return {
@@ -57,7 +57,7 @@ export function reportStatus(
     },
     podRanges: podRangeUsage(store, cluster),
     votersWanted: votersTarget(voters.length + learners.length, config.votersMax),
-    quorum: status.leader !== undefined && reachable * 2 > voters.length,
+    quorum: hasQuorum(status, mesh),
     members: known.map((member) => ({
       node: member.node,
       peer: member.peer,
@@ -67,7 +67,7 @@ export function reportStatus(
           ? 'learner'
           : 'member',
       leader: member.peer === status.leader,
-      connected: member.peer === mesh.self || connected.has(member.peer),
+      connected: connected.has(member.peer),
       addresses: member.addresses,
       ...levelsOf(understood.get(member.peer)),
       ...conditionsOf(store, member.node),
@@ -77,6 +77,20 @@ export function reportStatus(
     health: describeHealth(options.health),
   };
 }
+
+/** True if this node knows a leader, and is connected with a majority of the voters. */
+export function hasQuorum(
+  { leader, confState: { voters } }: ConsensusStatus,
+  mesh: Peers,
+): boolean {
+  const connected = connectedPeers(mesh);
+  const reachable = voters.filter((peer) => connected.has(peer));
+  return leader !== undefined && reachable.length * 2 > voters.length;
+}
+
+/** With this node. */
+const connectedPeers = (mesh: Peers): ReadonlySet<string> =>
+  new Set([mesh.self, ...mesh.peers().flatMap(({ peer, connected }) => (connected ? peer : []))]);
 
 /** Adds `workers` to the members of a report. */
 export function withWorkers(

@@ -134,13 +134,13 @@ const SOURCES: HealthSources = {
 t.test('health: only failed checks have a reason', async (t) => {
   const said = (health: NodeHealthChecks) =>
     Object.fromEntries(health.report().map(({ check, why }) => [check, why]));
-  const empty = new NodeHealthChecks(await core(0), CONFIG, SOURCES);
+  const empty = new NodeHealthChecks(await core(0), SOURCES);
   t.match(said(empty), { store: /no state/, quorum: /no leader is known/ });
-  const lost = new NodeHealthChecks(await core(3, { leader: 'p2' }), CONFIG, SOURCES);
+  const lost = new NodeHealthChecks(await core(3, { leader: 'p2' }), SOURCES);
   t.match(said(lost), { store: undefined, quorum: /out of reach of a majority/ });
   const pods = { ...SOURCES.pods };
   const led = await core(3, { leader: 'p2', connected: ['p2'] });
-  const well = new NodeHealthChecks(led, CONFIG, { ...SOURCES, pods });
+  const well = new NodeHealthChecks(led, { ...SOURCES, pods });
   t.ok(Object.values(said(well)).every((why) => why === undefined));
   t.strictSame(Object.keys(said(well)), ['store', 'quorum', 'runtime', 'space', 'disk']);
   t.equal(well.reportedReadiness(), undefined);
@@ -151,10 +151,17 @@ t.test('health: only failed checks have a reason', async (t) => {
   t.match(well.reportedReadiness(), { status: 'False', message: 'node is shutting down' });
 });
 
+t.test('health: the checks of /readyz list nothing, however many nodes there are', async (t) => {
+  const parts = await core(3, { leader: 'p2', connected: ['p2'] });
+  const lists = t.capture(parts.store, 'list', parts.store.list);
+  for (const { check } of new NodeHealthChecks(parts, SOURCES).checks) t.equal(check(), undefined);
+  t.same(lists.args(), []);
+});
+
 t.test('health: a node without priority over its pods is well, and says so', async (t) => {
   const parts = await core(3, { leader: 'p2', connected: ['p2'] });
   const problems = { priority: () => 'run it as a service' };
-  const health = new NodeHealthChecks(parts, CONFIG, { ...SOURCES, problems }).report();
+  const health = new NodeHealthChecks(parts, { ...SOURCES, problems }).report();
   const { health: shown } = reportStatus(parts, CONFIG, { version: '', health });
   t.strictSame(shown.at(-1), { check: 'priority', ok: true, detail: 'run it as a service' });
 });
