@@ -1,8 +1,14 @@
 /** Sessions between a worker and its home: malformed frames, refusals, and moves to another home. */
 
 import t, { type Test } from 'tap';
+import {
+  currentPodCidrs,
+  followPodRanges,
+  POD_RANGE_KIND,
+} from '../../agents/common/pod-ranges.ts';
 import { decode, encode } from '../../src/lib/codec.ts';
 import { nodeRoles } from '../../src/membership/node-roles.ts';
+import { POD_RANGES_PREFIX } from '../../src/membership/pod-ranges.ts';
 import { workerOfNode } from '../../src/membership/worker-records.ts';
 import { deleteWorker, putWorker } from '../../src/membership/workers.ts';
 import { TOKEN_KEY_ID } from '../../src/workers/followed.ts';
@@ -184,4 +190,18 @@ t.test('sessions: a worker learns of a new key of tokens', async (t) => {
   gateway.keysChanged();
   await world.pass(50);
   t.strictSame(copy.get(TOKEN_KEY_ID)?.object, { id: 'second' });
+});
+
+t.test("sessions: a worker's agents learn of an added pod range", async (t) => {
+  const { world } = await setUp(t);
+  const { client } = await world.startWorker('v');
+  await world.finish(client.informer(POD_RANGE_KIND).whenSynced());
+  let known: readonly string[] = [];
+  followPodRanges(client, () => {
+    known = currentPodCidrs(client, ['10.244.0.0/16']);
+  });
+  const range = put(`${POD_RANGES_PREFIX}/more`, { spec: { cidr: '10.245.0.0/16' } });
+  await world.store.transact({ checks: [], operations: [range] });
+  await world.until(() => known.length > 0);
+  t.same(known, ['10.244.0.0/16', '10.245.0.0/16']);
 });
