@@ -83,7 +83,9 @@ export class FramedStream implements MeshStream {
     stream.addEventListener('end', () => this.#endReading());
     stream.addEventListener('close', (event) => this.#onClose(event.error));
     // libp2p sends its queue in its own listener and a microtask, so check after both.
-    const drained = () => queueMicrotask(() => this.#releaseSenders());
+    const drained = () => {
+      if (this.#sendWaiters.length > 0) queueMicrotask(() => this.#releaseSenders());
+    };
     stream.addEventListener('drain', drained);
     stream.addEventListener('idle', drained);
     stream.addEventListener('message', (event) => this.#onBytes(event.data));

@@ -1,7 +1,7 @@
 /**
  * Configures yamux, and puts our layers between it and noise:
  *
- *   yamux -> frame-scheduler.ts -> frame-merger.ts -> noise
+ *   yamux -> frame-scheduler.ts -> frame-merger.ts -> noise, or noise-shortcut.ts
  */
 
 import { yamux } from '@chainsafe/libp2p-yamux';
@@ -10,9 +10,15 @@ import type { Uint8ArrayList } from 'uint8arraylist';
 import type { Clock } from '../lib/clock.ts';
 import { mergeFrames } from './frame-merger.ts';
 import { FrameScheduler } from './frame-scheduler.ts';
+import { maybeSendDirectly, receiveDirectly } from './noise-shortcut.ts';
+import type { YamuxFrame } from './yamux-frames.ts';
 
-/** The private members of yamux's muxer that concern its own pings. */
-type PingMembers = { rtt: number; handlePingResponse(id: number): void };
+/** Yamux's muxer with the private members for its input and its own pings. */
+type YamuxMuxer = StreamMuxer & {
+  onData(bytes: YamuxFrame): void;
+  rtt: number;
+  handlePingResponse(id: number): void;
+};
 
 /** Yamux's limit of bytes in flight per stream; must fit the read buffer. */
 const STREAM_WINDOW_BYTES_MAX = 1024 * 1024;
@@ -42,7 +48,16 @@ export function createMuxerFactory(clock: Clock): StreamMuxerFactory {
   factory.createStreamMuxer = (connection) => {
     const scheduler = scheduleWrites(connection, clock);
     spareExceptions(connection);
-    const muxer = createStreamMuxer(connection) as StreamMuxer & PingMembers;
+    const muxer = createStreamMuxer(connection) as YamuxMuxer;
+    receiveDirectly(connection, (bytes) => {
+      try {
+        muxer.onData(bytes);
+      } catch (error) {
+        // As yamux's own listener: the streams end with the error, and the peer is told.
+        muxer.abort(error as Error);
+        throw error;
+      }
+    });
     muxer.handlePingResponse = (id) => {
       // Yamux widens the windows of its streams by the round trip.
       muxer.rtt = scheduler.answered(id) ?? muxer.rtt;
@@ -58,7 +73,7 @@ function scheduleWrites(connection: MessageStream, clock: Clock): FrameScheduler
   const close = connection.close.bind(connection);
   const merger = mergeFrames((bytes) => {
     try {
-      send(bytes);
+      if (!maybeSendDirectly(connection, bytes)) send(bytes);
     } catch {
       // The connection just closed. Frames are written from microtasks and event listeners, where
       // the exception would end the process.

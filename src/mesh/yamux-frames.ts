@@ -21,13 +21,12 @@ export const FLAG_SYN = 1;
 
 /** Reads the header at the start of `frame`. */
 export function decodeHeader(frame: YamuxFrame): YamuxHeader {
-  const bytes = frame.subarray(0, HEADER_BYTES);
-  const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
+  const bytes = frame instanceof Uint8Array ? frame : frame.subarray(0, HEADER_BYTES);
   return {
-    type: view.getUint8(1),
-    flags: view.getUint16(2),
-    stream: view.getUint32(4),
-    length: view.getUint32(8),
+    type: readNumber(bytes, 1, 2),
+    flags: readNumber(bytes, 2, 4),
+    stream: readNumber(bytes, 4, 8),
+    length: readNumber(bytes, 8, 12),
   };
 }
 
@@ -44,4 +43,11 @@ export function encodeHeader({ type, flags, stream, length }: YamuxHeader): Uint
 /** True for a frame that only extends a window: one with flags also opens or closes its stream. */
 export function isPlainWindowUpdate(header: YamuxHeader): boolean {
   return header.type === FRAME_TYPE.windowUpdate && header.flags === 0;
+}
+
+/** Big endian. A DataView would make V8 move yamux's small header out of its heap, for each frame. */
+function readNumber(bytes: Uint8Array, start: number, end: number): number {
+  let value = 0;
+  for (let at = start; at < end; at++) value = value * 256 + (bytes[at] as number);
+  return value;
 }

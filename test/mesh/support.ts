@@ -83,7 +83,8 @@ export async function startCluster(
 /** A TCP relay that can stop forwarding without closing anything: a silent host. */
 export async function startRelay(t: Teardown, targetPort: number): Promise<Relay> {
   const sockets = new Set<Socket>();
-  const relay = { silent: false, port: 0, connections: 0 };
+  const forward: Relay['forward'] = (data, to) => void to.write(data);
+  const relay = { silent: false, port: 0, connections: 0, forward };
   const server = createServer((near) => {
     relay.connections++;
     const far = connectTcp(targetPort, '127.0.0.1');
@@ -92,8 +93,8 @@ export async function startRelay(t: Teardown, targetPort: number): Promise<Relay
       [far, near],
     ] as const) {
       sockets.add(from);
-      from.on('data', (data) => {
-        if (!relay.silent) to.write(data);
+      from.on('data', (data: Buffer) => {
+        if (!relay.silent) relay.forward(data, to);
       });
       from.on('close', () => {
         if (!relay.silent) to.destroy();
@@ -110,7 +111,13 @@ export async function startRelay(t: Teardown, targetPort: number): Promise<Relay
   return relay;
 }
 
-export type Relay = { silent: boolean; readonly port: number; readonly connections: number };
+export type Relay = {
+  silent: boolean;
+  /** Passes on the bytes of either direction; a test may replace it. */
+  forward(data: Buffer, to: Socket): void;
+  readonly port: number;
+  readonly connections: number;
+};
 
 /** The TCP port a node listens on. */
 export function portOf(node: MeshNode): number {
