@@ -1,8 +1,9 @@
 /**
- * Ends the rest of a watchdog (loop-watch.ts) without a timer: an unreferenced immediate looks at
- * the turns that the loop makes anyway.
+ * Ends the rest of a watchdog (loop-watch.ts) without a timer: it looks at the turns
+ * that the loop makes anyway.
  */
 
+import { onEveryTurn } from './every-turn.ts';
 import { busyMs } from './loop-meter.ts';
 
 /** Work that ends a rest: of one turn, or of the whole process beyond CPU_SHARE of the time. */
@@ -26,17 +27,13 @@ export function awaitWork(onWork: () => void): () => number {
     read = { atMs, cpuMs: processCpuMs() };
     return read.cpuMs - last.cpuMs >= WORK_MS + (atMs - last.atMs) * CPU_SHARE;
   };
-  const onTurn = (): void => {
-    const turnMs = busyMs() - lastBusyMs;
+  const forgetTurns = onEveryTurn((_turnMs, endMs) => {
+    const turnMs = endMs - lastBusyMs;
     if (turnMs >= WORK_MS || hasComputed()) onWork();
-    else {
-      lastBusyMs += turnMs;
-      immediate = setImmediate(onTurn).unref();
-    }
-  };
-  let immediate = setImmediate(onTurn).unref();
+    else lastBusyMs += turnMs;
+  });
   return () => {
-    clearImmediate(immediate);
+    forgetTurns();
     return busyMs() - lastBusyMs;
   };
 }

@@ -1,12 +1,12 @@
 /**
  * `nodejs_eventloop_lag_*`: how late the watchdog's beats (loop-watch.ts) came since the last
  * scrape, so that these metrics need no timer of their own. Beats are too far apart to meet every
- * long turn, so the maximum also covers each turn, seen by an immediate that never wakes the loop.
+ * long turn, so the maximum also covers each turn (every-turn.ts).
  */
 
 import { createHistogram } from 'node:perf_hooks';
 import { gauge, type Instruments, type Metric } from '../instruments.ts';
-import { busyMs } from './loop-meter.ts';
+import { onEveryTurn } from './every-turn.ts';
 
 type Statistic = readonly [Metric, readUs: (lags: Lags, longestTurnUs: number) => number];
 type Lags = ReturnType<typeof createHistogram>;
@@ -38,8 +38,9 @@ export class LoopLag {
   readonly #unregister: () => void;
   #latestMs = 0;
   #longestTurnMs = 0;
-  #lastBusyMs = busyMs();
-  #immediate = setImmediate(() => this.#onTurn()).unref();
+  readonly #forgetTurns = onEveryTurn((turnMs) => {
+    this.#longestTurnMs = Math.max(this.#longestTurnMs, turnMs);
+  });
 
   constructor(instruments: Instruments) {
     // First on the page, so that it updates the others before they are read.
@@ -62,15 +63,8 @@ export class LoopLag {
   }
 
   stop(): void {
-    clearImmediate(this.#immediate);
+    this.#forgetTurns();
     this.#unregister();
-  }
-
-  #onTurn(): void {
-    this.#immediate = setImmediate(() => this.#onTurn()).unref();
-    const nowMs = busyMs();
-    this.#longestTurnMs = Math.max(this.#longestTurnMs, nowMs - this.#lastBusyMs);
-    this.#lastBusyMs = nowMs;
   }
 }
 

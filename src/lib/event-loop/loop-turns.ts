@@ -1,13 +1,14 @@
 /**
  * Measures the CPU time of each turn of an event loop, which the watchdog's beats (loop-watch.ts)
- * are too far apart for. An unreferenced immediate runs once in every turn and never wakes the loop.
+ * are too far apart for.
  */
 
 import { gauge, type Metric } from '../instruments.ts';
 import type { Registry } from '../metrics.ts';
+import { onEveryTurn } from './every-turn.ts';
 import { threadCpuMs } from './loop-meter.ts';
 
-/** Turns within this time are measured together, as reading the CPU time is a system call. */
+/** Turns up to this total time are measured together, as reading the CPU time is a system call. */
 const RESOLUTION_MS = 1;
 /** The shortest turn in the histogram. */
 const LONG_MS = 5;
@@ -28,18 +29,16 @@ const LONGEST_TURN = gauge(
 export function observeTurns(metrics: Registry, loop: string): void {
   const long = metrics.own.of(LONG_TURNS, loop);
   const longest = metrics.own.of(LONGEST_TURN, loop);
-  let readAtMs = 0;
+  let unreadMs = RESOLUTION_MS;
   let lastCpuMs: number | undefined;
-  const onTurn = (): void => {
-    setImmediate(onTurn).unref();
-    const nowMs = performance.now();
-    if (nowMs - readAtMs < RESOLUTION_MS) return;
-    readAtMs = nowMs;
+  onEveryTurn((wallMs) => {
+    unreadMs += wallMs;
+    if (unreadMs < RESOLUTION_MS) return;
+    unreadMs = 0;
     const cpuMs = threadCpuMs();
     const turnMs = cpuMs - (lastCpuMs ?? cpuMs);
     lastCpuMs = cpuMs;
     if (turnMs >= LONG_MS) long.observe(turnMs / 1000);
     longest.value = Math.max(longest.value, turnMs / 1000);
-  };
-  setImmediate(onTurn);
+  });
 }
