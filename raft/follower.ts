@@ -45,10 +45,8 @@ export function handleHeartbeat(core: Core, heartbeat: Heartbeat): void {
   const { id: from, term } = core;
   const { from: to, readContext } = heartbeat;
   const promiseMs = makePromise(core);
-  core.messages.push({
-    ...{ type: 'heartbeat-response', from, to, term, readContext },
-    ...(promiseMs === undefined ? {} : { promiseMs }),
-  });
+  const response = { type: 'heartbeat-response', from, to, term, readContext } as const;
+  core.messages.push(promiseMs === undefined ? response : { ...response, promiseMs });
 }
 
 /** Restores a snapshot whose bytes have arrived, unless our own log already covers it. */

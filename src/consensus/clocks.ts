@@ -41,6 +41,8 @@ export class Ticker {
   /** The time of the last tick, and the number of ticks from it to the timer. */
   #lastMs = 0;
   #planned = 1;
+  /** When the timer fires; earlier than the planned ticks are due, if they were deferred since. */
+  #timerDueMs = 0;
 
   constructor(
     clock: Clock,
@@ -92,23 +94,40 @@ export class Ticker {
     return Math.floor((this.#clock.monotonicMs() - this.#lastMs) / this.#tickMs);
   }
 
+  get #dueMs(): number {
+    return this.#lastMs + this.#planned * this.#tickMs;
+  }
+
+  /** An earlier timer is kept: a follower defers at every heartbeat, and Node wakes for a cancelled one. */
   #plan(count: number): void {
-    const dueMs = this.#lastMs + count * this.#tickMs;
     this.#planned = count;
+    if (this.#timer === undefined || this.#dueMs < this.#timerDueMs) this.#setTimer();
+  }
+
+  #setTimer(): void {
+    this.#timerDueMs = this.#dueMs;
+    const delayMs = Math.max(0, Math.round(this.#timerDueMs - this.#clock.monotonicMs()));
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(
-      Math.max(0, Math.round(dueMs - this.#clock.monotonicMs())),
-      () => {
-        const lateMs = this.#clock.monotonicMs() - dueMs;
-        const planned = this.#planned;
-        this.start();
-        this.#onLate?.(Math.max(0, lateMs));
-        const stalled = lateMs > this.#tickMs * (STALL_PERIODS - 1);
-        if (stalled) this.#onStall?.(lateMs);
-        this.#leftOut = stalled && !this.#leftOut && this.#lenient();
-        if (!this.#leftOut) this.#tick(planned);
-      },
-    );
+    this.#timer = this.#clock.after(delayMs, () => this.#onTimer());
+  }
+
+  #onTimer(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const lateMs = nowMs - this.#dueMs;
+    if (lateMs < 0 && this.#dueMs - this.#timerDueMs > this.#tickMs / 2) {
+      this.#setTimer();
+      return;
+    }
+    const count = this.#planned;
+    const stalled = lateMs > this.#tickMs * (STALL_PERIODS - 1);
+    this.#leftOut = stalled && !this.#leftOut && this.#lenient();
+    this.#lastMs = nowMs;
+    // The next wait is as long as this one, unless the ticks lead to another `defer`.
+    if (this.#leftOut) this.#planned = 1;
+    this.#setTimer();
+    this.#onLate?.(Math.max(0, lateMs));
+    if (stalled) this.#onStall?.(lateMs);
+    if (!this.#leftOut) this.#tick(count);
   }
 }
 

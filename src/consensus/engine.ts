@@ -76,7 +76,7 @@ export class Engine {
   readonly #outstanding: Outstanding[] = [];
   #phase: Phase = { kind: 'running' };
   #deferred: DeferredCommit | undefined;
-  /** True while a microtask for #pump is queued. */
+  /** True while a microtask for #pump is queued, or takes batches: it will see what changes. */
   #scheduled = false;
 
   constructor(
@@ -158,11 +158,11 @@ export class Engine {
   }
 
   #pump(): void {
-    this.#scheduled = false;
     try {
       while (this.#phase.kind === 'running' && this.#raft.hasReady()) {
         this.#handle(this.#raft.ready(this.#leaseNowMs?.()));
       }
+      this.#scheduled = false;
       if (this.running) this.#events.onStatus(this.#raft.status());
     } catch (error) {
       this.#fail(error);

@@ -164,16 +164,14 @@ function decodeMessage(raw: readonly unknown[], peer: NodeId, self: NodeId): Mes
         hintIndex: index(2),
         hintTerm: term(3),
       };
+    // Heartbeats are all that an idle member decodes, and a spread would double their cost.
     case 'heartbeat':
-      return { type, ...envelope, commit: index(0), readContext: count(body[1]) };
-    case 'heartbeat-response':
-      return {
-        type,
-        ...envelope,
-        readContext: count(body[0]),
-        // Only members with lease promises send one.
-        ...(body.length > 1 ? { promiseMs: count(body[1]) } : {}),
-      };
+      return { type, from, to, term: envelope.term, commit: index(0), readContext: count(body[1]) };
+    case 'heartbeat-response': {
+      const response = { type, from, to, term: envelope.term, readContext: count(body[0]) };
+      // Only members with lease promises send one.
+      return body.length > 1 ? { ...response, promiseMs: count(body[1]) } : response;
+    }
     case 'snapshot':
       return { type, ...envelope, snapshot: snapshotMeta(body[0]) };
     case 'timeout-now':

@@ -27,6 +27,7 @@ export function ticksToDefer(
   const duties = Math.ceil(DUTIES_MS / tickMs) + 1;
   if (role === 'leader') return progress.every(({ resting }) => resting) ? duties : heartbeatTicks;
   if (!isVoter(confState, id)) return duties;
-  // The next heartbeat arrives before the timer, and takes the ticks along.
-  return role === 'follower' && heardLeader ? Math.min(2 * heartbeatTicks, electionTicks) : 1;
+  // The next heartbeat takes the ticks along. Without one, the tick that can end the shortest
+  // election timeout is the first that comes alone.
+  return role === 'follower' && heardLeader ? Math.max(1, electionTicks - 1) : 1;
 }

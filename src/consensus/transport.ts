@@ -39,7 +39,7 @@ export type TransportOptions = {
   readonly connectDeadlineMs?: number;
   /** Maximum backoff between attempts to connect. Default 1 s. */
   readonly reconnectMaxMs?: number;
-  /** How long a message without urgency waits for others. Default 5 ms. */
+  /** How long a commit index alone waits for other messages. Default 5 ms. */
   readonly lingerMs?: number;
 };
 
@@ -188,7 +188,10 @@ class Channel {
     }
     if (this.#mayLinger(message)) {
       this.#lingering.set(message.type, message);
-      this.#linger ??= this.#components.clock.after(this.#options.lingerMs, () => this.hurry());
+      // A repeated acknowledgement leaves with the answer to the next heartbeat at the latest.
+      if (message.type === 'append') {
+        this.#linger ??= this.#components.clock.after(this.#options.lingerMs, () => this.hurry());
+      }
       return;
     }
     // A newer message of the same type replaces the lingering one.
@@ -238,7 +241,8 @@ class Channel {
       // Messages that the core emits in this turn of the event loop share a frame.
       await Promise.resolve();
       while (this.#queue.length + this.#lingering.size > 0 && !this.#shutdown.signal.aborted) {
-        const stream = await this.#connect();
+        const stream =
+          this.#stream?.closed.aborted === false ? this.#stream : await this.#connect();
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
         await stream.send(encodeMessages(batch, this.#components.anonymous?.()));
@@ -252,7 +256,6 @@ class Channel {
   }
 
   async #connect(): Promise<MeshStream> {
-    if (this.#stream !== undefined && !this.#stream.closed.aborted) return this.#stream;
     this.#stream = await this.#components.mesh.openStream(this.#peer, RAFT_PROTOCOL, {
       deadlineMs: this.#options.connectDeadlineMs,
       signal: this.#shutdown.signal,
@@ -266,8 +269,11 @@ class Channel {
   }
 
   #takeBatch(): Message[] {
-    const batch: Message[] = [...this.#lingering.values()];
-    this.#lingering.clear();
+    const batch: Message[] = [];
+    if (this.#lingering.size > 0) {
+      batch.push(...this.#lingering.values());
+      this.#lingering.clear();
+    }
     this.#linger?.cancel();
     this.#linger = undefined;
     let bytes = 0;

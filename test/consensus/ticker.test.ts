@@ -128,3 +128,25 @@ t.test('ticker: no tick from before an input is taken after it, also after a sta
     t.equal(seen.ticks, before + 4);
   }
 });
+
+t.test('ticker: a follower that defers at every heartbeat sets few timers', async (t) => {
+  const { clock, run } = pausable();
+  let timers = 0;
+  const after: typeof clock.after = (delayMs, action) => {
+    timers++;
+    return clock.after(delayMs, action);
+  };
+  const { ticker, seen } = tickerOn({ ...clock, after });
+  for (let heartbeat = 0; heartbeat < 30; heartbeat++) {
+    ticker.defer(7);
+    run(100);
+    ticker.catchUp();
+  }
+  t.equal(seen.ticks, 60);
+  t.ok(timers <= 12, `${timers} timers`);
+  ticker.defer(7);
+  run(349);
+  t.equal(seen.ticks, 60);
+  run(1);
+  t.equal(seen.ticks, 67, 'without a heartbeat the ticks are on time');
+});

@@ -106,9 +106,12 @@ t.test('transport: only repeated acknowledgements linger', async (t) => {
   await settle();
   const seen = () => heard.map((m) => m.type === 'append-response' && [m.index, m.reject]);
   t.strictSame(seen(), [[10, false]]);
-  clock.advance(5);
+  clock.advance(1000);
   await settle();
-  t.equal(heard.length, 2);
+  t.equal(heard.length, 1, 'it is never worth a packet');
+  sender.send({ type: 'heartbeat-response', ...envelope, readContext: 0 });
+  await settle();
+  t.strictSame(seen(), [[10, false], [10, false], false]);
   sender.send(answer(9, true));
   await settle();
   t.strictSame(seen().at(-1), [9, true]);

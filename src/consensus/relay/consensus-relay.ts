@@ -24,14 +24,38 @@ function statusOf(consensus: ConsensusMember): StatusMessage {
   };
 }
 
+/** Runs at every tick. A configuration and a member's levels are replaced when they change. */
+function isSame(one: StatusMessage, other: StatusMessage): boolean {
+  const { progress } = one.status;
+  const { members } = one.levels;
+  return (
+    one.writeAgeMs === other.writeAgeMs &&
+    hasSameFields(one.status, other.status, 'progress') &&
+    hasSameFields(one.levels, other.levels, 'members') &&
+    hasSameItems(progress, other.status.progress) &&
+    hasSameItems(members, other.levels.members)
+  );
+}
+
+function hasSameItems<T extends object>(one: readonly T[], other: readonly T[]): boolean {
+  return (
+    one.length === other.length && one.every((item, at) => hasSameFields(item, other[at] as T))
+  );
+}
+
+function hasSameFields<T extends object>(one: T, other: T, except?: keyof T): boolean {
+  const fields = Object.keys(one) as (keyof T)[];
+  if (fields.length !== Object.keys(other).length) return false;
+  return fields.every((field) => field === except || one[field] === other[field]);
+}
+
 /** Serves `consensus` over `calls` while both are open. */
 export function relayConsensus(consensus: ConsensusMember, calls: ThreadCalls): void {
-  let told = '';
+  let told: StatusMessage | undefined;
   const tellStatus = () => {
     const status = statusOf(consensus);
-    const text = JSON.stringify(status);
-    if (text === told) return;
-    told = text;
+    if (told !== undefined && isSame(status, told)) return;
+    told = status;
     calls.tell('consensus.status', status);
   };
   consensus.onStatus(tellStatus);
