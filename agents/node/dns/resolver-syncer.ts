@@ -69,6 +69,8 @@ export class ResolverSyncer {
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   /** Undefined after a change of the ConfigMaps. */
   #custom: CustomConfig | undefined;
+  /** Undefined after a change of the file, and every VERIFY_MS. */
+  #resolvConf: Promise<string> | undefined;
   #resolvConfWatcher: FSWatcher | undefined;
   #verifyAtMs = Number.NEGATIVE_INFINITY;
   /** The wall clock less the monotonic one, at the last sync. */
@@ -143,6 +145,7 @@ export class ResolverSyncer {
     const service = client.informer('Service').get(DNS_SERVICE);
     const clusterIps = service && isServedByNodes(service) ? (service.spec?.clusterIPs ?? []) : [];
     if (clock.monotonicMs() >= this.#verifyAtMs) {
+      this.#resolvConf = undefined;
       await ensureAddresses(addresses);
       await this.#table.verify();
       this.#verifyAtMs = clock.monotonicMs() + VERIFY_MS;
@@ -152,7 +155,8 @@ export class ResolverSyncer {
 
     this.#custom ??= this.#readConfigMaps();
     const { cacheSeconds, ttlSeconds, records, forwards: wanted } = this.#custom;
-    const resolvConf = await this.#readResolvConf();
+    this.#resolvConf ??= this.#readResolvConf();
+    const resolvConf = await this.#resolvConf;
     this.#files.searchDomains.addOfHost(searchDomainsOf(resolvConf));
     const direct = resolveForwards(wanted, resolvConf, [...addresses, ...clusterIps]);
     const { forwards, problem } = await relay
@@ -220,7 +224,10 @@ export class ResolverSyncer {
   /** Renews the watch each time, since the file is usually replaced and not rewritten. */
   async #readResolvConf(): Promise<string> {
     const { resolvConfPath } = this.#options;
-    const changed = () => this.#changed();
+    const changed = () => {
+      this.#resolvConf = undefined;
+      this.#changed();
+    };
     this.#resolvConfWatcher?.close();
     try {
       this.#resolvConfWatcher = watch(resolvConfPath, changed).on('error', changed).unref();

@@ -82,6 +82,8 @@ export class Unbound {
     } else if (loaded !== undefined && (await this.#maybeUpdate(loaded, due))) {
       this.#loaded = due;
       if (due !== files) return;
+      // Most syncs change nothing, and find the file that the last one wrote.
+      if (existsSync(this.#inSyncPath)) return;
     } else {
       await this.#reload(loaded?.get(CONFIG_FILE) === files.get(CONFIG_FILE));
     }
