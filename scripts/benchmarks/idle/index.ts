@@ -3,7 +3,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { DEFAULT_DATA_DIR } from '../../../src/control/client.ts';
-import { labDown, labRoot, labStart, labStop } from '../../../src/lab/index.ts';
+import { labDown, labHollow, labRoot, labStart, labStop } from '../../../src/lab/index.ts';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { installRelease } from '../../../test/e2e/support/releases.ts';
 import { resident } from '../api/memory.ts';
@@ -25,9 +25,12 @@ import {
   meanUsage,
   parseSentBytes,
   parseSleeps,
+  SIZES,
+  sizeRows,
   type Trio,
   type Usage,
   usageBetween,
+  type WithWorker,
 } from './usage.ts';
 
 /** Processes of one host, and the disk of their data. */
@@ -56,15 +59,17 @@ export async function benchIdle({ quick, pathOf }: NetworkBenchOptions): Promise
       measure(servers, timing),
     ]);
   });
-  // Not lost if the second half fails.
+  // Not lost if a later part fails.
   console.log(JSON.stringify({ current, release, kubernetes }));
   const others = await withEnds((ends) => measureLearners(ends, program, timing));
-  return idleRows({
+  const sizes = await withEnds((ends) => measureSizes(ends, program, timing));
+  const rows = idleRows({
     current: { ...current, ...others },
     release,
     kubernetes,
     names: { release: old.version, kubernetes: `Kubernetes' four servers (${programs.versions})` },
   });
+  return [...rows, ...sizeRows(sizes)];
 }
 
 /** Runs `work`, and then ends all that it has started, the last first. */
@@ -83,7 +88,7 @@ async function startIdleLab(
   name: string,
   { nodes, ...options }: BenchLabOptions & { readonly nodes: number },
 ): Promise<IdleLab> {
-  const hosts = Array.from({ length: nodes }, (_, index) => `node${index + 1}`);
+  const hosts = Array.from({ length: nodes + (options.workers ?? 0) }, (_, at) => `node${at + 1}`);
   const dataOf = (host: string) => `${labRoot()}/${name}/${host}/root${DEFAULT_DATA_DIR}`;
   const end = async () => {
     for (const host of hosts) await unmountDisk(dataOf(host));
@@ -138,6 +143,22 @@ async function measureLearners(ends: AsyncDisposableStack, program: string, timi
   if (hosts.some((one) => !roles.learners.includes(one))) throw new Error('a learner was promoted');
   const [learner, metered] = (await measureHosts(lab, { roles, hosts }, timing)) as [Usage, Usage];
   return { learner, metered };
+}
+
+/** Two clusters of three replicas and a worker, side by side; one also has hollow workers. */
+async function measureSizes(ends: AsyncDisposableStack, program: string, timing: Timing) {
+  const options = { nodes: 3, workers: 1, program };
+  const small = await startIdleLab(ends, 'benchidle', options);
+  const large = await startIdleLab(ends, 'benchidle-r', options);
+  await labHollow({ name: large.name, nodes: SIZES.large - SIZES.small, report: () => {} });
+  await pause(timing.settleMs);
+  const measureLab = async (lab: IdleLab): Promise<WithWorker> => {
+    const subject = await lab.subject('node4');
+    const [trio, worker] = await Promise.all([measureTrio(lab, timing), measure(subject, timing)]);
+    return { ...trio, worker };
+  };
+  const usages = await Promise.all([measureLab(small), measureLab(large)]);
+  return { small: usages[0], large: usages[1] };
 }
 
 async function measureHosts(

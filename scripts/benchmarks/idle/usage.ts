@@ -25,6 +25,8 @@ export type Usage = {
 /** `voter` is the mean of the two that do not lead. */
 export type Trio = { readonly leader: Usage; readonly voter: Usage };
 
+export type WithWorker = Trio & { readonly worker: Usage };
+
 export type IdleFigures = {
   readonly current: Trio & { readonly learner: Usage; readonly metered: Usage };
   readonly release: Trio;
@@ -32,6 +34,9 @@ export type IdleFigures = {
   /** The names of the peers. */
   readonly names: { readonly release: string; readonly kubernetes: string };
 };
+
+/** The nodes of the two clusters that `sizeRows` compares. */
+export const SIZES = { small: 4, large: 30 };
 
 const SECTOR_BYTES = 512;
 const DAY_SECONDS = 86_400;
@@ -111,4 +116,21 @@ export function idleRows({ current, release, kubernetes, names }: IdleFigures): 
     const theirs = { what: `${what}, ${names.kubernetes}`, measured: '', peer: show(kubernetes) };
     return key === 'sentMbPerDay' ? rows : [...rows, { ...theirs, goal: 'none' }];
   });
+}
+
+/** CPU and traffic of each role in the large cluster, beside the same role in the small one. */
+export function sizeRows({ small, large }: Record<keyof typeof SIZES, WithWorker>): Row[] {
+  const names = { voter: 'a voter', worker: 'a worker', leader: 'the leader' };
+  const figures = FIGURES.filter(({ key }) => key === 'cpuPercent' || key === 'sentMbPerDay');
+  return figures.flatMap(({ key, what, unit, digits }) =>
+    (['voter', 'worker', 'leader'] as const).map((role) => {
+      const [few, many] = [small[role][key], large[role][key]];
+      return {
+        what: `${what}, ${names[role]} among ${SIZES.large} nodes`,
+        measured: `${many.toFixed(digits)} ${unit} (${(many / few).toFixed(2)} x)`,
+        peer: `among ${SIZES.small}: ${few.toFixed(digits)} ${unit}`,
+        goal: role === 'leader' ? 'none' : '1 x',
+      };
+    }),
+  );
 }

@@ -6,6 +6,7 @@ import {
   parseSentBytes,
   parseSleeps,
   parseWrittenBytes,
+  sizeRows,
   type Usage,
   usageBetween,
 } from '../../../../scripts/benchmarks/idle/usage.ts';
@@ -74,3 +75,22 @@ t.test('bench idle: a role is compared with the same role of the release', async
   t.strictSame(cells('resident memory, Kubernetes'), ['', '9 MiB', 'none']);
   t.strictSame(cells('sent, Kubernetes'), []);
 });
+
+t.test(
+  'bench idle: a role in the large cluster is compared with itself in the small one',
+  async (t) => {
+    const rows = sizeRows({
+      small: { leader: all(4), voter: all(2), worker: all(1) },
+      large: { leader: all(8), voter: all(2), worker: all(3) },
+    });
+    t.strictSame(
+      rows.find(({ what }) => what === 'sent, a worker among 30 nodes'),
+      {
+        what: 'sent, a worker among 30 nodes',
+        measured: '3.0 MB a day (3.00 x)',
+        peer: 'among 4: 1.0 MB a day',
+        goal: '1 x',
+      },
+    );
+  },
+);
