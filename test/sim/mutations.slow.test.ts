@@ -35,6 +35,9 @@ const QUICK: Readonly<Record<string, number>> = {
   'a rotation overlooks a node that is removed': 1,
   'an unreachable node counts as confirmed': 1,
   'an old log brings an earlier phase back': 4,
+  'an untrusted worker is promoted': 5,
+  'two joins take the last place of a replica': 5,
+  'a removed worker announces its addresses': 5,
 };
 /** Enough for the rarest of them. */
 const SEEDS = 60;
