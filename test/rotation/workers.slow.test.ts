@@ -43,7 +43,10 @@ const untrustedToken = await tokenFor('/worker-tokens');
 let untrusted = await nodes.startWorker(online, untrustedToken);
 let trusted = await nodes.startWorker(off, await tokenFor('/tokens'));
 for (const { nodeName: name } of [online, off]) {
-  const spec = { nodeName: name, containers: [{ name: 'app', image: 'app' }] };
+  // Without its Node a pod is deleted after a while.
+  await replica.client.create('Node', { metadata: { name }, spec: {} });
+  const tolerations = [{ operator: 'Exists' }];
+  const spec = { nodeName: name, tolerations, containers: [{ name: 'app', image: 'app' }] };
   await replica.client.create('Pod', { metadata: { name, namespace: 'default' }, spec });
 }
 
@@ -99,6 +102,7 @@ t.test('rotate: a worker that was off all the time returns, and its pods too', a
 
 t.test('rotate: it revokes the tokens for workers, and a new one admits', async (t) => {
   await t.rejects(nodes.startWorker(late, untrustedToken), { code: 'not-admitted' });
+  t.equal(nodeRoles(store).roleOf('late'), undefined);
   const { core } = await nodes.startWorker(late, await tokenFor('/worker-tokens'));
   await until(() => core.uplink.home !== undefined);
 });

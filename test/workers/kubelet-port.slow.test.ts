@@ -37,7 +37,9 @@ const { port, close } = await passKubeletThrough(
 t.teardown(close);
 for (const name of ['home', 'edge']) {
   const annotations = { large: 'x'.repeat(200_000) };
-  const spec = { nodeName: name, containers: [{ name: 'app', image: 'app' }] };
+  await client.create('Node', { metadata: { name }, spec: {} });
+  const tolerations = [{ operator: 'Exists' }];
+  const spec = { nodeName: name, tolerations, containers: [{ name: 'app', image: 'app' }] };
   await client.create('Pod', { metadata: { name, namespace, annotations }, spec });
 }
 
