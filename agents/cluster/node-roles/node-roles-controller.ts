@@ -1,4 +1,4 @@
-/** Labels each Node with its role, and promotes a worker when replicas are too few, or too alike in zone. */
+/** Labels each Node with its role, and promotes a worker for a missing replica or for its zone. */
 
 import { isNotFound } from '../../../src/client/errors.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';

@@ -105,12 +105,12 @@ async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
   }
 }
 
-function evaluateNode({ node, role, quorum, health, members }: NodeStatusReport): Finding[] {
+function evaluateNode({ node, role, health, members }: NodeStatusReport): Finding[] {
   const own = health.flatMap(({ check, ok, detail }) =>
     detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
   );
   // A worker without a replica knows nothing of the others, and must not advise their removal.
-  if (role === 'worker' && !quorum) return own;
+  if (role === 'worker' && health.some(({ check, ok }) => check === 'quorum' && !ok)) return own;
   const others = members
     .filter(({ connected, ready }) => !connected || ready !== 'True')
     .map((member) =>

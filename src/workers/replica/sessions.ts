@@ -49,7 +49,7 @@ const HELLO_DEADLINE_MS = 10_000;
 const BARRIER_DEADLINE_MS = 4000;
 /** After this many checks without a leader the workers are sent away: another replica may have one. */
 const LEADERLESS = { checkMs: 2000, checksMax: 2 };
-/** Each report goes on to the leader, and may become a write. A worker sends one a second at most. */
+/** Each report goes on to the leader, and may become a write. */
 const REPORT_GAP_MS = 500;
 const KEY_LENGTH_MAX = 1024;
 
