@@ -5,10 +5,7 @@ import { ACCESS_SETTINGS } from '../../settings/access-settings.ts';
 import { AUDIT_SETTINGS } from '../../settings/audit-settings.ts';
 import { flagOf, type NodeConfig, type SettingKey } from '../../settings/settings.ts';
 
-/**
- * They ask for something of this machine that only a replica provides. `--replicas-max` is not among
- * them: it is why the node is a worker.
- */
+/** They ask for something of this machine that only a replica provides. */
 const OF_REPLICAS: readonly SettingKey[] = [
   // The API port leads to a replica, whose settings decide who gets in and what is audited.
   ...(Object.keys({ ...ACCESS_SETTINGS, ...AUDIT_SETTINGS }) as SettingKey[]),
@@ -21,7 +18,13 @@ const OF_REPLICAS: readonly SettingKey[] = [
   'ingressAccessLog',
   'loadBalancer',
   'loadBalancerAddresses',
-  // Of the store, Raft and the controllers.
+];
+
+/**
+ * Of the store, Raft and the controllers. Every node that may be promoted should have them, so they are no
+ * fault. `--replicas-max` is not among them: it is why the node is a worker.
+ */
+const AFTER_PROMOTION: readonly SettingKey[] = [
   'diskReserveMib',
   'historyMib',
   'historyMinutes',
@@ -34,7 +37,7 @@ const OF_REPLICAS: readonly SettingKey[] = [
   'nodeLeaseDurationSeconds',
 ];
 
-/** Returns a warning if any of them is given, or the folder of manifests has files. */
+/** Returns a warning if any of OF_REPLICAS is given, or the folder of manifests has files. */
 export async function unusedSettings(
   config: NodeConfig,
   given: ReadonlySet<SettingKey>,
@@ -44,4 +47,11 @@ export async function unusedSettings(
   const unused = [...flags, ...(files.length > 0 ? [`the files in ${config.manifestsDir}`] : [])];
   if (unused.length === 0) return undefined;
   return `this node is a worker, where these have no effect: ${unused.join(', ')}; they count only on a replica`;
+}
+
+/** Returns a warning if any of AFTER_PROMOTION is given. */
+export function dormantSettings(given: ReadonlySet<SettingKey>): string | undefined {
+  const flags = AFTER_PROMOTION.filter((key) => given.has(key)).map(flagOf);
+  if (flags.length === 0) return undefined;
+  return `this node is a worker, where these take effect only after a promotion: ${flags.join(', ')}`;
 }

@@ -36,7 +36,7 @@ import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.t
 import { type HealthSources, readinessOf } from '../control/agent-health.ts';
 import { serveUsage } from '../serving/cluster-usage.ts';
 import { serveNodeInternals } from '../serving/node-internals.ts';
-import { unusedSettings } from './unused-settings.ts';
+import { dormantSettings, unusedSettings } from './unused-settings.ts';
 import { workerRoutes } from './worker-control.ts';
 import { openWorker, type WorkerCore } from './worker-core.ts';
 
@@ -75,7 +75,7 @@ async function startWorker(
   pods.advertisePort(kubeletPort);
   pods.onReadiness(() => core.uplink.reportChanged());
   const unused = await unusedSettings(config, given);
-  if (unused !== undefined) log.warn({}, unused);
+  for (const text of [unused, dormantSettings(given)]) if (text !== undefined) log.warn({}, text);
   const problems = { priority: () => shared.priorityProblem, settings: () => unused };
   health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
   await startAgents(context, { ...agents, images });
