@@ -62,7 +62,7 @@ export function decide(
   const refusalsOf = beginFilters(info, cluster);
   const fitting: NodeInfo[] = [];
   const fits = (node: NodeInfo) => refusalsOf(node).length === 0 && fitting.push(node) > 0;
-  search.visit(namedNodes(info, cluster), enoughToScore(cluster.nodeCount), fits);
+  search.visit(namedNodes(info, cluster), enoughToScore(info.pod, cluster.nodeCount), fits);
   if (fitting.length === 0) {
     const refused = new Map(cluster.nodes().map((node) => [node.name, refusalsOf(node)]));
     const candidates = [...refused].filter(([, why]) => why.every((r) => r.resolvable));

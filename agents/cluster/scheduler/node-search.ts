@@ -3,6 +3,7 @@
  * `percentageOfNodesToScore`, and `minCandidateNodesPercentage` for preemption.
  */
 
+import type { Pod } from '../../common/kinds.ts';
 import type { NodeInfo } from './node-info.ts';
 
 const ENOUGH_MIN = 100;
@@ -23,8 +24,12 @@ export class NodeSearch {
   }
 }
 
-/** The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. */
-export function enoughToScore(nodeCount: number): number {
+/**
+ * The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. For a pod that
+ * prefers no node to another, the emptiest of 100 is as good.
+ */
+export function enoughToScore({ spec }: Pod, nodeCount: number): number {
+  if (!spec.affinity && !spec.topologySpreadConstraints?.length) return ENOUGH_MIN;
   const percent = Math.max(5, 50 - Math.floor(nodeCount / 125));
   return Math.max(ENOUGH_MIN, Math.floor((nodeCount * percent) / 100));
 }

@@ -63,9 +63,10 @@ function world() {
   return { snapshot, reads, view, options, place, nodeOf, zoneOf };
 }
 
-t.test('many nodes: a decision scores 420 of 1,000, and all get their turn', async (t) => {
+t.test('many nodes: a decision scores 100 or 420 of 1,000, and all get their turn', async (t) => {
   const { place, nodeOf, zoneOf } = world();
-  t.match(place(pod('first')), { feasible: 420 });
+  t.match(place(pod('first')), { feasible: 100 });
+  t.match(place(pod('choosy', { affinity: { nodeAffinity: {} } })), { feasible: 420 });
   const zones = [0, 1, 2, 3].map((at) => zoneOf(pod(`web${at}`, {}, WEB)));
   t.same(zones.sort(), ['z0', 'z1', 'z2', 'z3'], 'each search sees every zone');
   const chosen = Array.from({ length: 50 }, (_, at) => nodeOf(pod(`p${at}`)));
