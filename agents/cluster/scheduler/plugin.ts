@@ -20,6 +20,8 @@ export type Refusal = {
 export interface ClusterView {
   readonly nodeCount: number;
   nodes(): readonly NodeInfo[];
+  /** False if no pod on these nodes has required anti-affinity. Default: some may. */
+  readonly hasAntiAffinity?: boolean;
   services(namespace: string): readonly Service[];
   namespaceLabels(namespace: string): Readonly<Record<string, string>>;
   readonly storage: StorageView;

@@ -94,6 +94,7 @@ class Scheduler implements PodObserver {
     return {
       nodeCount: nodes.length,
       nodes: () => nodes,
+      hasAntiAffinity: this.#snapshot.hasAntiAffinity,
       services: (namespace) => client.informer('Service').list(namespace),
       namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
       storage: this.#volumes.view(),

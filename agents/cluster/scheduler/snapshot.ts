@@ -21,6 +21,8 @@ export class Snapshot {
   readonly #stranded = new Map<string, Map<string, PlacedInfo>>();
   /** Undefined after a change of a node. */
   #ordered: readonly NodeInfo[] | undefined;
+  /** The number of placed pods with required anti-affinity. */
+  #antiAffine = 0;
 
   /** Nodes in a stable order in which the zones take turns: any part of it has nodes of each. */
   nodes(): readonly NodeInfo[] {
@@ -36,6 +38,11 @@ export class Snapshot {
 
   get nodeCount(): number {
     return this.#nodes.size;
+  }
+
+  /** False if no placed pod has required anti-affinity, and nothing is reserved. */
+  get hasAntiAffinity(): boolean {
+    return this.#antiAffine > 0 || this.#reserved.size > 0;
   }
 
   setNode(node: Node): void {
@@ -125,6 +132,7 @@ export class Snapshot {
   #put(placed: PlacedPod): void {
     const { info, node: name } = placed;
     this.#placed.set(info.uid, placed);
+    if (info.podsWithRequiredAntiAffinity) this.#antiAffine++;
     const node = this.#nodes.get(name);
     if (node) node.add(info);
     else this.#stranded.set(name, (this.#stranded.get(name) ?? new Map()).set(info.uid, info));
@@ -135,6 +143,7 @@ export class Snapshot {
     const placed = this.#placed.get(uid);
     if (!placed) return;
     this.#placed.delete(uid);
+    if (placed.info.podsWithRequiredAntiAffinity) this.#antiAffine--;
     this.#assumed.delete(uid);
     this.#nodes.get(placed.node)?.remove(uid);
     const stranded = this.#stranded.get(placed.node);

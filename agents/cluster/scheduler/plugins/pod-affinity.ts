@@ -193,7 +193,7 @@ function countEach(terms: readonly Term[], cluster: ClusterView): Set<string> {
 /** Topology pairs in which an existing pod's anti-affinity excludes the new one. */
 function excludedPairs({ pod }: PodInfo, cluster: ClusterView): Set<string> {
   const pairs = new Set<string>();
-  for (const node of cluster.nodes()) {
+  for (const node of cluster.hasAntiAffinity === false ? [] : cluster.nodes()) {
     if (node.podsWithRequiredAntiAffinity.size === 0) continue;
     for (const { pod: owner } of node.podsWithRequiredAntiAffinity.values()) {
       for (const term of antiAffinityTerms(owner)) {

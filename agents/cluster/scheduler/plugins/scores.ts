@@ -156,10 +156,19 @@ function relatedPods(pod: Pod, cluster: ClusterView): ((node: NodeInfo) => numbe
   return (node) => node.count(isRelated);
 }
 
+/** By list of nodes, which the snapshot replaces when one changes: the replicas of a workload all ask. */
+const imageShares = new WeakMap<readonly NodeInfo[], Map<string, number>>();
+const IMAGE_SHARES_MAX = 1000;
+
 function shareOfNodes(image: string, cluster: ClusterView): number {
-  let having = 0;
-  for (const node of cluster.nodes()) if (node.images.has(image)) having++;
-  return cluster.nodeCount === 0 ? 0 : having / cluster.nodeCount;
+  const nodes = cluster.nodes();
+  const shares = imageShares.get(nodes) ?? new Map<string, number>();
+  if (shares.size > IMAGE_SHARES_MAX) shares.clear();
+  const share =
+    shares.get(image) ??
+    nodes.filter(({ images }) => images.has(image)).length / Math.max(1, nodes.length);
+  imageShares.set(nodes, shares.set(image, share));
+  return share;
 }
 
 function normalizeImage(image: string): string {
