@@ -52,7 +52,7 @@ export class FrameScheduler {
     else if (header.type !== FRAME_TYPE.data) this.#sink.send(frame);
     else {
       this.#window.maybeRestart(this.#clock.monotonicMs());
-      if (this.#mayPass(stream, frame.byteLength)) this.#transmit(stream, frame);
+      if (this.#mayPass(stream, frame.byteLength)) this.#transmit(stream, frame, this.#queues.size > 0);
       else {
         this.#queues.set(stream, [frame]);
         this.#fillWindow();
@@ -78,7 +78,7 @@ export class FrameScheduler {
 
   #mayPass(stream: number, bytes: number): boolean {
     const window = this.#window;
-    if (window.hasRoom && bytes <= window.sliceBytes) return true;
+    if (this.#queues.size === 0 ? window.fits(bytes) : window.hasRoom && bytes <= window.sliceBytes) return true;
     return window.inFlightOf(stream) + bytes <= OVERTAKING_BYTES_MAX;
   }
 
@@ -92,14 +92,14 @@ export class FrameScheduler {
       const slice = takeSlice(queue, this.#window.sliceBytes);
       this.#queues.delete(stream);
       if (queue.length > 0) this.#queues.set(stream, queue);
-      for (const frame of slice) this.#transmit(stream, frame);
+      for (const frame of slice) this.#transmit(stream, frame, true);
     }
   }
 
-  #transmit(stream: number, frame: YamuxFrame): void {
+  #transmit(stream: number, frame: YamuxFrame, isWaiting: boolean): void {
     const bytes = frame.byteLength;
     this.#sink.send(frame);
-    this.#ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs()));
+    this.#ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs(), isWaiting));
   }
 
   #ping(id: number | undefined): void {

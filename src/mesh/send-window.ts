@@ -1,8 +1,9 @@
 /**
  * Decides how many bytes a connection may have in flight: enough to fill the link, and so few that
  * they wait about 100 ms in queues, wherever those are (the socket's send buffer, a modem, a proxy).
- * The signal is delay, as in LEDBAT (RFC 6817). A ping follows every eighth of the window; its
- * answer acknowledges the bytes before it, and shows how long they waited. Pure: time is an input.
+ * The signal is delay, as in LEDBAT (RFC 6817). A ping follows every half of the window, and every
+ * eighth while data waits; its answer acknowledges the bytes before it, and shows how long they
+ * waited. Pure: time is an input.
  */
 
 /** A ping that has not been answered. */
@@ -14,9 +15,14 @@ type Ping = {
   readonly byStream: ReadonlyMap<number, number>;
   /** Bytes in flight when it was sent: the link delivers them within its round trip. */
   readonly aheadBytes: number;
-  /** Sent into an empty link: its round trip is the new base. */
-  readonly measuresBase: boolean;
+  readonly purpose: Purpose;
 };
+
+/**
+ * `base`: sent into an empty link, its round trip is the new base. `size`: data waits, and the answer
+ * may widen the window. `room`: the window has held nothing back, so it has no reason to grow.
+ */
+type Purpose = 'base' | 'size' | 'room';
 
 /** The time that a full window may add to a round trip. */
 const QUEUE_DELAY_MS = 100;
@@ -54,7 +60,12 @@ export class SendWindow {
     return this.#phase === 'open' && this.#inFlightBytes < this.#windowBytes;
   }
 
-  /** The most bytes to send in one frame: the next ping is due after them. */
+  /** True if the window has room for all of these bytes. */
+  fits(bytes: number): boolean {
+    return this.#phase === 'open' && this.#inFlightBytes + bytes <= this.#windowBytes;
+  }
+
+  /** The most bytes to send in one frame while data waits: the next ping is due after them. */
   get sliceBytes(): number {
     return Math.max(SLICE_BYTES_MIN, Math.ceil(this.#windowBytes / PINGS_PER_WINDOW));
   }
@@ -80,12 +91,13 @@ export class SendWindow {
   }
 
   /** Counts sent bytes. Returns the id of a ping that has to follow them, if one is due. */
-  sent(stream: number, bytes: number, nowMs: number): number | undefined {
+  sent(stream: number, bytes: number, nowMs: number, isWaiting: boolean): number | undefined {
     this.#inFlightBytes += bytes;
     this.#uncoveredBytes += bytes;
     this.#uncoveredByStream.set(stream, (this.#uncoveredByStream.get(stream) ?? 0) + bytes);
-    if (this.#phase === 'draining' || this.#uncoveredBytes < this.sliceBytes) return undefined;
-    return this.#ping(nowMs, false);
+    const dueBytes = isWaiting ? this.sliceBytes : this.#windowBytes / 2;
+    if (this.#phase === 'draining' || this.#uncoveredBytes < dueBytes) return undefined;
+    return this.#ping(nowMs, isWaiting ? 'size' : 'room');
   }
 
   /** Takes the answer to a ping. Returns its round trip, or undefined if it is not the oldest. */
@@ -95,7 +107,7 @@ export class SendWindow {
     this.#pings.shift();
     this.#inFlightBytes -= ping.bytes;
     const rttMs = Math.max(1, nowMs - ping.sentMs);
-    if (ping.measuresBase) this.#baseRttMs = rttMs;
+    if (ping.purpose === 'base') this.#baseRttMs = rttMs;
     else {
       this.#baseRttMs = Math.min(this.#baseRttMs, rttMs);
       this.#resize(ping, rttMs);
@@ -117,7 +129,7 @@ export class SendWindow {
     if (this.#phase === 'draining') return undefined;
     this.#baseSetMs = nowMs;
     this.#peakBytes = this.#windowBytes;
-    return this.#ping(nowMs, true);
+    return this.#ping(nowMs, 'base');
   }
 
   /**
@@ -125,10 +137,10 @@ export class SendWindow {
    * no answer would open it again. Call when data waits.
    */
   maybeUnblock(nowMs: number): number | undefined {
-    return this.hasRoom || this.#pings.length > 0 ? undefined : this.#ping(nowMs, false);
+    return this.hasRoom || this.#pings.length > 0 ? undefined : this.#ping(nowMs, 'size');
   }
 
-  #ping(nowMs: number, measuresBase: boolean): number {
+  #ping(nowMs: number, purpose: Purpose): number {
     const id = this.#nextPingId;
     this.#nextPingId = (id + 1) >>> 0;
     this.#pings.push({
@@ -137,7 +149,7 @@ export class SendWindow {
       bytes: this.#uncoveredBytes,
       byStream: this.#uncoveredByStream,
       aheadBytes: this.#inFlightBytes,
-      measuresBase,
+      purpose,
     });
     this.#uncoveredBytes = 0;
     this.#uncoveredByStream = new Map();
@@ -149,14 +161,15 @@ export class SendWindow {
    * step is at most the acknowledged bytes, so the window at most doubles in a round trip, and one
    * late answer does not close it.
    */
-  #resize({ aheadBytes, bytes }: Ping, rttMs: number): void {
+  #resize({ aheadBytes, bytes, purpose }: Ping, rttMs: number): void {
     const queuedMs = rttMs - this.#baseRttMs;
     let wanted = (aheadBytes / rttMs) * (this.#baseRttMs + QUEUE_DELAY_MS);
     // On a long link that formula alone would take many round trips to fill it.
     if (queuedMs < QUEUE_DELAY_MS / 4) wanted = Math.max(wanted, 2 * aheadBytes);
     // A sender that had little to send has learned nothing against its window.
     if (queuedMs < QUEUE_DELAY_MS) wanted = Math.max(wanted, this.#windowBytes);
-    const next = clamp(wanted, this.#windowBytes - bytes, this.#windowBytes + bytes);
+    const growth = purpose === 'size' ? bytes : 0;
+    const next = clamp(wanted, this.#windowBytes - bytes, this.#windowBytes + growth);
     this.#windowBytes = clamp(next, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
     this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes);
   }

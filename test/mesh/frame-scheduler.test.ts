@@ -150,3 +150,24 @@ t.test('scheduler: data goes on after a stall has shrunk the window', async (t) 
     );
   }
 });
+
+t.test('scheduler: messages that fit the window stay whole, with few pings', async (t) => {
+  const { clock, arrived, write } = simulate({ bytesPerMs: 12_500, rttMs: 1 });
+  for (let message = 0; message < 100; message++) {
+    write(BULK, 3000);
+    clock.advance(50);
+  }
+  const countOf = (type: number) => arrived.filter((frame) => frame.type === type).length;
+  t.equal(countOf(FRAME_TYPE.data), 100);
+  t.equal(countOf(FRAME_TYPE.ping), 33);
+});
+
+t.test('scheduler: a long trickle does not widen the window for later bulk data', async (t) => {
+  const { clock, write, run } = simulate({ bytesPerMs: 32, rttMs: 10 });
+  for (let message = 0; message < 6000; message++) {
+    write(5, 500);
+    clock.advance(100);
+  }
+  write(BULK, KIB * KIB);
+  t.ok(run(10_000).waitMsMax < 700);
+});
