@@ -1,19 +1,15 @@
 /**
  * The node-lifecycle actor. Presences and heartbeats are in memory and cost no write; a change of
  * a node's verdict, of a Node or of its pods queues the node's name, and one reconciler executes
- * the decisions of `decide-node-lifecycle.ts`: conditions, taints, pods that are no longer ready,
- * evictions.
+ * the decisions of `decide-node-lifecycle.ts`: conditions, taints and evictions.
  */
 
 import type { Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
-import { isConflict } from '../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { journalSubject } from '../../../src/contracts/journal.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
-import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
-import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
@@ -26,8 +22,7 @@ import {
   type ControllerDeps,
   openContext,
 } from '../common/controller.ts';
-import { addNodeIndex, allPodsOn, podsOn } from '../common/pod-index.ts';
-import { isPodReady } from '../common/pods.ts';
+import { addNodeIndex, allPodsOn } from '../common/pod-index.ts';
 import { mustEndFirst } from '../common/single-writer.ts';
 import {
   decideConditions,
@@ -37,6 +32,7 @@ import {
 } from './decide-node-lifecycle.ts';
 import { EvictionLimiter, type EvictionPermit } from './eviction-limiter.ts';
 import { HostProbes, type ProbeHost } from './host-probes.ts';
+import { markLostPods } from './lost-pods.ts';
 import type { NodeHeartbeat, NodeLifecycleMessage } from './protocol.ts';
 import { type FencingStep, Revocations } from './revocations.ts';
 import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.ts';
@@ -53,6 +49,8 @@ export type NodeLifecycleOptions = TrackerOptions & {
 const NAME = 'node-lifecycle';
 /** Maximum of queued heartbeats; one per node suffices, since a newer one replaces an older one. */
 const MAILBOX_MAX = 4096;
+/** Each node waits for two commits in turn, and a zone has hundreds. */
+const CONCURRENCY = 32;
 /** A tick looks at all nodes. The longest interval is that of the probes of hosts. */
 const TICK = { minMs: 200, perNodeMs: 1, maxMs: 750 };
 /** Why a node's pods stay, as its event says. */
@@ -118,7 +116,7 @@ export function createNodeLifecycleController(
 }
 
 class NodeLifecycle {
-  readonly stopped: Promise<void>;
+  readonly stopped: Promise<unknown>;
   readonly dispose: () => void;
   /** True if the last look found every node present and ready: no tick is needed then. */
   isAtRest = false;
@@ -151,13 +149,14 @@ class NodeLifecycle {
     this.#reconciler = runReconciler({
       ...context,
       name: NAME,
+      concurrency: CONCURRENCY,
       watches: [
         { kind: 'Node', keys: OWN_KEY },
         { kind: 'Pod', keys: ({ spec }) => (spec.nodeName ? [spec.nodeName] : []), since: 'now' },
       ],
       reconcile: (node) => this.#reconcile(node),
     });
-    this.stopped = this.#reconciler.stopped;
+    this.stopped = Promise.all([this.#reconciler.stopped, markLostPods(context).stopped]);
   }
 
   get tickMs(): number {
@@ -222,13 +221,6 @@ class NodeLifecycle {
       return { kind: 'done' };
     }
     const conditions = await this.#writeConditions(node);
-    if (!isHostUp({ status: { conditions: [...conditions] } })) {
-      // Services must stop sending to the node's pods at once, whatever these last reported; that is
-      // more urgent than the taints.
-      const pods = podsOn(client.informer('Pod'), name);
-      const ready = await runInSharedBudget(this.#context, collect(pods, isPodReady));
-      await Promise.all(ready.map((pod) => this.#markNotReady(pod, name)));
-    }
     const permit = this.#permit({ ...node, status: { conditions: [...conditions] } });
     if (this.isAtRest && (permit !== undefined || !this.#tracker.isPresent(name))) this.#wake();
     const taints = await this.#writeTaints(node, conditions, permit?.kind === 'granted');
@@ -321,31 +313,6 @@ class NodeLifecycle {
     const body = { metadata: { resourceVersion }, spec: { taints } };
     await client.patch('Node', { name }, { type: 'merge', body });
     return taints;
-  }
-
-  async #markNotReady(pod: Pod, node: string): Promise<void> {
-    const { client, clock, events } = this.#context;
-    const { namespace = '', name, uid, resourceVersion } = pod.metadata;
-    const ready = findCondition(pod, 'Ready');
-    const lastTransitionTime = isoSeconds(clock.nowMs());
-    const condition = { ...ready, type: 'Ready', status: 'False', lastTransitionTime };
-    const body = {
-      metadata: { uid, resourceVersion },
-      status: {
-        conditions: [
-          { ...condition, reason: 'NodeNotReady', message: `Node ${node} is not ready` },
-        ],
-      },
-    };
-    const patch = { type: 'strategic' as const, body };
-    try {
-      await client.patch('Pod', { namespace, name }, patch, { subresource: 'status' });
-    } catch (error) {
-      // The pod has changed in the meantime: that change queues the node again.
-      if (!isConflict(error)) throw error;
-    }
-    const subject = { apiVersion: 'v1', kind: 'Pod', metadata: pod.metadata };
-    events.event(subject, 'Warning', 'NodeNotReady', 'Node is not ready');
   }
 
   /** Evicts the pods that are due. Resolves to the milliseconds until the next is, or Infinity. */
