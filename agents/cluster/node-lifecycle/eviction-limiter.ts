@@ -17,7 +17,8 @@ export type EvictionPermit =
   /** No node has the taint. */
   | { readonly kind: 'no-node-ready' };
 
-type Zone = { size: number; notReady: number };
+/** `next`: the first of its nodes that are not ready and lack the taint. */
+type Zone = { size: number; notReady: number; next?: string };
 
 /** Nodes with this label do not count for the health of their zone. */
 const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-disruption';
@@ -39,6 +40,8 @@ export class EvictionLimiter {
   readonly #last = new Map<string, { readonly node: string; readonly atMs: number }>();
   #zoneStates = '';
   #haveZonesChanged = false;
+  /** The `next` of all zones at the last call of `affected`. */
+  #next: ReadonlySet<string | undefined> = new Set();
   #observed:
     | { readonly nodes: readonly Node[]; readonly zones: ReadonlyMap<string, Zone> }
     | undefined;
@@ -63,12 +66,28 @@ export class EvictionLimiter {
     return { kind: 'granted' };
   }
 
-  /** The nodes whose permits may differ because the state of a zone has changed since the last call. */
+  /**
+   * True if `node` should ask again when its zone's turn is free. The others that are queued wait until
+   * `affected` names them: hundreds would otherwise ask for each turn.
+   */
+  isNext(node: Node, nodes: readonly Node[]): boolean {
+    const name = node.metadata.name;
+    return (this.#observe(nodes).get(zoneKey(node))?.next ?? name) === name;
+  }
+
+  /** The nodes that are next since the last call; all that are not ready if a zone's state has changed. */
   affected(nodes: readonly Node[]): Node[] {
-    this.#observe(nodes);
-    if (!this.#haveZonesChanged) return [];
+    const before = this.#next;
+    const next = new Set(
+      this.#observe(nodes)
+        .values()
+        .map((zone) => zone.next),
+    );
+    const isAll = this.#haveZonesChanged;
+    this.#next = next;
     this.#haveZonesChanged = false;
-    return nodes.filter((node) => !isNodeReady(node));
+    const isNew = ({ metadata: { name } }: Node) => next.has(name) && !before.has(name);
+    return nodes.filter((node) => (isAll ? !isNodeReady(node) : isNew(node)));
   }
 
   #observe(nodes: readonly Node[]): ReadonlyMap<string, Zone> {
@@ -97,18 +116,21 @@ function zoneKey({ metadata }: Node): string {
 function zonesOf(nodes: readonly Node[]): ReadonlyMap<string, Zone> {
   const zones = new Map<string, Zone>();
   for (const node of nodes) {
-    if (node.metadata.labels?.[EXCLUDE_LABEL] !== undefined) continue;
     const key = zoneKey(node);
-    const zone = zones.get(key) ?? { size: 0, notReady: 0 };
+    const zone: Zone = zones.get(key) ?? { size: 0, notReady: 0 };
+    const isReady = isNodeReady(node);
     zones.set(key, zone);
+    if (!isReady && !hasEvictingTaint(node)) zone.next ??= node.metadata.name;
+    if (node.metadata.labels?.[EXCLUDE_LABEL] !== undefined) continue;
     zone.size++;
-    if (!isNodeReady(node)) zone.notReady++;
+    if (!isReady) zone.notReady++;
   }
   return zones;
 }
 
 function isNoNodeReady(zones: ReadonlyMap<string, Zone>): boolean {
-  return zones.size > 0 && zones.values().every(({ size, notReady }) => notReady === size);
+  const counted = [...zones.values()].filter(({ size }) => size > 0);
+  return counted.length > 0 && counted.every(({ size, notReady }) => notReady === size);
 }
 
 /** Undefined: no taints. A zone that is lost whole is emptied at the normal rate, into the others. */

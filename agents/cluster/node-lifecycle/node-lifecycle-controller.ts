@@ -227,7 +227,8 @@ class NodeLifecycle {
     if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
     const tainted = { ...node, spec: { ...node.spec, taints: [...taints] } };
     const evictInMs = await this.#evict(tainted, permit?.kind !== 'no-node-ready');
-    const afterMs = Math.min(evictInMs, permit?.kind === 'queued' ? permit.inMs : Infinity);
+    const isNext = permit?.kind === 'queued' && this.#limiter.isNext(node, this.#asHeard ?? []);
+    const afterMs = Math.min(evictInMs, isNext ? permit.inMs : Infinity);
     return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
   }
 

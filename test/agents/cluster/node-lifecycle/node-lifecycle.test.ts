@@ -426,3 +426,22 @@ t.test('node lifecycle: the permits of a lost zone do not each look at all nodes
   const made = presences.lookups - lookups;
   t.ok(made < lost.length * names.length, `${made} lookups`);
 });
+
+t.test('node lifecycle: the nodes of a lost zone take turns, and wait without work', async (t) => {
+  const { cluster, nodes, presences } = await start(t);
+  const names = Array.from({ length: 40 }, (_, at) => `w${at}`);
+  presences.set({ kind: 'present', ready: undefined }, ...names);
+  await nodes.register(...names.map((name) => node(name)));
+  await cluster.pass(3000);
+  presences.set({ kind: 'lost' }, ...names.slice(0, 20));
+  await cluster.pass(1000);
+  const { instruments } = cluster.client.as('system:kube-controller-manager', []);
+  const reconciles = () =>
+    Number(/adds_total{name="node_lifecycle.*"} (\d+)/.exec([...instruments.text()].join(''))?.[1]);
+  const before = reconciles();
+  for (const emptied of [1, 2, 3, 4]) {
+    t.equal(names.filter((name) => taintKeys(cluster, name).length === 2).length, emptied);
+    await cluster.pass(10_000);
+  }
+  t.ok(reconciles() - before < 40, `${reconciles() - before} reconciles`);
+});
