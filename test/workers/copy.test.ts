@@ -67,6 +67,11 @@ const plain = noise.map((metadata) => ({ metadata }));
 const labelled = fc
   .tuple(noise, labels)
   .map(([more, labels]) => ({ metadata: { ...more, labels } }));
+const zoned = fc
+  .tuple(noise, one)
+  .map(([more, zone]) => ({
+    metadata: { ...more, labels: { 'topology.kubernetes.io/zone': zone } },
+  }));
 
 const writeOf = (kind: FollowedKind, fields: fc.Arbitrary<Json>, scope = one, name = one) =>
   fc.record<Write>({ kind: fc.constant(kind), namespace: scope, name, fields: maybe(fields) });
@@ -81,7 +86,7 @@ const write = fc.oneof(
   writeOf('VolumeAttachment', fc.record({ spec: fc.record({ nodeName: node }) }), cluster),
   writeOf('NetworkPolicy', policy),
   writeOf('Namespace', labelled, cluster),
-  writeOf('Node', labelled, cluster, node),
+  writeOf('Node', zoned, cluster, node),
 );
 const step = fc.oneof(
   { weight: 12, arbitrary: fc.record({ writes: fc.array(write, { minLength: 1, maxLength: 4 }) }) },

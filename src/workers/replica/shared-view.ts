@@ -1,10 +1,12 @@
 /** What every worker holds, and what it holds of other nodes' pods. Pure. */
 
+import { ROLE_LABEL } from '../../../agents/common/node-role.ts';
+import { TAINT_NOT_READY, TAINT_UNREACHABLE } from '../../../agents/common/taints.ts';
 import { CONFIG_MAPS } from '../../../agents/node/dns/config-reading.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import { crc32c } from '../../lib/crc32c.ts';
 import { API_NAMES_PREFIX } from '../../membership/api-names.ts';
-import { MEMBERS_PREFIX } from '../../membership/members.ts';
+import { MEMBERS_PREFIX, ZONE_LABEL } from '../../membership/members.ts';
 import { NETWORK_PREFIX } from '../../membership/second-family.ts';
 import { WORKERS_PREFIX } from '../../membership/worker-records.ts';
 import type { Container, Namespace, Node, Pod } from '../../resources/generated/kinds.ts';
@@ -41,25 +43,36 @@ function projection<T>(reduce: (object: T) => object | undefined): Projection {
 
 const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable'];
 
-/** For tunnels, topology and probes. */
+const NODE_LABELS = [ZONE_LABEL, ROLE_LABEL];
+/** They follow the condition Ready, and would send each change of it a second and third time. */
+const IMPLIED_TAINTS = [TAINT_NOT_READY, TAINT_UNREACHABLE];
+
+/** For tunnels, topology and probes. After a power cut every worker gets this of every node. */
 function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
-  const { name, uid, labels, annotations = {} } = metadata;
-  const own = Object.entries(annotations).filter(([key]) => key.startsWith('skein.io/'));
-  const { podCIDR, podCIDRs, unschedulable, taints } = spec;
+  const { name, uid, labels = {}, annotations = {} } = metadata;
+  const { podCIDR, podCIDRs, unschedulable, taints = [] } = spec;
   return {
-    metadata: { name, uid, labels, annotations: Object.fromEntries(own) },
+    metadata: {
+      ...{ name, uid, labels: pick(labels, (key) => NODE_LABELS.includes(key)) },
+      annotations: pick(annotations, (key) => key.startsWith('skein.io/')),
+    },
     spec: {
       ...{ podCIDR, podCIDRs, unschedulable },
-      taints: taints?.map(({ key, effect }) => ({ key, effect })),
+      taints: taints.flatMap(({ key, effect }) =>
+        IMPLIED_TAINTS.includes(key) ? [] : { key, effect },
+      ),
     },
     status: {
       addresses: status.addresses,
       conditions: status.conditions
         ?.filter(({ type }) => NODE_CONDITIONS.includes(type))
-        .map(({ type, status, reason, message }) => ({ type, status, reason, message })),
+        .map(({ type, status }) => ({ type, status })),
     },
   } as Node;
 }
+
+const pick = (all: Readonly<Record<string, string>>, isKept: (key: string) => boolean) =>
+  Object.fromEntries(Object.entries(all).filter(([key]) => isKept(key)));
 
 /** For the peers of NetworkPolicies. */
 function reducePod({ metadata, spec, status }: Pod): Pod | undefined {
