@@ -52,7 +52,8 @@ export class FrameScheduler {
     else if (header.type !== FRAME_TYPE.data) this.#sink.send(frame);
     else {
       this.#window.maybeRestart(this.#clock.monotonicMs());
-      if (this.#mayPass(stream, frame.byteLength)) this.#transmit(stream, frame, this.#queues.size > 0);
+      if (this.#mayPass(stream, frame.byteLength))
+        this.#transmit(stream, frame, this.#queues.size > 0);
       else {
         this.#queues.set(stream, [frame]);
         this.#fillWindow();
@@ -78,7 +79,8 @@ export class FrameScheduler {
 
   #mayPass(stream: number, bytes: number): boolean {
     const window = this.#window;
-    if (this.#queues.size === 0 ? window.fits(bytes) : window.hasRoom && bytes <= window.sliceBytes) return true;
+    if (this.#queues.size === 0 ? window.fits(bytes) : window.hasRoom && bytes <= window.sliceBytes)
+      return true;
     return window.inFlightOf(stream) + bytes <= OVERTAKING_BYTES_MAX;
   }
 

@@ -30,7 +30,7 @@ const WINDOW_BYTES_MIN = 8 * 1024;
 const WINDOW_BYTES_INITIAL = 16 * 1024;
 const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
 const PINGS_PER_WINDOW = 8;
-const SLICE_BYTES_MIN = 2 * 1024;
+const SLICE_BYTES_MIN = 4 * 1024;
 /** The window and the base round trip are outdated after this long: a mobile link changes. */
 const MEASUREMENT_AGE_MS_MAX = 10_000;
 
