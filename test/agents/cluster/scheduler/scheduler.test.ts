@@ -194,3 +194,17 @@ t.test('scheduler: a resized pod counts with what its node holds for it', async 
   });
   await cluster.until('an infeasible size is ignored', () => bound(cluster).length === 3, 3000);
 });
+
+t.test("scheduler: a placed pod's anti-affinity keeps others away while it exists", async (t) => {
+  const { cluster } = await start(t, node('a'));
+  const term = { labelSelector: {}, topologyKey: 'kubernetes.io/hostname' };
+  const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [term] };
+  await cluster.client.create('Pod', pod('alone', { affinity: { podAntiAffinity } }));
+  await cluster.until('bound', () => bound(cluster).length === 1);
+  await cluster.client.create('Pod', pod('other'));
+  await cluster.pass(1000);
+  t.equal(bound(cluster).length, 1);
+  const key = { namespace: 'default', name: 'alone' };
+  await cluster.client.delete('Pod', key, { gracePeriodSeconds: 0 });
+  await cluster.until('the other', () => bound(cluster)[0]?.metadata.name === 'other');
+});
