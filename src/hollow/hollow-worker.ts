@@ -122,13 +122,15 @@ export class HollowWorker {
   #run(mesh: MeshNode, record: MemberRecord, file: WorkerFile): Running {
     const { clock, random, metrics } = this.#components;
     const [log, copy] = [this.#log, this.#copy];
+    // An unhandled rejection would end all workers of the process.
+    const logFailure = (error: unknown) => log.error({ error }, 'this worker has failed');
     const membership = new WorkerMembership(
       {
         ...{ mesh, copy, log },
         save: async (saved) => {
           if (saved.role === 'worker') this.#file = saved;
         },
-        onEnd: () => void this.stop(),
+        onEnd: () => void this.stop().catch(logFailure),
       },
       file,
       [],
@@ -144,7 +146,9 @@ export class HollowWorker {
     const shared = { clock, random, logger: log };
     const client = createRemoteClient({ ...shared, store: copy, uplink, metrics });
     const stopping = new AbortController();
-    const agent = runAgent({ ...shared, client, signal: stopping.signal }, this.#spec);
+    const agent = runAgent({ ...shared, client, signal: stopping.signal }, this.#spec).catch(
+      logFailure,
+    );
     const stop = async () => {
       stopping.abort();
       client.stop();

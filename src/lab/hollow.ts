@@ -32,7 +32,8 @@ const PROCESS_DEADLINE_MS = 60_000;
 const START_DEADLINE_MS = 600_000;
 /** For the next worker to become Ready. */
 const READY_DEADLINE_MS = 120_000;
-const POLL_MS = 500;
+/** The status lists all nodes, at the leader's expense. */
+const POLL_MS = 1500;
 
 /** Adds the missing hollow workers, starts and heals all, and resolves when their Nodes are Ready. */
 export function labHollow({ name, nodes, zones, report }: LabHollowOptions): Promise<void> {

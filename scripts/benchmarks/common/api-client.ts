@@ -59,6 +59,9 @@ export class ApiClient {
     try {
       for await (const line of createInterface({ input })) {
         const { type, object } = JSON.parse(line) as { type?: string; object: Listed };
+        // The watch has fallen behind the server's window of events.
+        if (type === 'ERROR' && line.includes('"code":410'))
+          return await this.watchUntil(path, isDone);
         if (type === undefined || type === 'ERROR') throw new Error(line);
         if (type === 'DELETED') objects.delete(object.metadata.name);
         else objects.set(object.metadata.name, object);

@@ -44,6 +44,9 @@ const NODES_MIN = 9;
 /** The number of pods by which the schedulers are compared. */
 export const scheduledOf = ({ pods }: Size): number => Math.min(pods, 3000);
 
+/** The number of pods while nodes fail. */
+export const podsAtFaults = ({ pods }: Size): number => Math.ceil(pods / 10);
+
 /** Parses `10x1000,100x10000`. Throws if it is malformed. */
 export function parseSizes(text: string): Size[] {
   return text.split(',').map((word) => {
@@ -64,6 +67,7 @@ const allMs = ({ cpuMs }: Cost): number => cpuMs.reduce((sum, ms) => sum + ms, 0
 const each = (ms: number, n: number): string => `${(ms / n).toFixed(2)} ms`;
 const percent = (ms: number, { wallMs }: Cost): string => `${((100 * ms) / wallMs).toFixed(1)} %`;
 const times = (ratio: number): string => `${ratio.toFixed(1)} x`;
+const podMs = (one: ScaleFigures): number => allMs(one.running) / (one.pods - podsAtFaults(one));
 
 type Line = readonly [
   what: string,
@@ -92,17 +96,7 @@ const LINES: readonly Line[] = [
     '0.5 x',
   ],
   ["the same, Kubernetes' three servers", (one) => each(allMs(one.kubernetes), scheduledOf(one))],
-  ['pods of Deployments', ({ pods }) => count(pods)],
-  ['until all are Running', ({ running }) => seconds(running.wallMs)],
-  [
-    'CPU of three replicas for each',
-    ({ running, pods }, first) =>
-      `${each(allMs(running), pods)} (${times(allMs(running) / pods / (allMs(first.running) / first.pods))})`,
-    '2 x',
-  ],
-  ['memory of the leader with them', (one) => `${count(one.leaderMib)} MiB`],
-  ['memory of a real worker before', (one) => `${count(one.workerMib.before)} MiB`, '110 MiB'],
-  ['with those pods on other nodes', (one) => `${count(one.workerMib.after)} MiB`, 'the same'],
+  ['pods while nodes fail', (one) => count(podsAtFaults(one))],
   ['a lost zone is NotReady', ({ zone }) => `${seconds(zone.noticedMs)} (${zone.nodes} nodes)`],
   ['its nodes are emptied every', ({ zone }) => seconds(zone.intervalMs), '10 s'],
   [
@@ -112,6 +106,16 @@ const LINES: readonly Line[] = [
   ['after a power cut all nodes are Ready', ({ nodesBack }) => seconds(nodesBack.wallMs)],
   ['CPU of three replicas for each node', (one) => each(allMs(one.nodesBack), one.nodes)],
   ['and all pods are Ready', ({ podsBackMs }) => seconds(podsBackMs)],
+  ['pods of Deployments at last', ({ pods }) => count(pods)],
+  ['until the further ones are Running', ({ running }) => seconds(running.wallMs)],
+  [
+    'CPU of three replicas for each',
+    (one, first) => `${each(podMs(one), 1)} (${times(podMs(one) / podMs(first))})`,
+    '2 x',
+  ],
+  ['memory of the leader with them', (one) => `${count(one.leaderMib)} MiB`],
+  ['memory of a real worker before', (one) => `${count(one.workerMib.before)} MiB`, '110 MiB'],
+  ['with those pods on other nodes', (one) => `${count(one.workerMib.after)} MiB`, 'the same'],
 ];
 
 /** A column for each size. */

@@ -19,6 +19,7 @@ import {
   type Scene,
 } from './faults.ts';
 import {
+  podsAtFaults,
   type ScaleFigures,
   SIZES,
   type Size,
@@ -63,6 +64,8 @@ export async function benchScale(
     const { figures, nodes } = await measureLab(program, size, PACES[quick ? 'quick' : 'full']);
     const kubernetes = await measureKubernetes(LAB, programs, { nodes, pods: scheduledOf(size) });
     all.push({ ...size, ...figures, kubernetes });
+    // The next size may take half an hour, or fail.
+    if (all.length < sizes.length) console.log(scaleTable(all));
   }
   return `Peer: ${programs.versions}.\n\n${scaleTable(all)}`;
 }
@@ -112,14 +115,17 @@ async function measure(stage: Stage, size: Size, pace: Pace): Promise<SkeinFigur
   await schedule(client, target, WARM_UP_PODS);
   const scheduling = await timed('scheduling', () => schedule(client, target, scheduledOf(size)));
   await client.send('DELETE', `${PODS}?gracePeriodSeconds=0`);
-  const running = await timed('pods', async () => {
-    await deploy(client, pods);
-    await readyPods(client, (ready) => ready === pods);
-  });
+  const few = podsAtFaults(size);
+  const run = async (wanted: number, had: number) => {
+    await deploy(client, wanted, had);
+    await readyPods(client, (ready) => ready === wanted);
+  };
+  await timed('first pods', () => run(few, 0));
+  const zone = await step('zone', () => measureZoneLoss(stage, few));
+  const back = await step('power cut', () => measurePowerCut(stage, few));
+  const running = await timed('all pods', () => run(pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));
   const leaderMib = await residentMib(pids[0] ?? 0);
-  const zone = await step('zone', () => measureZoneLoss(stage, pods));
-  const back = await step('power cut', () => measurePowerCut(stage, pods));
   const workerMib = { before, after };
   return { join, idle, deadNodeMs, scheduling, running, workerMib, leaderMib, zone, ...back };
 }

@@ -51,10 +51,10 @@ export async function schedule(
   await client.watchUntil(`${PODS}?fieldSelector=spec.nodeName%3D`, (pods) => pods.length === 0);
 }
 
-/** Creates Deployments with so many pods in all. */
-export async function deploy(client: ApiClient, pods: number): Promise<void> {
-  for (let made = 0; made < pods; made += REPLICAS_MAX) {
-    const labels = { app: `app-${made / REPLICAS_MAX}` };
+/** Creates Deployments until they have `pods` in all; earlier ones have `had`. */
+export async function deploy(client: ApiClient, pods: number, had = 0): Promise<void> {
+  for (let made = had; made < pods; made += REPLICAS_MAX) {
+    const labels = { app: `app-${made}` };
     await client.send('POST', DEPLOYMENTS, {
       apiVersion: 'apps/v1',
       kind: 'Deployment',
