@@ -54,7 +54,8 @@ export class ApiClient {
     const { metadata, items } = JSON.parse(await this.send('GET', path)) as List;
     if (isDone(items)) return;
     const objects = new Map(items.map((object) => [object.metadata.name, object]));
-    const query = `${path.includes('?') ? '&' : '?'}watch=true`;
+    const timeout = `timeoutSeconds=${Math.ceil(this.#deadlineMs / 1000)}`;
+    const query = `${path.includes('?') ? '&' : '?'}watch=true&${timeout}`;
     const input = await this.#open(`${path}${query}&resourceVersion=${metadata.resourceVersion}`);
     try {
       for await (const line of createInterface({ input })) {

@@ -9,8 +9,8 @@ import { type LoadTarget, runLoad } from '../common/http-load.ts';
 import type { Cost } from './figures.ts';
 
 export const PODS = '/api/v1/namespaces/default/pods';
-/** For one wait; 100,000 pods take minutes. */
-export const DEADLINE_MS = 30 * 60_000;
+/** For one wait; 100,000 pods take over half an hour on two cores. */
+export const DEADLINE_MS = 90 * 60_000;
 
 /** Scheduled beforehand, so that loading the code is not counted. */
 export const WARM_UP_PODS = 100;
