@@ -133,12 +133,16 @@ async function bench(t: Test, options: ConsensusOptions = {}) {
 }
 
 t.test('snapshots: one that a member has already is acknowledged, not refused', async (t) => {
-  const { applied, acknowledged, fatal, sendSnapshot } = await bench(t);
+  const { applied, acknowledged, fatal, leader, sendSnapshot } = await bench(t);
   t.match(await sendSnapshot(10, 1), [true, '']);
   await until(() => applied() === 10 && acknowledged().includes(asIndex(10)), 'it is installed');
   const before = acknowledged().length;
   // As if both the acknowledgement and the response had been lost.
   t.match(await sendSnapshot(10, 1), [true, '']);
+  // A repeated acknowledgement leaves with the answer to the next heartbeat.
+  const stream = await leader.openStream('b', RAFT_PROTOCOL, { deadlineMs: 5000 });
+  const heartbeat = { from: 'a', to: 'b', term: asTerm(1), commit: asIndex(0), readContext: 0 };
+  await stream.send(encodeMessages([{ type: 'heartbeat', ...heartbeat }]));
   await until(() => acknowledged().length > before, 'the leader hears how far the member is');
   t.equal(acknowledged().at(-1), 10);
   t.match(await sendSnapshot(5, 1, 1, 500), [true, ''], 'nor need all its bytes be sent');
