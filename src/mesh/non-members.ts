@@ -7,7 +7,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { withDeadline } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
 import { FramedStream } from './framed-stream.ts';
@@ -111,7 +111,9 @@ export class NonMembers {
     } catch (cause) {
       release();
       if (cause instanceof SkeinError) throw cause;
-      const text = cause instanceof Error ? cause.message : String(cause);
+      const text = (cause instanceof AggregateError ? cause.errors : [cause])
+        .map(messageOf)
+        .join(', ');
       throw new SkeinError('peer-unreachable', `${what} failed: ${text}`, {
         cause,
         retryable: true,

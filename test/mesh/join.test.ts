@@ -6,6 +6,7 @@ import { requestJoin, serveJoin } from '../../src/mesh/join.ts';
 import { encodeToken, type JoinToken, parseToken } from '../../src/mesh/join-token.ts';
 import type { JoinableMesh } from '../../src/mesh/mesh.ts';
 import { until } from '../support/until.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 import { startNode } from './support.ts';
 
 const within = { deadlineMs: 3000 };
@@ -157,4 +158,19 @@ t.test('join: more newcomers at once than a member takes all get their grant', a
     await Promise.all(newcomers.map(join)),
     newcomers.map(({ self }) => self),
   );
+});
+
+t.test('join: a stopped member with several addresses is not asked again', async (t) => {
+  const listen = ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0'];
+  const [member, newcomer] = await Promise.all([startNode(t, { listen }), startNode(t)]);
+  const token = tokenFor([member]);
+  await member.stop();
+  // This clock stands still, so a wait before another round would never end.
+  const joining = requestJoin(
+    newcomer,
+    token,
+    {},
+    { deadlineMs: 30_000, clock: new VirtualClock() },
+  );
+  await t.rejects(joining, { code: 'peer-unreachable', message: /ECONNREFUSED.*ECONNREFUSED/ });
 });

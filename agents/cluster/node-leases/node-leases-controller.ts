@@ -42,6 +42,7 @@ export function createNodeLeasesController(deps: ControllerDeps, options: NodeLe
         {
           kind: 'Node',
           keys: OWN_KEY,
+          since: 'now',
           filter: (event) =>
             event.type !== 'modified' || isHeard(event.previous) !== isHeard(event.object),
         },
@@ -53,9 +54,9 @@ export function createNodeLeasesController(deps: ControllerDeps, options: NodeLe
         },
       ],
       async reconcile(key) {
-        if (key !== ROUNDS) await renew(key);
-        else if (!requests.areSent()) return { kind: 'again', afterMs: await renew() };
-        return { kind: 'done' };
+        const isRound = key === ROUNDS;
+        const afterMs = await renew(isRound ? undefined : key);
+        return isRound && !requests.areSent() ? { kind: 'again', afterMs } : { kind: 'done' };
       },
     });
     reconciler.add(ROUNDS);

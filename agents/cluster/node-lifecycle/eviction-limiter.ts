@@ -41,7 +41,7 @@ export class EvictionLimiter {
   #zoneStates = '';
   #haveZonesChanged = false;
   /** The `next` of all zones at the last call of `affected`. */
-  #next: ReadonlySet<string | undefined> = new Set();
+  #next = new Set<string | undefined>();
   #observed:
     | { readonly nodes: readonly Node[]; readonly zones: ReadonlyMap<string, Zone> }
     | undefined;
@@ -72,7 +72,10 @@ export class EvictionLimiter {
    */
   isNext(node: Node, nodes: readonly Node[]): boolean {
     const name = node.metadata.name;
-    return (this.#observe(nodes).get(zoneKey(node))?.next ?? name) === name;
+    const isNext = (this.#observe(nodes).get(zoneKey(node))?.next ?? name) === name;
+    // It may have been next before, and must be named again.
+    if (!isNext) this.#next.delete(name);
+    return isNext;
   }
 
   /** The nodes that are next since the last call; all that are not ready if a zone's state has changed. */

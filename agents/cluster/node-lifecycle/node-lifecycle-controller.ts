@@ -40,7 +40,7 @@ import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.t
 export type NodeLifecycleOptions = TrackerOptions & {
   /** Default tolerationSeconds of a pod for the not-ready and unreachable taints. Default 300 s. */
   readonly defaultTolerationSeconds?: number;
-  /** Interval of the check of verdicts, while a node is not present or not ready. Default TICK. */
+  /** Interval of the check of verdicts, while a node is not present or not ready. Default 200 to 800 ms. */
   readonly tickMs?: number;
   /** Default: the host of a silent node counts as dead. */
   readonly probeHost?: ProbeHost;
@@ -51,8 +51,9 @@ const NAME = 'node-lifecycle';
 const MAILBOX_MAX = 4096;
 /** Each node waits for two commits in turn, and a zone has hundreds. */
 const CONCURRENCY = 32;
-/** A tick looks at all nodes. The longest interval is that of the probes of hosts. */
-const TICK = { minMs: 200, perNodeMs: 1, maxMs: 750 };
+const TICK_MS = 200;
+/** A queued node that is not next in its zone asks this much later: the next one may never get its taint. */
+const OUT_OF_TURN_MS = 60_000;
 /** Why a node's pods stay, as its event says. */
 const HELD: Partial<Record<EvictionPermit['kind'], string>> = {
   'no-node-ready': 'no node is ready',
@@ -88,7 +89,7 @@ export function createNodeLifecycleController(
         () => lifecycle.stopped,
         (): NodeLifecycleMessage => ({ kind: 'ended' }),
       );
-      actor.startTimer('tick', options.tickMs ?? TICK.minMs, { kind: 'tick' });
+      actor.startTimer('tick', options.tickMs ?? TICK_MS, { kind: 'tick' });
       return lifecycle;
     },
     receive(lifecycle, message, actor) {
@@ -159,8 +160,10 @@ class NodeLifecycle {
     this.stopped = Promise.all([this.#reconciler.stopped, markLostPods(context).stopped]);
   }
 
+  /** A tick looks at all nodes. Each interval divides 800 ms, at which hosts are then probed. */
   get tickMs(): number {
-    return Math.min(TICK.maxMs, Math.max(TICK.minMs, this.#verdicts.size * TICK.perNodeMs));
+    const nodes = this.#verdicts.size;
+    return TICK_MS * (nodes > 600 ? 4 : nodes > 300 ? 2 : 1);
   }
 
   recordHeartbeat(heartbeat: NodeHeartbeat): void {
@@ -227,9 +230,13 @@ class NodeLifecycle {
     if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
     const tainted = { ...node, spec: { ...node.spec, taints: [...taints] } };
     const evictInMs = await this.#evict(tainted, permit?.kind !== 'no-node-ready');
-    const isNext = permit?.kind === 'queued' && this.#limiter.isNext(node, this.#asHeard ?? []);
-    const afterMs = Math.min(evictInMs, isNext ? permit.inMs : Infinity);
+    const afterMs = Math.min(evictInMs, this.#askAgainMs(node, permit));
     return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
+  }
+
+  #askAgainMs(node: Node, permit: EvictionPermit | undefined): number {
+    if (permit?.kind !== 'queued') return Infinity;
+    return permit.inMs + (this.#limiter.isNext(node, this.#asHeard ?? []) ? 0 : OUT_OF_TURN_MS);
   }
 
   /** Undefined for a node that is ready. Reports once that evictions are held. */

@@ -25,8 +25,8 @@ export class NodeSearch {
 }
 
 /**
- * The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. For a pod that
- * prefers no node to another, the emptiest of 100 is as good.
+ * The number of feasible nodes that are scored: all of 100, 420 of 1,000, 500 of 5,000. A pod without
+ * affinity and spread constraints rarely has a favourite among so many, and gets the best of 100.
  */
 export function enoughToScore({ spec }: Pod, nodeCount: number): number {
   if (!spec.affinity && !spec.topologySpreadConstraints?.length) return ENOUGH_MIN;

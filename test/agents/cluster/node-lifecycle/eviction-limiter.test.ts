@@ -69,3 +69,25 @@ t.test('eviction limiter: nodes are affected when the state of a zone changes', 
   );
   t.strictSame(counts, [1, 0, 3, 0, 5, 0, 2, 0]);
 });
+
+t.test(
+  'eviction limiter: a node that was told to wait is named when it is next again',
+  async (t) => {
+    const ofZone = (name: string, ready: string, taints: object[] = []) =>
+      ({
+        metadata: { name },
+        spec: { taints },
+        status: { conditions: [{ type: 'Ready', status: ready }] },
+      }) as Node;
+    const tainted = ofZone('a', 'Unknown', [
+      { key: 'node.kubernetes.io/unreachable', effect: 'NoExecute' },
+    ]);
+    const b = ofZone('b', 'Unknown');
+    const others = [b, ofZone('c', 'True'), ofZone('d', 'True')];
+    const limiter = new EvictionLimiter();
+    limiter.affected([tainted, ...others]);
+    t.strictSame(limiter.affected([tainted, ...others]), []);
+    t.notOk(limiter.isNext(b, [ofZone('a', 'Unknown'), ...others]));
+    t.strictSame(limiter.affected([tainted, ...others]), [b]);
+  },
+);
