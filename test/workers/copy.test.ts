@@ -67,11 +67,9 @@ const plain = noise.map((metadata) => ({ metadata }));
 const labelled = fc
   .tuple(noise, labels)
   .map(([more, labels]) => ({ metadata: { ...more, labels } }));
-const zoned = fc
-  .tuple(noise, one)
-  .map(([more, zone]) => ({
-    metadata: { ...more, labels: { 'topology.kubernetes.io/zone': zone } },
-  }));
+const zoned = fc.tuple(noise, one).map(([more, zone]) => ({
+  metadata: { ...more, labels: { 'topology.kubernetes.io/zone': zone } },
+}));
 
 const writeOf = (kind: FollowedKind, fields: fc.Arbitrary<Json>, scope = one, name = one) =>
   fc.record<Write>({ kind: fc.constant(kind), namespace: scope, name, fields: maybe(fields) });
