@@ -112,7 +112,11 @@ export class PeerTable {
       limits,
       hello: this.#hello(connection.direction === 'outbound' ? ++this.#dials : 0),
       check: (_link, remote) => this.#checkHello(entry, remote),
-      onRefused: (refusal) => this.#options.introduction().onRefused(entry.peer, refusal),
+      onRefused: (refusal) => {
+        // A refusal ends this process, which a worker must not be able to do.
+        if (entry.onDemand !== 'worker')
+          this.#options.introduction().onRefused(entry.peer, refusal);
+      },
       pace: (remote) => {
         const group = { roles: this.#roles, members: this.#entries.size + 1 };
         const ends = { self, peer: entry.peer, metered: metered || remote.metered };
