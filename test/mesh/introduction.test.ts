@@ -127,3 +127,21 @@ t.test(
     t.strictSame(unknown.refusals, [], 'a stranger learns nothing');
   },
 );
+
+for (const [refuser, refused, told] of [
+  ['replica', 'worker', 1],
+  ['worker', 'replica', 0],
+] as const) {
+  t.test(`introduction: a ${refuser}'s refusal reaches its ${refused} ${told} times`, async (t) => {
+    const known = new Map<string, Claim>();
+    const [refusing, copy] = [await live(t, 1, { known }), await live(t, 1)];
+    known.set(copy.mesh.self, claim(2));
+    refusing.mesh.admitOnDemand(copy.mesh.self, { role: refused, addresses: [] });
+    const addresses = refusing.mesh.addresses();
+    copy.mesh.admitOnDemand(refusing.mesh.self, { role: refuser, addresses });
+    refusing.mesh.serve('worker.echo', async (body) => body);
+    const asked = copy.mesh.request(refusing.mesh.self, 'worker.echo', 1, { deadlineMs: 10_000 });
+    await t.rejects(asked, { code: 'peer-unreachable' });
+    t.equal(copy.refusals.length, told);
+  });
+}

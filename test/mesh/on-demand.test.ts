@@ -130,22 +130,3 @@ t.test("on demand: a worker's requests and streams are limited", async (t) => {
   t.strictSame(served, [true, true, true, false]);
   await t.rejects(ask('worker.who', 'x'.repeat(2000)));
 });
-
-for (const [refuser, refused, told] of [
-  ['replica', 'worker', 1],
-  ['worker', 'replica', 0],
-] as const) {
-  t.test(`on demand: a ${refuser}'s refusal reaches its ${refused} ${told} times`, async (t) => {
-    const ends = await pair(t);
-    const heard: string[] = [];
-    const check = () => ({ kind: 'older-copy', detail: 'an old copy' }) as const;
-    ends[refuser].introduce({ start: 1, check, onRefused() {} });
-    ends[refused].introduce({
-      start: 1,
-      check: () => undefined,
-      onRefused: (by) => heard.push(by),
-    });
-    await t.rejects(ends[refused].request(ends[refuser].self, 'worker.who', null, within));
-    t.equal(heard.length, told);
-  });
-}
