@@ -17,7 +17,13 @@ type Waiter = {
   readonly resolve: (position: LogIndex) => void;
   readonly reject: (error: SkeinError) => void;
 };
-type Round = { requestId: number; askedMs: number; index: LogIndex | undefined; waiters: Waiter[] };
+type Round = {
+  /** This request and all later ones were made after the round's reads began. */
+  readonly firstRequestId: number;
+  askedMs: number;
+  index: LogIndex | undefined;
+  waiters: Waiter[];
+};
 
 export type ReadBarrierComponents = {
   readonly clock: Clock;
@@ -78,10 +84,14 @@ export class ReadBarrier {
     });
   }
 
-  /** Handles the core's ReadState. */
+  /**
+   * Handles the core's ReadState. The answer to any request of the round counts: on a link whose
+   * round trip exceeds RETRY_MS, each one arrives after the next request has left.
+   */
   confirmed(state: ReadState): void {
     const round = this.#round;
-    if (round === undefined || round.requestId !== state.requestId) return;
+    if (round === undefined || round.index !== undefined) return;
+    if (state.requestId < round.firstRequestId || state.requestId > this.#lastRequestId) return;
     round.index = state.index;
     for (const { positionOnly, resolve } of round.waiters) if (positionOnly) resolve(state.index);
     round.waiters = round.waiters.filter(({ positionOnly }) => !positionOnly);
@@ -138,15 +148,19 @@ export class ReadBarrier {
     if (this.#round !== undefined || this.#next.length === 0) return;
     const waiters = this.#next;
     this.#next = [];
-    this.#round = { requestId: 0, askedMs: 0, index: undefined, waiters };
+    this.#round = {
+      firstRequestId: this.#lastRequestId + 1,
+      askedMs: 0,
+      index: undefined,
+      waiters,
+    };
     this.#ask(this.#round);
   }
 
   /** If a request is impossible now, a later sweep makes it. */
   #ask(round: Round): void {
-    round.requestId = ++this.#lastRequestId;
     round.askedMs = this.#components.clock.monotonicMs();
-    if (!this.#components.request(round.requestId)) round.askedMs = Number.NEGATIVE_INFINITY;
+    if (!this.#components.request(++this.#lastRequestId)) round.askedMs = Number.NEGATIVE_INFINITY;
   }
 }
 

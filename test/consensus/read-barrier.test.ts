@@ -64,25 +64,26 @@ t.test('read barrier: waits until the read index is applied here', async (t) => 
   t.strictSame(settled, ['a']);
 });
 
-t.test(
-  'read barrier: a lost round is asked again, and an old answer counts for nothing',
-  async (t) => {
-    const { barrier, clock, asked, settled, wait, turn, confirm } = bench();
-    wait('a');
-    await turn();
-    clock.advance(400);
-    barrier.sweep();
-    t.equal(asked.length, 2);
-    barrier.leaderChanged();
-    t.equal(asked.length, 3);
-    confirm(5, asked[0]);
-    await turn();
-    t.strictSame(settled, []);
-    confirm(5);
-    await turn();
-    t.strictSame(settled, ['a']);
-  },
-);
+t.test('read barrier: a round is asked again, and a late answer counts for it alone', async (t) => {
+  const { barrier, clock, asked, settled, wait, turn, confirm } = bench();
+  wait('a');
+  await turn();
+  clock.advance(400);
+  barrier.sweep();
+  t.equal(asked.length, 2);
+  barrier.leaderChanged();
+  t.equal(asked.length, 3);
+  wait('later');
+  confirm(5, asked[0]);
+  await turn();
+  t.strictSame(settled, ['a']);
+  confirm(5, asked[2]);
+  await turn();
+  t.strictSame(settled, ['a'], 'that request is older than the later read');
+  confirm(5, asked[3]);
+  await turn();
+  t.strictSame(settled, ['a', 'later']);
+});
 
 t.test('read barrier: without a leader a reader rejects at its deadline', async (t) => {
   const { barrier, clock, world, settled, wait, turn, confirm } = bench();
