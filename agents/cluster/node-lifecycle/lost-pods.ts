@@ -59,7 +59,8 @@ async function markNotReady(
     await client.patch('Pod', { namespace, name }, patch, { subresource: 'status' });
   } catch (error) {
     // The pod has changed in the meantime: that change queues the node again.
-    if (!isConflict(error) && !isNotFound(error)) throw error;
+    if (isConflict(error) || isNotFound(error)) return;
+    throw error;
   }
   const subject = { apiVersion: 'v1', kind: 'Pod', metadata: pod.metadata };
   events.event(subject, 'Warning', 'NodeNotReady', 'Node is not ready');
