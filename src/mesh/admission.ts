@@ -18,6 +18,8 @@ export class Admission {
   #members: ReadonlyMap<PeerId, readonly string[]> = new Map();
   /** The peers on demand; see on-demand.ts. */
   readonly onDemand = new Set<PeerId>();
+  /** The members that are witnesses; see witness-access.ts. */
+  witnesses: ReadonlySet<PeerId> = new Set();
   /** Peers that we dial in order to join, with the number of pending attempts. */
   readonly #sponsors = new Map<PeerId, number>();
   readonly #nonMembers = new Map<Connection, Timer>();

@@ -19,6 +19,7 @@ import type {
   StreamHandler,
   StreamOptions,
 } from './types.ts';
+import { witnessRefusal } from './witness-access.ts';
 
 type Components = {
   readonly self: PeerId;
@@ -30,9 +31,13 @@ type Components = {
     readonly host: Libp2p;
     readonly table: Pick<PeerTable, 'linkOf' | 'onDemandRole'>;
   };
+  readonly isWitness: (peer: PeerId) => boolean;
   /** Returns true if it answers this hello message of a peer that is not admitted. */
   readonly answerHello: (stream: Stream, connection: Connection) => boolean;
 };
+
+/** The roles that may use only some methods and protocols. */
+type LimitedRole = 'worker' | 'witness';
 
 export class Handlers {
   readonly #components: Components;
@@ -85,11 +90,11 @@ export class Handlers {
     return withDeadline(work, { ...options, clock: this.#components.clock, what: method });
   }
 
-  /** Registers a protocol for admitted peers; for workers only if it is open to them. */
+  /** Registers a protocol for admitted peers; for workers and witnesses only if it is open to them. */
   async #register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
     this.#protocols.add(protocol);
     const { host, table } = this.#components.running();
-    const isOpen = [CONTROL_PROTOCOL, RPC_PROTOCOL].includes(protocol) || isOpenToWorkers(protocol);
+    const isOwn = [CONTROL_PROTOCOL, RPC_PROTOCOL].includes(protocol);
     const guarded = (stream: Stream, connection: Connection) => {
       const link = table.linkOf(connection);
       // Before the hello message is accepted only the control protocol is allowed.
@@ -100,11 +105,15 @@ export class Handlers {
         this.#components.answerHello(stream, connection)
       )
         return;
-      if (link === undefined || early) stream.abort(new SkeinError('not-admitted', 'members only'));
-      else if (table.onDemandRole(link.peer) !== 'worker') take(stream, link);
-      else if (!isOpen) stream.abort(closedToWorkers(protocol));
-      else if (inboundStreams(connection) <= this.#limits.workerStreamsMax) take(stream, link);
-      else stream.abort(new SkeinError('overloaded', 'this worker has too many streams'));
+      if (link === undefined || early) {
+        return stream.abort(new SkeinError('not-admitted', 'members only'));
+      }
+      const role = this.#limitedRole(link.peer);
+      const refusal = isOwn ? undefined : refusalOf(role, protocol);
+      if (refusal !== undefined) stream.abort(refusal);
+      else if (role && inboundStreams(connection) > this.#limits.workerStreamsMax) {
+        stream.abort(new SkeinError('overloaded', `this ${role} has too many streams`));
+      } else take(stream, link);
     };
     await host.handle(protocol, guarded, {
       maxInboundStreams: this.#limits.streamsPerProtocolMax,
@@ -112,19 +121,25 @@ export class Handlers {
     });
   }
 
+  #limitedRole(peer: PeerId): LimitedRole | undefined {
+    const { isWitness, running } = this.#components;
+    if (isWitness(peer)) return 'witness';
+    return running().table.onDemandRole(peer) === 'worker' ? 'worker' : undefined;
+  }
+
   #serveRequests(stream: Stream, link: Link): void {
     const limits = this.#limits;
-    const role = this.#components.running().table.onDemandRole(link.peer);
-    const isWorker = role === 'worker';
-    const frameBytesMax = isWorker ? limits.workerFrameBytesMax : limits.rpcFrameBytesMax;
+    const role = this.#limitedRole(link.peer);
+    const isReplicaMember = !role && !this.#components.running().table.onDemandRole(link.peer);
+    const frameBytesMax = role ? limits.workerFrameBytesMax : limits.rpcFrameBytesMax;
     const get = (method: string): RequestHandler | undefined => {
-      if (isWorker && !isOpenToWorkers(method))
-        return () => Promise.reject(closedToWorkers(method));
+      const refusal = refusalOf(role, method);
+      if (refusal !== undefined) return () => Promise.reject(refusal);
       const handler = this.#requestHandlers.get(method);
-      return handler && countedOn(link, handler, isWorker ? limits.workerRequestsMax : Infinity);
+      return handler && countedOn(link, handler, role ? limits.workerRequestsMax : Infinity);
     };
     void serveRequests(link.frame(stream, frameBytesMax), {
-      handlers: role === undefined ? this.#requestHandlers : { get },
+      handlers: isReplicaMember ? this.#requestHandlers : { get },
       clock: this.#components.clock,
       log: this.#log,
       servedMax: limits.requestsServedMax,
@@ -154,8 +169,11 @@ export function stopped(): SkeinError {
   return new SkeinError('aborted', 'the mesh has stopped');
 }
 
-const closedToWorkers = (name: string): SkeinError =>
-  new SkeinError('not-admitted', `${name} is not open to workers`);
+function refusalOf(role: LimitedRole | undefined, name: string): SkeinError | undefined {
+  if (role === 'witness') return witnessRefusal(name, 'from-witness');
+  if (role === undefined || isOpenToWorkers(name)) return undefined;
+  return new SkeinError('not-admitted', `${name} is not open to workers`);
+}
 
 const inboundStreams = ({ streams }: Connection): number =>
   streams.filter(({ direction }) => direction === 'inbound').length;

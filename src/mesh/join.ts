@@ -12,7 +12,8 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { sleep } from '../lib/async.ts';
+import { once } from 'node:events';
+import { abortableWait, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
@@ -23,6 +24,8 @@ import type { JoinableMesh } from './mesh.ts';
 import type { MeshStream, PeerId, RequestOptions } from './types.ts';
 
 const JOIN_PROTOCOL = '/skein/join/1';
+/** The same exchange on a stream that the member opens. */
+const INVITATION_PROTOCOL = '/skein/join-invitation/1';
 
 export type JoinServerOptions = {
   /** Returns the secret of a token that is valid now. */
@@ -85,6 +88,52 @@ export async function requestJoin(
     if (waitMs >= leftMs() || ![...failures.values()].some(mayBeBusy)) throw joinFailure(failures);
     await sleep(waitMs, clock, signal);
   }
+}
+
+/**
+ * Dials a newcomer that cannot dial any member and waits in `awaitInvitation`, and serves its join.
+ * Resolves when the exchange is over, also if the newcomer was refused. Rejects with peer-unreachable.
+ */
+export async function inviteToJoin(
+  mesh: JoinableMesh,
+  newcomer: { readonly peer: PeerId; readonly addresses: readonly string[] },
+  options: JoinServerOptions & RequestOptions & { readonly clock: Clock },
+): Promise<void> {
+  const { clock, deadlineMs } = options;
+  const { peer, addresses } = newcomer;
+  const stream = await mesh.approach(peer, addresses, INVITATION_PROTOCOL, { deadlineMs });
+  const timer = clock.after(deadlineMs, () => stream.abort());
+  try {
+    await receive(mesh.self, stream, options);
+    // The connection ends with the stream, which the newcomer ends when it has read our answer.
+    if (!stream.closed.aborted) await once(stream.closed, 'abort');
+  } finally {
+    timer.cancel();
+    stream.abort();
+  }
+}
+
+/**
+ * Waits until a member dials this machine (`inviteToJoin`), and returns the grant, as `requestJoin`.
+ * A caller that does not prove the secret is ignored. Rejects with the cluster's refusal, or with the
+ * reason of `signal`.
+ */
+export async function awaitInvitation(
+  mesh: JoinableMesh,
+  token: JoinToken,
+  request: unknown,
+  options: Required<RequestOptions> & { readonly clock: Clock },
+): Promise<unknown> {
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  const members = new Set(token.addresses.map(peerOf));
+  const end = mesh.serveNonMembers(INVITATION_PROTOCOL, (stream) =>
+    ask(mesh.self, stream, token, request, options).then(resolve, (error: unknown) => {
+      // Anybody can dial; only the members in the token can end the wait with a refusal.
+      const isFinal = error instanceof SkeinError && !error.retryable;
+      if (isFinal && members.has(stream.peer)) reject(error);
+    }),
+  );
+  return abortableWait(promise, options.signal).finally(end);
 }
 
 /** A member that takes no more handshakes or non-members closes the connection, or leaves it waiting. */

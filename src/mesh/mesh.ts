@@ -36,6 +36,7 @@ import type {
   StreamHandler,
   StreamOptions,
 } from './types.ts';
+import { witnessRefusal } from './witness-access.ts';
 
 export type MeshComponents = {
   readonly logger: Logger;
@@ -56,6 +57,8 @@ export type MeshOptions = PeerAddressesOptions & {
   readonly dialFrom?: string;
   /** True if this node pays for its traffic: its links are probed less often. Default false. */
   readonly metered?: boolean;
+  /** False on a witness, which takes no part in gossip. Default true. */
+  readonly gossip?: boolean;
   /** Overrides of MESH_LIMITS. */
   readonly limits?: Partial<MeshLimits>;
 };
@@ -116,6 +119,8 @@ class Libp2pMesh implements MeshNode {
   readonly #log: Logger;
   readonly #admission: Admission;
   readonly #gossip: Gossip;
+  readonly #gossipsWith: (peer: PeerId) => boolean;
+  readonly #isWitness = (peer: PeerId): boolean => this.#admission.witnesses.has(peer);
   readonly #peerAddresses: PeerAddresses;
   readonly #handlers: Handlers;
   readonly #silenceListeners = new Set<(peer: PeerId, silentMs: number) => void>();
@@ -130,7 +135,13 @@ class Libp2pMesh implements MeshNode {
     this.#log = components.logger.child({ part: 'mesh' });
     this.#admission = new Admission(identity.id, limits, components.clock);
     const isMember = (peer: PeerId) => this.#admission.isMember(peer);
-    this.#gossip = new Gossip({ log: this.#log, clock: components.clock, limits, isMember });
+    this.#gossipsWith = (peer) => options.gossip !== false && !this.#isWitness(peer);
+    this.#gossip = new Gossip({
+      log: this.#log,
+      clock: components.clock,
+      limits,
+      isMember: (peer) => isMember(peer) && this.#gossipsWith(peer),
+    });
     this.#peerAddresses = new PeerAddresses(
       {
         identity,
@@ -150,6 +161,7 @@ class Libp2pMesh implements MeshNode {
       log: this.#log,
       limits,
       running: () => this.#running(),
+      isWitness: this.#isWitness,
       answerHello: (...hello) => this.#started?.nonMembers.answerHello(...hello) ?? false,
     });
     this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from));
@@ -189,6 +201,7 @@ class Libp2pMesh implements MeshNode {
       metered,
       introduction: () => this.#introduction,
       metrics: registerMeshMetrics(this.#components.metrics, () => this.#facts()),
+      isWitness: this.#isWitness,
       onActive: (peer, link, previous) => this.#onActive(peer, link, previous),
       onSilence: (peer, silentMs) => {
         for (const listener of this.#silenceListeners) listener(peer, silentMs);
@@ -237,6 +250,8 @@ class Libp2pMesh implements MeshNode {
     const { frameBytesMax = this.#limits.frameBytesMax } = options;
     const { clock } = this.#components;
     const what = `opening ${protocol} to ${peer}`;
+    const refusal = this.#isWitness(peer) && witnessRefusal(protocol, 'to-witness');
+    if (refusal) throw refusal;
     return withDeadline(
       async (signal) => {
         const { table } = this.#running();
@@ -253,6 +268,8 @@ class Libp2pMesh implements MeshNode {
 
   request(peer: PeerId, method: string, body: unknown, options: RequestOptions): Promise<unknown> {
     if (peer === this.self) return this.#handlers.requestSelf(method, body, options);
+    const refusal = this.#isWitness(peer) && witnessRefusal(method, 'to-witness');
+    if (refusal) return Promise.reject(refusal);
     const table = this.#started?.table;
     if (table === undefined) return Promise.reject(stopped());
     const link = table.active(peer);
@@ -272,9 +289,10 @@ class Libp2pMesh implements MeshNode {
     return this.#gossip.subscribe(topic, handler);
   }
 
-  admit(members: ReadonlyMap<PeerId, readonly string[]>): void {
+  admit(members: ReadonlyMap<PeerId, readonly string[]>, witnesses?: ReadonlySet<PeerId>): void {
     const { host, table, nonMembers } = this.#running();
     this.#admission.members = members;
+    this.#admission.witnesses = new Set(witnesses);
     table.update(members);
     void this.#peerAddresses.follow(new Set(members.keys()));
     for (const connection of host.getConnections()) {
@@ -342,6 +360,7 @@ class Libp2pMesh implements MeshNode {
   }
 
   #onActive(peer: PeerId, link: Link | undefined, previous: Link | undefined): void {
+    if (!this.#gossipsWith(peer)) return;
     const id = peerIdFromString(peer);
     if (previous !== undefined) this.#gossip.disconnected(id);
     if (link !== undefined) this.#gossip.connected(id, link.connection);

@@ -26,6 +26,7 @@ export type PeerTableOptions = DiallerOptions & {
   readonly onActive: (peer: PeerId, link: Link | undefined, previous: Link | undefined) => void;
   /** The link with a peer on demand is closed because the peer fell silent. */
   readonly onSilence: (peer: PeerId, silentMs: number) => void;
+  readonly isWitness: (peer: PeerId) => boolean;
 };
 
 export class PeerTable {
@@ -113,8 +114,8 @@ export class PeerTable {
       hello: this.#hello(connection.direction === 'outbound' ? ++this.#dials : 0),
       check: (_link, remote) => this.#checkHello(entry, remote),
       onRefused: (refusal) => {
-        // A refusal ends this process, which a worker must not be able to do.
-        if (entry.onDemand !== 'worker')
+        // A refusal ends this process, which a worker or a witness must not be able to do.
+        if (entry.onDemand !== 'worker' && !this.#options.isWitness(entry.peer))
           this.#options.introduction().onRefused(entry.peer, refusal);
       },
       pace: (remote) => {
@@ -163,6 +164,7 @@ export class PeerTable {
       peer: entry.peer,
       connected: entry.active !== undefined,
       ...(entry.metered && { metered: true }),
+      ...(this.#options.isWitness(entry.peer) && { witness: true }),
       addresses: addressesOf(entry),
     }));
   }

@@ -51,6 +51,8 @@ export type PeerInfo = {
   readonly connected: boolean;
   /** Present if the peer's last hello message said that it pays for its traffic. */
   readonly metered?: true;
+  /** Present for a witness: it has no Node, and serves only what witness-access.ts lists. */
+  readonly witness?: true;
   readonly addresses: readonly string[];
 };
 
@@ -72,9 +74,9 @@ export interface Mesh {
   subscribe(topic: string, handler: (data: Uint8Array, from: PeerId) => void): () => void;
   /**
    * Replaces the set of admitted members, with address hints; connections of others are closed at
-   * once.
+   * once. `witnesses` names those of them that are witnesses. Default: none.
    */
-  admit(members: ReadonlyMap<PeerId, readonly string[]>): void;
+  admit(members: ReadonlyMap<PeerId, readonly string[]>, witnesses?: ReadonlySet<PeerId>): void;
   peers(): readonly PeerInfo[];
   onPeer(listener: (event: PeerEvent) => void): () => void;
   stop(): Promise<void>;

@@ -47,8 +47,9 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     tellPeers();
     calls.tell('mesh.peer', event);
   });
-  calls.listen('mesh.admit', ([members]) => {
-    mesh.admit(new Map(members as readonly (readonly [PeerId, readonly string[]])[]));
+  calls.listen('mesh.admit', ([members, witnesses]) => {
+    const admitted = new Map(members as readonly (readonly [PeerId, readonly string[]])[]);
+    mesh.admit(admitted, new Set(witnesses as readonly PeerId[]));
     tellPeers();
   });
   calls.listen('mesh.introduce', ([facts]) => {

@@ -149,8 +149,8 @@ export class RelayedMesh implements JoinableMesh {
     };
   }
 
-  admit(members: ReadonlyMap<PeerId, readonly string[]>): void {
-    this.#calls.tell('mesh.admit', [...members]);
+  admit(members: ReadonlyMap<PeerId, readonly string[]>, witnesses?: ReadonlySet<PeerId>): void {
+    this.#calls.tell('mesh.admit', [...members], [...(witnesses ?? [])]);
   }
 
   admitOnDemand(peer: PeerId, admitted: OnDemandPeer | undefined): void {
