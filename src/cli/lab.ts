@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
 import type { HostFaults, LabFamilies, LabStatus } from '../lab/index.ts';
+import { NAT_KINDS, type NatKind } from '../lab/plan.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, oneOf, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
@@ -75,6 +76,8 @@ function addLifeCommands(lab: Command): void {
     faults?: boolean;
     workers: number;
     ipFamilies?: LabFamilies;
+    nat?: string[];
+    natKind?: NatKind;
   };
   sub(lab, 'up', 'start a lab, or its missing parts; prints the path of the kubeconfig')
     .option('--nodes <n>', 'number of hosts, 1 to 50', wholeNumber, 3)
@@ -93,6 +96,15 @@ function addLifeCommands(lab: Command): void {
       'of hosts, pods and Services: ipv4 (the default), dual or ipv6',
       oneOf('ipv4', 'dual', 'ipv6'),
     )
+    .option(
+      '--nat <host...>',
+      'put a host behind a NAT router of its own; node2,node3 share one (repeatable)',
+    )
+    .option(
+      '--nat-kind <kind>',
+      'of all NAT routers: cone (the default), symmetric or one-to-one',
+      oneOf(...NAT_KINDS),
+    )
     .option('--program <path>', 'the `skein` that the hosts run (default: this one)', executable)
     .option('--dockerd <host=path...>', "another dockerd than the machine's", hostDockerd)
     .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
@@ -101,7 +113,11 @@ function addLifeCommands(lab: Command): void {
       '--faults',
       'make disks and clocks that `lab disk` and `lab clock` can break; needs gcc',
     )
-    .action(async ({ name, nodes, workers, flag, program, faults, ipFamilies, ...docker }: Up) => {
+    .action(async ({ name, nodes, workers, flag, program, faults, ipFamilies, ...rest }: Up) => {
+      const { nat, natKind: kind, ...docker } = rest;
+      if (kind && !nat) {
+        throw new SkeinError('config-invalid', '--nat-kind: name the hosts too, as in --nat node3');
+      }
       const { labUp } = await load();
       const kubeconfig = await labUp({
         name,
@@ -113,6 +129,7 @@ function addLifeCommands(lab: Command): void {
         dockerds: docker.dockerd,
         containerdStores: docker.containerdStore,
         ipFamilies,
+        nats: nat?.map((hosts) => ({ hosts: hosts.split(','), kind })),
         faults: faults === true,
         ...(flag ? { flags: flag } : {}),
       });
@@ -162,6 +179,7 @@ export function describeLab(status: LabStatus): string {
   const header = ['HOST', 'ADDRESS', 'MACHINE', 'DOCKER', 'SKEIN'];
   return [
     formatTable([...header, 'ROLE', 'TERM', 'REVISION', 'LEADER'], rows),
+    ...status.hosts.flatMap(describeNat),
     ...status.cuts.map(([a, b]) => `cut: ${a} - ${b}`),
     ...status.oneWayCuts.map(([from, to]) => `cut: ${from} > ${to}, one way`),
     ...status.delays.map(
@@ -172,6 +190,13 @@ export function describeLab(status: LabStatus): string {
     ...(status.hollow ? [describeHollow(status.hollow)] : []),
     `kubeconfig: ${status.kubeconfig}`,
   ].join('\n');
+}
+
+function describeNat({ host, address, nat }: LabStatus['hosts'][number]): string[] {
+  if (!nat) return [];
+  const { kind, outerAddresses } = nat.router;
+  const outer = kind === 'one-to-one' ? address : outerAddresses.join(',');
+  return [`nat: ${host}: ${nat.privateAddresses.join(',')} behind ${outer}, ${kind}`];
 }
 
 function describeHollow({ nodes, zones, cut, off }: NonNullable<LabStatus['hollow']>): string {
@@ -226,7 +251,7 @@ function addFaultCommands(lab: Command): void {
   sub(
     lab,
     'readdress <host> <address>',
-    'give a host another address of the lab, as a new DHCP lease would; then stop and start its Skein',
+    'give a host another address of the lab, as a new DHCP lease would; then stop and start its Skein. Behind NAT: change the outer address of its router',
   ).action(async (host: string, address: string, { name }: Named) => {
     await (await load()).labReaddress(name, host, address);
   });

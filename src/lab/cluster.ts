@@ -18,7 +18,7 @@ import {
 } from './faults.ts';
 import { enterHost } from './host.ts';
 import { readFaults } from './host-faults.ts';
-import { labReaddress, labStart, labStop } from './lifecycle.ts';
+import { labNatKind, labReaddress, labStart, labStop } from './lifecycle.ts';
 import { labCut, labDelay, labIsolate } from './link-faults.ts';
 import { type HostPlan, hostOf, type LabPlan, spareAddress } from './plan.ts';
 import { controlSocketOf } from './session.ts';
@@ -198,7 +198,21 @@ export class LabCluster {
     return labHeal(this.name);
   }
 
-  /** Changes a host's address. Its Skein process must be restarted. */
+  /** Returns the addresses that others see of a host: behind NAT, its router's. */
+  outerAddresses(host: string): readonly string[] {
+    const { nat, addresses } = this.#host(host);
+    return nat && nat.router.kind !== 'one-to-one' ? nat.router.outerAddresses : addresses;
+  }
+
+  /** Replaces a host's NAT router by one of another kind; its mappings are lost. */
+  setNatKind(host: string, kind: 'cone' | 'symmetric'): Promise<void> {
+    return labNatKind(this.name, host, kind);
+  }
+
+  /**
+   * Changes a host's address, after which its Skein process must be restarted; behind NAT, the outer
+   * address of its router.
+   */
   async readdress(host: string, address: string): Promise<void> {
     await labReaddress(this.name, host, address);
     this.#plan = (await loadLab(this.name)).plan;

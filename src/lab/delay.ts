@@ -9,6 +9,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { endAllIn } from './host-processes.ts';
 import { launch } from './launch.ts';
+import { attachmentOf } from './nat-plan.ts';
 import { portsOf } from './network.ts';
 import { hostOf, type LabPlan } from './plan.ts';
 import { identify, type ProcessId, pause, signalProcess } from './processes.ts';
@@ -28,25 +29,29 @@ export function delayRuleset(
   rules: readonly DelayRule[],
   dropped: LabState['cuts'] = [],
 ): string {
+  const portOf = (name: string) => attachmentOf(hostOf(plan, name)).port;
   const slowed = rules.flatMap(({ a, b }) => [
     { from: hostOf(plan, a), to: hostOf(plan, b) },
     { from: hostOf(plan, b), to: hostOf(plan, a) },
   ]);
   const directions = slowed.filter(
-    ({ from, to }) => !dropped.some(([a, b]) => a === from.name && b === to.name),
+    ({ from, to }) =>
+      !dropped.some(([a, b]) => portOf(a) === portOf(from.name) && portOf(b) === portOf(to.name)),
   );
   const senders = [...new Set(directions.map(({ from }) => from))];
   const receivers = [...new Set(directions.map(({ to }) => to))];
   const chains = senders.map((sender) => {
     const detours = directions
       .filter(({ from }) => from === sender)
-      .map(({ to }) => `    ether daddr ${to.mac} fwd to "${DELAY_DEVICE}"`);
+      .map(({ to }) => `    ether daddr ${attachmentOf(to).mac} fwd to "${DELAY_DEVICE}"`);
     return `  chain from_${sender.name} {
-    type filter hook ingress device "${sender.port}" priority 0;
+    type filter hook ingress device "${portOf(sender.name)}" priority 0;
 ${detours.join('\n')}
   }`;
   });
-  const returns = receivers.map((to) => `    ether daddr ${to.mac} fwd to "${to.port}"`);
+  const returns = receivers.map(
+    (to) => `    ether daddr ${attachmentOf(to).mac} fwd to "${portOf(to.name)}"`,
+  );
   return `table netdev skein_delay
 delete table netdev skein_delay
 table netdev skein_delay {
@@ -70,13 +75,13 @@ export async function ensureDelayLine(
 ): Promise<ProcessId | undefined> {
   await stopDelayLine(plan);
   const ports = await portsOf(plan);
-  const plugged = (name: string) => ports.has(hostOf(plan, name).port);
+  const plugged = (name: string) => ports.has(attachmentOf(hostOf(plan, name)).port);
   const present = rules.filter(({ a, b }) => plugged(a) && plugged(b));
   if (present.length === 0) return undefined;
   const lines = present.map((rule) => ({
     ...rule,
-    a: hostOf(plan, rule.a).mac,
-    b: hostOf(plan, rule.b).mac,
+    a: attachmentOf(hostOf(plan, rule.a)).mac,
+    b: attachmentOf(hostOf(plan, rule.b)).mac,
   }));
   const netns = `--net=/run/netns/${plan.switchNetns}`;
   // nsenter without --pid execs the program: the child's pid is the delay line's.

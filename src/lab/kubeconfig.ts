@@ -74,8 +74,8 @@ export function spreadContexts(
       cluster: {
         ...cluster,
         server: `https://${joinHostPort(host.address, port)}`,
-        // The certificate is that of the replica behind it.
-        ...(workers.includes(host.name) && { 'tls-server-name': 'kubernetes' }),
+        // The certificate is that of the replica behind a worker, or for an address behind NAT.
+        ...((workers.includes(host.name) || host.nat) && { 'tls-server-name': 'kubernetes' }),
       },
     })),
     contexts: plan.hosts.map((host) => ({

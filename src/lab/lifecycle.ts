@@ -14,14 +14,23 @@ import { endAllIn } from './host-processes.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
 import { endOf } from './launch.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
+import { advertisedAddresses, type NatSite } from './nat-plan.ts';
 import {
   changeAddress,
+  changeRouter,
   ensureHostLink,
   ensureSwitch,
   removeHostLink,
   removeSwitch,
 } from './network.ts';
-import { checkNewAddress, type HostPlan, hostOf, type LabFamilies } from './plan.ts';
+import {
+  checkNewAddress,
+  type HostPlan,
+  hostOf,
+  type LabFamilies,
+  lastByte,
+  type NatKind,
+} from './plan.ts';
 import { isAlive, pause, signalProcess, waitGone } from './processes.ts';
 import { startDockerd, startSkein, waitForDockerd } from './programs.ts';
 import { LabSession, nameFlag, onLab, type Report } from './session.ts';
@@ -51,6 +60,8 @@ export type LabUpOptions = LabDaemons & {
   readonly faults?: boolean;
   /** Of hosts, pods and Services. Default ipv4, or those of the lab that exists. */
   readonly ipFamilies?: LabFamilies | undefined;
+  /** NAT routers, each with its hosts. Default none, or those of the lab that exists. */
+  readonly nats?: readonly NatSite[] | undefined;
   /** Absolute path of the `skein` program of every host. Default: this one. */
   readonly program?: string | undefined;
   readonly report: Report;
@@ -102,6 +113,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
         `lab "${name}" exists with ${other}; take it down first: skein lab down${nameFlag(name)}`,
       );
     }
+    if (existing && options.nats) checkSameNats(name, existing.nats ?? [], options.nats);
     const state =
       existing ??
       (await createState(name, {
@@ -111,6 +123,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
         ...daemonsOf({ ...options, nodes }),
         faults,
         ipFamilies,
+        nats: options.nats ?? [],
         flags: [...LAB_FLAGS, ...FAMILY_FLAGS[ipFamilies], ...flags],
       }));
     const lab = new LabSession(name, state);
@@ -199,16 +212,54 @@ export async function labStop(name: string, hostName: string): Promise<void> {
 
 /**
  * Changes a host's address, like a new DHCP lease. Its Skein process must be restarted to use it.
+ * Behind NAT the router's outer address changes, which the host is not told.
  */
 export async function labReaddress(name: string, hostName: string, address: string): Promise<void> {
   await onLab(name, async (lab) => {
     const host = hostOf(lab.plan, hostName);
     checkNewAddress(lab.plan, host, address);
+    if (host.nat?.router.kind === 'one-to-one') {
+      throw new SkeinError(
+        'config-invalid',
+        `${host.name} is behind 1:1 NAT, whose address is fixed`,
+      );
+    }
+    if (host.nat) return changeNat(lab, host, { outerByte: lastByte(address) });
     const addresses = { ...lab.state.addresses, [host.name]: address };
     const moved = hostOf(planOf(name, { ...lab.state, addresses }), hostName);
     if (moved.address !== host.address) await changeAddress(lab.plan, moved);
     await lab.save({ addresses });
   });
+}
+
+/** Replaces a host's NAT router by one of another kind, without the mappings of the old one. */
+export async function labNatKind(
+  name: string,
+  hostName: string,
+  kind: Exclude<NatKind, 'one-to-one'>,
+): Promise<void> {
+  await onLab(name, (lab) => changeNat(lab, hostOf(lab.plan, hostName), { kind }));
+}
+
+async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSite>): Promise<void> {
+  const nats = (lab.state.nats ?? []).map((site) =>
+    site.hosts.includes(host.name) ? { ...site, ...change } : site,
+  );
+  await lab.save({ nats });
+  const { nat } = hostOf(lab.plan, host.name);
+  if (!nat) throw new SkeinError('config-invalid', `${host.name} is not behind NAT`);
+  await changeRouter(lab.plan, nat.router);
+}
+
+/** Throws config-invalid unless a lab has the routers that are asked for. */
+function checkSameNats(name: string, had: readonly NatSite[], wanted: readonly NatSite[]): void {
+  const describe = (sites: readonly NatSite[]) =>
+    sites.map(({ hosts, kind = 'cone' }) => `${hosts.join(',')} behind ${kind} NAT`).join(' and ');
+  if (describe(had) === describe(wanted)) return;
+  throw new SkeinError(
+    'config-invalid',
+    `lab "${name}" exists with ${describe(had) || 'no NAT'}; take it down first: skein lab down${nameFlag(name)}`,
+  );
 }
 
 async function setProgram(
@@ -278,7 +329,7 @@ async function ensureSkein(
 async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]> {
   // Hosts share the machine's cgroups: each has its pods below its own.
   const own = [
-    `--advertise-address=${host.addresses.join(',')}`,
+    `--advertise-address=${advertisedAddresses(host).join(',')}`,
     `--cgroup-root=${cgroupOf(lab.plan, host)}`,
   ];
   const flags = [...own, ...lab.state.flags];

@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../lib/errors.ts';
 import { ensureDelayLine, stopDelayLine } from './delay.ts';
+import { attachmentOf } from './nat-plan.ts';
 import { applyCuts } from './network.ts';
 import { hostOf } from './plan.ts';
 import { signalProcess } from './processes.ts';
@@ -51,6 +52,10 @@ export async function labDelay(name: string, rule: DelayRule): Promise<void> {
     const a = hostOf(lab.plan, rule.a).name;
     const b = hostOf(lab.plan, rule.b).name;
     if (a === b) throw new SkeinError('config-invalid', `${a} has no link to itself`);
+    if (attachmentOf(hostOf(lab.plan, a)) === attachmentOf(hostOf(lab.plan, b))) {
+      const text = `${a} and ${b} are behind one NAT router; only links that leave it can be delayed`;
+      throw new SkeinError('config-invalid', text);
+    }
     await setDelays(lab, replaceRule(lab.state.delays, { ...rule, a, b }));
   });
 }

@@ -1,13 +1,15 @@
 /**
  * The lab's network: a bridge in a namespace of its own (so that no firewall of the machine filters
  * it), one link per host, one to the machine. Cuts are nftables rules on the bridge: frames between
- * two ports are dropped, as when a remote cable breaks, while the hosts' interfaces stay up.
+ * two ports are dropped, as when a remote cable breaks, while the hosts' interfaces stay up. A NAT
+ * router stands between the switch and its hosts, which are ports of its own bridge.
  */
 
-import { familyOf } from '../lib/ip.ts';
+import { familyOf, hostCidr } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { HOLLOW_CIDR } from './hollow-plan.ts';
-import type { HostPlan, LabPlan } from './plan.ts';
+import { attachmentOf, hostsBehind, LAN, natRuleset, routersOf } from './nat-plan.ts';
+import { type HostPlan, hostOf, type LabPlan, type RouterPlan } from './plan.ts';
 
 const BRIDGE = 'br0';
 const UPLINK_PORT = 'p-machine';
@@ -30,11 +32,30 @@ function addAddress(address: string, device: string): string {
     : `addr replace ${address}/64 dev ${device} nodad`;
 }
 
-function addressHost(plan: LabPlan, host: HostPlan): string[] {
+function addressInterface(addresses: readonly string[], gateways: readonly string[]): string[] {
   return [
-    ...host.addresses.map((address) => addAddress(address, 'eth0')),
-    ...plan.subnets.map(({ gateway }) => `route replace default via ${gateway}`),
+    ...addresses.map((address) => addAddress(address, 'eth0')),
+    ...gateways.map((gateway) => `route replace default via ${gateway}`),
   ];
+}
+
+const gatewaysOf = ({ subnets }: LabPlan): string[] => subnets.map(({ gateway }) => gateway);
+
+function addressHost(plan: LabPlan, { nat, addresses }: HostPlan): string[] {
+  return nat
+    ? addressInterface(nat.privateAddresses, nat.router.gateways)
+    : addressInterface(addresses, gatewaysOf(plan));
+}
+
+/** The namespace and the bridge that have a host's port. */
+function bridgeOf(plan: LabPlan, { nat }: HostPlan): { netns: string; bridge: string } {
+  return nat
+    ? { netns: nat.router.netns, bridge: LAN }
+    : { netns: plan.switchNetns, bridge: BRIDGE };
+}
+
+async function applyRules(netns: string, rules: string): Promise<void> {
+  await runCommand('ip', ['netns', 'exec', netns, 'nft', '-f', '-'], { input: rules });
 }
 
 async function linkExists(link: string, netns?: string): Promise<boolean> {
@@ -53,7 +74,8 @@ export async function portsOf(plan: LabPlan): Promise<ReadonlySet<string>> {
 }
 
 /**
- * Creates the switch and the machine's link to it; completes the work of an interrupted command.
+ * Creates the switch, the machine's link to it and the NAT routers; completes the work of an
+ * interrupted command.
  */
 export async function ensureSwitch(plan: LabPlan): Promise<void> {
   const { switchNetns: netns, subnets } = plan;
@@ -78,21 +100,72 @@ export async function ensureSwitch(plan: LabPlan): Promise<void> {
     `link set ${plan.uplink} up`,
   ]);
   await ipBatch([`link set ${UPLINK_PORT} master ${BRIDGE}`, `link set ${UPLINK_PORT} up`], netns);
+  for (const router of routersOf(plan)) await ensureRouter(plan, router);
+}
+
+async function ensureRouter(plan: LabPlan, router: RouterPlan): Promise<void> {
+  const { netns, port, mac } = router;
+  if (!(await namespaces()).has(netns)) await ipBatch([`netns add ${netns}`]);
+  const settings = [
+    'ipv4.ip_forward=1',
+    'ipv6.conf.all.forwarding=1',
+    'ipv6.conf.default.accept_dad=0',
+  ];
+  await runCommand('ip', [
+    'netns',
+    'exec',
+    netns,
+    'sysctl',
+    '-qew',
+    ...settings.map((one) => `net.${one}`),
+  ]);
+  await applyRules(netns, natRuleset(plan, router));
+  if (!(await linkExists('eth0', netns))) {
+    const veth = `link add ${port} type veth peer name eth0 address ${mac}`;
+    await ipBatch([`${veth} netns ${netns}`], plan.switchNetns);
+  }
+  if (!(await linkExists(LAN, netns))) {
+    // A bridge without an address of its own takes that of a port, and changes it with its ports.
+    await ipBatch(
+      [`link add ${LAN} address ${mac} type bridge stp_state 0 forward_delay 0`],
+      netns,
+    );
+  }
+  // Deprecated addresses are never chosen as a source.
+  const ofHosts = hostsBehind(plan, router)
+    .flatMap(({ addresses }) => addresses)
+    .map((address) => `addr replace ${hostCidr(address)} dev eth0 preferred_lft 0`);
+  await ipBatch(
+    [
+      ...['lo', 'eth0', LAN].map((link) => `link set ${link} up`),
+      ...router.gateways.map((gateway) => addAddress(gateway, LAN)),
+      ...addressInterface(router.outerAddresses, gatewaysOf(plan)),
+      ...ofHosts,
+    ],
+    netns,
+  );
+  await ipBatch([`link set ${port} master ${BRIDGE}`, `link set ${port} up`], plan.switchNetns);
+}
+
+/** Gives a router the address and kind of its plan. It forgets its mappings with the old address. */
+export async function changeRouter(plan: LabPlan, router: RouterPlan): Promise<void> {
+  await applyRules(router.netns, natRuleset(plan, router));
+  await ipBatch(['addr flush dev eth0 scope global'], router.netns);
+  await ensureRouter(plan, router);
+  await routeToHollow(plan, hostsBehind(plan, router));
 }
 
 /** Creates the host's namespace and connects it; completes the work of an interrupted command. */
 export async function ensureHostLink(plan: LabPlan, host: HostPlan): Promise<void> {
   const existing = await namespaces();
+  const { netns, bridge } = bridgeOf(plan, host);
   if (!existing.has(host.netns)) await ipBatch([`netns add ${host.netns}`]);
   if (!(await linkExists('eth0', host.netns))) {
     const veth = `link add ${host.port} type veth peer name eth0 address ${host.mac}`;
-    await ipBatch([`${veth} netns ${host.netns}`], plan.switchNetns);
+    await ipBatch([`${veth} netns ${host.netns}`], netns);
   }
   await ipBatch(['link set lo up', 'link set eth0 up', ...addressHost(plan, host)], host.netns);
-  await ipBatch(
-    [`link set ${host.port} master ${BRIDGE}`, `link set ${host.port} up`],
-    plan.switchNetns,
-  );
+  await ipBatch([`link set ${host.port} master ${bridge}`, `link set ${host.port} up`], netns);
   await routeToHollow(plan, [host]);
 }
 
@@ -107,7 +180,8 @@ export async function ensureHollowLink(plan: LabPlan): Promise<void> {
 async function routeToHollow({ hollowHost }: LabPlan, hosts: readonly HostPlan[]): Promise<void> {
   const existing = await namespaces();
   if (!existing.has(hollowHost.netns)) return;
-  for (const { netns } of hosts) {
+  for (const host of hosts) {
+    const { netns } = host.nat?.router ?? host;
     if (netns === hollowHost.netns || !existing.has(netns)) continue;
     await ipBatch([`route replace ${HOLLOW_CIDR} via ${hollowHost.address}`], netns);
   }
@@ -128,22 +202,26 @@ export async function changeAddress(plan: LabPlan, host: HostPlan): Promise<void
 /** Unplugs a host and removes its namespace: its peers get no more packets, not even a refusal. */
 export async function removeHostLink(plan: LabPlan, host: HostPlan): Promise<void> {
   const existing = await namespaces();
-  if (existing.has(plan.switchNetns) && (await linkExists(host.port, plan.switchNetns))) {
-    await ipBatch([`link del ${host.port}`], plan.switchNetns);
+  const { netns } = bridgeOf(plan, host);
+  if (existing.has(netns) && (await linkExists(host.port, netns))) {
+    await ipBatch([`link del ${host.port}`], netns);
   }
   if (existing.has(host.netns)) await ipBatch([`netns del ${host.netns}`]);
 }
 
 /** Unplugs a host without changing its namespace, like the first instant of a power cut. */
 export async function unplug(plan: LabPlan, host: HostPlan): Promise<void> {
-  if (await linkExists(host.port, plan.switchNetns)) {
-    await ipBatch([`link set ${host.port} down`], plan.switchNetns);
-  }
+  const { netns } = bridgeOf(plan, host);
+  if (await linkExists(host.port, netns)) await ipBatch([`link set ${host.port} down`], netns);
 }
 
+/** Removes the switch, the machine's link to it and the NAT routers. */
 export async function removeSwitch(plan: LabPlan): Promise<void> {
   if (await linkExists(plan.uplink)) await ipBatch([`link del ${plan.uplink}`]);
-  if ((await namespaces()).has(plan.switchNetns)) await ipBatch([`netns del ${plan.switchNetns}`]);
+  const existing = await namespaces();
+  for (const netns of [...routersOf(plan).map((router) => router.netns), plan.switchNetns]) {
+    if (existing.has(netns)) await ipBatch([`netns del ${netns}`]);
+  }
 }
 
 /**
@@ -165,14 +243,18 @@ table bridge skein_lab {
 `;
 }
 
-/** Replaces all cuts by exactly these directions (sender, receiver), in one transaction. */
+/**
+ * Replaces all cuts by exactly these directions (sender, receiver), in one transaction for each
+ * bridge. A cut that leaves a router holds for all hosts behind it.
+ */
 export async function applyCuts(
   plan: LabPlan,
   directions: readonly (readonly [string, string])[],
 ): Promise<void> {
-  const portOf = (name: string) => plan.hosts.find((host) => host.name === name)?.port ?? name;
-  const pairs = directions.map(([from, to]) => [portOf(from), portOf(to)] as const);
-  await runCommand('ip', ['netns', 'exec', plan.switchNetns, 'nft', '-f', '-'], {
-    input: cutRuleset(pairs),
-  });
+  const cut = (netns: string, portOf: (host: HostPlan) => string): Promise<void> => {
+    const named = (name: string) => portOf(hostOf(plan, name));
+    return applyRules(netns, cutRuleset(directions.map(([from, to]) => [named(from), named(to)])));
+  };
+  await cut(plan.switchNetns, (host) => attachmentOf(host).port);
+  for (const { netns } of routersOf(plan)) await cut(netns, (host) => host.port);
 }

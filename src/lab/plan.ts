@@ -19,20 +19,48 @@ export type SubnetPlan = {
   readonly uplinkAddress: string;
 };
 
+/**
+ * `cone` keeps a sender's port for all destinations, and `symmetric` draws one for each; both admit
+ * only replies. `one-to-one` gives each host an outer address that admits everything, as clouds do.
+ */
+export const NAT_KINDS = ['cone', 'symmetric', 'one-to-one'] as const;
+export type NatKind = (typeof NAT_KINDS)[number];
+
+export type RouterPlan = {
+  readonly kind: NatKind;
+  readonly netns: string;
+  /** Its port on the lab's switch. */
+  readonly port: string;
+  readonly mac: string;
+  /** One in each of the lab's subnets. */
+  readonly outerAddresses: readonly string[];
+  /** The default gateways of its hosts. */
+  readonly gateways: readonly string[];
+};
+
+/** A host's place behind a router. */
+export type NatPlan = {
+  readonly router: RouterPlan;
+  /** The addresses of the host's interface. */
+  readonly privateAddresses: readonly string[];
+};
+
 export type HostPlan = {
   /** node1, node2, ...: host name and node name. */
   readonly name: string;
   /** The first of `addresses`. */
   readonly address: string;
-  /** One in each of the lab's subnets. */
+  /** One in each of the lab's subnets. Behind NAT only the machine reaches the host at them. */
   readonly addresses: readonly string[];
   /** Network namespace of the host. */
   readonly netns: string;
-  /** The switch's port of this host (an interface in the switch's namespace). */
+  /** The switch's port of this host (an interface in the switch's namespace, or its router's). */
   readonly port: string;
   readonly mac: string;
   /** Directory of all files of the host. */
   readonly dir: string;
+  /** Only for a host behind a NAT router. */
+  readonly nat?: NatPlan;
 };
 
 export type LabPlan = {
@@ -129,7 +157,14 @@ export function checkNewAddress(plan: LabPlan, host: HostPlan, address: string):
   const isOnLink = plan.subnets.some(
     ({ cidr }) => parseIp(nthAddress(cidr, last)) === parseIp(address),
   );
-  const isTaken = plan.hosts.some((other) => other !== host && lastByte(other.address) === last);
+  const isTaken = plan.hosts
+    .flatMap((other) => [
+      ...(other === host && !host.nat ? [] : other.addresses),
+      ...(other.nat && other.nat.router !== host.nat?.router
+        ? other.nat.router.outerAddresses
+        : []),
+    ])
+    .some((taken) => lastByte(taken) === last);
   if (isOnLink && last > GATEWAY_BYTE && last < HOLLOW_BYTE && !isTaken) return;
   throw new SkeinError(
     'config-invalid',
@@ -169,7 +204,8 @@ function planSubnet(family: IpFamily, index: number): SubnetPlan {
   };
 }
 
-function lastByte(address: string): number | undefined {
+/** Returns the last byte of an address; undefined if it is none. */
+export function lastByte(address: string): number | undefined {
   const value = parseIp(address);
   return value === undefined ? undefined : Number(value % 256n);
 }

@@ -8,6 +8,7 @@ import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile } from '../lib/linux/file-lock.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import type { HollowSize } from './hollow-plan.ts';
+import { type NatSite, withNat } from './nat-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { type ProcessId, pause } from './processes.ts';
 
@@ -75,10 +76,12 @@ export type LabState = LabDaemons & {
   readonly programs?: Readonly<Record<string, string>>;
   /** Addresses of hosts whose address was changed. */
   readonly addresses?: Readonly<Record<string, string>>;
+  /** The NAT routers. Default none. */
+  readonly nats?: readonly NatSite[];
 };
 
 export type NewLab = LabDaemons &
-  Pick<LabState, 'nodes' | 'workers' | 'flags' | 'docker' | 'faults' | 'ipFamilies'>;
+  Pick<LabState, 'nodes' | 'workers' | 'flags' | 'docker' | 'faults' | 'ipFamilies' | 'nats'>;
 
 type LockOptions = {
   /** How long to wait for another command. Default 120 s: enough to start a big lab. */
@@ -104,8 +107,8 @@ const stateFile = (name: string): string => `${labRoot()}/${name}/lab.json`;
 
 /** Returns the plan for a lab's state. */
 export function planOf(name: string, state: LabState): LabPlan {
-  const { index, nodes, addresses = {}, ipFamilies = 'ipv4' } = state;
-  return planLab({ root: labRoot(), name, index, nodes, addresses, ipFamilies });
+  const { index, nodes, addresses = {}, ipFamilies = 'ipv4', nats = [] } = state;
+  return withNat(planLab({ root: labRoot(), name, index, nodes, addresses, ipFamilies }), nats);
 }
 
 /**

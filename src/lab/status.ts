@@ -6,7 +6,7 @@ import { callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { type HostFaults, NO_FAULTS, readFaults } from './host-faults.ts';
-import type { HostPlan, LabPlan } from './plan.ts';
+import type { HostPlan, LabPlan, NatPlan } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { controlSocketOf, type LabSession, openLab } from './session.ts';
 import type { DelayRule, HollowState, LabState } from './state.ts';
@@ -14,6 +14,7 @@ import type { DelayRule, HollowState, LabState } from './state.ts';
 export type LabHostStatus = {
   readonly host: string;
   readonly address: string;
+  readonly nat?: NatPlan;
   readonly up: boolean;
   readonly dockerd: boolean;
   readonly skein: boolean;
@@ -46,6 +47,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
       return {
         host: host.name,
         address: host.addresses.join(','),
+        ...(host.nat && { nat: host.nat }),
         up: await isAlive(processes.init),
         dockerd: await isAlive(processes.dockerd),
         skein,

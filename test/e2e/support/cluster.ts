@@ -13,6 +13,7 @@ import type { NodeStatusReport } from '../../../src/control/types.ts';
 import { longStalls } from '../../../src/lab/access.ts';
 import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import * as lab from '../../../src/lab/index.ts';
+import type { NatSite } from '../../../src/lab/nat-plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
@@ -39,6 +40,8 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly faults?: boolean;
   /** Default ipv4. */
   readonly ipFamilies?: lab.LabFamilies;
+  /** NAT routers, each with its hosts. Default none. */
+  readonly nats?: readonly NatSite[];
   /** Default: `SKEIN`. */
   readonly program?: string;
 };
