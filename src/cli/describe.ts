@@ -8,7 +8,13 @@ import { describeVerdict } from './status-verdict.ts';
 
 /** `skein status`. */
 export function describeStatus(status: NodeStatusReport): string {
-  const rows = status.members.map((member) => [
+  const witnesses = (status.witnesses ?? []).map((witness) => ({
+    ...witness,
+    role: witness.voter ? 'witness' : 'witness (no vote)',
+    leader: false,
+    ready: '-',
+  }));
+  const rows = [...status.members, ...witnesses].map((member) => [
     member.node,
     member.role,
     member.leader ? 'leader' : '',

@@ -7,10 +7,12 @@ const HARMLESS_CHECK = 'priority';
 const FAULTS_SHOWN_MAX = 5;
 
 /** The faults, the gravest first; `skein status --check` fails on any. */
-export function faultsIn({ members, health, quorum }: NodeStatusReport): string[] {
-  const voters = members.filter(({ role }) => role === 'voter');
-  const lost = voters.filter(({ connected }) => !connected);
-  const hasNoSpare = quorum && (voters.length - lost.length - 1) * 2 <= voters.length;
+export function faultsIn({ members, witnesses = [], health, quorum }: NodeStatusReport): string[] {
+  const voting = members.filter(({ role }) => role === 'voter');
+  const lost = voting.filter(({ connected }) => !connected);
+  const voters = [...voting, ...witnesses.filter(({ voter }) => voter)];
+  const present = voters.filter(({ connected }) => connected);
+  const hasNoSpare = quorum && (present.length - 1) * 2 <= voters.length;
   const risk = hasNoSpare ? ' (one more failure ends the quorum)' : '';
   const failed = health.filter(({ ok }) => !ok);
   const warning = health.filter(
@@ -19,6 +21,9 @@ export function faultsIn({ members, health, quorum }: NodeStatusReport): string[
   return [
     ...(quorum ? [] : ['there is no quorum']),
     ...lost.map(({ node }) => `voter ${node} is not connected${risk}`),
+    ...witnesses
+      .filter(({ connected }) => !connected)
+      .map(({ node, voter }) => `witness ${node} is not connected${voter ? risk : ''}`),
     ...failed.flatMap(({ check }) => (check === 'quorum' ? [] : `the check ${check} fails`)),
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),
     ...warning.map(({ check }) => `the check ${check} warns`),

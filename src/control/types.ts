@@ -22,6 +22,16 @@ export type MemberStatus = {
   readonly version?: string;
 };
 
+/** A witness votes, but is no node. */
+export type WitnessStatus = Pick<
+  MemberStatus,
+  'node' | 'peer' | 'connected' | 'addresses' | 'levels' | 'version'
+> & {
+  /** False while it catches up, and while the cluster has an odd number of voters without it. */
+  readonly voter: boolean;
+  readonly metered?: true;
+};
+
 /** A range of pod IPs: how many nodes have a subnet of it, and for how many it has room. */
 export type PodRangeUsage = {
   readonly cidr: string;
@@ -58,6 +68,8 @@ export type NodeStatusReport = {
   /** Target number of voters; there are fewer until new members have caught up. */
   readonly votersWanted: number;
   readonly members: readonly MemberStatus[];
+  /** Omitted without any. */
+  readonly witnesses?: readonly WitnessStatus[];
   /** Omitted until the cluster's keys are rotated for the first time. */
   readonly rotation?: RotationStatus;
   readonly apiAddress: string;

@@ -32,6 +32,12 @@ export type MemberRecord = {
   readonly incarnation?: string;
 };
 
+/** The cluster's record of a witness; `node` is its name. */
+export type WitnessRecord = Omit<MemberRecord, 'api' | 'nodeAddresses'> & {
+  /** The multiaddr that `skein witness add` was given. The witness itself may not know it. */
+  readonly invitedAt?: string;
+};
+
 /** The file `cluster.json` of a replica: its membership in a cluster. */
 export type ClusterFile = ClusterSettings &
   ClusterKeys & {
@@ -42,7 +48,9 @@ export type ClusterFile = ClusterSettings &
     readonly peer: string;
     /** The members to dial before the replicated state is available. */
     readonly members: readonly MemberRecord[];
-    /** Revision of the newest change in `members`. Default 0. */
+    /** Default: none. */
+    readonly witnesses?: readonly WitnessRecord[];
+    /** Revision of the newest change in `members` and `witnesses`. Default 0. */
     readonly membersRevision?: number;
     /** True on the node that created the cluster. */
     readonly founder: boolean;

@@ -27,7 +27,7 @@ export function serveLeaving(
  */
 export async function requestLeave(mesh: Pick<Mesh, 'peers' | 'request'>): Promise<object> {
   let why = 'no other member is connected';
-  for (const { peer } of mesh.peers().filter(({ connected }) => connected)) {
+  for (const { peer } of mesh.peers().filter((one) => one.connected && !one.witness)) {
     try {
       await mesh.request(peer, LEAVE_METHOD, {}, { deadlineMs: LEAVE_DEADLINE_MS });
       return {};

@@ -4,10 +4,11 @@
  * addresses. A copy on disk is used at the next start, before the replicated state is available.
  */
 
-import type { MemberRecord } from '../data-directory/data-dir.ts';
+import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { checkUnchanged, internalKey, objectKey } from '../store/keys.ts';
 import type { Store, StoredObject, StoreReader, Transaction } from '../store/types.ts';
+import { readWitnesses, WITNESSES_PREFIX } from './witness-records.ts';
 import { readWorkers, workerKey, workerOfNode } from './worker-records.ts';
 
 const AREA = 'members';
@@ -15,6 +16,7 @@ const NAMES_AREA = 'member-names';
 export const MEMBERS_PREFIX = '/skein/members/';
 /** Maps node names to peers. */
 export const MEMBER_NAMES_PREFIX = '/skein/member-names/';
+const LIST_PREFIXES = [MEMBERS_PREFIX, WITNESSES_PREFIX];
 /** Consecutive conflicts before a write is given up: each means that another write succeeded. */
 export const CONFLICTS_MAX = 100;
 
@@ -29,15 +31,22 @@ export function readMembers(store: StoreReader): readonly MemberRecord[] {
   return listed.kind === 'listed' ? listed.items.map(toRecord) : [];
 }
 
-/** All members, with the revision of the newest change among them. */
+/** All members and witnesses, with the revision of the newest change among them. */
 export type MemberList = {
   readonly members: readonly MemberRecord[];
+  /** Omitted without any. */
+  readonly witnesses?: readonly WitnessRecord[];
   readonly membersRevision: number;
 };
 
-/** Returns all members with the revision of the newest change. */
+/** Returns all members and witnesses with the revision of the newest change. */
 export function readMemberList(store: StoreReader): MemberList {
-  return { members: readMembers(store), membersRevision: store.changedAt(MEMBERS_PREFIX) };
+  const witnesses = readWitnesses(store);
+  return {
+    members: readMembers(store),
+    ...(witnesses.length > 0 && { witnesses }),
+    membersRevision: Math.max(...LIST_PREFIXES.map((prefix) => store.changedAt(prefix))),
+  };
 }
 
 /** The label of a Node with its failure domain. */
@@ -79,10 +88,11 @@ export function followMembers(
   store: StoreReader,
   listener: (list: MemberList) => void,
 ): () => void {
-  const started = store.watch(MEMBERS_PREFIX, undefined, () => listener(readMemberList(store)));
-  listener(readMemberList(store));
+  const tell = () => listener(readMemberList(store));
+  const watches = LIST_PREFIXES.map((prefix) => store.watch(prefix, undefined, tell));
+  tell();
   return () => {
-    if (started.kind === 'watching') started.watch.close();
+    for (const started of watches) if (started.kind === 'watching') started.watch.close();
   };
 }
 

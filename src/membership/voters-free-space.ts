@@ -53,8 +53,8 @@ export class VotersFreeSpace implements WriteGate {
   tellPeers(): void {
     const { mesh } = this.#components;
     const beat = Buffer.from(this.beat());
-    for (const { peer, connected } of mesh.peers()) {
-      if (!connected || this.#told.get(peer)?.equals(beat)) continue;
+    for (const { peer, connected, witness } of mesh.peers()) {
+      if (!connected || witness || this.#told.get(peer)?.equals(beat)) continue;
       this.#told.set(peer, beat);
       mesh
         .request(peer, FREE_SPACE_METHOD, beat, { deadlineMs: DEADLINE_MS })

@@ -149,7 +149,15 @@ calls.serve('metrics', () => [...metrics.own.read()]);
 function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
   const metered = new Set(started.peers().flatMap((one) => (one.metered ? [one.peer] : [])));
   if (isMetered) metered.add(started.self);
-  return new Map(zones.map(([peer, zone]) => [peer, { zone, metered: metered.has(peer) }]));
+  const facts = new Map<string, MemberFacts>(
+    zones.map(([peer, zone]) => [peer, { zone, metered: metered.has(peer) }]),
+  );
+  // Without the members' records the directory must stay empty, or all of them would be stale.
+  if (facts.size === 0) return facts;
+  for (const { peer, witness } of started.peers()) {
+    if (witness) facts.set(peer, { metered: metered.has(peer) });
+  }
+  return facts;
 }
 
 function tellFatal(error: unknown): void {

@@ -41,6 +41,7 @@ import {
   putRecord,
   readMembers,
 } from '../membership/members.ts';
+import { WITNESSES_PREFIX } from '../membership/witness-records.ts';
 import { WORKERS_PREFIX } from '../membership/worker-records.ts';
 import { loadIdentity } from '../mesh/identity.ts';
 import { ROTATION_KEY } from '../rotation/record.ts';
@@ -290,6 +291,7 @@ function replaceMembers(state: StoreState, self: MemberRecord): Operation[] {
     MEMBERS_PREFIX,
     MEMBER_NAMES_PREFIX,
     WORKERS_PREFIX,
+    WITNESSES_PREFIX,
     SUPERSEDED_PREFIX,
     JOIN_TOKENS_PREFIX,
   ];

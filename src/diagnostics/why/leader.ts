@@ -7,7 +7,10 @@ import { msSince } from './common/diagnosis.ts';
 import type { WhyContext } from './common/explainer.ts';
 import { countOf, listOf, refTo } from './common/refs.ts';
 
-type Status = Pick<NodeStatusReport, 'node' | 'leader' | 'term' | 'quorum' | 'members'>;
+type Status = Pick<
+  NodeStatusReport,
+  'node' | 'leader' | 'term' | 'quorum' | 'members' | 'witnesses'
+>;
 type Verdict = Omit<Explanation, 'subject' | 'evidence'>;
 
 const ELECTIONS_MAX = 10;
@@ -20,7 +23,10 @@ export function explainLeader(
 ): Explanation {
   const { status, journal } = context;
   const elections = journal.read({ topic: 'election' }).slice(0, ELECTIONS_MAX);
-  const voters = status.members.filter(({ role }) => role === 'voter');
+  const voters = [
+    ...status.members.filter(({ role }) => role === 'voter'),
+    ...(status.witnesses ?? []).filter(({ voter }) => voter),
+  ];
   const lost = voters.filter(({ node, connected }) => !connected && node !== status.node);
   const lostNames = listOf(lost.map(({ node }) => node));
   const reach = `${status.node} reaches ${voters.length - lost.length} of ${countOf(voters.length, 'voter')}`;

@@ -3,10 +3,16 @@
 import type { MemberLevels } from '../../consensus/level-keeper.ts';
 import { votersTarget } from '../../consensus/membership.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
-import type { MemberStatus, NodeStatusReport, RotationStatus } from '../../control/types.ts';
+import type {
+  MemberStatus,
+  NodeStatusReport,
+  RotationStatus,
+  WitnessStatus,
+} from '../../control/types.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
 import { podRangeUsage } from '../../membership/pod-ranges.ts';
+import { readWitnesses } from '../../membership/witness-records.ts';
 import { readWorkers, type WorkerRecord } from '../../membership/worker-records.ts';
 import { phaseEndMs } from '../../rotation/decide.ts';
 import { readRotation } from '../../rotation/record.ts';
@@ -34,6 +40,14 @@ export function reportStatus(
   const voting = new Set([...voters, ...votersOutgoing]);
   const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
+  const witnesses = (members.length > 0 ? readWitnesses(store) : (cluster.witnesses ?? [])).map(
+    ({ node, peer, addresses, invitedAt }): WitnessStatus => ({
+      ...{ node, peer, voter: voting.has(peer), connected: connected.has(peer) },
+      addresses: invitedAt === undefined ? addresses : [invitedAt, ...addresses],
+      ...(mesh.peers().some((one) => one.peer === peer && one.metered) && { metered: true }),
+      ...levelsOf(understood.get(peer)),
+    }),
+  );
   return {
     node: config.nodeName,
     peer: mesh.self,
@@ -72,6 +86,7 @@ export function reportStatus(
       ...levelsOf(understood.get(member.peer)),
       ...conditionsOf(store, member.node),
     })),
+    ...(witnesses.length > 0 && { witnesses }),
     ...(rotation && { rotation }),
     apiAddress: `https://${apiEndpoint(config)}`,
     health: describeHealth(options.health),
