@@ -6,9 +6,10 @@
  * Laws of a configuration: voters and learners are disjoint; `learnersNext` are voters of the
  * outgoing half that become learners; outside a joint configuration `votersOutgoing`,
  * `learnersNext` and `autoLeave` are empty or false; there is at least one voter; a removed member
- * never becomes a member again.
+ * never becomes a member again; witnesses are no majority of the voters.
  */
 
+import { areWitnessesMajority, isWitness } from './quorum.ts';
 import type { ConfChange, ConfChangeStep, ConfState, NodeId } from './types.ts';
 
 export type ConfigOutcome =
@@ -47,7 +48,7 @@ export const removedMax = 10_000;
 export function changeConfig(current: ConfState, change: ConfChange): ConfigOutcome {
   const refusal = permanentRefusal(current, change.steps);
   if (refusal !== undefined) return refused(refusal);
-  const outcome = makeChange(current, change);
+  const outcome = withWitnesses(current, change, makeChange(current, change));
   const remembers = current.removed !== undefined || change.context[0] === rememberingContext[0];
   if (outcome.kind === 'refused' || !remembers) return outcome;
   const members = membersOf(outcome.confState);
@@ -72,6 +73,23 @@ function permanentRefusal(
     return `${removedMax} members were removed from this group, and it cannot remember more`;
   }
   return undefined;
+}
+
+/** Carries the witnesses of `current`, and those that `change` adds, into its outcome. */
+function withWitnesses(
+  current: ConfState,
+  change: ConfChange,
+  outcome: ConfigOutcome,
+): ConfigOutcome {
+  const added = change.steps.filter(({ kind }) => kind === 'add-witness').map(({ node }) => node);
+  const witnesses = sorted(new Set([...(current.witnesses ?? []), ...added]));
+  if (outcome.kind === 'refused' || witnesses.length === 0) return outcome;
+  const replica = added.find((node) => membersOf(current).has(node) && !isWitness(current, node));
+  if (replica !== undefined) return refused(`${replica} is a replica, and cannot become a witness`);
+  const confState = { ...outcome.confState, witnesses };
+  return areWitnessesMajority(confState, confState.voters)
+    ? refused('witnesses are never a majority of the voters')
+    : changed(confState);
 }
 
 function makeChange(current: ConfState, change: ConfChange): ConfigOutcome {
@@ -112,7 +130,7 @@ function simple(current: ConfState, step: ConfChangeStep): ConfigOutcome {
   voters.delete(step.node);
   learners.delete(step.node);
   if (step.kind === 'add-voter') voters.add(step.node);
-  if (step.kind === 'add-learner') learners.add(step.node);
+  if (addsLearner(step.kind)) learners.add(step.node);
   if (voters.size === 0) return refused('a group keeps at least one voter');
   return changed({ ...emptyConfState, voters: sorted(voters), learners: sorted(learners) });
 }
@@ -128,7 +146,7 @@ function enterJoint(current: ConfState, steps: readonly ConfChangeStep[]): Confi
     learnersNext.delete(node);
     if (kind === 'add-voter') voters.add(node);
     // A demoted voter votes in the outgoing half until the joint state is left.
-    if (kind === 'add-learner') (outgoing.has(node) ? learnersNext : learners).add(node);
+    if (addsLearner(kind)) (outgoing.has(node) ? learnersNext : learners).add(node);
   }
   if (outgoing.size === 0) return refused('a joint configuration starts from one with voters');
   if (voters.size === 0) return refused('a group keeps at least one voter');
@@ -144,6 +162,10 @@ function enterJoint(current: ConfState, steps: readonly ConfChangeStep[]): Confi
 function leaveJoint(current: ConfState): ConfigOutcome {
   const learners = sorted(new Set([...current.learners, ...current.learnersNext]));
   return changed({ ...emptyConfState, voters: sorted(new Set(current.voters)), learners });
+}
+
+function addsLearner(kind: ConfChangeStep['kind']): boolean {
+  return kind === 'add-learner' || kind === 'add-witness';
 }
 
 function sorted(nodes: ReadonlySet<NodeId>): NodeId[] {

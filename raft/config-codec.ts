@@ -6,7 +6,7 @@
 import type { ConfChange, ConfChangeKind, ConfChangeStep } from './types.ts';
 
 const version = 1;
-const kinds: readonly ConfChangeKind[] = ['add-voter', 'add-learner', 'remove'];
+const kinds: readonly ConfChangeKind[] = ['add-voter', 'add-learner', 'remove', 'add-witness'];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
 

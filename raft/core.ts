@@ -4,8 +4,9 @@
  */
 
 import { RaftLog } from './log.ts';
+import type { LogPosition } from './log-tail.ts';
 import { Progress } from './progress.ts';
-import { isVoter } from './quorum.ts';
+import { isVoter, isWitness } from './quorum.ts';
 import type {
   ConfState,
   HardState,
@@ -60,6 +61,18 @@ export type LeaseState = {
   timeoutNowSent: boolean;
 };
 
+/** What a witness remembers; see witness.ts. */
+type WitnessState = {
+  /** Since replicas have been asking for pre-votes; `electable`: one of them got ours. */
+  vacancy: { ticks: number; electable: boolean } | undefined;
+  /** Since a replica has been asking while we have a leader; `proven`: the leader outlived that. */
+  contest: { ticks: number; quietTicks: number; proven: boolean } | undefined;
+  /** The replica that we campaign for, and the end of its log. */
+  survivor: (LogPosition & { readonly node: NodeId }) | undefined;
+  /** Replicas that were sent TimeoutNow in this term. */
+  readonly tried: Set<NodeId>;
+};
+
 /** A `Ready` batch the driver has not acknowledged yet. */
 export type Batch = {
   readonly ready: Ready;
@@ -85,8 +98,8 @@ export type Core = {
 
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** Heartbeats in a row that leave out an idle learner; see resting.ts. */
-  learnerRestHeartbeats: number;
+  /** Heartbeats in a row that leave out an idle learner or witness; see resting.ts. */
+  restHeartbeats: number;
   /** Minimum election timeout in ticks; adapted by the driver. */
   electionTicks: number;
   /**
@@ -94,6 +107,7 @@ export type Core = {
    */
   jitter: number;
   readonly lease: LeaseState;
+  readonly witness: WitnessState;
   /** Why the driver forbids this member to lead; undefined: it may lead. */
   campaignForbidden: string | undefined;
   /** Votes of the running election or pre-vote, by voter. */
@@ -158,10 +172,11 @@ export function createCore(options: RaftOptions, initial: InitialState): Core {
     pendingConfigs: [],
     electionElapsed: 0,
     heartbeatElapsed: 0,
-    learnerRestHeartbeats: 0,
+    restHeartbeats: 0,
     electionTicks: settings.electionTicks,
     jitter: settings.random(),
     lease: { promiseElapsed: 0, sent: [], timeoutNowSent: false },
+    witness: { vacancy: undefined, contest: undefined, survivor: undefined, tried: new Set() },
     campaignForbidden: undefined,
     votes: new Map(),
     selfVoteDue: false,
@@ -210,7 +225,9 @@ export function confStateAt(core: Core, index: LogIndex): ConfState {
 export function newProgress(core: Core, node: NodeId): Progress {
   const learner = !isVoter(core.confState, node);
   const next = (core.log.lastIndex + 1) as LogIndex;
-  return new Progress(node, next, learner, core.settings);
+  const progress = new Progress(node, next, learner, core.settings);
+  progress.witness = isWitness(core.confState, node);
+  return progress;
 }
 
 /** Fills in the defaults stated at RaftOptions. Throws RangeError for values that cannot work. */

@@ -7,9 +7,10 @@ import type { Core } from './core.ts';
 import { sendAfterPersist } from './core.ts';
 import { unreachable } from './invariant.ts';
 import { hasPromised } from './lease.ts';
-import { isSoleVoter, isVoter, voteResult } from './quorum.ts';
+import { isSoleVoter, isVoter, isWitness, voteResult } from './quorum.ts';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './roles.ts';
 import type { Message, NodeId, Term } from './types.ts';
+import { isNeededAsLeader, leaseTicks, witnesses } from './witness.ts';
 
 export type VoteRequest = Extract<Message, { type: 'vote' | 'pre-vote' }>;
 export type VoteResponse = Extract<Message, { type: 'vote-response' | 'pre-vote-response' }>;
@@ -31,6 +32,7 @@ export function maybeCampaign(core: Core, kind: CampaignKind): void {
 function campaignObstacle(core: Core, kind: CampaignKind): string | undefined {
   if (core.role === 'leader') return 'leads already';
   if (!isVoter(core.confState, core.id)) return 'is no voter';
+  if (kind === 'transfer' && witnesses(core)) return 'is a witness';
   if (core.log.restoring) return 'a snapshot is being taken over';
   if (core.campaignForbidden !== undefined) return core.campaignForbidden;
   // Votes would be counted in an outdated configuration.
@@ -75,7 +77,7 @@ function broadcastVoteRequest(core: Core, type: VoteRequest['type'], transfer: b
  * election timeout (9.6). A leader that is cut off loses its lease with the quorum.
  */
 export function inLease(core: Core): boolean {
-  return core.leader !== undefined && core.electionElapsed < core.electionTicks;
+  return core.leader !== undefined && core.electionElapsed < leaseTicks(core);
 }
 
 /** Answers a vote or pre-vote request whose term is not below ours; terms are compared before. */
@@ -84,6 +86,7 @@ export function answerVoteRequest(core: Core, request: VoteRequest): void {
   const { type, from, term } = request;
   const free =
     !takesPrecedence(core, request) &&
+    !outranksWitness(core, request) &&
     (core.vote === from ||
       (core.vote === undefined && core.leader === undefined) ||
       (type === 'pre-vote' && term > core.term));
@@ -95,6 +98,7 @@ export function answerVoteRequest(core: Core, request: VoteRequest): void {
     // A grant carries the requested term, a refusal carries ours, so that the candidate catches up.
     const answerTerm = granted ? term : core.term;
     core.messages.push(response(core, 'pre-vote-response', from, answerTerm, !granted));
+    if (witnesses(core) && term > core.term) assistReplica(core, request);
     return;
   }
   if (granted) {
@@ -102,6 +106,25 @@ export function answerVoteRequest(core: Core, request: VoteRequest): void {
     core.vote = from;
   }
   sendAfterPersist(core, response(core, 'vote-response', from, core.term, !granted));
+}
+
+/** A witness campaigns for a replica whose log is too short to win. */
+function assistReplica(core: Core, { from, lastIndex, lastTerm }: VoteRequest): void {
+  const last = { index: lastIndex, term: lastTerm };
+  if (isNeededAsLeader(core, from, last)) maybeCampaign(core, 'pre-vote');
+}
+
+/** True if a witness asks for a pre-vote although this replica could lead with the same log. */
+function outranksWitness(core: Core, { type, from, lastIndex, lastTerm }: VoteRequest): boolean {
+  const { confState, log } = core;
+  return (
+    type === 'pre-vote' &&
+    isWitness(confState, from) &&
+    !witnesses(core) &&
+    lastIndex === log.tail.lastIndex &&
+    lastTerm === log.tail.lastTerm &&
+    campaignObstacle(core, 'pre-vote') === undefined
+  );
 }
 
 /**
@@ -120,6 +143,7 @@ function takesPrecedence(
     core.role === 'pre-candidate' &&
     core.electionElapsed < core.settings.heartbeatTicks &&
     core.id < from &&
+    !witnesses(core) &&
     term === core.term + 1 &&
     lastIndex === tail.lastIndex &&
     lastTerm === tail.lastTerm

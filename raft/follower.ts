@@ -7,6 +7,7 @@ import type { Core } from './core.ts';
 import { sendAfterPersist } from './core.ts';
 import { makePromise } from './lease.ts';
 import type { ConfState, LogIndex, Message, NodeId, Term } from './types.ts';
+import { noteLeaderAlive } from './witness.ts';
 
 type Append = Extract<Message, { type: 'append' }>;
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
@@ -16,6 +17,7 @@ type Snapshot = Extract<Message, { type: 'snapshot' }>;
 /** Records contact with `leader`, the leader of our term, and resets the election timeout. */
 export function noteLeaderContact(core: Core, leader: NodeId): void {
   core.electionElapsed = 0;
+  noteLeaderAlive(core);
   if (core.leader === leader) return;
   core.leader = leader;
   core.settings.trace?.('leader', { leader, term: core.term });

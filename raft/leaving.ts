@@ -6,7 +6,7 @@
  */
 
 import type { Core } from './core.ts';
-import { committedIndex } from './quorum.ts';
+import { committedIndex, isWitness } from './quorum.ts';
 import { broadcastHeartbeat } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import type { NodeId } from './types.ts';
@@ -38,7 +38,7 @@ export function maybeLeave(core: Core): void {
 export function finishLeaving(core: Core): void {
   const { id: from, term, confState, log } = core;
   const upToDate = (node: NodeId): boolean => core.peers.get(node)?.match === log.lastIndex;
-  const to = confState.voters.find(upToDate);
+  const to = confState.voters.find((node) => upToDate(node) && !isWitness(confState, node));
   if (to !== undefined) core.messages.push({ type: 'timeout-now', from, to, term });
   becomeFollower(core, term, undefined);
 }

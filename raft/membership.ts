@@ -16,6 +16,7 @@ import { confirmReads } from './read-index.ts';
 import { maybeCommit, requestAppend } from './replication.ts';
 import { abortTransfer } from './transfer.ts';
 import type { ConfChange, ConfState, ProposeOutcome } from './types.ts';
+import { witnesses } from './witness.ts';
 
 const leaveJointChange: ConfChange = { steps: [], context: new Uint8Array(0) };
 
@@ -61,6 +62,8 @@ export function applyConfChange(core: Core, change: ConfChange | undefined): Con
 export function maybeLeaveJoint(core: Core): void {
   if (core.role !== 'leader' || !core.confState.autoLeave) return;
   if (core.log.applied < core.pendingConfIndex) return;
+  // Its only entry is the empty one: replicas accept no other that a witness made.
+  if (witnesses(core)) return;
   // Exempt from quota and leadership transfer: without it the group would stay joint for ever.
   const data = encodeConfChange(leaveJointChange);
   core.pendingConfIndex = appendOwn(core, 'config', [data]);

@@ -32,7 +32,12 @@ export class Progress {
   pendingSnapshot = 0 as LogIndex;
   /** A message arrived from the peer since the last quorum check. */
   recentlyActive = false;
+  /** Quorum checks in a row without one. */
+  silentChecks = 0;
+  /** Periodic heartbeats sent since the peer's last answer to one. */
+  unanswered = 0;
   learner: boolean;
+  witness = false;
   /** The newest read round the peer confirmed, and the rank of that response among all. */
   readAck = 0;
   readAckOrder = 0;
@@ -43,6 +48,8 @@ export class Progress {
   commitContext = 0;
   /** Periodic heartbeats that may still be left out. */
   restHeartbeats = 0;
+  /** The same while a witness' answer to the last one is under way. */
+  pauseHeartbeats = 0;
   /** End of the peer's lease promise, on the driver's clock; see lease.ts. */
   promisedUntilMs = 0;
   /** The highest commit index the peer is known to have received. */

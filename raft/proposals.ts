@@ -5,6 +5,7 @@
 
 import type { Core } from './core.ts';
 import type { Entry, LogIndex, ProposeOutcome } from './types.ts';
+import { witnesses } from './witness.ts';
 
 /** Appends one data entry per item; all of them or none. */
 export function propose(core: Core, data: readonly Uint8Array[]): ProposeOutcome {
@@ -28,6 +29,7 @@ export function propose(core: Core, data: readonly Uint8Array[]): ProposeOutcome
 /** Returns why this member may not append now, undefined if it may. */
 export function proposalRefusal(core: Core): ProposeOutcome | undefined {
   if (core.role !== 'leader') return { kind: 'not-leader', leader: core.leader };
+  if (witnesses(core)) return { kind: 'dropped', reason: 'a witness leads only to hand over' };
   if (core.transferTarget !== undefined) {
     return { kind: 'dropped', reason: 'leadership is being handed over' };
   }

@@ -80,6 +80,19 @@ export function isVoter(sets: VoterSets, node: NodeId): boolean {
   return sets.voters.includes(node) || sets.votersOutgoing.includes(node);
 }
 
+/** True if `node` is a witness, or was one until it was removed. */
+export function isWitness({ witnesses }: Pick<ConfState, 'witnesses'>, node: NodeId): boolean {
+  return witnesses?.includes(node) === true;
+}
+
+/** True if the witnesses among `voters` are a majority of them: no replica would need a write. */
+export function areWitnessesMajority(
+  confState: Pick<ConfState, 'witnesses'>,
+  voters: readonly NodeId[],
+): boolean {
+  return voters.filter((node) => isWitness(confState, node)).length >= majorityOf(voters.length);
+}
+
 /** True if `node` is the only voter, and so a quorum by itself. */
 export function isSoleVoter(sets: VoterSets, node: NodeId): boolean {
   return sets.votersOutgoing.length === 0 && sets.voters.length === 1 && sets.voters[0] === node;

@@ -31,6 +31,7 @@ import type {
   Ready,
   SnapshotMeta,
 } from './types.ts';
+import { witnesses } from './witness.ts';
 
 export { decodeConfChange, encodeConfChange } from './config-codec.ts';
 
@@ -71,8 +72,8 @@ export interface RaftNode {
    */
   adaptElectionTicks(ticks: number): void;
   /**
-   * Lets `heartbeats` periodic heartbeats in a row leave out a learner that lacks nothing. For a
-   * driver that reports every broken connection; see resting.ts. Initially 0.
+   * Lets `heartbeats` periodic heartbeats in a row leave out a learner or a witness that lacks
+   * nothing. For a driver that reports every broken connection; see resting.ts. Initially 0.
    */
   restLearners(heartbeats: number): void;
   hasReady(): boolean;
@@ -164,6 +165,8 @@ class CoreNode implements RaftNode {
     if (core.role !== 'follower' || core.leader === undefined) return;
     core.settings.trace?.('forget-leader', { leader: core.leader, term: core.term });
     core.leader = undefined;
+    // Its timer has run during its rest, and the replicas must get their turn first.
+    if (witnesses(core)) core.electionElapsed = 0;
   }
 
   reportUnreachable(node: NodeId): void {
@@ -184,7 +187,7 @@ class CoreNode implements RaftNode {
   }
 
   restLearners(heartbeats: number): void {
-    this.#core.learnerRestHeartbeats = heartbeats;
+    this.#core.restHeartbeats = heartbeats;
   }
 
   ready(nowMs?: number): Ready {

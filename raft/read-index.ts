@@ -12,6 +12,7 @@ import { leaseHolds } from './lease.ts';
 import type { Progress } from './progress.ts';
 import { committedIndex, isVoter } from './quorum.ts';
 import type { LogIndex, NodeId } from './types.ts';
+import { replicasSuffice } from './witness.ts';
 
 /** Requests a read index for this member; a ReadState answers it later. False without a leader. */
 export function readIndex(core: Core, requestId: number): boolean {
@@ -81,7 +82,7 @@ export function beginReadRound(core: Core, nowMs: number | undefined): number | 
  * The peers asked in a read round: a bare quorum, since each heartbeat costs both ends more than
  * everything computed for it. Peers that answered the newest round come first, by speed; so the
  * same ones are asked again. If one does not answer, the next periodic heartbeat goes to all peers,
- * and the first to answer takes its place.
+ * and the first to answer takes its place. A witness is asked only while the replicas are too few.
  */
 export function confirmersOf(core: Core): Progress[] {
   const { confState } = core;
@@ -89,7 +90,7 @@ export function confirmersOf(core: Core): Progress[] {
   const agree = (node: NodeId): number =>
     node === core.id || chosen.some((progress) => progress.node === node) ? 1 : 0;
   const byPromise = [...core.peers.values()]
-    .filter(({ node }) => isVoter(confState, node))
+    .filter(({ node, witness }) => isVoter(confState, node) && !(witness && replicasSuffice(core)))
     .sort(moreLikelyToAnswer);
   for (const progress of byPromise) {
     if (committedIndex(confState, agree) === 1) break;

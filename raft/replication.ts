@@ -13,6 +13,7 @@ import { committedIndex } from './quorum.ts';
 import { releaseHeldReads } from './read-index.ts';
 import { isResting, maybeBeginRest } from './resting.ts';
 import type { Entry, LogIndex, Message, NodeId } from './types.ts';
+import { isExcused, maybeHandOver } from './witness.ts';
 
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
 
@@ -193,6 +194,7 @@ function acknowledged(core: Core, progress: Progress, index: LogIndex): void {
 /** Handles a heartbeat response: the peer is alive, and an append may have been lost. */
 export function noteHeartbeatResponse(core: Core, progress: Progress, readContext: number): void {
   progress.recentlyActive = true;
+  progress.unanswered = 0;
   if (readContext > 0 && readContext === progress.heartbeatContext)
     progress.knownCommit = progress.heartbeatCommit;
   maybeBeginRest(core, progress, readContext);
@@ -222,6 +224,7 @@ export function reportSnapshot(core: Core, node: NodeId, ok: boolean): void {
 
 /** Sends TimeoutNow to the target of a leadership transfer as soon as it has the whole log. */
 export function completeTransfer(core: Core, progress: Progress): void {
+  maybeHandOver(core, progress);
   if (core.transferTarget !== progress.node || progress.match !== core.log.lastIndex) return;
   core.lease.timeoutNowSent = true;
   core.messages.push({
@@ -234,9 +237,14 @@ export function completeTransfer(core: Core, progress: Progress): void {
 
 /** True if a quorum, ourselves included, was active since the last check (check-quorum). */
 export function quorumIsActive(core: Core): boolean {
-  const heard = (node: NodeId): boolean =>
-    node === core.id || core.peers.get(node)?.recentlyActive === true;
+  const heard = (node: NodeId): boolean => {
+    const peer = core.peers.get(node);
+    return peer === undefined ? node === core.id : peer.recentlyActive || isExcused(core, peer);
+  };
   const active = committedIndex(core.confState, (node) => (heard(node) ? 1 : 0)) === 1;
-  for (const progress of core.peers.values()) progress.recentlyActive = isResting(core, progress);
+  for (const progress of core.peers.values()) {
+    progress.silentChecks = progress.recentlyActive ? 0 : progress.silentChecks + 1;
+    progress.recentlyActive = isResting(core, progress);
+  }
   return active;
 }

@@ -1,17 +1,24 @@
 /**
- * Slow heartbeats for learners. A learner has no election timeout, so it needs a heartbeat only to
- * learn of the leader and of the commit index. One that has confirmed both, and holds the whole
- * log, rests: most heartbeats leave it out. It counts as active meanwhile, so the driver must report
- * a broken connection (`reportUnreachable`), which ends the rest like a new entry does.
+ * Slow heartbeats for learners and witnesses. Neither has an election timeout, so it needs a
+ * heartbeat only to learn of the leader and of the commit index. One that has confirmed both, and
+ * holds the whole log, rests: most heartbeats leave it out. It counts as active meanwhile, so the
+ * driver must report a broken connection (`reportUnreachable`), which ends the rest like a new entry
+ * does. A voting witness rests only while the replicas are a quorum without it.
  */
 
 import type { Core } from './core.ts';
 import type { Progress } from './progress.ts';
+import { replicasSuffice } from './witness.ts';
+
+/** Heartbeats left out after one to a witness that may rest: its answer takes that long. */
+const ANSWER_HEARTBEATS = 4;
 
 /** True while periodic heartbeats leave the peer out. */
-export function isResting({ log }: Core, progress: Progress): boolean {
-  const { restHeartbeats, learner, match, heartbeatCommit } = progress;
-  return restHeartbeats > 0 && learner && match === log.lastIndex && heartbeatCommit === log.commit;
+export function isResting(core: Core, progress: Progress): boolean {
+  const { restHeartbeats, match, heartbeatCommit } = progress;
+  const { lastIndex, commit } = core.log;
+  const lacksNothing = match === lastIndex && heartbeatCommit === commit;
+  return restHeartbeats > 0 && lacksNothing && mayRest(core, progress);
 }
 
 /** Returns the peers of one periodic heartbeat, and counts it for those that rest. */
@@ -19,20 +26,33 @@ export function takeHeartbeatPeers(core: Core): Progress[] {
   const due: Progress[] = [];
   for (const progress of core.peers.values()) {
     if (isResting(core, progress)) progress.restHeartbeats--;
+    else if (isAnswerAwaited(core, progress)) progress.pauseHeartbeats--;
     else due.push(progress);
+  }
+  for (const progress of due) {
+    progress.unanswered++;
+    if (progress.witness) progress.pauseHeartbeats = ANSWER_HEARTBEATS;
   }
   return due;
 }
 
 /** True if a response to a heartbeat to `peers` may begin a rest: it must then name its round. */
 export function mayBeginRest(core: Core, peers: readonly Progress[]): boolean {
-  return core.learnerRestHeartbeats > 0 && peers.some(({ learner }) => learner);
+  return core.restHeartbeats > 0 && peers.some(({ learner, witness }) => learner || witness);
 }
 
 /** Begins a rest if the response is to a heartbeat that carried the newest commit index sent. */
 export function maybeBeginRest(core: Core, progress: Progress, readContext: number): void {
-  const { learner, state, commitContext } = progress;
-  if (!learner || state !== 'replicate' || commitContext === 0 || readContext < commitContext)
-    return;
-  progress.restHeartbeats = core.learnerRestHeartbeats;
+  const { state, commitContext } = progress;
+  if (state !== 'replicate' || commitContext === 0 || readContext < commitContext) return;
+  if (mayRest(core, progress)) progress.restHeartbeats = core.restHeartbeats;
+}
+
+function mayRest(core: Core, { learner, witness }: Progress): boolean {
+  return learner || (witness && replicasSuffice(core));
+}
+
+function isAnswerAwaited(core: Core, progress: Progress): boolean {
+  const { pauseHeartbeats, state } = progress;
+  return pauseHeartbeats > 0 && state === 'replicate' && mayRest(core, progress);
 }

@@ -10,6 +10,7 @@ import { failInvariant } from './invariant.ts';
 import { appendOwn } from './proposals.ts';
 import { dropReads } from './read-index.ts';
 import type { LogIndex, NodeId, Role, Term } from './types.ts';
+import { aimAtSurvivor, resetWitness } from './witness.ts';
 
 /** Becomes follower of `leader` (undefined: unknown yet) in `term`. */
 export function becomeFollower(core: Core, term: Term, leader: NodeId | undefined): void {
@@ -55,6 +56,7 @@ export function becomeLeader(core: Core): void {
     progress.recentlyActive = true;
     core.peers.set(node, progress);
   }
+  aimAtSurvivor(core);
   enterRole(core, 'leader');
   appendOwn(core, 'empty', [emptyData]);
 }
@@ -80,6 +82,7 @@ function enterTerm(core: Core, term: Term): void {
   core.replicationDue = false;
   core.lease.sent = [];
   core.lease.timeoutNowSent = false;
+  resetWitness(core);
   dropReads(core);
 }
 

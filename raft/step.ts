@@ -34,6 +34,7 @@ import { mayBeginRest, takeHeartbeatPeers } from './resting.ts';
 import { becomeFollower } from './roles.ts';
 import { abortTransfer, beginTransfer, handleTimeoutNow } from './transfer.ts';
 import type { Message } from './types.ts';
+import { noteContest, tickWitness, witnesses, witnessTimeout } from './witness.ts';
 
 type LeaderMessage = Extract<Message, { type: 'append' | 'heartbeat' | 'snapshot' }>;
 type PeerMessage = Exclude<
@@ -93,6 +94,7 @@ function adaptTerm(core: Core, message: Message): boolean {
   if (term === core.term) return true;
   if ((type === 'vote' || type === 'pre-vote') && !message.transfer && inLease(core)) {
     core.settings.trace?.('lease-refusal', { type, candidate: from, term, leader: core.leader });
+    noteContest(core);
     return false;
   }
   // A pre-vote asks about a term that no member is in yet, and its grant names the same one.
@@ -207,6 +209,7 @@ function handleHeartbeatResponse(
 export function tick(core: Core): void {
   core.electionElapsed++;
   core.lease.promiseElapsed++;
+  tickWitness(core);
   if (core.role === 'leader') tickLeader(core);
   else tickElection(core);
 }
@@ -215,11 +218,14 @@ function tickElection(core: Core): void {
   if (!isVoter(core.confState, core.id)) return;
   // A sole voter campaigns without waiting for an election timeout.
   const alone = isSoleVoter(core.confState, core.id);
-  if (core.electionElapsed < electionTimeout(core) && !(alone && core.role === 'follower')) return;
+  const timeout = witnessTimeout(core) ?? electionTimeout(core);
+  if (core.electionElapsed < timeout && !(alone && core.role === 'follower')) return;
   core.electionElapsed = 0;
   // Our vote and our requests wait for the disk: a new campaign would restart that wait.
   if (core.role === 'candidate' && !core.votes.has(core.id)) return;
-  maybeCampaign(core, 'pre-vote');
+  // A witness does not insist: a replica that needs it asks again.
+  if (witnesses(core) && core.role !== 'follower') becomeFollower(core, core.term, undefined);
+  else maybeCampaign(core, 'pre-vote');
 }
 
 function tickLeader(core: Core): void {

@@ -5,7 +5,7 @@
 
 import type { Core } from './core.ts';
 import { maybeCampaign } from './election.ts';
-import { isVoter } from './quorum.ts';
+import { isVoter, isWitness } from './quorum.ts';
 import { completeTransfer, requestAppend } from './replication.ts';
 import type { NodeId } from './types.ts';
 
@@ -63,6 +63,7 @@ export function maybeCampaignAfterTimeoutNow(core: Core): void {
 function transferRefusal(core: Core, target: NodeId): string | undefined {
   if (target === core.id) return 'leads already';
   if (core.transferTarget === target) return 'is under way';
+  if (isWitness(core.confState, target)) return 'is a witness';
   // Leaving the joint configuration demotes or removes members that vote in its outgoing half only.
   if (!isVoter({ voters: core.confState.voters, votersOutgoing: [] }, target)) return 'is no voter';
   return undefined;

@@ -50,9 +50,15 @@ export type ConfState = {
    * the first release, which would not refuse them.
    */
   readonly removed?: readonly NodeId[];
+  /**
+   * Ids of the witnesses (witness.ts), voting or not. Removed ones stay: they must never pass for
+   * replicas. Absent: there never was one.
+   */
+  readonly witnesses?: readonly NodeId[];
 };
 
-export type ConfChangeKind = 'add-voter' | 'add-learner' | 'remove';
+/** `add-witness` adds a learner that is a witness for ever. */
+export type ConfChangeKind = 'add-voter' | 'add-learner' | 'remove' | 'add-witness';
 export type ConfChangeStep = { readonly kind: ConfChangeKind; readonly node: NodeId };
 
 /**
@@ -188,7 +194,7 @@ export type ProgressStatus = {
   readonly next: LogIndex;
   readonly recentlyActive: boolean;
   readonly learner: boolean;
-  /** Present while most heartbeats leave this learner out; see resting.ts. */
+  /** Present while most heartbeats leave this peer out; see resting.ts. */
   readonly resting?: true;
   readonly inflight: number;
 };

@@ -19,7 +19,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/contracts': ['src/lib'],
   'src/actors': ['src/lib', 'src/mesh'],
   'src/mesh': ['raft', 'src/lib', 'src/contracts'],
-  'src/consensus': ['raft', 'src/lib', 'src/mesh'],
+  'src/consensus': ['raft', 'src/lib', 'src/mesh', 'src/encryption'],
   'src/encryption': ['src/lib'],
   'src/store': ['src/lib', 'src/consensus', 'src/encryption'],
   'src/resources': ['src/lib'],

@@ -15,6 +15,7 @@ import type { SnapshotTransferOptions } from './snapshot/transfer.ts';
 import type { Storage } from './storage.ts';
 import type { TransportOptions } from './transport.ts';
 import type { StateMachine } from './types.ts';
+import type { WitnessKeys } from './witness-boundary/cipher.ts';
 
 export type ConsensusComponents = {
   readonly mesh: Mesh;
@@ -27,6 +28,8 @@ export type ConsensusComponents = {
   readonly metrics?: Registry;
   /** Called from QUIET_LEVEL on with the leader and the voters, and at each change of them. */
   readonly onRoles?: (roles: Roles) => void;
+  /** Default: none, so that a witness is sent nothing. */
+  readonly witnessKeys?: WitnessKeys;
   /** Creates the core. Default: raft's own; the simulator wraps it with an observer. */
   readonly createCore?: typeof createRaftNode;
 };

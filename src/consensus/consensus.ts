@@ -3,7 +3,7 @@
 import { createRaftNode } from '../../raft/raw-node.ts';
 import type { ConsensusComponents } from './consensus-options.ts';
 import { type ConsensusOptions, timingOf } from './consensus-options.ts';
-import { Member } from './member.ts';
+import { Member, type WitnessRole } from './member.ts';
 import { recoverState } from './open-state.ts';
 import type { ConsensusMember } from './types.ts';
 import { VersionedMachine } from './versioned-machine.ts';
@@ -13,9 +13,18 @@ import { OUR_LEVELS } from './versions.ts';
  * Opens the storage, restores the state machine, and joins the group. Rejects with data-damaged if
  * the storage is corrupt.
  */
-export async function createConsensus(
+export function createConsensus(
   components: ConsensusComponents,
   options: ConsensusOptions = {},
+): Promise<ConsensusMember> {
+  return startMember(components, options, undefined);
+}
+
+/** The same for a replica or, with `witness`, for a witness. */
+export async function startMember(
+  components: ConsensusComponents,
+  options: ConsensusOptions,
+  witness: WitnessRole | undefined,
 ): Promise<ConsensusMember> {
   const { storage, stateMachine, mesh, random, createCore = createRaftNode } = components;
   const { tickMs, heartbeatTicks, electionTicks, promiseMs } = timingOf(options);
@@ -40,7 +49,12 @@ export async function createConsensus(
     },
     initial,
   );
-  const member = new Member({ ...components, stateMachine: machine }, options, raft, initial);
+  const member = new Member(
+    { ...components, stateMachine: machine, witness },
+    options,
+    raft,
+    initial,
+  );
   member.start();
   return member;
 }

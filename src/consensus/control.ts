@@ -3,6 +3,7 @@
  * out by the leader; retried until done or the deadline, as all of them are idempotent.
  */
 
+import { isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, LogIndex, NodeId, RaftStatus, Term } from '../../raft/types.ts';
 import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -22,7 +23,7 @@ export type QuorumProbeOutcome =
 export const CONTROL_METHOD = 'consensus.control';
 
 export type ControlCommand = {
-  readonly order: 'add' | 'remove' | 'transfer' | 'ping';
+  readonly order: 'add' | 'add-witness' | 'remove' | 'transfer' | 'ping';
   /**
    * The node concerned; none for a ping, which only checks that the leader answers; a transfer
    * without a node goes to the most up-to-date voter.
@@ -91,7 +92,8 @@ export class Control {
   async serve(body: unknown): Promise<ControlAnswer> {
     const { order, node } = (body ?? {}) as Partial<Record<string, unknown>>;
     if (order === 'ping') return this.#answerPing();
-    const known = order === 'add' || order === 'remove' || order === 'transfer';
+    const known =
+      order === 'add' || order === 'add-witness' || order === 'remove' || order === 'transfer';
     const named = typeof node === 'string' && node !== '';
     if (!known || !(named || (order === 'transfer' && (node === undefined || node === null)))) {
       return { kind: 'refused', reason: 'the order cannot be read' };
@@ -150,27 +152,36 @@ export class Control {
       case 'transfer':
         return this.#transfer(status, node);
       case 'add':
-        return this.#add(status, node ?? '');
+        return this.#add(status, { kind: 'add-learner', node: node ?? '' });
+      case 'add-witness':
+        return this.#add(status, { kind: 'add-witness', node: node ?? '' });
       default:
         return this.#remove(status, node ?? '');
     }
   }
 
-  async #add(status: RaftStatus, node: NodeId): Promise<ControlAnswer> {
+  async #add(status: RaftStatus, step: ConfChangeStep): Promise<ControlAnswer> {
+    const { node } = step;
     const { voters, learners, learnersNext } = status.confState;
-    if ([...voters, ...learners, ...learnersNext].includes(node)) return { kind: 'done' };
+    if ([...voters, ...learners, ...learnersNext].includes(node)) {
+      const witness = isWitness(status.confState, node);
+      if (witness === (step.kind === 'add-witness')) return { kind: 'done' };
+      const reason = `${node} is a ${witness ? 'witness' : 'replica'}: remove it, and let it join under a new identity`;
+      return { kind: 'refused', reason };
+    }
     if (status.confState.removed?.includes(node)) {
       const reason = `${node} was removed, and ids are never reused: it must join under a new identity`;
       return { kind: 'refused', reason };
     }
-    return this.#change({ kind: 'add-learner', node });
+    return this.#change(step);
   }
 
   async #remove(status: RaftStatus, node: NodeId): Promise<ControlAnswer> {
     const { voters, learners, learnersNext } = status.confState;
     if (![...voters, ...learners, ...learnersNext].includes(node)) return { kind: 'done' };
     if (node === status.id && !voters.includes(node)) return HANDING_OVER;
-    if (node === status.id && voters.length === 1) return this.#replaceOnlyVoter(status);
+    const replicas = voters.filter((voter) => !isWitness(status.confState, voter));
+    if (node === status.id && replicas.length === 1) return this.#replaceOnlyVoter(status);
     const answer = await this.#components.quorumProbe.canSpare(node);
     if (answer.kind === 'changed') return { kind: 'again', reason: 'the membership has changed' };
     if (answer.kind === 'needed') {
@@ -189,11 +200,13 @@ export class Control {
   async #replaceOnlyVoter({ id, confState, progress }: RaftStatus): Promise<ControlAnswer> {
     const learners = progress
       .filter(({ node, state }) => state === 'replicate' && confState.learners.includes(node))
+      .filter(({ node }) => !isWitness(confState, node))
       .sort((a, b) => b.match - a.match)
       .map(({ node }) => node);
     const node = await this.#components.quorumProbe.firstAnswering(learners);
     if (node === undefined) {
-      const why = 'it is the only voter, and no other member is up to date';
+      const only = confState.voters.length === 1 ? 'voter' : 'voter that is no witness';
+      const why = `it is the only ${only}, and no other ${confState.witnesses ? 'replica' : 'member'} is up to date`;
       return { kind: 'refused', reason: `${id} cannot be removed: ${why}` };
     }
     if (this.#components.status().confState === confState) {
@@ -226,6 +239,9 @@ export class Control {
     if (!status.confState.voters.includes(target)) {
       return { kind: 'refused', reason: `${target} is not a voter` };
     }
+    if (isWitness(status.confState, target)) {
+      return { kind: 'refused', reason: `${target} is a witness, which cannot take over` };
+    }
     engine.use((raft) => raft.transferLeadership(target));
     const endMs = clock.monotonicMs() + ATTEMPT_MS / 2;
     while (clock.monotonicMs() < endMs) {
@@ -246,6 +262,7 @@ export function successors({ id, confState, progress }: RaftStatus): NodeId[] {
     .filter(({ node, recentlyActive }) => {
       return node !== id && recentlyActive && confState.voters.includes(node);
     })
+    .filter(({ node }) => !isWitness(confState, node))
     .sort((a, b) => b.match - a.match)
     .map(({ node }) => node);
 }

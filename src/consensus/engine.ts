@@ -30,6 +30,8 @@ export type EngineComponents = {
   readonly clock: Clock;
   /** The clock for leases. Default: none, so that there are no leases. */
   readonly leaseNowMs?: () => number;
+  /** Returns what is applied of a committed entry. Default: the entry. */
+  readonly readable?: ((entry: Entry) => Entry) | undefined;
 };
 
 export type EngineEvents = {
@@ -71,6 +73,7 @@ export class Engine {
   readonly #machine: StateMachine;
   readonly #clock: Clock;
   readonly #leaseNowMs: (() => number) | undefined;
+  readonly #readable: EngineComponents['readable'];
   readonly #events: EngineEvents;
   readonly #applier: Applier;
   readonly #outstanding: Outstanding[] = [];
@@ -90,6 +93,7 @@ export class Engine {
     this.#machine = components.machine;
     this.#clock = components.clock;
     this.#leaseNowMs = components.leaseNowMs;
+    this.#readable = components.readable;
     this.#events = events;
     this.#applier = new Applier(
       components,
@@ -177,8 +181,12 @@ export class Engine {
       return;
     }
     this.#persist(ready);
-    this.#applier.add(ready.committed);
-    for (const state of ready.readStates) this.#events.onRead(state);
+    this.#deliver(ready);
+  }
+
+  #deliver({ committed, readStates }: Ready): void {
+    this.#applier.add(this.#readable === undefined ? committed : committed.map(this.#readable));
+    for (const state of readStates) this.#events.onRead(state);
   }
 
   #persist(ready: Ready): void {
@@ -266,8 +274,7 @@ export class Engine {
     this.#applier.resume(meta.index);
     this.#events.onInstalled(meta.index);
     this.#events.onProgress(meta.index, meta.term);
-    this.#applier.add(ready.committed);
-    for (const state of ready.readStates) this.#events.onRead(state);
+    this.#deliver(ready);
     this.wake();
   }
 

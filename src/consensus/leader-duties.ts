@@ -4,6 +4,7 @@
  * leadership in that case and manages the set of voters.
  */
 
+import { isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type { ConfChangeStep, LogIndex, Message, NodeId } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -159,9 +160,10 @@ export class LeaderDuties {
   }
 
   #lookAfterVoters(core: RaftNode): void {
-    if (this.#asking) return;
+    const { id, confState } = core.status();
+    if (this.#asking || isWitness(confState, id)) return;
     const steps = this.#autopilot.observe(core.status());
-    const { voters } = core.status().confState;
+    const { voters } = confState;
     // A decision removes one vote at most.
     const loser = steps.find(({ kind, node }) => kind !== 'add-voter' && voters.includes(node));
     if (loser === undefined) this.#change(steps);

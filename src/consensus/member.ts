@@ -5,7 +5,7 @@
  */
 
 import { rememberingContext } from '../../raft/config-change.ts';
-import { isVoter } from '../../raft/quorum.ts';
+import { isVoter, isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type {
   Entry,
@@ -28,6 +28,7 @@ import { ElectionCauses } from './election-causes.ts';
 import { Engine } from './engine.ts';
 import { FastCampaign } from './fast-campaign.ts';
 import { Forwarder, PROPOSE_METHOD, serveProposals } from './forwarding.ts';
+import { encodeGroupCommand } from './group-command.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
 import { LevelKeeper, type LevelReport } from './level-keeper.ts';
@@ -38,26 +39,44 @@ import { type LocalOutcome, Proposals } from './proposals.ts';
 import { QuorumProbe } from './quorum-probe.ts';
 import { diskSilence, ReadBarrier } from './read-barrier.ts';
 import { SilenceNotice } from './silence-notice.ts';
-import type { Snapshotter } from './snapshot/snapshotter.ts';
 import type { SnapshotTransfer } from './snapshot/transfer.ts';
-import { createSnapshotParts } from './snapshot-parts.ts';
+import { type CreateKeeper, createSnapshotParts, type SnapshotKeeper } from './snapshot-parts.ts';
 import type { OldestStored } from './storage.ts';
 import { Transport } from './transport.ts';
 import {
   type ConsensusMember,
   type ConsensusStatus,
   type LeadershipEvent,
+  type MemberKind,
   type ProposeOptions,
   type ProposeResult,
   STATUS_METHOD,
 } from './types.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
-import { OUR_LEVELS, QUIET_LEVEL, REMEMBERING_LEVEL } from './versions.ts';
+import {
+  OUR_LEVELS,
+  QUIET_LEVEL,
+  REMEMBERING_LEVEL,
+  requireLevel,
+  WITNESS_LEVEL,
+} from './versions.ts';
+import { WitnessBoundary } from './witness-boundary/boundary.ts';
 
 const READ_DEADLINE_MS = 5_000;
 const RAISE_AFTER_MS = 30_000;
 
-type MemberComponents = ConsensusComponents & { readonly stateMachine: VersionedMachine };
+/** What a witness does differently; see witness/witness.ts. */
+export type WitnessRole = {
+  /** Returns what is applied of a committed entry. */
+  readonly readable: (entry: Entry) => Entry;
+  readonly createKeeper: CreateKeeper;
+};
+
+type MemberComponents = ConsensusComponents & {
+  readonly stateMachine: VersionedMachine;
+  /** Undefined on a replica. */
+  readonly witness: WitnessRole | undefined;
+};
 
 export class Member implements ConsensusMember {
   readonly nodeId: NodeId;
@@ -67,7 +86,8 @@ export class Member implements ConsensusMember {
   readonly #engine: Engine;
   readonly #transport: Transport;
   readonly #transfer: SnapshotTransfer;
-  readonly #snapshotter: Snapshotter;
+  readonly #snapshotter: SnapshotKeeper;
+  readonly #boundary: WitnessBoundary;
   readonly #proposals: Proposals;
   readonly #forwarder: Forwarder;
   readonly #router: ProposalRouter;
@@ -82,6 +102,7 @@ export class Member implements ConsensusMember {
   readonly #pace: Pace;
   readonly #metrics: ConsensusMetrics;
   readonly #silenceNotice: SilenceNotice;
+  /** The status after the engine's last turn; see `#shownStatus`. */
   #status: RaftStatus;
   #stopped = false;
   #forgetPeers: () => void = () => {};
@@ -94,12 +115,16 @@ export class Member implements ConsensusMember {
     initial: InitialState,
   ) {
     const snapshotIndex = initial.snapshot.index;
-    const { mesh, clock, stateMachine, logger } = components;
+    const { mesh, clock, stateMachine, logger, witness, witnessKeys: keys } = components;
     this.nodeId = mesh.self;
     this.#components = components;
     this.#options = options;
     this.#raft = raft;
     this.#status = raft.status();
+    this.#boundary = new WitnessBoundary(
+      { ...options.membership, self: mesh.self, witnessing: witness !== undefined, keys, logger },
+      this.#status.confState,
+    );
     this.#metrics = new ConsensusMetrics(components.metrics);
     this.#leadership = new Leadership(logger);
     this.#causes = new ElectionCauses(clock);
@@ -109,26 +134,27 @@ export class Member implements ConsensusMember {
     this.#transport = new Transport(
       { ...components, anonymous: () => stateMachine.level >= QUIET_LEVEL },
       {
-        onMessage: (message) => this.#step(message),
+        onMessage: (message) => this.#receive(message),
         onUnreachable: (peer) => this.#whileRunning((core) => core.reportUnreachable(peer)),
       },
       options.transport,
     );
     const use = (action: (core: RaftNode) => void) => this.#whileRunning(action);
-    const { transfer, snapshotter } = createSnapshotParts(
+    const { transfer, keeper } = createSnapshotParts(
       {
         ...components,
         raft,
         engine: this.#engine,
+        protection: this.#boundary,
         use,
         step: (message) => this.#step(message),
         onFatal: (error) => this.#onFatal(error),
       },
       snapshotIndex,
-      options,
+      { ...options, createKeeper: witness?.createKeeper },
     );
     this.#transfer = transfer;
-    this.#snapshotter = snapshotter;
+    this.#snapshotter = keeper;
     this.#snapshotter.begin(initial.retained?.entries ?? []);
     const append = (data: readonly Uint8Array[]) => this.#append(data);
     this.#proposals = new Proposals(append, clock, options.proposals);
@@ -143,8 +169,10 @@ export class Member implements ConsensusMember {
     this.#fastCampaign = new FastCampaign({
       clock,
       random: components.random,
-      vacant: () =>
-        this.#status.leader === undefined && this.#status.confState.voters.includes(this.nodeId),
+      vacant: () => {
+        const { leader, confState } = raft.status();
+        return !witness && leader === undefined && confState.voters.includes(this.nodeId);
+      },
       campaign: () => this.#whileRunning((core) => core.campaign()),
       promisedMs: timing.promisedMs,
     });
@@ -196,13 +224,14 @@ export class Member implements ConsensusMember {
   }
 
   #createEngine(snapshotIndex: LogIndex, timing: Timing): Engine {
-    const { storage, stateMachine, clock } = this.#components;
+    const { storage, stateMachine, clock, witness } = this.#components;
     const leaseClock = timing.promiseMs === undefined ? undefined : new LeaseClock(clock);
     const parts = {
       raft: this.#raft,
       storage,
       machine: stateMachine,
       clock,
+      readable: witness?.readable,
       ...(leaseClock === undefined ? {} : { leaseNowMs: () => leaseClock.nowMs() }),
     };
     return new Engine(parts, snapshotIndex, {
@@ -211,7 +240,7 @@ export class Member implements ConsensusMember {
       onProgress: (index, term) => this.#onProgress(index, term),
       onInstalled: (index) => this.#snapshotter.installed(index),
       onRead: (state) => this.#barrier.confirmed(state),
-      onStatus: (status) => this.#onStatus(status),
+      onStatus: (status) => this.#onStatus(this.#shownStatus(status)),
       onFatal: (error) => this.#onFatal(error),
     });
   }
@@ -241,7 +270,10 @@ export class Member implements ConsensusMember {
   start(): void {
     const { mesh } = this.#components;
     mesh.serve(PROPOSE_METHOD, (body, from) => this.#serveProposals(body, from));
-    mesh.serve(CONTROL_METHOD, (body) => this.#control.serve(body));
+    mesh.serve(CONTROL_METHOD, (body, from) => {
+      this.#refuseWitness(from);
+      return this.#control.serve(body);
+    });
     mesh.serve(STATUS_METHOD, () => Promise.resolve(this.status()));
     this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
     this.#levels.start();
@@ -283,7 +315,9 @@ export class Member implements ConsensusMember {
   }
 
   status(): ConsensusStatus {
-    const { id, role, term, leader, commit, applied, confState, progress } = this.#raft.status();
+    const { id, role, term, leader, commit, applied, confState, progress } = this.#shownStatus(
+      this.#raft.status(),
+    );
     return { nodeId: id, role, term, leader, commit, applied, confState, progress };
   }
 
@@ -295,8 +329,11 @@ export class Member implements ConsensusMember {
     return this.#control.give({ order: 'transfer', node: target });
   }
 
-  addMember(node: NodeId): Promise<void> {
-    return this.#control.give({ order: 'add', node });
+  async addMember(node: NodeId, kind: MemberKind = 'replica'): Promise<void> {
+    const isRecorded = this.#options.membership?.directory?.().get(node)?.witness === true;
+    if (kind === 'replica' && !isRecorded) return this.#control.give({ order: 'add', node });
+    requireLevel(this.#components.stateMachine.level, WITNESS_LEVEL);
+    return this.#control.give({ order: 'add-witness', node });
   }
 
   removeMember(node: NodeId): Promise<void> {
@@ -344,6 +381,25 @@ export class Member implements ConsensusMember {
     this.#leadership.stop();
   }
 
+  /** A witness that leads takes no proposals and runs nothing: for a replica nobody leads then. */
+  #shownStatus(status: RaftStatus): RaftStatus {
+    const { leader, confState } = status;
+    const isHidden =
+      leader !== undefined && !this.#components.witness && isWitness(confState, leader);
+    return isHidden ? { ...status, leader: undefined } : status;
+  }
+
+  #refuseWitness(peer: NodeId): void {
+    if (this.#boundary.isWitness(peer)) {
+      throw new SkeinError('config-invalid', 'a witness may not change the cluster');
+    }
+  }
+
+  #receive(message: Message): void {
+    const accepted = this.#boundary.incoming(message);
+    if (accepted !== undefined) this.#step(accepted);
+  }
+
   #step(message: Message): void {
     const { role, term, confState } = this.#status;
     if (role !== 'leader' || message.term > term) this.#pace.catchUp();
@@ -358,8 +414,11 @@ export class Member implements ConsensusMember {
         const lost = lostDataError(message.from, message.commit, core.status().lastIndex);
         if (lost !== undefined) throw lost;
       }
-      this.#duties.received(message);
-      this.#causes.received(message);
+      // A witness' link sets no timeout, and its hand-over is not the cause of an election.
+      if (!this.#boundary.separates(message.from)) {
+        this.#duties.received(message);
+        this.#causes.received(message);
+      }
       core.step(message);
     });
   }
@@ -375,9 +434,10 @@ export class Member implements ConsensusMember {
   }
 
   #send(message: Message): void {
-    this.#duties.sent(message);
-    if (message.type === 'snapshot') this.#transfer.send(message);
-    else this.#transport.send(message);
+    if (!this.#boundary.separates(message.to)) this.#duties.sent(message);
+    const allowed = this.#boundary.outgoing(message);
+    if (allowed?.type === 'snapshot') this.#transfer.send(allowed);
+    else if (allowed !== undefined) this.#transport.send(allowed);
   }
 
   #append(data: readonly Uint8Array[]): ReturnType<RaftNode['propose']> {
@@ -401,7 +461,9 @@ export class Member implements ConsensusMember {
   }
 
   #onMembers(): void {
-    const { voters, votersOutgoing, learners, learnersNext } = this.#raft.status().confState;
+    const { confState } = this.#raft.status();
+    const { voters, votersOutgoing, learners, learnersNext } = confState;
+    this.#boundary.follow(confState);
     this.#components.logger.info({ voters, votersOutgoing, learners }, 'the membership changed');
     this.#transport.keepOnly(new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext]));
     this.#notifyStatus();
@@ -410,6 +472,7 @@ export class Member implements ConsensusMember {
   #onStatus(status: RaftStatus): void {
     const was = this.#status;
     this.#status = status;
+    this.#boundary.follow(status.confState);
     if (was.role !== 'leader' && status.role === 'leader') this.#duties.becameLeader();
     this.#causes.observe(was, status, this.#duties.stalled);
     const changed = this.#leadership.observe(status);
@@ -438,6 +501,13 @@ export class Member implements ConsensusMember {
     this.#levels.observe(this.#status);
     this.#proposals.sweep();
     this.#barrier.sweep();
+    for (const peer of this.#boundary.votersBeyond()) this.#transport.prepare(peer);
+    // A witness learns of a new key from an entry, and an idle cluster has none.
+    if (this.#boundary.takeKeyChange()) {
+      this.#append([
+        encodeGroupCommand({ kind: 'level', level: this.#components.stateMachine.level }),
+      ]);
+    }
   }
 
   #onPeer(event: PeerEvent): void {
@@ -448,7 +518,7 @@ export class Member implements ConsensusMember {
       this.#duties.electionTimeout.forget(event.peer);
     }
     if (event.kind === 'connected') this.#transport.connected(event.peer);
-    else if (event.peer === this.#leadership.leader) {
+    else if (event.peer === this.#raft.status().leader) {
       this.#components.logger.warn({ leader: event.peer }, 'the connection to the leader is lost');
       this.#causes.leaderDisconnected();
       this.#whileRunning((core) => core.forgetLeader());
@@ -457,6 +527,7 @@ export class Member implements ConsensusMember {
   }
 
   async #serveProposals(body: unknown, from: NodeId): Promise<readonly LocalOutcome[]> {
+    this.#refuseWitness(from);
     if (this.#status.role !== 'leader') {
       throw new SkeinError('not-leader', 'this node does not lead', { retryable: true });
     }

@@ -2,7 +2,7 @@
  * Decides which members vote: a pure function of the leader's observations, one small step at a
  * time. Members join as learners; the leader promotes those that keep up, in pairs where one alone
  * would leave an even number of voters; it replaces voters that are gone, and spreads the voters
- * over zones.
+ * over zones. A witness is no replica: it votes only where it makes an even number of them odd.
  *
  * Three rules hold in every round. A promotion is never combined with a demotion: only one machine
  * of uncertain state changes at a time. The reachable voters must be a majority after every step.
@@ -11,6 +11,7 @@
  * the replacement may fail like any other), a live one only after its replacement votes.
  */
 
+import { areWitnessesMajority, isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, ConfState, NodeId } from '../../raft/types.ts';
 
 export type MembershipOptions = {
@@ -37,6 +38,8 @@ export type MemberFacts = {
   readonly zone?: string | undefined;
   /** True if the member pays for its traffic: it votes only where there are no three others. */
   readonly metered?: boolean;
+  /** True for a witness: it is not trusted even before the configuration names it. */
+  readonly witness?: boolean;
 };
 
 /** The limits, with their defaults. */
@@ -115,6 +118,7 @@ export function removalFault(
   if (!confState.voters.includes(node)) return undefined;
   const rest = confState.voters.filter((voter) => voter !== node);
   if (rest.length === 0) return 'it is the only voter';
+  if (areWitnessesMajority(confState, rest)) return 'witnesses would be a majority of the voters';
   const reachable = rest.filter((voter) => voter === self || answering.has(voter));
   const majority = majorityOf(rest.length);
   if (reachable.length >= majority) return undefined;
@@ -127,28 +131,41 @@ export function removalFault(
 class MembershipRules {
   readonly #self: NodeId;
   readonly #limits: MembershipLimits;
+  readonly #confState: ConfState;
   readonly #voters: readonly MemberView[];
   readonly #learners: readonly MemberView[];
-  /** Learners that may be promoted. */
+  /** Replicas among the learners that may be promoted. */
   readonly #ready: readonly MemberView[];
+  /** The same for a witness, unless one votes and is not gone. */
+  readonly #readyWitness: MemberView | undefined;
   readonly #target: number;
+  /** True if a witness should be one of the `#target` voters. */
+  readonly #needsWitness: boolean;
 
   constructor({ self, confState, members }: MembershipView, limits: MembershipLimits) {
     this.#self = self;
     this.#limits = limits;
+    this.#confState = confState;
     const known = new Map(members.map((member) => [member.node, member]));
     const look = (nodes: readonly NodeId[]) =>
       [...nodes].sort().map((node) => known.get(node) ?? unobserved(node));
     this.#voters = look(confState.voters);
     this.#learners = look(confState.learners);
-    this.#ready = this.#learners.filter(
+    const ready = this.#learners.filter(
       (one) => !one.stale && this.#isPresent(one) && one.healthyMs >= limits.promotionStableMs,
     );
+    this.#ready = this.#replicasOf(ready);
+    const isSeatFree = this.#witnessesOf(this.#voters).every((one) => this.#isGone(one));
+    const spare = isSeatFree ? this.#witnessesOf(ready) : [];
+    this.#readyWitness = spare.find(({ metered }) => !metered) ?? spare[0];
     // Learners that are gone, or never arrived, must not delay the group.
     const lasting = [...this.#voters, ...this.#learners.filter((member) => !this.#isGone(member))];
-    const unmetered = lasting.filter(({ metered }) => !metered).length;
-    const eligible = Math.max(unmetered, Math.min(lasting.length, VOTERS_FOR_FAILOVER));
-    this.#target = votersTarget(eligible, limits.votersMax);
+    const withoutWitness = votersTarget(eligibleOf(this.#replicasOf(lasting)), limits.votersMax);
+    const witnesses = this.#witnessesOf(lasting);
+    const witness = witnesses.find(({ metered }) => !metered) ?? witnesses[0];
+    const withWitness = [...this.#replicasOf(lasting), ...(witness ? [witness] : [])];
+    this.#target = votersTarget(eligibleOf(withWitness), limits.votersMax);
+    this.#needsWitness = this.#target > withoutWitness;
   }
 
   /** Removes members without a record after long silence; learners first. */
@@ -161,18 +178,20 @@ class MembershipRules {
   }
 
   /**
-   * Demotes surplus voters: gone ones first, then silent ones, then metered ones, then those in the
-   * zone with most voters; never the leader.
+   * Demotes surplus voters: gone ones first, then silent ones, then a witness that is not needed,
+   * then metered ones, then those in the zone with most voters; never the leader.
    */
   demoteSurplus(): MembershipDecision | undefined {
     if (this.#voters.length <= this.#target) return undefined;
-    const others = this.#voters.filter(({ node }) => node !== this.#self);
-    const crowding = zonesOf(this.#voters);
+    const others = this.#voters.filter((one) => one.node !== this.#self && this.#mayLeave(one));
+    const replicas = this.#replicasOf(others);
+    const crowding = zonesOf(this.#replicasOf(this.#voters));
     const node =
       others.find((voter) => this.#isGone(voter)) ??
       others.find((voter) => !this.#isPresent(voter)) ??
-      others.find(({ metered }) => metered) ??
-      others.reduce<MemberView | undefined>(
+      this.#surplusWitness() ??
+      replicas.find(({ metered }) => metered) ??
+      replicas.reduce<MemberView | undefined>(
         (worst, voter) =>
           worst !== undefined && crowding(worst) > crowding(voter) ? worst : voter,
         undefined,
@@ -183,18 +202,29 @@ class MembershipRules {
 
   /** Demotes a gone voter, if a learner is ready to replace it. */
   demoteGone(): MembershipDecision | undefined {
-    const gone = this.#voters.find((voter) => this.#isGone(voter));
-    if (gone === undefined || this.#ready.length === 0 || !this.#canSpare(gone)) return undefined;
+    const [votingWitness] = this.#witnessesOf(this.#voters);
+    // A witness replaces a replica only as the one witness among the voters.
+    const isReplaceable = (voter: MemberView) =>
+      this.#ready.length > 0 ||
+      (this.#readyWitness !== undefined && (votingWitness ?? voter) === voter);
+    const gone = this.#voters.find((voter) => this.#isGone(voter) && isReplaceable(voter));
+    if (gone === undefined || !this.#canSpare(gone)) return undefined;
     return demote(gone, `it has been silent for ${Math.round(gone.silentMs / 1000)} s`);
   }
 
   promote(): MembershipDecision | undefined {
     const missing = this.#target - this.#voters.length;
     const wanted = this.#voters.length % 2 === 1 ? 2 : 1;
-    if (missing < wanted || this.#ready.length < wanted) return undefined;
+    if (missing < wanted) return undefined;
+    const replicas = this.#replicasOf(this.#voters);
     const chosen: MemberView[] = [];
-    while (chosen.length < wanted) {
-      const crowding = zonesOf([...this.#voters, ...chosen]);
+    const seats = Math.min(
+      wanted,
+      this.#ready.length,
+      this.#target - Number(this.#needsWitness) - replicas.length,
+    );
+    while (chosen.length < seats) {
+      const crowding = zonesOf([...replicas, ...chosen]);
       const left = this.#ready.filter((member) => !chosen.includes(member));
       const unmetered = left.filter(({ metered }) => !metered);
       const best = (unmetered.length > 0 ? unmetered : left).reduce((a, b) =>
@@ -202,21 +232,31 @@ class MembershipRules {
       );
       chosen.push(best);
     }
-    if (!this.#canCarry(chosen)) return undefined;
+    // An even number of voters does not wait for a replica that is not ready.
+    const mayWitness =
+      replicas.length === this.#voters.length && (this.#needsWitness || wanted === 1);
+    if (chosen.length < wanted && mayWitness && this.#readyWitness) chosen.push(this.#readyWitness);
+    if (chosen.length < wanted || !this.#canCarry(chosen)) return undefined;
     return promote(chosen, `${this.#voters.length} vote and ${this.#target} should`);
   }
 
   /**
-   * Promotes a learner in place of a metered voter, or in a zone with too few voters; the next round
-   * demotes the surplus voter.
+   * Promotes a learner in place of a witness or a metered voter, or in a zone with too few voters;
+   * the next round demotes the surplus voter.
    */
   rebalance(): MembershipDecision | undefined {
-    if (this.#voters.length !== this.#target || !this.#voters.every((one) => this.#isPresent(one)))
+    const replicas = this.#replicasOf(this.#voters);
+    if (this.#voters.length !== this.#target || !replicas.every((one) => this.#isPresent(one)))
       return undefined;
-    const crowding = zonesOf(this.#voters);
-    const others = this.#voters.filter(({ node }) => node !== this.#self);
-    const most = Math.max(0, ...others.map(crowding));
     const unmetered = this.#ready.filter(({ metered }) => !metered);
+    const successor = this.#surplusWitness() && (unmetered[0] ?? this.#ready[0]);
+    if (successor !== undefined && this.#canCarry([successor])) {
+      return promote([successor], 'a replica can vote in place of a witness');
+    }
+    if (!this.#voters.every((one) => this.#isPresent(one))) return undefined;
+    const crowding = zonesOf(replicas);
+    const others = replicas.filter(({ node }) => node !== this.#self);
+    const most = Math.max(0, ...others.map(crowding));
     const [relief] = others.some(({ metered }) => metered) ? unmetered : [];
     if (relief !== undefined && this.#canCarry([relief])) {
       return promote([relief], 'a voter is on a metered link');
@@ -224,6 +264,24 @@ class MembershipRules {
     const better = unmetered.find((learner) => most - crowding(learner) >= 2);
     if (better === undefined || !this.#canCarry([better])) return undefined;
     return promote([better], `${most} of ${this.#voters.length} voters are in one zone`);
+  }
+
+  #witnessesOf(members: readonly MemberView[]): MemberView[] {
+    return members.filter(({ node }) => isWitness(this.#confState, node));
+  }
+
+  #replicasOf(members: readonly MemberView[]): MemberView[] {
+    return members.filter(({ node }) => !isWitness(this.#confState, node));
+  }
+
+  #surplusWitness(): MemberView | undefined {
+    return this.#witnessesOf(this.#voters)[Number(this.#needsWitness)];
+  }
+
+  /** True if witnesses are no majority of the voters without `voter`. */
+  #mayLeave(voter: MemberView): boolean {
+    const rest = this.#confState.voters.filter((node) => node !== voter.node);
+    return !areWitnessesMajority(this.#confState, rest);
   }
 
   #isGone({ node, silentMs }: MemberView): boolean {
@@ -236,6 +294,7 @@ class MembershipRules {
 
   /** True if the voters without `voter` have a reachable majority. */
   #canSpare(voter: MemberView): boolean {
+    if (!this.#mayLeave(voter)) return false;
     const rest = this.#voters.filter(({ node }) => node !== voter.node);
     const present = rest.filter((one) => this.#isPresent(one)).length;
     return rest.length > 0 && present >= majorityOf(rest.length);
@@ -247,6 +306,12 @@ class MembershipRules {
     const count = this.#voters.length;
     return present >= majorityOf(count) && present + more.length >= majorityOf(count + more.length);
   }
+}
+
+/** Counts the `members` that may vote: metered ones only up to the fewest for fail-over. */
+function eligibleOf(members: readonly MemberView[]): number {
+  const unmetered = members.filter(({ metered }) => !metered).length;
+  return Math.max(unmetered, Math.min(members.length, VOTERS_FOR_FAILOVER));
 }
 
 /** Counts the `voters` in a member's zone; those without a zone count alone. */

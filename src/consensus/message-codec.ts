@@ -223,6 +223,7 @@ function snapshotMeta(raw: unknown): SnapshotMeta {
       learnersNext: members('learnersNext'),
       autoLeave: flag(confState['autoLeave']),
       ...(confState['removed'] === undefined ? {} : { removed: members('removed') }),
+      ...(confState['witnesses'] === undefined ? {} : { witnesses: members('witnesses') }),
     },
   };
 }

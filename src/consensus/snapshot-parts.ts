@@ -1,17 +1,34 @@
 /** Connects the taking and the transfer of snapshots with a member's core and engine. */
 
+import { isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
-import type { LogIndex, Message, SnapshotMeta } from '../../raft/types.ts';
+import type { LogIndex, Message, NodeId, SnapshotMeta } from '../../raft/types.ts';
 import type { ConsensusComponents, ConsensusOptions } from './consensus-options.ts';
 import type { Engine } from './engine.ts';
 import { atLevel } from './open-state.ts';
 import type { SnapshotVerdict } from './snapshot/receiver.ts';
 import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
 import { SnapshotTransfer } from './snapshot/transfer.ts';
+import type { SnapshotProtection } from './snapshot/wire.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
 import { FIRST_LEVELS } from './versions.ts';
 
-type Components = ConsensusComponents & {
+/** The RPC method by which a witness has the leader send it a snapshot; the body is the least index. */
+export const SNAPSHOT_METHOD = 'witness.snapshot';
+
+/** Keeps a member's log short: with snapshots of its own or, on a witness, with the leader's. */
+export type SnapshotKeeper = Pick<
+  Snapshotter,
+  'begin' | 'count' | 'consider' | 'installed' | 'discard' | 'stop'
+> & {
+  /** True if a snapshot at `index` is of use although its entries are applied. Default: never. */
+  wants?(index: LogIndex): boolean;
+  /** Another member's snapshot is durable here. */
+  received?(meta: SnapshotMeta): void;
+};
+
+export type KeeperComponents = ConsensusComponents & {
+  readonly protection: SnapshotProtection;
   readonly stateMachine: VersionedMachine;
   readonly raft: Pick<RaftNode, 'status' | 'snapshotMeta'>;
   readonly engine: Pick<Engine, 'running' | 'installing' | 'applied' | 'whenSettled'>;
@@ -22,24 +39,49 @@ type Components = ConsensusComponents & {
   readonly onFatal: (error: unknown) => void;
 };
 
+/** Creates a keeper for a log whose stored snapshot ends at `last`. */
+export type CreateKeeper = (components: KeeperComponents, last: LogIndex) => SnapshotKeeper;
+
+type Options = Pick<ConsensusOptions, 'snapshots' | 'snapshotTransfer'> & {
+  /** Default: a replica's. */
+  readonly createKeeper?: CreateKeeper | undefined;
+};
+
 /** Returns both parts for a member whose stored snapshot ends at `snapshotIndex`. */
 export function createSnapshotParts(
-  components: Components,
+  components: KeeperComponents,
   snapshotIndex: LogIndex,
-  options: Pick<ConsensusOptions, 'snapshots' | 'snapshotTransfer'>,
-): { transfer: SnapshotTransfer; snapshotter: Snapshotter } {
-  const { storage, stateMachine, clock, logger, raft, engine, use, onFatal } = components;
+  options: Options,
+): { transfer: SnapshotTransfer; keeper: SnapshotKeeper } {
+  const { raft, use } = components;
   const transfer = new SnapshotTransfer(
     components,
     {
       onSent: (node, ok) => use((core) => core.reportSnapshot(node, ok)),
-      onReceived: components.step,
-      verdict: (meta) => checkSnapshot(components, meta),
+      onReceived: (message) => {
+        components.step(message);
+        if (message.type === 'snapshot') keeper.received?.(message.snapshot);
+      },
+      verdict: (meta) => checkSnapshot(components, meta, keeper),
       progressOf: (node) => raft.status().progress.find((one) => one.node === node),
       lastIndex: () => raft.status().lastIndex,
     },
     options.snapshotTransfer,
   );
+  const keeper: SnapshotKeeper =
+    options.createKeeper?.(components, snapshotIndex) ??
+    createSnapshotter({ ...components, transfer }, snapshotIndex, options);
+  return { transfer, keeper };
+}
+
+/** Returns a replica's keeper, which also serves witnesses. */
+function createSnapshotter(
+  components: KeeperComponents & { readonly transfer: SnapshotTransfer },
+  snapshotIndex: LogIndex,
+  options: Options,
+): Snapshotter {
+  const { mesh, storage, stateMachine, clock, logger } = components;
+  const { raft, engine, transfer, use, onFatal } = components;
   const snapshotter = new Snapshotter(
     {
       storage,
@@ -57,12 +99,23 @@ export function createSnapshotParts(
     snapshotIndex,
     options.snapshots,
   );
-  return { transfer, snapshotter };
+  const leads = (witness: NodeId): boolean => {
+    const { confState, progress } = raft.status();
+    return isWitness(confState, witness) && progress.some(({ node }) => node === witness);
+  };
+  mesh.serve(SNAPSHOT_METHOD, async (index, from) => {
+    if (typeof index !== 'number' || !leads(from) || transfer.isSending(from)) return;
+    if ((await snapshotter.reach(index)) && leads(from)) {
+      transfer.send({ to: from, term: raft.status().term });
+    }
+  });
+  return snapshotter;
 }
 
 function checkSnapshot(
-  { engine, stateMachine, onFatal }: Components,
+  { engine, stateMachine, onFatal }: KeeperComponents,
   meta: SnapshotMeta,
+  keeper: SnapshotKeeper,
 ): SnapshotVerdict {
   if (!engine.running || engine.installing) return 'busy';
   const fault = stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
@@ -70,5 +123,6 @@ function checkSnapshot(
     onFatal(fault);
     return 'busy';
   }
+  if (keeper.wants?.(meta.index)) return 'wanted';
   return meta.index > engine.applied ? 'wanted' : 'known';
 }

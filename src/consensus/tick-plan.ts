@@ -1,6 +1,6 @@
 /** How many ticks an idle member may take at once, without any of their effects being late. Pure. */
 
-import { isVoter } from '../../raft/quorum.ts';
+import { isVoter, isWitness } from '../../raft/quorum.ts';
 import type { RaftStatus } from '../../raft/types.ts';
 import type { Timing } from './consensus-options.ts';
 
@@ -26,7 +26,8 @@ export function ticksToDefer(
   // One more, so that a timer that fires a fraction early does not miss a round.
   const duties = Math.ceil(DUTIES_MS / tickMs) + 1;
   if (role === 'leader') return progress.every(({ resting }) => resting) ? duties : heartbeatTicks;
-  if (!isVoter(confState, id)) return duties;
+  const isWaiting = role === 'follower' && isWitness(confState, id);
+  if (isWaiting || !isVoter(confState, id)) return duties;
   // The next heartbeat takes the ticks along. Without one, the tick that can end the shortest
   // election timeout is the first that comes alone.
   return role === 'follower' && heardLeader ? Math.max(1, electionTicks - 1) : 1;

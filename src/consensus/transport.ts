@@ -83,13 +83,16 @@ export class Transport {
 
   /** Queues a message; never waits. */
   send(message: Message): void {
+    if (!this.#stopped) this.#channelTo(message.to).send(message);
+  }
+
+  /** Opens the stream to a connected `peer` in advance, which saves its first message a round trip. */
+  prepare(peer: NodeId): void {
     if (this.#stopped) return;
-    let channel = this.#channels.get(message.to);
-    if (channel === undefined) {
-      channel = new Channel(message.to, this.#components, this.#events, this.#options);
-      this.#channels.set(message.to, channel);
-    }
-    channel.send(message);
+    const channel = this.#channelTo(peer);
+    if (!channel.closed) return;
+    const peers = this.#components.mesh.peers();
+    if (peers.some((one) => one.peer === peer && one.connected)) channel.open();
   }
 
   /** `peer` waits for our state: sends lingering messages now. */
@@ -115,6 +118,15 @@ export class Transport {
     this.#stopped = true;
     for (const channel of this.#channels.values()) channel.stop();
     for (const stream of this.#inbound) stream.abort();
+  }
+
+  #channelTo(peer: NodeId): Channel {
+    let channel = this.#channels.get(peer);
+    if (channel === undefined) {
+      channel = new Channel(peer, this.#components, this.#events, this.#options);
+      this.#channels.set(peer, channel);
+    }
+    return channel;
   }
 
   async #receive(stream: MeshStream): Promise<void> {
@@ -202,6 +214,15 @@ class Channel {
     if (!this.#sending) void this.#drain();
   }
 
+  /** True if there is no stream, no attempt to open one, and no backoff. */
+  get closed(): boolean {
+    return !this.#sending && this.#pause === undefined && this.#stream?.closed.aborted !== false;
+  }
+
+  open(): void {
+    void this.#drain(true);
+  }
+
   hurry(): void {
     this.#linger?.cancel();
     this.#linger = undefined;
@@ -235,9 +256,10 @@ class Channel {
     return message.term === term && message.index <= index;
   }
 
-  async #drain(): Promise<void> {
+  async #drain(connectFirst = false): Promise<void> {
     this.#sending = true;
     try {
+      if (connectFirst) await this.#connect();
       // Messages that the core emits in this turn of the event loop share a frame.
       await Promise.resolve();
       while (this.#queue.length + this.#lingering.size > 0 && !this.#shutdown.signal.aborted) {

@@ -91,6 +91,7 @@ export type ConsensusStatus = {
   readonly nodeId: NodeId;
   readonly role: Role;
   readonly term: Term;
+  /** On a replica, undefined while a witness leads: it takes no proposals and runs nothing. */
   readonly leader: NodeId | undefined;
   readonly commit: LogIndex;
   readonly applied: LogIndex;
@@ -115,6 +116,9 @@ export type LeadershipEvent =
   /** This node leads `term`, and has applied all entries of earlier terms. */
   | { readonly kind: 'gained'; readonly term: Term; readonly election?: Election }
   | { readonly kind: 'lost'; readonly term: Term; readonly stepDown?: StepDown };
+
+/** A witness votes and keeps the log, but has no state machine; see raft/witness.ts. */
+export type MemberKind = 'replica' | 'witness';
 
 export interface Consensus {
   readonly nodeId: NodeId;
@@ -143,15 +147,15 @@ export interface Consensus {
    */
   onLeadership(listener: (event: LeadershipEvent) => void): () => void;
   /**
-   * Transfers leadership to `target`, by default the most up-to-date voter; resolves when done or
+   * Transfers leadership to `target`, by default the most up-to-date voting replica; resolves when done or
    * rejects at the deadline.
    */
   transferLeadership(target?: NodeId): Promise<void>;
   /**
    * Adds a member as learner (the leader promotes it to voter when it has caught up), or removes
-   * one.
+   * one. `kind`: default replica; a witness needs WITNESS_LEVEL.
    */
-  addMember(node: NodeId): Promise<void>;
+  addMember(node: NodeId, kind?: MemberKind): Promise<void>;
   removeMember(node: NodeId): Promise<void>;
   /** Returns the indexes of the oldest entry and snapshot on this member's disk. */
   oldestStored(): Promise<OldestStored>;

@@ -25,7 +25,8 @@ export const LEVELS: Readonly<
   3: { release: '0.3', brings: 'IPv6 ranges, and the record of a second address family' },
   4: {
     release: '0.4',
-    brings: 'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys, workers',
+    brings:
+      'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys, workers, witnesses',
   },
 };
 
@@ -55,6 +56,9 @@ export const ROTATION_LEVEL = 4;
 
 /** From this level on a cluster may have workers, and join tokens that grant no keys. */
 export const WORKERS_LEVEL = 4;
+
+/** From this level on a group may have witnesses. */
+export const WITNESS_LEVEL = 4;
 
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };

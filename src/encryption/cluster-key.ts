@@ -96,6 +96,11 @@ export class ClusterKey {
     throw new SkeinError('data-damaged', text);
   }
 
+  /** Derives the key with which replicas encrypt the log for witnesses. */
+  witnessKey(): Buffer {
+    return derive(this.#bytes, 'skein cluster key: witnesses');
+  }
+
   /** Returns a ValueCipher for local files, such as the list of running pods. */
   localCipher(purpose: string): ValueCipher {
     return new ValueCipher(this.#bytes, purpose);

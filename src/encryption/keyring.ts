@@ -65,6 +65,11 @@ export class Keyring implements KeySource {
     return this.#held.clusterKeys[0];
   }
 
+  /** The current cluster key and the former ones, the newest first. */
+  get clusterKeys(): readonly [ClusterKey, ...ClusterKey[]] {
+    return this.#held.clusterKeys;
+  }
+
   /** The current or a former cluster key, by its id. */
   findClusterKey(id: string): ClusterKey | undefined {
     return this.#held.clusterKeys.find((key) => key.id === id);

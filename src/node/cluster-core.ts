@@ -29,6 +29,7 @@ import { readExchangeKey } from '../mesh/identity-keys.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
 import { followPhase } from '../rotation/record.ts';
+import { followWitnessKeys } from '../rotation/witness-keys.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
 import {
   completeAddresses,
@@ -124,11 +125,12 @@ export async function openCluster(
     votersMax: config.votersMax,
   });
   // Only after the state is restored, which would be a change per object.
-  const unfollow = followMemberFacts(
+  const unfollowFacts = followMemberFacts(
     { state, clock },
     { facts: introduce, zones: (zones) => thread.tellZones(zones) },
   );
   followPhase(state, keyring);
+  const unfollowKeys = followWitnessKeys(state, keyring, (keys) => thread.tellWitnessKeys(keys));
   const gated = await openStore(components, config, { mesh, consensus, state, directory });
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
@@ -139,7 +141,10 @@ export async function openCluster(
     keyring,
     mesh,
     consensus,
-    unfollow,
+    unfollow: () => {
+      unfollowFacts();
+      unfollowKeys();
+    },
     state,
     supersession,
     ...gated,

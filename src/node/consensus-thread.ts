@@ -47,6 +47,8 @@ export interface ConsensusThread {
   ): Promise<StartedConsensus>;
   /** Updates the members' zones. */
   tellZones(zones: Zones): void;
+  /** Updates the keys for witnesses; see `WitnessKeys`. */
+  tellWitnessKeys(keys: readonly Uint8Array[]): void;
   /** Reads its metrics. */
   metrics(): Promise<readonly Family[]>;
   /** Shrinks the heaps of both threads. Never rejects. */
@@ -98,6 +100,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
       );
     },
     tellZones: (zones) => calls.tell('zones', zones),
+    tellWitnessKeys: (keys) => calls.tell('witness-keys', keys),
     metrics: async () => (await calls.call('metrics', [])) as Family[],
     releaseHeaps: () => {
       calls.tell('memory.release');

@@ -79,6 +79,7 @@ watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
 let isMetered = false;
 let zones: Zones = [];
+let witnessKeys: readonly Uint8Array[] = [];
 
 calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   const { identity, listen, announce, addressBook, discoverAt } = settings as MeshStart;
@@ -104,6 +105,9 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
 calls.listen('zones', ([now]) => {
   zones = now as Zones;
 });
+calls.listen('witness-keys', ([keys]) => {
+  witnessKeys = keys as readonly Uint8Array[];
+});
 calls.serve('start.consensus', async ([settings]) => {
   const { root, directory, clusterId, product, votersMax, ...options } = settings as ConsensusStart;
   if (mesh === undefined) throw new SkeinError('aborted', 'the mesh has not been started');
@@ -128,6 +132,7 @@ calls.serve('start.consensus', async ([settings]) => {
         }),
         stateMachine: new MachineRelay(calls, clock, stored),
         onRoles: (roles) => started.followRoles(roles),
+        witnessKeys: () => witnessKeys,
       },
       {
         ...options,
@@ -155,7 +160,7 @@ function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
   // Without the members' records the directory must stay empty, or all of them would be stale.
   if (facts.size === 0) return facts;
   for (const { peer, witness } of started.peers()) {
-    if (witness) facts.set(peer, { metered: metered.has(peer) });
+    if (witness) facts.set(peer, { metered: metered.has(peer), witness });
   }
   return facts;
 }

@@ -2,6 +2,7 @@
 
 import { createEnvelope, type Recipient } from '../encryption/envelope.ts';
 import { type ClusterKeys, clusterKeyOf, stageOf } from '../encryption/key-set.ts';
+import type { Keyring } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import { NEWEST_JOIN_KEY, tokenDeletions } from '../membership/joining/join-tokens.ts';
 import { memberKey, readMembers } from '../membership/members.ts';
@@ -10,9 +11,11 @@ import { checkUnchanged } from '../store/keys.ts';
 import type { Check, StoreReader, Transaction } from '../store/types.ts';
 import { enter } from './decide.ts';
 import { putRotation, ROTATION_KEY } from './record.ts';
+import { commonClusterKey } from './witness-keys.ts';
 
 export type BeginComponents = {
   readonly store: StoreReader;
+  readonly keyring: Keyring;
   readonly encryption: Pick<Encryption, 'inForce'>;
   /** Returns the public X25519 key of a member. */
   readonly publicKeyOf: (peer: string) => Promise<Uint8Array>;
@@ -23,7 +26,7 @@ export type BeginComponents = {
  * turn of the call; the transaction conflicts if the members or the keys change after that.
  */
 export async function beginning(
-  { store, encryption, publicKeyOf }: BeginComponents,
+  { store, keyring, encryption, publicKeyOf }: BeginComponents,
   makeKeys: () => Promise<ClusterKeys>,
   { graceMs, nowMs }: { readonly graceMs: number; readonly nowMs: number },
 ): Promise<Transaction> {
@@ -35,6 +38,7 @@ export async function beginning(
     ...members.map(({ peer }) => ({ key: memberKey(peer), is: 'present' }) as const),
   ];
   const present = encryption.inForce?.record;
+  const commonKey = commonClusterKey(store, keyring).id;
   const keys = await makeKeys();
   const { generation, phase } = stageOf(keys);
   const recipients: Recipient[] = await Promise.all(
@@ -49,7 +53,7 @@ export async function beginning(
     checks,
     operations: [
       { op: 'put', key: ENCRYPTION_RECORD_KEY, value, revisionOffset: -1 },
-      putRotation(enter({ generation, graceMs }, phase, { nodes, nowMs })),
+      putRotation(enter({ generation, graceMs, commonKey }, phase, { nodes, nowMs })),
       ...tokenDeletions(store),
     ],
   };

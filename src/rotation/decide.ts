@@ -28,11 +28,12 @@ const CLOCK_SKEW_MS = 300_000;
 
 /** Returns the record with which `phase` begins. */
 export function enter(
-  { generation, graceMs }: Pick<RotationRecord, 'generation' | 'graceMs'>,
+  { generation, graceMs, commonKey }: Pick<RotationRecord, 'generation' | 'graceMs' | 'commonKey'>,
   phase: Phase,
   { nodes, nowMs }: Omit<Observation, 'answers'>,
 ): RotationRecord {
-  return { generation, phase, graceMs, sinceMs: nowMs, pending: nodes.toSorted() };
+  const record = { generation, phase, graceMs, sinceMs: nowMs, pending: nodes.toSorted() };
+  return commonKey === undefined ? record : { ...record, commonKey };
 }
 
 /** Returns the wall time before which the phase does not end by itself. */

@@ -8,7 +8,6 @@ import { authorityEndMs } from '../api/auth/pki.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { ROTATION_LEVEL, requireLevel } from '../consensus/versions.ts';
 import { type ClusterKeys, isBefore, type Stage, stageOf } from '../encryption/key-set.ts';
-import type { Keyring } from '../encryption/keyring.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -31,7 +30,6 @@ import {
 
 export type KeyRotationComponents = BeginComponents & {
   readonly store: Store;
-  readonly keyring: Keyring;
   readonly mesh: Pick<Mesh, 'self' | 'request' | 'serve' | 'onPeer'>;
   readonly consensus: Pick<Consensus, 'onLeadership' | 'levels'>;
   /** The stage of the keys with which this node's certificates were issued. */

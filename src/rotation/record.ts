@@ -12,6 +12,8 @@ export type RotationRecord = Stage & {
   readonly sinceMs: number;
   /** The nodes that have not confirmed the phase. */
   readonly pending: readonly string[];
+  /** The id of the newest cluster key that all members had when this generation began. */
+  readonly commonKey?: string;
 };
 
 export const ROTATION_KEY = internalKey('key-rotation', 'record');

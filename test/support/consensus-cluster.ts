@@ -47,6 +47,8 @@ export type TestClusterOptions = {
   readonly storage?: (name: string) => Storage;
   /** The state of a starting member. Default: an empty one. */
   readonly state?: (name: string, logger: Logger) => StoreState;
+  /** Default: none. */
+  readonly witnessKeys?: ConsensusComponents['witnessKeys'];
 };
 
 /** True: members have their state in another thread, see test/consensus/relayed.slow.test.ts. */
@@ -57,7 +59,7 @@ const QUICK: ConsensusOptions = { tickMs: 20, membership: { promotionStableMs: 1
 
 /** A group of members that tests start, kill and partition. */
 export class TestCluster {
-  readonly network = new MemoryNetwork();
+  readonly network: MemoryNetwork;
   readonly disks = new Map<string, MemoryDisk>();
   readonly members = new Map<string, TestMember>();
   readonly #options: TestClusterOptions;
@@ -66,6 +68,7 @@ export class TestCluster {
 
   constructor(options: TestClusterOptions = {}) {
     this.#options = options;
+    this.network = new MemoryNetwork(options.clock);
     this.#logger = process.env['SKEIN_TEST_LOG'] ? createLogger('debug') : silentLogger;
   }
 
@@ -108,6 +111,7 @@ export class TestCluster {
         clock: this.#options.clock ?? pacedClock,
         random: this.#options.random?.fork() ?? seededRandom(name.charCodeAt(0)),
         logger,
+        witnessKeys: this.#options.witnessKeys ?? (() => []),
       },
       { ...QUICK, onFatal: (error) => fatal.push(error), ...this.#options.consensus, ...options },
     );

@@ -3,7 +3,7 @@
 import type { LogIndex, NodeId } from '../../../raft/types.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { LevelReport, MemberLevels } from '../level-keeper.ts';
-import type { ConsensusMember, ConsensusStatus } from '../types.ts';
+import type { ConsensusMember, ConsensusStatus, MemberKind } from '../types.ts';
 
 /** The status that the other thread holds a copy of, as sent. */
 export type StatusMessage = {
@@ -72,7 +72,9 @@ export function relayConsensus(consensus: ConsensusMember, calls: ThreadCalls): 
   calls.serve('consensus.transfer', ([target]) =>
     consensus.transferLeadership((target as NodeId | null) ?? undefined),
   );
-  calls.serve('consensus.add', ([node]) => consensus.addMember(node as NodeId));
+  calls.serve('consensus.add', ([node, kind]) =>
+    consensus.addMember(node as NodeId, kind as MemberKind),
+  );
   calls.serve('consensus.remove', ([node]) => consensus.removeMember(node as NodeId));
   calls.serve('consensus.oldest', () => consensus.oldestStored());
   calls.serve('consensus.discard', ([upTo]) => consensus.discardOld(upTo as LogIndex));

@@ -15,6 +15,7 @@ import type {
   Consensus,
   ConsensusStatus,
   LeadershipEvent,
+  MemberKind,
   ProposeOptions,
   ProposeResult,
   StateMachine,
@@ -156,8 +157,8 @@ class RelayedConsensus implements StartedConsensus {
     await this.#calls.call('consensus.transfer', [target]);
   }
 
-  async addMember(node: NodeId): Promise<void> {
-    await this.#calls.call('consensus.add', [node]);
+  async addMember(node: NodeId, kind: MemberKind = 'replica'): Promise<void> {
+    await this.#calls.call('consensus.add', [node, kind]);
   }
 
   async removeMember(node: NodeId): Promise<void> {

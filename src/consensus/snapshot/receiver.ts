@@ -78,8 +78,11 @@ export class SnapshotReceiver {
   }
 
   async #take(stream: MeshStream, next: Next): Promise<SnapshotAnswer> {
-    const { mesh, storage, logger } = this.#components;
-    const header = decodeHeader(await next());
+    const { mesh, storage, logger, protection } = this.#components;
+    const announced = decodeHeader(await next());
+    const decrypter = protection?.decrypter(stream.peer, announced);
+    // Decrypted bytes are not those of the checksum, so their transfer is not resumed.
+    const header = decrypter === undefined ? announced : { ...announced, checksum: undefined };
     const { meta, size } = header;
     const envelope = { from: stream.peer, to: mesh.self, term: header.term };
     const verdict = this.#events.verdict(meta);
@@ -100,7 +103,8 @@ export class SnapshotReceiver {
       { peer: stream.peer, index: meta.index, from, bytes: size },
       'receiving a snapshot',
     );
-    const writer = await this.#writer(header, from);
+    const plain = await this.#writer(header, from);
+    const writer = decrypter?.(plain) ?? plain;
     const progress = this.#progress.begin('receiving', stream.peer, size, from);
     try {
       await this.#copy({ size, from }, next, (chunk) => {

@@ -31,6 +31,8 @@ export type SenderOptions = BoundedOptions & {
   readonly isActive: (node: NodeId) => boolean;
 };
 
+type Offer = { readonly term: Term; readonly encrypted: boolean };
+
 type Pouring = {
   readonly from: number;
   /** The receiver's response, which may come before the end. */
@@ -73,14 +75,19 @@ export class SnapshotSender {
     if (snapshot === undefined) throw new SkeinError('data-damaged', 'there is no snapshot');
     onChosen(snapshot.meta);
     try {
-      await this.#untilThere(node, term, snapshot);
+      const encrypted = await this.#components.protection?.protect(node, snapshot);
+      await this.#untilThere(
+        node,
+        { term, encrypted: encrypted !== undefined },
+        encrypted ?? snapshot,
+      );
       return snapshot.meta;
     } finally {
       await snapshot.release();
     }
   }
 
-  async #untilThere(node: NodeId, term: Term, snapshot: SnapshotReader): Promise<void> {
+  async #untilThere(node: NodeId, offer: Offer, snapshot: SnapshotReader): Promise<void> {
     const { logger, clock, random } = this.#components;
     const { attemptsMax, isActive, signal } = this.#options;
     let asks = snapshot.checksum !== undefined && snapshot.size >= ASK_BYTES_MIN;
@@ -88,7 +95,7 @@ export class SnapshotSender {
     for (let failures = 0; ; ) {
       let answer: SnapshotAnswer | 'silence';
       try {
-        answer = await this.#stream(node, { term, from }, snapshot);
+        answer = await this.#stream(node, { ...offer, from }, snapshot);
       } catch (error) {
         if (++failures >= attemptsMax || signal.aborted) throw error;
         const waitMs = backoffMs(failures - 1, random, RETRY);
@@ -119,7 +126,7 @@ export class SnapshotSender {
 
   async #stream(
     node: NodeId,
-    { term, from }: { readonly term: Term; readonly from: number | undefined },
+    { from, ...offer }: Offer & { readonly from: number | undefined },
     snapshot: SnapshotReader,
   ): Promise<SnapshotAnswer | 'silence'> {
     const { stallMs, signal } = this.#options;
@@ -132,7 +139,7 @@ export class SnapshotSender {
       // last byte.
       const early = wire.arrival();
       early.catch(() => {});
-      await wire.send(encodeHeader({ term, meta, size, checksum, from }));
+      await wire.send(encodeHeader({ ...offer, meta, size, checksum, from }));
       if (from === undefined) return await this.#answerTo(early);
       await this.#sendChunks(node, { from, early, send: wire.send, stream }, snapshot);
       return decodeAnswer(await wire.next(early));

@@ -103,16 +103,30 @@ export class Snapshotter {
   async discard(upTo: LogIndex): Promise<void> {
     // First, so that entries written meanwhile do not share a file with those to be deleted.
     await this.#components.storage.roll(upTo);
+    const { lowestMatchIndex } = this.#components;
+    await this.#takeNow((taken) =>
+      this.#retainForTransfers(Math.min(taken, lowestMatchIndex()) + 1),
+    );
+  }
+
+  /** Resolves with true when the stored snapshot covers `index`; takes one if that needs it. */
+  async reach(index: number): Promise<boolean> {
     while (this.#running !== undefined) await this.#running;
-    const { applied, lowestMatchIndex, whenSettled } = this.#components;
+    if (this.#last < index && index <= (this.#components.applied() ?? 0)) {
+      await this.#takeNow((taken) => this.#keepFrom(taken));
+    }
+    return this.#last >= index;
+  }
+
+  async #takeNow(keepFrom: (taken: LogIndex) => LogIndex): Promise<void> {
+    while (this.#running !== undefined) await this.#running;
+    const { applied, whenSettled } = this.#components;
     await new Promise<void>((resolve) => {
       whenSettled(() => {
         resolve();
         const index = applied();
         if (index === undefined || index === 0 || this.#stopped || this.#running) return;
-        this.#begin(index, (taken) =>
-          this.#retainForTransfers(Math.min(taken, lowestMatchIndex()) + 1),
-        );
+        this.#begin(index, keepFrom);
       });
     });
     await this.#running;

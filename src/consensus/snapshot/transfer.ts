@@ -102,7 +102,7 @@ export class SnapshotTransfer {
   }
 
   /** Sends the newest snapshot to the receiver of `message`. */
-  send(message: SnapshotMessage): void {
+  send(message: SnapshotMessage | Pick<SnapshotMessage, 'to' | 'term'>): void {
     const node = message.to;
     if (this.#sending.has(node)) return;
     if (this.#sending.size >= this.#sendsMax) {
@@ -112,6 +112,10 @@ export class SnapshotTransfer {
     }
     this.#sending.set(node, undefined);
     void this.#send(node, message.term);
+  }
+
+  isSending(node: NodeId): boolean {
+    return this.#sending.has(node);
   }
 
   stop(): void {

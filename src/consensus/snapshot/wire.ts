@@ -4,11 +4,12 @@
  * an end (2 | crc32c u32 of all bytes); then one response, msgpack `[ok, reason]`, or
  * `[false, 'resume', n]` at once: n bytes have arrived before, open another stream from that
  * offset. The first release had neither checksum nor offset in the header: it ignores them, does
- * not answer the question, and never resumes.
+ * not answer the question, and never resumes. A snapshot to or from a witness has `true` as the
+ * header's last field: its bytes are encrypted.
  */
 
 import { Packr } from 'msgpackr';
-import type { SnapshotMeta, Term } from '../../../raft/types.ts';
+import type { NodeId, SnapshotMeta, Term } from '../../../raft/types.ts';
 import { asTerm } from '../../../raft/types.ts';
 import { withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -18,7 +19,7 @@ import type { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Mesh, MeshStream } from '../../mesh/types.ts';
 import { decodeSnapshotMeta } from '../message-codec.ts';
-import type { SnapshotIdentity, Storage } from '../storage.ts';
+import type { IncomingWriter, SnapshotIdentity, SnapshotReader, Storage } from '../storage.ts';
 
 export type SnapshotTransferComponents = {
   readonly mesh: Mesh;
@@ -27,7 +28,23 @@ export type SnapshotTransferComponents = {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics?: Registry;
+  /** Default: snapshots are sent and taken as they are. */
+  readonly protection?: SnapshotProtection;
 };
+
+/** Encrypts and decrypts the snapshots of witnesses. */
+export interface SnapshotProtection {
+  /** Returns the encrypted bytes to send to `peer`; undefined if it gets them unencrypted. */
+  protect(peer: NodeId, stored: SnapshotReader): Promise<SnapshotReader | undefined>;
+  /**
+   * Returns what must precede the storage's writer; undefined if the bytes are stored as they
+   * arrive. Throws if they must not be taken.
+   */
+  decrypter(
+    peer: NodeId,
+    header: SnapshotHeader,
+  ): ((plain: IncomingWriter) => IncomingWriter) | undefined;
+}
 
 export const SNAPSHOT_PROTOCOL = '/skein/raft-snapshot/1';
 
@@ -39,6 +56,7 @@ export type SnapshotHeader = {
   readonly checksum: number | undefined;
   /** Offset of the first byte sent; undefined asks the receiver for it. */
   readonly from: number | undefined;
+  readonly encrypted?: boolean;
 };
 
 export type SnapshotFrame =
@@ -55,14 +73,16 @@ const FRAME_END = 2;
 const RESUME = 'resume';
 const packr = new Packr({ useRecords: false });
 
-export function encodeHeader({ term, meta, size, checksum, from }: SnapshotHeader): Buffer {
+export function encodeHeader(header: SnapshotHeader): Buffer {
+  const { term, meta, size, checksum, from, encrypted } = header;
+  if (encrypted) return packr.pack([term, meta, size, checksum ?? null, from ?? null, true]);
   const resumable = checksum === undefined ? [] : [checksum, from ?? null];
   return packr.pack([term, meta, size, ...resumable]);
 }
 
 /** Decodes a header; throws if it is malformed. */
 export function decodeHeader(frame: Uint8Array): SnapshotHeader {
-  const [term, rawMeta, size, checksum, start = 0] = asList(packr.unpack(frame));
+  const [term, rawMeta, size, checksum, start = 0, encrypted] = asList(packr.unpack(frame));
   const meta = decodeSnapshotMeta(rawMeta);
   const from = start === null ? undefined : start;
   const begins = from === undefined || (isCount(from) && isCount(size) && from <= size);
@@ -75,6 +95,7 @@ export function decodeHeader(frame: Uint8Array): SnapshotHeader {
     size,
     checksum: isCount(checksum) ? checksum : undefined,
     from,
+    ...(encrypted === true && { encrypted }),
   };
 }
 

@@ -53,7 +53,7 @@ const noPromise = core(
 );
 const noLease = core(
   'election.ts',
-  'return core.leader !== undefined && core.electionElapsed < core.electionTicks;',
+  'return core.leader !== undefined && core.electionElapsed < leaseTicks(core);',
   'return false;',
 );
 
@@ -171,7 +171,7 @@ export const behaviours: readonly Behaviour[] = [
         'lease-refusal',
         core(
           'election.ts',
-          'return core.leader !== undefined && core.electionElapsed < core.electionTicks;',
+          'return core.leader !== undefined && core.electionElapsed < leaseTicks(core);',
           'return core.leader !== undefined;',
         ),
       ),

@@ -10,7 +10,7 @@ import type {
   SnapshotMeta,
 } from '../../../raft/types.ts';
 
-const marks = { 'add-voter': '+v', 'add-learner': '+l', remove: '-' } as const;
+const marks = { 'add-voter': '+v', 'add-learner': '+l', 'add-witness': '+w', remove: '-' } as const;
 
 /** `index/term "text"`, `index/term config(+v:d)`, `index/term empty`. */
 export function describeEntry(entry: Entry): string {

@@ -1,0 +1,175 @@
+/**
+ * Compacts a witness' log. It has no state to take a snapshot of, so it asks the leader for one:
+ * after a number of entries or bytes, and when the key changes, to be rid of what a former key opens.
+ */
+
+import type { Entry, LogIndex, SnapshotMeta } from '../../../raft/types.ts';
+import type { Timer } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { SnapshotterOptions } from '../snapshot/snapshotter.ts';
+import { type KeeperComponents, SNAPSHOT_METHOD, type SnapshotKeeper } from '../snapshot-parts.ts';
+import { decodeWrapped } from '../witness-boundary/entry-format.ts';
+
+/** A leader that is still sending the last one ignores the request. */
+const ASK_AGAIN_MS = 2_000;
+
+/** Notices that consecutive entries or snapshots have different keys. */
+export class KeyChanges {
+  #last: string | undefined;
+  #changed = false;
+
+  /** Notes the key of the next snapshot or entry; undefined for an empty entry. */
+  note(keyId: string | undefined): void {
+    if (keyId === undefined) return;
+    this.#changed ||= this.#last !== undefined && keyId !== this.#last;
+    this.#last = keyId;
+  }
+
+  /** True once after each change. */
+  take(): boolean {
+    const changed = this.#changed;
+    this.#changed = false;
+    return changed;
+  }
+}
+
+/** The snapshots of a witness. Its limits are lower than a replica's: the log takes memory. */
+export class WitnessCompaction implements SnapshotKeeper {
+  readonly #components: KeeperComponents & { readonly keyChanges: KeyChanges };
+  readonly #options: Required<Omit<SnapshotterOptions, 'trailingBytes'>>;
+  /** The index of the snapshot that the log was compacted with. */
+  #last: LogIndex;
+  /** A newer one on disk, whose entries are not applied yet. */
+  #received: SnapshotMeta | undefined;
+  #bytes = 0;
+  /** No entry up to this index may stay on disk. */
+  #purgeUpTo: LogIndex | undefined;
+  #timer: Timer | undefined;
+  #work = Promise.resolve();
+  #stopped = false;
+
+  /** @param last index of the newest snapshot on disk. */
+  constructor(
+    components: KeeperComponents & { readonly keyChanges: KeyChanges },
+    last: LogIndex,
+    options: SnapshotterOptions = {},
+  ) {
+    this.#components = components;
+    this.#last = last;
+    this.#options = {
+      snapshotEntries: 20_000,
+      snapshotBytes: 16 * 1024 * 1024,
+      trailingEntries: 2_000,
+      ...options,
+    };
+  }
+
+  begin(retained: readonly Entry[]): void {
+    for (const { data } of retained) this.#components.keyChanges.note(decodeWrapped(data)?.keyId);
+  }
+
+  count(_index: LogIndex, bytes: number): void {
+    this.#bytes += bytes;
+  }
+
+  wants(index: LogIndex): boolean {
+    return index > (this.#received?.index ?? this.#last);
+  }
+
+  received(meta: SnapshotMeta): void {
+    if (!this.wants(meta.index)) return;
+    this.#received = meta;
+    this.#reconsider();
+  }
+
+  installed(index: LogIndex): void {
+    this.#last = index;
+    this.#bytes = 0;
+    if (this.#received !== undefined && this.#received.index <= index) this.#received = undefined;
+    this.#deleteUpTo(index);
+  }
+
+  consider(applied: LogIndex): void {
+    if (this.#stopped) return;
+    const { keyChanges, raft } = this.#components;
+    if (keyChanges.take()) this.#then(() => this.discard(raft.status().lastIndex));
+    const received = this.#received;
+    if (received !== undefined && received.index <= applied) this.#compact(received);
+    // A leader may have replaced the entries at the end by fewer.
+    const purgeUpTo = this.#purgeUpTo && Math.min(this.#purgeUpTo, raft.status().lastIndex);
+    if (purgeUpTo !== undefined && purgeUpTo <= this.#last) this.#purge();
+    else if (purgeUpTo !== undefined) this.#ask(purgeUpTo);
+    else if (this.#isDue(applied)) this.#ask(applied);
+  }
+
+  async discard(upTo: LogIndex): Promise<void> {
+    const { storage, raft } = this.#components;
+    await storage.roll(upTo);
+    // The file that has just been closed may hold later entries as well.
+    this.#purgeUpTo = raft.status().lastIndex;
+    this.#reconsider();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    await this.#work;
+  }
+
+  #reconsider(): void {
+    const { engine } = this.#components;
+    if (engine.running && !engine.installing) this.consider(engine.applied);
+  }
+
+  #isDue(applied: LogIndex): boolean {
+    const { snapshotEntries, snapshotBytes } = this.#options;
+    return applied - this.#last >= snapshotEntries || this.#bytes >= snapshotBytes;
+  }
+
+  #ask(index: number): void {
+    if (this.#timer !== undefined) return;
+    const { mesh, raft, clock, logger } = this.#components;
+    this.#timer = clock.after(ASK_AGAIN_MS, () => {
+      this.#timer = undefined;
+      this.#reconsider();
+    });
+    const { leader } = raft.status();
+    if (leader === undefined || leader === mesh.self) return;
+    mesh.request(leader, SNAPSHOT_METHOD, index, { deadlineMs: ASK_AGAIN_MS }).catch((error) => {
+      logger.debug({ leader, reason: messageOf(error) }, 'no answer to a request for a snapshot');
+    });
+  }
+
+  /** Keeps the newest entries before the snapshot, so that a survivor rarely needs the snapshot. */
+  #compact(meta: SnapshotMeta): void {
+    const { use, logger } = this.#components;
+    const keepAfter = Math.max(this.#last, meta.index - this.#options.trailingEntries) as LogIndex;
+    this.#last = meta.index;
+    this.#received = undefined;
+    this.#bytes = 0;
+    use((core) => core.compact(meta, (keepAfter + 1) as LogIndex));
+    logger.info({ index: meta.index, keepAfter }, "compacted the log with the leader's snapshot");
+    this.#deleteUpTo(keepAfter);
+  }
+
+  #purge(): void {
+    const index = this.#last;
+    this.#purgeUpTo = undefined;
+    this.#components.use((core) => core.compact({ index }, (index + 1) as LogIndex));
+    this.#deleteUpTo(index);
+  }
+
+  #deleteUpTo(index: LogIndex): void {
+    this.#then(() => this.#components.storage.compact(index));
+  }
+
+  /** Old segments only cost disk space, and a failed disk fails the next append. */
+  #then(work: () => Promise<void>): void {
+    this.#work = this.#work
+      .then(() => (this.#stopped ? undefined : work()))
+      .catch((error: unknown) => {
+        const reason = messageOf(error);
+        this.#components.logger.warn({ reason }, 'old log segments could not be deleted');
+      });
+  }
+}
