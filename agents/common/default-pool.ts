@@ -6,8 +6,11 @@ import { isAlreadyExists } from '../../src/client/errors.ts';
 import type { Client, KindMap, KindName } from '../../src/client/types.ts';
 import { POOL_KIND } from './address-pools.ts';
 
-/** The CustomResourceDefinition of AddressPool. */
-export const POOL_DEFINITION = new URL('./address-pool-definition.yaml', import.meta.url);
+/** The CustomResourceDefinition of AddressPool. Users apply it by this path, so it must not move. */
+export const POOL_DEFINITION = new URL(
+  '../cluster/load-balancer/address-pool-definition.yaml',
+  import.meta.url,
+);
 
 /** Defines AddressPool and sets the pool's addresses; its other fields stay. Safe to repeat. */
 export async function writeDefaultPool(

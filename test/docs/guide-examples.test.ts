@@ -17,7 +17,10 @@ const read = (path: string) => readFileSync(`${ROOT}${path}`, 'utf8');
 t.test('docs: kubectl applies the manifests of the guides without a warning', async (t) => {
   const api = await startServer(t);
   for (const name of ['default', 'kube-system', 'auth']) await api.createNamespace(name);
-  await api.create(DEFINITIONS, parse(read('agents/common/address-pool-definition.yaml')));
+  await api.create(
+    DEFINITIONS,
+    parse(read('agents/cluster/load-balancer/address-pool-definition.yaml')),
+  );
   for (const kind of ALL_GATEWAY_KINDS) await api.create(DEFINITIONS, definitionOf(kind));
   await api.create('/apis/networking.k8s.io/v1/ingressclasses', {
     metadata: {

@@ -27,7 +27,7 @@ const namespace = 'default';
 const host = 'shop.test';
 const labels = { app: 'echo' };
 const POOL_DEFINITION = new URL(
-  '../../agents/common/address-pool-definition.yaml',
+  '../../agents/cluster/load-balancer/address-pool-definition.yaml',
   import.meta.url,
 );
 const GATEWAY_API = 'gateway.networking.k8s.io/v1';

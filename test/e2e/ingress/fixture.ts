@@ -12,7 +12,7 @@ export const ECHO_IMAGE = 'echo:1';
 export const AUTHORITY = await createAuthority({ commonName: 'ingress-tests' });
 
 const POOL_DEFINITION = new URL(
-  '../../../agents/common/address-pool-definition.yaml',
+  '../../../agents/cluster/load-balancer/address-pool-definition.yaml',
   import.meta.url,
 );
 /** The ports of each backend's Service, in the order of the echo program's. */

@@ -21,7 +21,7 @@ import {
 } from './fixture.ts';
 
 const POOL_DEFINITION = new URL(
-  '../../../agents/common/address-pool-definition.yaml',
+  '../../../agents/cluster/load-balancer/address-pool-definition.yaml',
   import.meta.url,
 );
 const GATEWAY_PORT = 8081;

@@ -12,7 +12,7 @@ const namespace = 'load-balancer';
 const name = 'helloworld-lb';
 const pathOf = (file: string): string => new URL(`../../../${file}`, import.meta.url).pathname;
 const SERVICE = pathOf('test/fixtures/manifests/service-helloworld-loadbalancer.yaml');
-const DEFINITION = pathOf('agents/common/address-pool-definition.yaml');
+const DEFINITION = pathOf('agents/cluster/load-balancer/address-pool-definition.yaml');
 /** Answers with the client's address. */
 const SERVER = `mkdir -p /w/cgi-bin && cd /w &&
 printf '#!/bin/sh\\necho "Content-Type: text/plain\\r\\n\\r"; echo "$REMOTE_ADDR"' > cgi-bin/ip && chmod +x cgi-bin/ip && exec httpd -f -p 3000`;
