@@ -17,7 +17,7 @@ import { createManifestsAgent } from './manifests/manifests-agent.ts';
 import type { ObjectApi } from './manifests/object-api.ts';
 import { sandboxOf } from './network/attachments.ts';
 import { VXLAN_PORT } from './network/links.ts';
-import { createNetworkAgent, type NetworkOptions } from './network/network.ts';
+import { createNetworkAgent, type NetworkAgent, type NetworkOptions } from './network/network.ts';
 import type { PodNetworkAgent } from './network/pod-network.ts';
 import type { Site } from './network/site.ts';
 import type { PodsAgentDeps, PodsAgentOptions } from './pods/options.ts';
@@ -57,6 +57,7 @@ export type NodeAgents = {
   readonly problems: Readonly<Record<string, () => string | undefined>>;
   readonly pods: PodsAgent;
   readonly addresses: AnnouncedAddresses;
+  readonly podPaths: NetworkAgent['podPaths'];
 };
 
 const NO_ADDRESSES: AnnouncedAddresses = { withdraw: async () => {}, resume: () => {} };
@@ -86,12 +87,13 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [network, policy, proxy];
   const { objectApi } = deps;
+  const common = { problems, pods, podPaths: network.podPaths };
   if (objectApi === undefined) {
-    return { agents: [...first, dns, volumes, pods], problems, pods, addresses: NO_ADDRESSES };
+    return { agents: [...first, dns, volumes, pods], ...common, addresses: NO_ADDRESSES };
   }
   const manifests = createManifestsAgent({ ...deps, objectApi }, options.manifestsDir);
   const agents = [...first, announcer, dns, ingress, volumes, pods, manifests];
-  return { agents, problems, pods, addresses };
+  return { agents, ...common, addresses };
 }
 
 /** Creates the policy agent, and a pod network whose `attach` resolves once the pod's policies hold. */

@@ -1,6 +1,7 @@
 /** The interface between the network agent and `wireguard/`, which is loaded only when used. */
 
-import type { Interface } from './links.ts';
+import type { PodPath } from '../../../src/contracts/pod-paths.ts';
+import type { Interface, Uplink } from './links.ts';
 import type { NetworkPlan, NodeNetwork } from './plan.ts';
 
 /** `preferred` uses plaintext with nodes that publish no key; it is for switching on and off. */
@@ -15,7 +16,7 @@ export type NetworkView = {
   /** False while `nodes` may be incomplete or stale. */
   readonly synced: boolean;
   readonly interfaces: readonly Interface[];
-  readonly uplinkMtu: number;
+  readonly uplink: Uplink;
 };
 
 export interface Encryption {
@@ -25,6 +26,8 @@ export interface Encryption {
   guard(view: NetworkView): Promise<void>;
   /** Applies `plaintext`, with its routes moved to WireGuard. Calls must not overlap. */
   apply(view: NetworkView, plaintext: NetworkPlan): Promise<void>;
+  /** The paths that differ from those of `plaintext`, as of the last `apply`. */
+  paths(): readonly PodPath[];
 }
 
 /** UDP ports of `skein.wg0` and `skein.wg1`: above the ephemeral range, and not a VPN's 51820. */

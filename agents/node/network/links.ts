@@ -19,6 +19,9 @@ export type Interface = LinkState & {
   };
 };
 
+/** Where tunnels leave the host. `name` is absent while no link leads out. */
+export type Uplink = { readonly name?: string; readonly local: string; readonly mtu: number };
+
 /** UDP port of the tunnel (RFC 7348). */
 export const VXLAN_PORT = 4789;
 /** Marks our routes; unassigned in iproute2's rt_protos. */
@@ -26,6 +29,7 @@ export const ROUTE_PROTOCOL = '119';
 /** The names of our tunnel devices start with it. */
 export const DEVICE_PREFIX = 'skein.';
 const VNI = 119;
+const ETHERNET_MTU = 1500;
 
 /** The interfaces of this node, with their addresses. */
 export function readInterfaces(): Promise<readonly Interface[]> {
@@ -41,7 +45,27 @@ export const hostLinks: HostLinks = {
   change: (lines) => batch('ip', lines),
 };
 
-/** The interface that has `address`; none if the node is behind NAT. */
+/**
+ * The link and the source address of the tunnels of a node that advertises `address`. Behind 1:1 NAT
+ * no interface has that address: they are then those of the route to it, which leads to the router.
+ */
+export async function findUplink(
+  interfaces: readonly Interface[],
+  address: string,
+): Promise<Uplink> {
+  const link = uplinkOf(interfaces, address);
+  if (link) return { name: link.ifname, local: address, mtu: link.mtu };
+  type Route = { readonly dev?: string; readonly prefsrc?: string };
+  const [route] = await show<Route>('ip', ['route', 'get', address]).catch(() => []);
+  const outer = interfaces.find(({ ifname }) => ifname === route?.dev);
+  if (!outer || outer.ifname.startsWith(DEVICE_PREFIX))
+    return { local: address, mtu: ETHERNET_MTU };
+  // A cloud's jumbo frames end at its router.
+  const mtu = Math.min(outer.mtu, ETHERNET_MTU);
+  return { name: outer.ifname, local: route?.prefsrc ?? address, mtu };
+}
+
+/** The interface that has `address`; none behind 1:1 NAT. */
 export function uplinkOf(interfaces: readonly Interface[], address: string): Interface | undefined {
   return interfaces.find((link) => link.addr_info?.some(({ local }) => local === address));
 }

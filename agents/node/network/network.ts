@@ -3,6 +3,7 @@
  * links, and the Node's condition for refused rules.
  */
 
+import type { PodPath } from '../../../src/contracts/pod-paths.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { Members } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
@@ -48,6 +49,8 @@ export interface NetworkAgent extends NodeAgent {
   readonly pods: PodNetworkAgent;
   /** Why pods of this node do not reach those of others, with the remedy. */
   problem(): string | undefined;
+  /** The path of pod traffic to each other node; none while the agent does not run. */
+  podPaths(): Promise<readonly PodPath[]>;
 }
 
 type Running = NetworkDeps & NodeAgentContext;
@@ -98,6 +101,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     },
     stop: () => agent.stop(),
     problem: () => agent.failure ?? agent.current?.prober.problem,
+    podPaths: async () => (await agent.current?.routes.paths()) ?? [],
   };
 }
 

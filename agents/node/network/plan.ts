@@ -60,6 +60,8 @@ export type PlanOptions = {
   /** The subnets of the node's interfaces. */
   readonly linkCidrs: readonly string[];
   readonly uplinkMtu: number;
+  /** The source address of the tunnel. Default: the node's first address. */
+  readonly local?: string | undefined;
 };
 
 export const VXLAN_DEVICE = 'skein.vxlan';
@@ -112,7 +114,7 @@ export const vxlanMtu = (self: NodeNetwork, uplinkMtu: number): number =>
 export function planNetwork(
   self: NodeNetwork,
   all: readonly NodeNetwork[],
-  { mode, linkCidrs, uplinkMtu }: PlanOptions,
+  { mode, linkCidrs, uplinkMtu, local = self.addresses[0] ?? '' }: PlanOptions,
 ): NetworkPlan {
   const routes: RoutePlan[] = [];
   const peers = remoteNodes(self, all).flatMap((node) => {
@@ -131,7 +133,6 @@ export function planNetwork(
     }
     return address !== undefined && gateways.length > 0 ? [{ mac, address, gateways }] : [];
   });
-  const [local = ''] = self.addresses;
   const mtu = vxlanMtu(self, uplinkMtu);
   return {
     vxlan: { local, mac: macOf(self), mtu, addresses: tunnelAddresses(self), peers },

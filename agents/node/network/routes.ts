@@ -4,6 +4,7 @@
  */
 
 import type { Informer } from '../../../src/client/types.ts';
+import type { PodPath } from '../../../src/contracts/pod-paths.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { Pacer } from '../../../src/lib/pacer.ts';
@@ -23,18 +24,20 @@ import { LOSS_BATCH_MS } from './link-monitor.ts';
 import {
   applyNetwork,
   DEVICE_PREFIX,
+  findUplink,
   linkCidrsOf,
   ROUTE_PROTOCOL,
   readInterfaces,
-  uplinkOf,
 } from './links.ts';
 import {
+  type NetworkPlan,
   type NodeNetwork,
   nodeNetwork,
   type PodNetworkMode,
   planNetwork,
   vxlanMtu,
 } from './plan.ts';
+import { describePaths } from './pod-paths.ts';
 import { applyServiceRoutes } from './service-routes.ts';
 import { enableForwarding } from './sysctls.ts';
 
@@ -45,7 +48,6 @@ const OURS_LOST = new RegExp(
 
 /** The kernel turns IPv6 off on a link with a smaller MTU (RFC 8200). */
 const IPV6_MTU_MIN = 1280;
-const ETHERNET_MTU = 1500;
 /** The wait after a failure, and between repairs of a healthy network. */
 const RETRY = { initialMs: 1000, maxMs: 1000 };
 const REPAIR_MS = 60_000;
@@ -111,6 +113,12 @@ export class NodeRoutes {
     if (line === undefined || OURS_LOST.test(line)) this.#queue.request(LOSS_BATCH_MS);
   }
 
+  /** The path to each other node. Sends nothing. */
+  async paths(): Promise<readonly PodPath[]> {
+    const view = await this.#observe(this.#self());
+    return describePaths(view, this.#plan(view), this.#encryption?.paths() ?? []);
+  }
+
   /** The current configuration. Rejects with network-failed, retryable, while there is none. */
   async cniConfig(): Promise<CniConfig> {
     const given = await readConfig(this.#options.confDir);
@@ -134,9 +142,8 @@ export class NodeRoutes {
     if (self.podCidrs.length === 0) return;
     const view = await this.#observe(self);
     await this.#prepareForPods(view);
-    const { nodes, interfaces, uplinkMtu, synced } = view;
-    const { mode } = this.#options;
-    const plan = planNetwork(self, nodes, { mode, linkCidrs: linkCidrsOf(interfaces), uplinkMtu });
+    const { interfaces, synced } = view;
+    const plan = this.#plan(view);
     try {
       if (this.#encryption) await this.#encryption.apply(view, plan);
       // Keep the previous process's routes until the informer has synced.
@@ -146,10 +153,16 @@ export class NodeRoutes {
     }
   }
 
+  #plan({ self, nodes, interfaces, uplink: { local, mtu } }: NetworkView): NetworkPlan {
+    const { mode } = this.#options;
+    const linkCidrs = linkCidrsOf(interfaces);
+    return planNetwork(self, nodes, { mode, linkCidrs, local, uplinkMtu: mtu });
+  }
+
   /** Blocks plaintext, if required, before a pod's first packet. Returns the MTU for pods. */
   async #prepareForPods(view: NetworkView): Promise<number> {
     await this.#encryption?.guard(view);
-    this.#mtu = this.#encryption?.mtu(view) ?? vxlanMtu(view.self, view.uplinkMtu);
+    this.#mtu = this.#encryption?.mtu(view) ?? vxlanMtu(view.self, view.uplink.mtu);
     return this.#mtu;
   }
 
@@ -161,10 +174,10 @@ export class NodeRoutes {
 
   async #observe(self: NodeNetwork): Promise<NetworkView> {
     const interfaces = await readInterfaces();
-    const uplinkMtu = uplinkOf(interfaces, self.addresses[0] ?? '')?.mtu ?? ETHERNET_MTU;
+    const uplink = await findUplink(interfaces, self.addresses[0] ?? '');
     const nodes = this.#nodes.list().map((node) => nodeNetwork(node, this.#families));
     const podRanges = this.#podRanges();
-    return { self, nodes, podRanges, synced: this.#nodes.synced, interfaces, uplinkMtu };
+    return { self, nodes, podRanges, synced: this.#nodes.synced, interfaces, uplink };
   }
 
   /** The fields that a reconcile reads: Nodes report their status often. */

@@ -181,7 +181,7 @@ function encryptionFragment(clusterCidrs: readonly string[]): Fragment {
     podRanges: clusterCidrs,
     synced: true,
     interfaces: [],
-    uplinkMtu: 1500,
+    uplink: { local: '', mtu: 1500 },
   };
   return wireguard.guardRules(view, 'required');
 }

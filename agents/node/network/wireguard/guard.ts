@@ -32,7 +32,7 @@ export function whyCutOff(
 
 /** Source NAT into the tunnels and, in mode `required`, the rules that drop plaintext. */
 export function guardRules(
-  { self, interfaces, podRanges }: NetworkView,
+  { self, interfaces, uplink, podRanges }: NetworkView,
   mode: EncryptionMode,
 ): Fragment {
   const isRemotePod = (cidr: string, side: 'saddr' | 'daddr'): string => {
@@ -41,6 +41,7 @@ export function guardRules(
     return own ? `${field} ${cidr} ${field} != ${own}` : `${field} ${cidr}`;
   };
   const uplinks = new Set(self.addresses.flatMap((one) => uplinkOf(interfaces, one)?.ifname ?? []));
+  if (uplink.name) uplinks.add(uplink.name);
   uplinks.delete('lo');
   const incoming = {
     name: 'plaintext-in',

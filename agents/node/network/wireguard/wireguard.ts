@@ -2,6 +2,7 @@
 
 import { rm } from 'node:fs/promises';
 import type { Client } from '../../../../src/client/types.ts';
+import type { PodPath } from '../../../../src/contracts/pod-paths.ts';
 import { abortableWait } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
@@ -102,6 +103,7 @@ class Wireguard implements Encryption {
   /** By reason: when a lasting problem is reported next. */
   readonly #warnAtMs = new Map<string, number>();
   #keys: readonly OwnKey[];
+  #paths: readonly PodPath[] = [];
   #guarding: Promise<unknown> = Promise.resolve();
   /** `inherited` until this process changes the devices. */
   #phase: 'inherited' | 'managed' | 'removed' = 'inherited';
@@ -115,9 +117,13 @@ class Wireguard implements Encryption {
     this.#devices = bothDevices(deps.clock);
   }
 
-  mtu({ self, uplinkMtu }: NetworkView): number {
-    if (this.#options.mode === 'off') return vxlanMtu(self, uplinkMtu);
-    return uplinkMtu - OVERHEAD_BYTES[underlayOf(self)];
+  mtu({ self, uplink }: NetworkView): number {
+    if (this.#options.mode === 'off') return vxlanMtu(self, uplink.mtu);
+    return uplink.mtu - OVERHEAD_BYTES[underlayOf(self)];
+  }
+
+  paths(): readonly PodPath[] {
+    return this.#paths;
   }
 
   async guard(view: NetworkView): Promise<void> {
@@ -170,6 +176,9 @@ class Wireguard implements Encryption {
         await device.removeStalePeers().catch(failed);
       } else if (linkOf(view, device.name)) await device.remove().catch(failed);
     }
+    this.#paths = peers
+      .filter(({ podCidrs }) => routes.some(({ dst }) => dst === podCidrs[0]))
+      .map(({ name, address }) => ({ node: name, transport: 'wireguard', endpoint: address }));
     if (failures.length > 0) throw failures[0];
     if (!view.synced) return;
     this.#reportUnencrypted(view, routes);
