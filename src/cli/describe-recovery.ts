@@ -80,6 +80,8 @@ export function describePlan(plan: RecoveryPlan, answering: readonly string[]): 
     line('state', `revision ${plan.revision}, ${plural(plan.objects, 'object')}`),
     line('others', described.join(', ') || 'none'),
     '',
-    'Compare the line "newest" of all survivors: the highest term wins, then the highest index.',
+    plan.partner === undefined
+      ? 'Compare the line "newest" of all survivors: the highest term wins, then the highest index.'
+      : `Recover one of the two machines only: make sure that nobody does so on ${plan.partner}.`,
   ].join('\n');
 }

@@ -1,12 +1,14 @@
-/** `skein verify` and `recover`: for damaged data or a lost majority. */
+/** `skein verify`, `recover` and `lost-writes`: for damaged data or a lost majority. */
 
 import { stat } from 'node:fs/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
+import type { RecoveryPlan } from '../recovery/recover.ts';
 import { localCommand, oneOf } from './arguments.ts';
 import { verifyBackupFile } from './backup-commands.ts';
 import { describeDataDir, describePlan } from './describe-recovery.ts';
-import { say, sayAside } from './output.ts';
+import { printSecret, say, sayAside } from './output.ts';
 
 const outputFormat = oneOf('text', 'json');
 
@@ -14,6 +16,7 @@ const outputFormat = oneOf('text', 'json');
 export function addRecoveryCommands(program: Command): void {
   addVerify(program);
   addRecover(program);
+  addLostWrites(program);
 }
 
 function addVerify(program: Command): void {
@@ -41,6 +44,8 @@ type RecoverFlags = {
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   readonly force?: boolean;
+  /** False with `--no-return`. */
+  readonly return: boolean;
   readonly output: string;
 };
 
@@ -57,54 +62,125 @@ function addRecover(program: Command): void {
   localCommand(
     program,
     'recover',
-    'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other nodes must join again',
+    'recover from the permanent loss of a majority: make this stopped node the only member of a new cluster, with everything in its Raft log; the other of two machines returns by itself, any others must join again',
   )
     .option('--dry-run', 'only show how new the log is and what would be done')
     .option('--yes', 'confirm that the other nodes are lost for good')
     .option('--force', 'recover although a majority of the voters answers')
+    .option(
+      '--no-return',
+      'of two machines: never let the other one return by itself, because it is stolen or compromised',
+    )
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
-    .action(async ({ dataDir, dryRun, yes, force, output }: RecoverFlags) => {
-      const { livingMembers, planRecovery, recoverNode } = await import('../recovery/recover.ts');
-      const plan = await planRecovery(dataDir);
-      const living = await livingMembers(plan.others);
-      const answering = living.map(({ node }) => node);
-      const json = output === 'json';
-      if (!json) say(describePlan(plan, answering));
-      if (dryRun) {
-        if (json) say(JSON.stringify({ ...plan, answering }, null, 2));
-        return;
-      }
-      const voters = plan.standing.voters.length;
-      const reachable =
-        living.filter(({ votes }) => votes).length +
-        (plan.standing.voters.includes(plan.peer) ? 1 : 0);
-      if (reachable > voters / 2 && !force) {
-        const why =
-          living.length === 0
-            ? 'this node is the only voter'
-            : `${answering.join(', ')} answered: with this node that is a majority of the ${voters} voters`;
-        throw new SkeinError(
-          'config-invalid',
-          `${why}, and nothing is lost for good. Start this node (skein up); --force recovers all the same`,
-        );
-      }
-      if (!yes) {
-        throw new SkeinError(
-          'config-invalid',
-          'nothing was changed. What the others acknowledged and this node never received will be lost, and they can only join anew: repeat with --yes, on the survivor with the newest log',
-        );
-      }
-      const { clusterId, revision, kept } = await recoverNode(dataDir, {
-        nowMs: Date.now(),
-        onStep: (step) => sayAside(STEPS[step]),
-      });
-      if (json) return say(JSON.stringify({ node: plan.node, clusterId, revision, kept }, null, 2));
-      say(
-        `\n${plan.node} is the only member of the new cluster ${clusterId}, at revision ${revision}`,
-      );
-      say(`the old log and cluster.json are kept in ${kept}; delete them when all is well`);
-      say('next: skein up here; then skein token create, and on every other machine that');
-      say('survived: skein reset --yes --keep-pods, skein join <token>');
-      say('machines that are gone: skein remove <node> here, for each');
-    });
+    .action(recover);
+}
+
+async function recover({ dataDir, output, ...flags }: RecoverFlags): Promise<void> {
+  const { livingMembers, planRecovery, recoverNode } = await import('../recovery/recover.ts');
+  const plan = await planRecovery(dataDir);
+  const living = await livingMembers(plan.others);
+  const answering = living.map(({ node }) => node);
+  const json = output === 'json';
+  if (!json) say(describePlan(plan, answering));
+  if (flags.dryRun) {
+    if (json) say(JSON.stringify({ ...plan, answering }, null, 2));
+    return;
+  }
+  if (!flags.force) refuseNeedless(plan, living);
+  const returning = flags.return ? plan.partner : undefined;
+  if (!flags.yes) {
+    const what =
+      returning === undefined
+        ? 'What the others acknowledged and this node never received will be lost, and they can only join anew: repeat with --yes, on the survivor with the newest log'
+        : `What ${returning} acknowledged and this node never received will be missing from the cluster, and kept in a file when ${returning} returns: repeat with --yes`;
+    throw new SkeinError('config-invalid', `nothing was changed. ${what}`);
+  }
+  const { clusterId, revision, kept } = await recoverNode(dataDir, {
+    nowMs: Date.now(),
+    isFinal: !flags.return,
+    onStep: (step) => sayAside(STEPS[step]),
+  });
+  const { node } = plan;
+  if (json) return say(JSON.stringify({ node, clusterId, revision, kept, returning }, null, 2));
+  say(`\n${node} is the only member of the new cluster ${clusterId}, at revision ${revision}`);
+  say(`the old log and cluster.json are kept in ${kept}; delete them when all is well`);
+  if (returning === undefined) {
+    say('next: skein up here; then skein token create, and on every other machine that');
+    say('survived: skein reset --yes --keep-pods, skein join <token>');
+    say('machines that are gone: skein remove <node> here, for each');
+  } else {
+    say(`next: skein up here. ${returning} returns by itself as a learner when it comes back`);
+    say(`if it must never return: skein remove ${returning} here`);
+  }
+}
+
+/**
+ * Throws config-invalid while this node and the voters that answer are a majority. The voter of two
+ * machines is one by itself, and is recovered like the learner: one procedure serves both.
+ */
+function refuseNeedless(plan: RecoveryPlan, living: RecoveryPlan['others']): void {
+  const { voters } = plan.standing;
+  const reachable =
+    living.filter(({ votes }) => votes).length + (voters.includes(plan.peer) ? 1 : 0);
+  const hasLostPartner = plan.partner !== undefined && living.length === 0;
+  if (reachable <= voters.length / 2 || hasLostPartner) return;
+  const why =
+    living.length === 0
+      ? 'this node is the only voter'
+      : `${living.map(({ node }) => node).join(', ')} answered: with this node that is a majority of the ${voters.length} voters`;
+  throw new SkeinError(
+    'config-invalid',
+    `${why}, and nothing is lost for good. Start this node (skein up); --force recovers all the same`,
+  );
+}
+
+type LostWritesFlags = Partial<Record<'all' | 'showSecrets' | 'dismiss', true>> & {
+  readonly dataDir: string;
+  readonly output: 'text' | 'json' | 'yaml';
+};
+
+function addLostWrites(program: Command): void {
+  const dismiss = new Option('--dismiss', 'end the warning of skein status; the files stay');
+  localCommand(
+    program,
+    'lost-writes',
+    'list the writes that only this machine had when it returned after skein recover, or print them as manifests',
+  )
+    .option(
+      '-o, --output <format>',
+      'text, json, or yaml for kubectl apply',
+      oneOf('text', 'json', 'yaml'),
+      'text',
+    )
+    .option('--all', 'include routine writes: events, statuses, objects of controllers')
+    .option('--show-secrets', 'with json or yaml: decrypt Secrets, which are otherwise left out')
+    .addOption(dismiss.conflicts(['output', 'all', 'showSecrets']))
+    .action((flags: LostWritesFlags) =>
+      (flags.dismiss ? dismissLostWrites : showLostWrites)(flags),
+    );
+}
+
+async function dismissLostWrites({ dataDir }: LostWritesFlags): Promise<void> {
+  const request = { method: 'DELETE', path: '/lost-writes' } as const;
+  const answer = await callControl<{ dismissed: number }>(controlSocketPath(dataDir), request);
+  say(answer.dismissed > 0 ? 'the warning has ended; the files stay' : 'there is no such warning');
+}
+
+async function showLostWrites(flags: LostWritesFlags): Promise<void> {
+  const { dataDir, output, all = false, showSecrets = false } = flags;
+  if (showSecrets && output === 'text') {
+    throw new SkeinError('config-invalid', '--show-secrets: the table has names only; add -o yaml');
+  }
+  const { readLostWrites } = await import('../recovery/returning/lost-writes-file.ts');
+  const { describeKeptWrites, manifestsOf, toJson } = await import('./describe-lost-writes.ts');
+  const files = await readLostWrites(dataDir, showSecrets);
+  if (output === 'text') return say(describeKeptWrites(files, all));
+  const writes = files.flatMap(({ file, writes }) =>
+    writes.filter(({ routine }) => all || !routine).map((write) => ({ file, ...write })),
+  );
+  const print = showSecrets ? printSecret : (text: string) => void process.stdout.write(text);
+  if (output === 'json') return print(toJson(writes));
+  const { yaml, remarks } = manifestsOf(writes);
+  print(yaml);
+  for (const remark of remarks) sayAside(remark);
 }

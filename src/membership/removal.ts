@@ -14,6 +14,7 @@ import type { Mesh } from '../mesh/types.ts';
 import type { Store } from '../store/types.ts';
 import { REPORT_METHOD } from './liveness/protocol.ts';
 import { deleteMember, memberOfNode, memberOfPeer, readAllNodes } from './members.ts';
+import { returnTokenKey, withdrawOffer } from './return-offer.ts';
 import { workerOfNode } from './worker-records.ts';
 import { deleteWorker } from './workers.ts';
 
@@ -63,8 +64,11 @@ export function removedError(clusterId: string, root: string): SkeinError {
 export async function removeNode(components: RemovalComponents, name: string): Promise<Removed> {
   const { store, mesh, log } = components;
   await store.readBarrier();
+  // First: a machine that returns after a recovery is a member by now, or will be refused.
+  const mayReturn = store.get(returnTokenKey(name)) !== undefined;
+  if (mayReturn) await store.transact({ checks: [], operations: [withdrawOffer(name)] });
   const member = memberOfNode(store, name);
-  if (!member && !(await hasNodeObject(components, name))) {
+  if (!member && !mayReturn && !(await hasNodeObject(components, name))) {
     const known = readAllNodes(store)
       .map(({ node }) => node)
       .sort();

@@ -26,7 +26,12 @@ export type RefusalKind = (typeof REFUSAL_KINDS)[number];
 const REFUSAL_KINDS = ['older-copy', 'in-use', 'superseded'] as const;
 
 /** Why a hello message was refused; sent to the refused peer. */
-export type Refusal = { readonly kind: RefusalKind; readonly detail: string };
+export type Refusal = {
+  readonly kind: RefusalKind;
+  readonly detail: string;
+  /** With `superseded`: how the peer may return. Secret, and opaque to the mesh. */
+  readonly offer?: string;
+};
 
 /** Our own start, and the checks of other members' starts. */
 export type Introduction = {
@@ -64,15 +69,17 @@ export function checkClaim(
 }
 
 const DETAIL_LENGTH_MAX = 512;
+const OFFER_LENGTH_MAX = 16 * 1024;
 
 /** Encodes a refusal. */
-export function refusalFrame({ kind: refused, detail }: Refusal): Uint8Array {
-  return encode({ refused, detail });
+export function refusalFrame({ kind: refused, ...rest }: Refusal): Uint8Array {
+  return encode({ refused, ...rest });
 }
 
 /** Decodes a refusal; undefined if the value is none. */
 export function parseRefusal(value: unknown): Refusal | undefined {
-  const { refused, detail } = (value ?? {}) as { refused?: unknown; detail?: unknown };
+  const { refused, detail, offer } = (value ?? {}) as Record<string, unknown>;
   const kind = REFUSAL_KINDS.find((known) => known === refused);
-  return kind && { kind, detail: String(detail ?? '').slice(0, DETAIL_LENGTH_MAX) };
+  const offered = typeof offer === 'string' && offer.length <= OFFER_LENGTH_MAX && { offer };
+  return kind && { kind, detail: String(detail ?? '').slice(0, DETAIL_LENGTH_MAX), ...offered };
 }

@@ -18,6 +18,7 @@ import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
 import {
   type BootstrapOptions,
+  joinCluster,
   resolveMembership,
 } from '../membership/joining/cluster-bootstrap.ts';
 import { refusedError } from '../membership/joining/own-identity.ts';
@@ -44,6 +45,7 @@ import { registerStoreMetrics } from '../store/store-metrics.ts';
 import type { Store } from '../store/types.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
 import { followMemberFacts, memberFacts } from './member-facts.ts';
+import { maybeResumeReturn, returnOffers } from './returns.ts';
 
 export type ClusterCoreComponents = {
   readonly clock: Clock;
@@ -83,8 +85,9 @@ export async function openCluster(
   const { config, paths } = options;
   void thread.failed.then(onFatal);
   metrics.include(() => thread.metrics());
+  const returning = await maybeResumeReturn({ ...components, paths });
   const mesh = await thread.startMesh({
-    identity: paths.identity,
+    identity: returning?.identity ?? paths.identity,
     listen: meshListenAddresses(config),
     announce: meshAddresses(config),
     addressBook: paths.addresses,
@@ -94,6 +97,7 @@ export async function openCluster(
         ? undefined
         : (ofFamily(config.advertiseAddress, 'IPv4') ?? config.advertiseAddress[0]),
   });
+  await returning?.complete((token) => joinCluster(mesh, token, undefined, components, options));
   const cluster = await resolveMembership(mesh, components, options);
   const directory = logDirectory(paths, cluster);
   const privateKey = await readExchangeKey(paths.identity);
@@ -112,7 +116,8 @@ export async function openCluster(
   }
   const supersession = new Supersession();
   const onRefused = refusalHandler(supersession, components, paths);
-  const introduce = () => mesh.introduce(memberFacts(state, cluster), onRefused);
+  const introduce = () =>
+    mesh.introduce(memberFacts(state, cluster, returnOffers(state, mesh, keyring)), onRefused);
   introduce();
   mesh.admit(admissionOf(cluster.members, mesh.self, config.peers));
   const consensus = await thread.startConsensus(mesh, state, {
@@ -197,7 +202,8 @@ function refusalHandler(
   { root, machine }: DataPaths,
 ): (by: string, refusal: Refusal) => void {
   return (by, refusal) => {
-    if (refusal.kind === 'superseded') return supersession.recordSuccessor(refusal.detail);
+    const { kind, detail, offer } = refusal;
+    if (kind === 'superseded') return supersession.recordSuccessor(detail, offer);
     // Delete the machine's record of the wrong identity: otherwise its own directory would be
     // refused at the next start.
     const forgotten = clearMachineRecord(machine).catch(() => {});

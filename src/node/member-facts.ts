@@ -6,6 +6,7 @@
 
 import type { ClusterFile } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
+import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
 import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
 import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
 import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
@@ -18,9 +19,13 @@ const ZONES_PAUSE_MS = 500;
 
 /**
  * Returns the facts by which hello messages are checked. Before the state is restored the copy in
- * `cluster` is used.
+ * `cluster` is used. `offers` are those for former members that may return, by peer id.
  */
-export function memberFacts(state: StoreReader, cluster: ClusterFile): MemberFacts {
+export function memberFacts(
+  state: StoreReader,
+  cluster: ClusterFile,
+  offers: ReadonlyMap<string, string>,
+): MemberFacts {
   const members = new Map(
     [...cluster.members, ...readMembers(state)].map(({ peer, start, incarnation }) => [
       peer,
@@ -33,10 +38,11 @@ export function memberFacts(state: StoreReader, cluster: ClusterFile): MemberFac
   return {
     start: cluster.starts ?? 0,
     starts: [...members],
-    nonMembers: records.map(({ object }) => [
-      (object as SupersededRecord).peer,
-      { kind: 'superseded', detail },
-    ]),
+    nonMembers: records.map(({ object }) => {
+      const { peer } = object as SupersededRecord;
+      const offer = offers.get(peer);
+      return [peer, { kind: 'superseded', detail, ...(offer && { offer }) }];
+    }),
   };
 }
 
@@ -67,6 +73,7 @@ export function followMemberFacts(
   const watches = [
     state.watch(MEMBERS_PREFIX, undefined, onMembers),
     state.watch(SUPERSEDED_PREFIX, undefined, tell.facts),
+    state.watch(JOIN_TOKENS_PREFIX, undefined, tell.facts),
     state.watch(resourcePrefix('', 'nodes'), undefined, tellZonesSoon),
   ];
   onMembers();

@@ -23,8 +23,10 @@ import { memberOfNode } from '../membership/members.ts';
 import { answers, removeNode } from '../membership/removal.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
 import { serveJoin } from '../mesh/join.ts';
+import { dismissLostWrites } from '../recovery/returning/findings.ts';
 import { SecretsAtRest } from '../rotation/secrets-at-rest.ts';
 import type { Gateway } from '../workers/replica/gateway.ts';
+import { startAfterRecovery } from './after-recovery.ts';
 import { agentOptions } from './agents/agent-options.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
@@ -119,6 +121,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   });
   serveWorkerRequests(context, { gateway, api }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
+  await startAfterRecovery(context, client);
   const controlled = { actors, secrets, rotation, images, client, diagnostics };
   await serveControlSocket(context, controlled, health);
   return { pods, addresses };
@@ -213,7 +216,11 @@ async function serveControlSocket(
   });
   const control = await serveControl(
     paths.socket,
-    { ...routes, ...parts.diagnostics.controlRoutes },
+    {
+      ...routes,
+      ...parts.diagnostics.controlRoutes,
+      'DELETE /lost-writes': async () => ({ dismissed: await dismissLostWrites(core.store) }),
+    },
     log,
   );
   stops.add('control socket', () => control.close());

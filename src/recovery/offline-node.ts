@@ -4,6 +4,7 @@
  */
 
 import { readFile } from 'node:fs/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   identityOfLog,
   inspectStorage,
@@ -48,8 +49,8 @@ export type OfflineNode = {
   readonly faults: readonly IdentityFault[];
 };
 
-/** Entries applied at a time. */
-const PAGE_ENTRIES = 1000;
+/** Entries applied in one turn of the event loop: a node that has returned reads its former log. */
+const PAGE_ENTRIES = 100;
 
 /**
  * Reads the node in data directory `root`. Rejects with config-invalid when `root` is no data
@@ -111,6 +112,7 @@ export async function rebuildState(
     if (page.length < PAGE_ENTRIES) continue;
     machine.apply(page);
     page = [];
+    await nextTurn();
   }
   machine.apply(page);
   return state;

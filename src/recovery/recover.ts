@@ -9,7 +9,8 @@
  * there are any.
  *
  * The old group is fenced off: the new one has another cluster id and no other member, and keeps
- * the ids of the former ones, so that a returning one gets the reason of its refusal and ends.
+ * the ids of the former ones, so that a returning one gets the reason of its refusal and ends. The other
+ * of two machines is offered to return instead (returning/README.md).
  */
 
 import { randomUUID } from 'node:crypto';
@@ -31,11 +32,12 @@ import { SkeinError } from '../lib/errors.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
 import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/members.ts';
+import { offerReturn, readReturnTokens, withdrawOffer } from '../membership/return-offer.ts';
 import { currentCidrs } from '../membership/second-family.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
-import { clearAttempt, edit, REVISION_JUMP, writeGroup } from './group-files.ts';
+import { clearAttempt, edit, REVISION_JUMP, replacedDirectory, writeGroup } from './group-files.ts';
 import {
   type LogStanding,
   type OfflineNode,
@@ -54,6 +56,8 @@ export type RecoveryPlan = {
   readonly objects: number;
   /** Members that the new cluster will not include. */
   readonly others: readonly (MemberRecord & { readonly votes: boolean })[];
+  /** The node that may return by itself: the only other member, if there was no witness. */
+  readonly partner?: string;
 };
 
 export type Recovered = {
@@ -71,6 +75,8 @@ export type RecoverOptions = {
   readonly onStep?: (step: RecoveryStep) => void;
   /** For the name of the directory with the replaced files. */
   readonly nowMs: number;
+  /** True: no former member may return by itself. Default false. */
+  readonly isFinal?: boolean;
 };
 
 type Survivor = OfflineNode & {
@@ -78,6 +84,8 @@ type Survivor = OfflineNode & {
   readonly standing: LogStanding;
   /** All current and former members of the group. */
   readonly former: readonly string[];
+  /** The current ones. */
+  readonly group: readonly string[];
 };
 
 const ANSWER_MS = 1500;
@@ -101,7 +109,7 @@ export async function planRecovery(root: string): Promise<RecoveryPlan> {
  * the node runs, with data-damaged when its log is corrupt.
  */
 export async function recoverNode(root: string, options: RecoverOptions): Promise<Recovered> {
-  const { onStep = () => {}, nowMs } = options;
+  const { onStep = () => {}, nowMs, isFinal = false } = options;
   await access(root).catch(() => {
     throw new SkeinError('config-invalid', `${root} is no data directory of a node`);
   });
@@ -114,7 +122,11 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
     const clusterId = randomUUID();
     const state = await rebuildState(survivor.storage, 'end', survivor.keyring);
     const start = { index: standing.lastIndex, term: Math.max(standing.term, standing.lastTerm) };
-    const position = edit(state, start, supersedeMembers(state, cluster, clusterId), clusterId);
+    const operations = [
+      ...supersedeMembers(state, cluster, clusterId),
+      ...(isFinal ? withdrawOffers(state) : offerToPartner(survivor, state)),
+    ];
+    const position = edit(state, start, operations, clusterId);
     state.skipTo((state.revision() + REVISION_JUMP) as Revision);
     onStep('write');
     const log = await writeGroup(root, {
@@ -168,11 +180,14 @@ async function readSurvivor(root: string): Promise<Survivor> {
     return refuse(storage.directory, 'this node has not received the state of the cluster yet');
   }
   const conf = newestConfState(storage.state);
-  const former = conf ? [...membersOf(conf), ...(conf.removed ?? [])] : [];
-  return { ...node, cluster, standing: standingOf(storage.state), former };
+  const group = conf ? [...membersOf(conf)] : [];
+  const former = [...group, ...(conf?.removed ?? [])];
+  return { ...node, cluster, standing: standingOf(storage.state), former, group };
 }
 
-function planOf({ cluster, standing }: Survivor, state: StoreState): RecoveryPlan {
+function planOf(survivor: Survivor, state: StoreState): RecoveryPlan {
+  const { cluster, standing } = survivor;
+  const partner = partnerOf(survivor, state)?.node;
   return {
     node: cluster.node,
     peer: cluster.peer,
@@ -184,8 +199,32 @@ function planOf({ cluster, standing }: Survivor, state: StoreState): RecoveryPla
       ...member,
       votes: standing.voters.includes(member.peer),
     })),
+    ...(partner && { partner }),
   };
 }
+
+/** The other of exactly two. One whose removal has begun has its record still, but left the group. */
+function partnerOf({ cluster, group }: Survivor, state: StoreState): MemberRecord | undefined {
+  const [other, third] = othersOf(state, cluster);
+  if (other === undefined || third !== undefined) return undefined;
+  const isPair = group.length === 2 && group.includes(cluster.peer) && group.includes(other.peer);
+  return isPair ? other : undefined;
+}
+
+function offerToPartner(survivor: Survivor, state: StoreState): Operation[] {
+  const partner = partnerOf(survivor, state);
+  if (partner === undefined) return [];
+  const { lastIndex: index, lastTerm: term, uncertain } = survivor.standing;
+  const revision = state.revision();
+  // An entry raises the revision by one at most.
+  const committedRevision = Math.max(0, revision - uncertain);
+  const { clusterId } = survivor.cluster;
+  return [offerReturn(partner, { clusterId, index, term, revision, committedRevision })];
+}
+
+/** Those of an earlier recovery. */
+const withdrawOffers = (state: StoreState): Operation[] =>
+  readReturnTokens(state).map(({ former }) => withdrawOffer(former.node));
 
 /** Returns the members in the state; if there are none yet, those in the cluster file. */
 function othersOf(state: StoreState, cluster: ClusterFile): readonly MemberRecord[] {
@@ -233,8 +272,7 @@ async function checkWritten(root: string, file: ClusterFile, state: StoreState):
 
 /** Creates the directory for the replaced files, with the former cluster.json in it. */
 async function keepClusterFile(root: string, file: ClusterFile, nowMs: number): Promise<string> {
-  const stamp = new Date(nowMs).toISOString().replaceAll(/[:.]/g, '-');
-  const kept = `${root}/replaced-${stamp}`;
+  const kept = replacedDirectory(root, nowMs);
   await mkdir(kept, { mode: 0o700 });
   await writeFile(`${kept}/cluster.json`, `${JSON.stringify(file, null, 2)}\n`, {
     mode: 0o600,

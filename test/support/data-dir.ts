@@ -38,6 +38,8 @@ export type NodeFilesOptions = {
   readonly uncertain?: number;
   /** Further operations, in a separate entry before the config maps. */
   readonly operations?: readonly Operation[];
+  /** Default 3. */
+  readonly members?: 2 | 3;
   /** Default 64 KiB. */
   readonly segmentBytes?: number;
 };
@@ -62,7 +64,8 @@ export async function nodeFiles(t: Test, options: NodeFilesOptions = {}): Promis
   const root = await scratch(t);
   const paths = dataPaths(root);
   const { id: peer } = await loadIdentity(paths.identity);
-  const members = [peer, 'peer2', 'peer3'].map((id, n) => memberRecord(id, `node${n + 1}`));
+  const peers = [peer, 'peer2', 'peer3'].slice(0, options.members);
+  const members = peers.map((id, n) => memberRecord(id, `node${n + 1}`));
   const cluster: ClusterFile = {
     clusterId: CLUSTER_ID,
     clusterCidr: '10.244.0.0/16',
@@ -85,7 +88,7 @@ export async function nodeFiles(t: Test, options: NodeFilesOptions = {}): Promis
     segmentBytes,
   });
   await storage.open();
-  const confState = bootstrapConfState([peer, 'peer2', 'peer3']);
+  const confState = bootstrapConfState(peers);
   const meta = { index: asIndex(1), term: asTerm(1), confState };
   await bootstrapGroup(storage, new StoreState().snapshot(), meta);
   const enrol = members.flatMap((member) => [

@@ -22,6 +22,7 @@ import {
   readMemberList,
   readMembers,
 } from '../members.ts';
+import { isReturnToken, returnTokenId } from '../return-offer.ts';
 import { currentCidrs } from '../second-family.ts';
 import { readWorkers, type WorkerRecord, workerOfNode } from '../worker-records.ts';
 import { putWorker } from '../workers.ts';
@@ -80,12 +81,17 @@ export async function acceptJoin(
     const text = `"${record.node}" is no valid node name: ${NODE_NAME_RULE}`;
     throw new SkeinError('not-admitted', text);
   }
+  const isReturn = isReturnToken(tokenId);
+  if (isReturn && tokenId !== returnTokenId(record.node)) {
+    throw new SkeinError('not-admitted', `the token ${tokenId} does not admit "${record.node}"`);
+  }
   refuseOtherVersion(consensus.levels().level, request as Partial<JoinRequest>);
   if (!trusted) await refuseUsedName(components, record);
   const put = () => putNode(components, { ...record, trusted }, tokenId);
   const first = await put();
   if (first.kind === 'name-taken') {
     if (!trusted) throw cannotReplace(record.node);
+    if (isReturn) throw nameTaken(first.by, 'which joined after the recovery');
     await replace(components, first.by, record, (request as Partial<JoinRequest>).former);
     const second = await put();
     if (second.kind === 'name-taken') throw nameTaken(second.by, 'somebody else took it meanwhile');
@@ -131,8 +137,11 @@ async function putNode(
     refuseSecondName(store, record, trusted);
     const worker = workerOfNode(store, record.node);
     const isWorker = worker?.peer === record.peer;
+    // A replica that returns after a recovery stays one: it needs the store to find its lost writes.
     const hasRoom =
-      consensus.levels().level < WORKERS_LEVEL || store.count(MEMBERS_PREFIX) < replicasMax;
+      isReturnToken(tokenId) ||
+      consensus.levels().level < WORKERS_LEVEL ||
+      store.count(MEMBERS_PREFIX) < replicasMax;
     // Two joins of one identity must not both succeed, under two names.
     const joinKey = workerJoinKey(record.peer);
     const ofPeer = [joinKey, memberKey(record.peer)];

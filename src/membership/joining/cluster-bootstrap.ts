@@ -122,7 +122,8 @@ async function createCluster(
   };
 }
 
-async function joinCluster(
+/** Asks for this node's membership with `token`. A worker's is written, and rejects with role-changed. */
+export async function joinCluster(
   mesh: JoinableMesh,
   token: string,
   machine: MachineRecord | undefined,

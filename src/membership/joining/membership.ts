@@ -15,10 +15,11 @@ import {
   type DataPaths,
   writeClusterFile,
 } from '../../data-directory/data-dir.ts';
+import { writeReturnFile } from '../../data-directory/return-file.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { messageOf, type SkeinError } from '../../lib/errors.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
@@ -26,11 +27,16 @@ import type { NodeConfig } from '../../settings/settings.ts';
 import type { Store } from '../../store/types.ts';
 import { admissionOf, followMembers, type MemberList, putMember } from '../members.ts';
 import { REMOVED_METHOD, removedError } from '../removal.ts';
+import { parseOffer } from '../return-offer.ts';
 import { currentCidrs, followCidrs } from '../second-family.ts';
 import { parseMemberList } from './join-grant.ts';
 import { ownRecord } from './own-record.ts';
-import type { Supersession } from './superseded.ts';
-import { acceptsSuperseded, supersededError } from './superseded.ts';
+import {
+  decideSuperseded,
+  type Succession,
+  type Supersession,
+  supersededError,
+} from './superseded.ts';
 
 export type MembershipComponents = {
   readonly core: {
@@ -108,7 +114,7 @@ class Membership {
       return {};
     });
     const startMs = components.clock.monotonicMs();
-    core.supersession.follow((by) => this.#onSuperseded(by, startMs));
+    core.supersession.follow((succession) => this.#onSuperseded(succession, startMs));
     void this.#announce(0);
   }
 
@@ -193,11 +199,16 @@ class Membership {
     }
   }
 
-  #onSuperseded(by: string, startMs: number): void {
+  #onSuperseded({ clusterId: by, offer }: Succession, startMs: number): void {
     if (this.#supersededBy === by || this.#stopping.signal.aborted) return;
     const { core, clock, log, paths, onFatal } = this.#components;
-    const hasLeader = core.consensus.status().leader !== undefined;
-    if (!acceptsSuperseded({ hasLeader, upMs: clock.monotonicMs() - startMs })) {
+    const decision = decideSuperseded({
+      hasLeader: core.consensus.status().leader !== undefined,
+      upMs: clock.monotonicMs() - startMs,
+      members: core.mesh.peers().length + 1,
+      isOffered: parseOffer(offer)?.fork.clusterId === this.#file.clusterId,
+    });
+    if (decision === 'ignore') {
       if (this.#disobeyed === by) return;
       this.#disobeyed = by;
       const text =
@@ -206,8 +217,24 @@ class Membership {
       return;
     }
     this.#supersededBy = by;
+    if (decision === 'return' && offer !== undefined) {
+      this.#acceptOffer(by, offer);
+      return;
+    }
     this.#write({ ...this.#file, supersededBy: by });
     void this.#writing.then(() => onFatal(supersededError(by, paths.root)));
+  }
+
+  /** The next start joins the recovered cluster; see src/recovery/returning/. */
+  #acceptOffer(clusterId: string, offer: string): void {
+    const { clock, log, paths, onFatal } = this.#components;
+    const text =
+      'the other machine was recovered; this node returns to it, and its containers go on';
+    log.warn({ cluster: clusterId }, text);
+    const file = { clusterId, offer, peer: this.#file.peer, atMs: clock.nowMs() };
+    this.#writing = this.#writing
+      .then(() => writeReturnFile(paths.root, file))
+      .then(() => onFatal(new SkeinError('role-changed', text)), onFatal);
   }
 
   #endAsRemoved(): void {

@@ -25,35 +25,45 @@ export const supersededKey = (peer: string): string => internalKey(AREA, peer);
 /** How long after its start a member counts as returning, not as working in a cluster. */
 const RETURNING_AFTER_START_MS = 15_000;
 
+/** A survivor's report that it continued as cluster `clusterId`, without this node. */
+export type Succession = { readonly clusterId: string; readonly offer?: string | undefined };
+
 /**
- * Decides whether a member stops when a recovered cluster reports it as superseded. A returning one
- * does, before it can form a majority with other former members. One that has been working under a
- * leader does not: then the majority was never lost, only the recovered node, which must not stop a
- * working cluster.
+ * Decides what a member does when a recovered cluster reports it as superseded. A returning one stops,
+ * before it can form a majority with other former members. One that has been working under a leader
+ * does not: then the majority was never lost, only the recovered node, which must not stop a working
+ * cluster. But the sole voter of two machines is always its own leader: the operator has chosen the
+ * other one, and with an offer it follows that choice.
  */
-export function acceptsSuperseded(facts: {
+export function decideSuperseded(facts: {
   readonly hasLeader: boolean;
   readonly upMs: number;
-}): boolean {
-  return !facts.hasLeader || facts.upMs < RETURNING_AFTER_START_MS;
+  /** The number of members that this one knows, with itself and with witnesses. */
+  readonly members: number;
+  /** True if it is offered to return from the cluster that it is in. */
+  readonly isOffered: boolean;
+}): 'return' | 'stop' | 'ignore' {
+  const isWorking = facts.hasLeader && facts.upMs >= RETURNING_AFTER_START_MS;
+  if (facts.isOffered && (!isWorking || facts.members <= 2)) return 'return';
+  return isWorking ? 'ignore' : 'stop';
 }
 
 /**
  * Distributes the reports of recovered survivors to listeners; earlier ones are kept for the first.
  */
 export class Supersession {
-  #successor: string | undefined;
-  #listener: ((clusterId: string) => void) | undefined;
+  #succession: Succession | undefined;
+  #listener: ((succession: Succession) => void) | undefined;
 
   /** A survivor continued as cluster `clusterId`, without this node. */
-  recordSuccessor(clusterId: string): void {
-    this.#successor = clusterId;
-    this.#listener?.(clusterId);
+  recordSuccessor(clusterId: string, offer?: string): void {
+    this.#succession = { clusterId, offer };
+    this.#listener?.(this.#succession);
   }
 
-  follow(listener: (clusterId: string) => void): void {
+  follow(listener: (succession: Succession) => void): void {
     this.#listener = listener;
-    if (this.#successor !== undefined) listener(this.#successor);
+    if (this.#succession !== undefined) listener(this.#succession);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
 import type { HealthCheck } from '../../api/http/health.ts';
+import { returnFindings } from '../../recovery/returning/findings.ts';
 import type { ClusterCore } from '../cluster-core.ts';
 import { agentFindings, type HealthSources, readinessOf } from './agent-health.ts';
 import type { NodeHealth } from './status-parts.ts';
@@ -31,6 +32,7 @@ export class NodeHealthChecks {
       { check: 'space', why: quota.problem() },
       { check: 'disk', why: freeSpace.problem() ?? votersFreeSpace.problem() },
       ...agentFindings(this.#core, this.#sources),
+      ...returnFindings(this.#core.store),
     ];
   }
 

@@ -8,6 +8,7 @@ import {
   type MemberRecord,
   readClusterFile,
 } from '../../../src/data-directory/data-dir.ts';
+import { readReturnFile } from '../../../src/data-directory/return-file.ts';
 import { Keyring } from '../../../src/encryption/keyring.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -69,6 +70,7 @@ async function world(t: Test, options: WorldOptions = {}) {
   const mesh = {
     self: 'p1',
     addresses: () => OWN.addresses,
+    peers: () => readMembers(store).filter(({ peer }) => peer !== 'p1'),
     admit: (members: ReadonlyMap<string, readonly string[]>) =>
       admitted.push([...members].map(([peer, hints]) => `${peer} at ${hints}`).join('; ')),
     serve: (method: string, handler: RequestHandler) => handlers.set(method, handler),
@@ -160,6 +162,38 @@ t.test('membership: a working cluster is not stopped by a former member', async 
   leading.leader = undefined;
   supersession.recordSuccessor('new-cluster');
   await until(() => failed.length > 0, 'it to fail, without a leader');
+});
+
+const offerFrom = (clusterId: string): string =>
+  JSON.stringify({
+    token: 't',
+    fork: { clusterId, index: 1, term: 1, revision: 1, committedRevision: 1 },
+  });
+
+t.test('membership: the working voter of two machines accepts an offer to return', async (t) => {
+  const { supersession, failed, paths, leading, clock } = await world(t);
+  leading.leader = 'p1';
+  await clock.advance(20_000);
+  supersession.recordSuccessor('new-cluster', offerFrom('c'));
+  await until(() => failed.length > 0, 'its restart');
+  t.match(failed, [{ code: 'role-changed' }]);
+  t.match(await readReturnFile(paths.root), { clusterId: 'new-cluster', peer: 'p1' });
+});
+
+t.test('membership: no offer stops a working cluster that has grown, or is another', async (t) => {
+  const third = { ...OTHER, peer: 'p3', node: 'node3' };
+  for (const [records, offer] of [
+    [[OWN, OTHER, third], offerFrom('c')],
+    [[OWN, OTHER], offerFrom('another')],
+    [[OWN, OTHER], '{"token":"t"}'],
+  ] as const) {
+    const { supersession, failed, paths, leading, clock, membership } = await world(t, { records });
+    leading.leader = 'p1';
+    await clock.advance(20_000);
+    supersession.recordSuccessor('new-cluster', offer);
+    await membership.stop();
+    t.strictSame([failed, await readReturnFile(paths.root)], [[], undefined]);
+  }
 });
 
 t.test('membership: before the first record is applied, no connection is closed', async (t) => {

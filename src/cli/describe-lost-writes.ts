@@ -1,0 +1,76 @@
+/** Output of `skein lost-writes`: a table, or manifests for kubectl. Pure. */
+
+import { stringify } from 'yaml';
+import { atOnce } from '../lib/event-loop/time-budget.ts';
+import { stringifyJsonInSteps } from '../lib/exact-json.ts';
+import type { KeptWrite, KeptWrites } from '../recovery/returning/lost-writes-file.ts';
+import { escapeControls } from './describe-why.ts';
+import { formatTable } from './output.ts';
+
+const IN_CLUSTER = {
+  absent: 'absent',
+  unchanged: 'as before the recovery',
+  changed: 'written since the recovery',
+} as const;
+/** Other objects need these to exist. */
+const FIRST = ['namespaces', 'customresourcedefinitions.apiextensions.k8s.io'];
+const SET_BY_SERVER = [
+  ...['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields'],
+  'ownerReferences',
+];
+
+/** One table for each file; routine writes are only counted, unless `all`. */
+export function describeKeptWrites(files: readonly KeptWrites[], all: boolean): string {
+  if (files.length === 0) return 'this machine has no file of lost writes';
+  const describe = ({ file, writes }: KeptWrites): string[] => {
+    const rows = writes
+      .filter(({ routine }) => all || !routine)
+      .map(({ resource, namespace, name, change, inCluster }) => [
+        ...[resource, namespace, escapeControls(name)],
+        ...[change, IN_CLUSTER[inCluster]],
+      ]);
+    const hidden = writes.length - rows.length;
+    const header = ['RESOURCE', 'NAMESPACE', 'NAME', 'WRITE', 'IN THE CLUSTER AT THE RETURN'];
+    return [
+      file,
+      ...(rows.length > 0 ? [formatTable(header, rows)] : []),
+      ...(hidden > 0
+        ? [`routine writes (events, statuses, objects of controllers): ${hidden}; --all lists them`]
+        : []),
+    ];
+  };
+  return files.map((file) => describe(file).join('\n')).join('\n\n');
+}
+
+/** One line, in which integers of 64 bits are exact. */
+export function toJson(writes: readonly KeptWrite[]): string {
+  const shown = writes.map(({ encrypted: _, ...write }) => write);
+  return `${atOnce(stringifyJsonInSteps({ writes: shown }))}\n`;
+}
+
+/** Returns YAML documents for `kubectl apply`, and a remark on each write that has none. */
+export function manifestsOf(writes: readonly KeptWrite[]): { yaml: string; remarks: string[] } {
+  const documents: string[] = [];
+  const remarks: string[] = [];
+  const rank = ({ resource }: KeptWrite) => (FIRST.includes(resource) ? 0 : 1);
+  for (const write of writes.toSorted((one, other) => rank(one) - rank(other))) {
+    const { resource, namespace, name, change, object } = write;
+    const named = escapeControls(`${resource} ${name}${namespace ? ` -n ${namespace}` : ''}`);
+    if (resource.endsWith('.skein')) {
+      remarks.push(`${named} is a record of Skein; repeat the skein command that wrote it`);
+    } else if (change === 'deleted') {
+      remarks.push(`${named} was deleted; to repeat that: kubectl delete ${named}`);
+    } else if (object === undefined) {
+      remarks.push(`${named} is left out; --show-secrets prints it`);
+    } else {
+      const { status: _, ...rest } = object;
+      const kept = Object.entries(rest.metadata ?? {}).filter(
+        ([key]) => !SET_BY_SERVER.includes(key),
+      );
+      // kubectl reads YAML 1.1, in which an unquoted `no` is a boolean.
+      const manifest = { ...rest, metadata: Object.fromEntries(kept) };
+      documents.push(`---\n${stringify(manifest, { version: '1.1', lineWidth: 0 })}`);
+    }
+  }
+  return { yaml: documents.join(''), remarks };
+}

@@ -1,0 +1,92 @@
+/** After a return: compares the former log with the cluster's state, and keeps and names the rest. */
+
+import { readFile } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import type { Keyring } from '../../encryption/keyring.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
+import { runYielding } from '../../lib/event-loop/time-budget.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { removePrivateFile } from '../../lib/private-file.ts';
+import { putRecord } from '../../membership/members.ts';
+import type { Fork } from '../../membership/return-offer.ts';
+import type { Store } from '../../store/types.ts';
+import { readOfflineNode, rebuildState } from '../offline-node.ts';
+import { describeLostWrites, FORK_FILE, type LostWritesRecord, lostWritesKey } from './findings.ts';
+import { commonRevision, findLostWrites } from './lost-writes.ts';
+import { nameOf, writeLostWrites } from './lost-writes-file.ts';
+
+export type KeepComponents = {
+  readonly store: Store;
+  readonly keyring: Keyring;
+  /** True for the keys that the cluster encrypts at rest. */
+  readonly encrypts: (key: string) => boolean;
+  /** Records an Event of this Node; never rejects. */
+  readonly event: (type: 'Normal' | 'Warning', reason: string, message: string) => Promise<void>;
+  readonly clock: Clock;
+  readonly log: Logger;
+};
+
+const NAMES_SHOWN_MAX = 5;
+
+/**
+ * Does so for the former files of `node` in the directory `kept`. Rejects without a quorum, or when the
+ * file cannot be written; it can be repeated then.
+ */
+export async function keepLostWrites(
+  components: KeepComponents,
+  node: string,
+  kept: string,
+): Promise<void> {
+  const { store, event, log } = components;
+  await store.readBarrier();
+  const stamp = basename(kept).replace('replaced-', '');
+  const path = `${dirname(kept)}/lost-writes-${stamp}.jsonl`;
+  const { routine, ...found } = await compare(components, kept, path).catch((error: unknown) => {
+    if (!hasCode(error, 'data-damaged', 'key-missing', 'version-unsupported')) throw error;
+    return { path: kept, count: 0, names: [], routine: 0, error: messageOf(error) };
+  });
+  const record: LostWritesRecord = { node, ...found };
+  if (record.count > 0 || record.error !== undefined) {
+    const text = describeLostWrites(record);
+    log.warn({ kept, routine }, text);
+    const operations = [putRecord(lostWritesKey(`${node}.${stamp}`), record)];
+    await store.transact({ checks: [], operations });
+    await event('Warning', 'LostWrites', text);
+  } else {
+    const but = routine > 0 ? ` but ${routine} routine ones, kept in ${path}` : '';
+    const text = `${node} returned after a recovery, with no writes that the cluster lacks${but}`;
+    log.info({ kept }, text);
+    await event('Normal', 'Returned', text);
+  }
+  await removePrivateFile(`${kept}/${FORK_FILE}`);
+}
+
+async function compare(
+  { store, keyring, encrypts, clock }: KeepComponents,
+  kept: string,
+  path: string,
+): Promise<Omit<LostWritesRecord, 'node'> & { readonly routine: number }> {
+  const fork = JSON.parse(await readFile(`${kept}/${FORK_FILE}`, 'utf8')) as Fork;
+  const { storage, keyring: formerKeys } = await readOfflineNode(kept);
+  if (storage.state === undefined) {
+    const damage = storage.findings.find(({ kind }) => kind === 'damaged');
+    throw new SkeinError('data-damaged', damage?.what ?? 'it cannot be read');
+  }
+  const { snapshot, entries } = storage.state;
+  const common = commonRevision(fork, [...(snapshot ? [snapshot] : []), ...entries]);
+  const former = await rebuildState(storage, 'end', formerKeys);
+  const steps = findLostWrites({ former, current: store }, { common, fork });
+  const writes = await runYielding(steps, clock);
+  const wasEncrypted = (key: string) => former.encryption.inForce?.encrypts(key) ?? false;
+  if (writes.length > 0) {
+    const either = (key: string) => encrypts(key) || wasEncrypted(key);
+    await writeLostWrites(path, writes, { keyring, encrypts: either });
+  }
+  const named = writes.filter(({ routine }) => !routine);
+  const names = named.slice(0, NAMES_SHOWN_MAX).map(({ key, change }) => {
+    const { resource, namespace, name } = nameOf(key);
+    return `${resource} ${namespace === undefined ? '' : `${namespace}/`}${name} ${change}`;
+  });
+  return { path, count: named.length, names, routine: writes.length - named.length };
+}

@@ -1,0 +1,129 @@
+/** Decides which writes only the former member had, from its last state and the cluster's. Pure. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
+import type { Fork } from '../../membership/return-offer.ts';
+import { INTERNAL_PREFIX, resourcePrefixOf } from '../../store/keys.ts';
+import type { StoredObject, StoreReader } from '../../store/types.ts';
+
+export type LostWrite = {
+  readonly key: string;
+  readonly change: 'created' | 'changed' | 'deleted';
+  /** The object in the recovered cluster, compared with the time of the recovery. */
+  readonly inCluster: 'absent' | 'unchanged' | 'changed';
+  /** True for what the cluster makes again by itself: events, statuses, pods of controllers. */
+  readonly routine: boolean;
+  /** The former member's version; for a deletion, the cluster's. */
+  readonly object: StoredObject;
+};
+
+/** The fields that decide; an internal record has none of them. */
+export type Manifest = {
+  readonly kind?: string;
+  readonly metadata?: {
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly annotations?: Readonly<Record<string, string>>;
+    readonly finalizers?: readonly string[];
+    readonly ownerReferences?: readonly { readonly controller?: boolean }[];
+    readonly deletionTimestamp?: string;
+  };
+  readonly status?: unknown;
+};
+
+type State = Pick<StoreReader, 'get' | 'view'>;
+type Position = { readonly index: number; readonly term: number };
+
+const ROUTINE_RESOURCES = [
+  '/core/events/',
+  '/coordination.k8s.io/leases/',
+  '/networking.k8s.io/ipaddresses/',
+];
+/** Made in every namespace, or for the API itself. */
+const ROUTINE_KEYS =
+  /^\/core\/(configmaps\/[^/]+\/kube-root-ca\.crt|serviceaccounts\/[^/]+\/default)$|\/endpoint(slice)?s\/default\/kubernetes$/;
+/** The internal records that an operator's command writes. */
+const OPERATOR_AREAS = /^\/skein\/(api|key-rotation|network|sealing|token-keys|workers)\//;
+const CONTROLLER_LABEL = 'endpoints.kubernetes.io/managed-by';
+const AUTOMATIC_NAME = /^(node\.kubernetes\.io|skein\.io)\//;
+
+/**
+ * Returns a revision up to which both histories are certainly equal. `log` has the positions of the
+ * former member's snapshot and of its entries, in order.
+ */
+export function commonRevision(fork: Fork, log: readonly Position[]): number {
+  // By log matching (Raft 5.3), two logs with the same last term differ in length only.
+  const isPrefix = log.at(-1)?.term === fork.term;
+  const hasFork = log.some(({ index, term }) => term === fork.term && index >= fork.index);
+  return isPrefix || hasFork ? fork.revision : fork.committedRevision;
+}
+
+/** Returns the writes of `former` after revision `common` that `current` lacks. */
+export function* findLostWrites(
+  states: { readonly former: State; readonly current: State },
+  { common, fork }: { readonly common: number; readonly fork: Pick<Fork, 'revision'> },
+): Steps<LostWrite[]> {
+  const { former, current } = states;
+  const old = former.view('/');
+  if (old.revision <= common) return [];
+  const lost: LostWrite[] = [];
+  const since = (object: StoredObject) =>
+    object.revision > fork.revision ? 'changed' : 'unchanged';
+  for (const object of old.values()) {
+    if (endsStep()) yield;
+    if (object.revision <= common) continue;
+    const { key } = object;
+    const now = current.get(key);
+    if (now?.bytes.equals(object.bytes)) continue;
+    const mine = object.glance() as Manifest;
+    const isDeleting = mine.metadata?.deletionTimestamp !== undefined;
+    if (isDeleting && now === undefined) continue;
+    const isNew = object.createRevision > common;
+    const isAlike = now !== undefined && saysTheSame(mine, now.glance() as Manifest);
+    lost.push({
+      key,
+      change: isDeleting ? 'deleted' : isNew ? 'created' : 'changed',
+      inCluster: now === undefined ? 'absent' : since(now),
+      routine: isAlike || isRoutine(key, mine),
+      object,
+    });
+    yield;
+  }
+  const known = Math.min(fork.revision, old.revision);
+  for (const object of current.view('/').values()) {
+    if (endsStep()) yield;
+    const { key, createRevision } = object;
+    if (createRevision > known || former.get(key) !== undefined) continue;
+    const routine = isRoutine(key, object.glance() as Manifest);
+    lost.push({ key, change: 'deleted', inCluster: since(object), routine, object });
+    yield;
+  }
+  return lost;
+}
+
+function isRoutine(key: string, { metadata }: Manifest): boolean {
+  if (key.startsWith(INTERNAL_PREFIX)) return !OPERATOR_AREAS.test(key);
+  if (ROUTINE_RESOURCES.includes(resourcePrefixOf(key)) || ROUTINE_KEYS.test(key)) return true;
+  const hasController = metadata?.ownerReferences?.some(({ controller }) => controller) ?? false;
+  return hasController || metadata?.labels?.[CONTROLLER_LABEL] !== undefined;
+}
+
+const saysTheSame = (one: Manifest, other: Manifest): boolean =>
+  isDeepStrictEqual(essenceOf(one), essenceOf(other));
+
+/** An object without what the cluster writes into it. */
+function essenceOf(object: Manifest): object {
+  const { status: _, metadata, ...rest } = object;
+  const { labels, annotations = {}, finalizers, deletionTimestamp } = metadata ?? {};
+  const kept = { labels, finalizers, isDeleting: deletionTimestamp !== undefined };
+  if (object.kind !== 'Node') return { ...rest, ...kept, annotations };
+  // Each side has tainted the other's Node, and each agent annotates its own.
+  const { spec } = rest as { readonly spec?: { readonly taints?: readonly { key: string }[] } };
+  return {
+    ...kept,
+    ...spec,
+    taints: (spec?.taints ?? []).filter(({ key }) => !AUTOMATIC_NAME.test(key)),
+    annotations: Object.entries(annotations)
+      .filter(([name]) => !AUTOMATIC_NAME.test(name))
+      .sort(),
+  };
+}

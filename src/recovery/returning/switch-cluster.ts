@@ -1,0 +1,155 @@
+/** Moves the files of a node that has accepted an offer from its former cluster to the recovered one. */
+
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { basename } from 'node:path';
+import {
+  type ClusterFile,
+  type DataPaths,
+  dataPaths,
+  logDirectory,
+  readClusterFile,
+  writeClusterFile,
+} from '../../data-directory/data-dir.ts';
+import { clearMachineRecord } from '../../data-directory/machine-record.ts';
+import { type ReturnFile, returnFilePath } from '../../data-directory/return-file.ts';
+import { sleep } from '../../lib/async.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { removePrivateFile, syncDirectory, writePrivateFile } from '../../lib/private-file.ts';
+import { parseOffer, type ReturnOffer } from '../../membership/return-offer.ts';
+import { logName, replacedDirectory } from '../group-files.ts';
+import { FORK_FILE } from './findings.ts';
+
+/** The steps of a return, in order. */
+export type ReturnStep = 'join' | 'keep' | 'commit' | 'finish';
+
+export type ReturnComponents = {
+  readonly paths: DataPaths;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly signal: AbortSignal;
+  /** Called at the start of each step; an error ends the return there. Default: nothing. */
+  readonly onStep?: (step: ReturnStep) => void;
+};
+
+/** A return that has yet to join. */
+export type PendingReturn = {
+  /** The key file with which the mesh must start. */
+  readonly identity: string;
+  /**
+   * Joins by `join`, as often as the survivor does not answer, and makes the result this node's
+   * membership. Rejects with not-admitted and the remedy when it is refused, and with aborted.
+   */
+  complete(join: (token: string) => Promise<ClusterFile>): Promise<void>;
+};
+
+type Return = ReturnComponents & {
+  readonly file: ReturnFile;
+  readonly offer: ReturnOffer;
+  /** The directory for the former files. */
+  readonly kept: string;
+};
+
+const AGAIN_MS = 3000;
+
+const nextIdentity = ({ root }: DataPaths): string => `${root}/identity.next`;
+
+/**
+ * Continues the return that `file` records, from wherever it was interrupted. Undefined if no join is
+ * left to do. The caller holds the data directory's lock.
+ */
+export async function resumeReturn(
+  components: ReturnComponents,
+  file: ReturnFile,
+): Promise<PendingReturn | undefined> {
+  const { paths } = components;
+  const cluster = await readClusterFile(paths.cluster);
+  // The start reports a directory without it.
+  if (cluster === undefined) return undefined;
+  const offer = parseOffer(file.offer);
+  if (offer === undefined) {
+    const text = `${returnFilePath(paths.root)} holds no offer; delete it, and start the node again`;
+    throw new SkeinError('data-damaged', text);
+  }
+  const kept = replacedDirectory(paths.root, file.atMs);
+  const self: Return = { ...components, file, offer, kept };
+  if (cluster.peer !== file.peer) await finish(self);
+  else if (cluster.clusterId !== offer.fork.clusterId) await abandon(self);
+  else return { identity: nextIdentity(paths), complete: (join) => complete(self, cluster, join) };
+  return undefined;
+}
+
+async function complete(
+  self: Return,
+  former: ClusterFile,
+  join: (token: string) => Promise<ClusterFile>,
+): Promise<void> {
+  const { paths, kept, onStep } = self;
+  onStep?.('join');
+  const joined = await joinPatiently(self, join);
+  onStep?.('keep');
+  await mkdir(kept, { recursive: true, mode: 0o700 });
+  await writePrivateFile(dataPaths(kept).identity, await readFile(paths.identity));
+  await writeClusterFile(dataPaths(kept).cluster, former);
+  await syncDirectory(paths.root);
+  // With the record of the former identity the next start would be refused.
+  await clearMachineRecord(paths.machine);
+  onStep?.('commit');
+  const { localKey } = former;
+  const log = logName(joined.clusterId);
+  await writeClusterFile(paths.cluster, { ...joined, log, ...(localKey && { localKey }) });
+  await finish(self);
+}
+
+async function joinPatiently(
+  { paths: { root }, file, offer, clock, log, signal }: Return,
+  join: (token: string) => Promise<ClusterFile>,
+): Promise<ClusterFile> {
+  for (;;) {
+    try {
+      return await join(offer.token);
+    } catch (cause) {
+      if (!(cause instanceof SkeinError) || cause.code === 'aborted') throw cause;
+      if (!cause.retryable) {
+        throw new SkeinError(
+          'not-admitted',
+          `this node could not return to cluster ${file.clusterId}, which was recovered without it: ${messageOf(cause)}. Its data is unchanged, and the next start tries again; to give it up: skein reset --yes --keep-pods --data-dir ${root}, then skein join with a token of the recovered cluster`,
+          { cause },
+        );
+      }
+      const text =
+        'the recovered cluster does not answer, retrying; if it is lost too, stop this node and run skein recover';
+      log.warn({ error: messageOf(cause) }, text);
+      await sleep(AGAIN_MS, clock, signal);
+    }
+  }
+}
+
+/** Each of these steps can be repeated. */
+async function finish({ paths, kept, offer, onStep }: Return): Promise<void> {
+  onStep?.('finish');
+  await moveIfPresent(nextIdentity(paths), paths.identity);
+  const former = await readClusterFile(dataPaths(kept).cluster);
+  // Undefined if an operator has deleted the directory meanwhile.
+  if (former !== undefined) {
+    const log = logDirectory(paths, former);
+    await moveIfPresent(log, `${kept}/${basename(log)}`);
+    await writePrivateFile(`${kept}/${FORK_FILE}`, JSON.stringify(offer.fork));
+  }
+  await syncDirectory(paths.root);
+  await removePrivateFile(returnFilePath(paths.root));
+  await syncDirectory(paths.root);
+}
+
+/** This node was recovered itself before it had joined. `kept` holds copies only. */
+async function abandon({ paths, kept }: Return): Promise<void> {
+  await rm(kept, { recursive: true, force: true });
+  await removePrivateFile(nextIdentity(paths));
+  await removePrivateFile(returnFilePath(paths.root));
+}
+
+async function moveIfPresent(from: string, to: string): Promise<void> {
+  if (existsSync(from)) await rename(from, to);
+}

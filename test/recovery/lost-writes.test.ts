@@ -1,0 +1,156 @@
+import { readFile, stat } from 'node:fs/promises';
+import t from 'tap';
+import { parseAllDocuments } from 'yaml';
+import { describeKeptWrites, manifestsOf } from '../../src/cli/describe-lost-writes.ts';
+import { Keyring } from '../../src/encryption/keyring.ts';
+import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
+import { putRecord } from '../../src/membership/members.ts';
+import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
+import { commonRevision, findLostWrites } from '../../src/recovery/returning/lost-writes.ts';
+import { readLostWrites, writeLostWrites } from '../../src/recovery/returning/lost-writes-file.ts';
+import { StoreState } from '../../src/store/state.ts';
+import type { Operation, Revision } from '../../src/store/types.ts';
+import { nodeFiles } from '../support/data-dir.ts';
+
+const MAPS = '/core/configmaps/default/';
+const map = (name: string, value: string) =>
+  putRecord(`${MAPS}${name}`, { kind: 'ConfigMap', metadata: { name }, data: { value } });
+const remove = (name: string): Operation => ({ op: 'delete', key: `${MAPS}${name}` });
+
+type History = Partial<Record<'both' | 'received' | 'former' | 'current', Operation[]>>;
+
+/** `received`: writes that reached only the survivor before its recovery. */
+function lostAfter({ both = [], received = [], ...alone }: History) {
+  const [former, current] = [new StoreState(), new StoreState()];
+  for (const operation of [...both, ...(alone.former ?? [])]) former.mirror([operation]);
+  for (const operation of [...both, ...received]) current.mirror([operation]);
+  const fork = { revision: current.revision() };
+  const common = alone.former ? both.length : fork.revision;
+  current.skipTo((fork.revision + REVISION_JUMP) as Revision);
+  for (const operation of alone.current ?? []) current.mirror([operation]);
+  return atOnce(findLostWrites({ former, current }, { common, fork }));
+}
+
+const summary = (history: History): string[] =>
+  lostAfter(history).map(
+    ({ key, change, inCluster, routine }) =>
+      `${key.split('/').at(-1)} ${change} ${inCluster}${routine ? ' routine' : ''}`,
+  );
+
+t.test('lost writes: those of the former member are found, and none of the survivor', async (t) => {
+  const both = ['same', 'edited', 'deleted', 'contested', 'theirs', 'gone'].map((n) => map(n, '0'));
+  const former = [map('new', 'b'), map('edited', 'b'), remove('deleted'), map('contested', 'b')];
+  const current = [map('contested', 'a'), map('theirs', 'a'), map('later', 'a'), remove('gone')];
+  t.strictSame(
+    summary({ both, former: [...former, map('brief', 'b'), remove('brief')], current }),
+    [
+      'contested changed changed',
+      'edited changed unchanged',
+      'new created absent',
+      'deleted deleted unchanged',
+    ],
+  );
+});
+
+t.test('lost writes: a member that was behind has none', async (t) => {
+  const received = [map('a', '1'), map('c', '1'), remove('b')];
+  t.strictSame(summary({ both: [map('a', '0'), map('b', '0')], received }), []);
+});
+
+t.test('lost writes: a write is found whose revision the survivor has for another', async (t) => {
+  const history = {
+    both: [map('a', '0')],
+    received: [map('a', 'sent')],
+    former: [map('a', 'new')],
+  };
+  t.strictSame(summary(history), ['a changed unchanged']);
+});
+
+t.test(
+  'lost writes: the fork is the commit index unless the logs are known to match',
+  async (t) => {
+    const fork = { clusterId: 'c', index: 10, term: 2, revision: 8, committedRevision: 6 };
+    const of = (...log: [number, number][]) =>
+      commonRevision(
+        fork,
+        log.map(([index, term]) => ({ index, term })),
+      );
+    t.equal(of([5, 2]), 8, 'behind');
+    t.equal(of([900, 2]), 8, 'ahead, with the fork compacted');
+    t.equal(of([9, 2], [10, 2], [11, 3]), 8, 'started again after it');
+    t.equal(of([9, 2], [10, 3]), 6, 'lost the entry that it had sent');
+    t.equal(of([900, 3]), 6, 'cannot tell');
+  },
+);
+
+t.test('lost writes: what the cluster writes by itself is routine', async (t) => {
+  const deployment = (replicas: number, ready: number) =>
+    putRecord('/apps/deployments/default/web', { spec: { replicas }, status: { ready } });
+  const node = (key: string) =>
+    putRecord('/core/nodes//node1', { kind: 'Node', spec: { taints: key ? [{ key }] : [] } });
+  const both = [deployment(2, 2), node('')];
+  const pod = (name: string, ownerReferences: object[]) =>
+    putRecord(`/core/pods/default/${name}`, { metadata: { ownerReferences } });
+  const routine = [
+    ...[deployment(2, 1), node('node.kubernetes.io/unreachable')],
+    ...[pod('owned', [{ controller: true }]), putRecord('/core/events/default/e', {})],
+    putRecord('/skein/members//peer', { start: 2 }),
+  ];
+  const asked = [
+    deployment(3, 2),
+    node('gpu'),
+    pod('bare', []),
+    putRecord('/skein/api//names', {}),
+  ];
+  for (const [former, isRoutine] of [
+    [routine, true],
+    [asked, false],
+  ] as const) {
+    t.strictSame(
+      lostAfter({ both, former }).map(({ routine }) => routine),
+      former.map(() => isRoutine),
+    );
+  }
+});
+
+t.test('lost writes: the file hides Secrets, and its manifests can be applied', async (t) => {
+  const { root, cluster } = await nodeFiles(t, { writes: 0 });
+  const metadata = { name: 'db', namespace: 'shop', uid: 'u', resourceVersion: '7' };
+  const former = [
+    putRecord('/core/secrets/shop/db', { kind: 'Secret', metadata, data: { word: 'aHVudGVy' } }),
+    putRecord('/example.com/vaults/shop/v', { kind: 'Vault', metadata: {}, pin: 'pin-4711' }),
+    putRecord('/core/namespaces//shop', { kind: 'Namespace', metadata: {}, status: { a: 1 } }),
+    putRecord('/core/events/default/e', {}),
+    ...[map('flag', 'no'), remove('old')],
+  ];
+  const path = `${root}/lost-writes-1.jsonl`;
+  await writeLostWrites(path, lostAfter({ both: [map('old', '0')], former }), {
+    keyring: new Keyring(cluster),
+    encrypts: (key) => key.startsWith('/example.com/'),
+  });
+  t.equal((await stat(path)).mode & 0o777, 0o600);
+  t.notMatch(await readFile(path, 'utf8'), /aHVudGVy|pin-4711/);
+
+  const hidden = await readLostWrites(root, false);
+  const table = describeKeptWrites(hidden, false);
+  t.match(table, /^secrets +shop +db +created +absent$/m);
+  t.match(table, /^routine writes .*: 1; --all lists them$/m);
+  t.match(manifestsOf(hidden[0]?.writes ?? []).remarks, [
+    'secrets db -n shop is left out; --show-secrets prints it',
+    /^vaults.example.com v/,
+    /kubectl delete configmaps old -n default$/,
+  ]);
+
+  const [shown] = await readLostWrites(root, true);
+  const { yaml } = manifestsOf(shown?.writes.filter(({ routine }) => !routine) ?? []);
+  t.strictSame(
+    parseAllDocuments(yaml, { version: '1.1' })
+      .map((one) => one.toJS())
+      .slice(0, 3),
+    [
+      { kind: 'Namespace', metadata: {} },
+      { kind: 'ConfigMap', metadata: { name: 'flag' }, data: { value: 'no' } },
+      { kind: 'Secret', metadata: { name: 'db', namespace: 'shop' }, data: { word: 'aHVudGVy' } },
+    ],
+  );
+});
