@@ -281,6 +281,7 @@ class Channel {
     this.#stream = await this.#components.mesh.openStream(this.#peer, RAFT_PROTOCOL, {
       deadlineMs: this.#options.connectDeadlineMs,
       signal: this.#shutdown.signal,
+      reopens: true,
     });
     if (this.#shutdown.signal.aborted) this.#stream.abort();
     // A resting learner is sent nothing that could fail, and may have lost its leader with the stream.

@@ -1,17 +1,21 @@
-/** Dials admitted peers: one dial per peer at a time, and members again and again, with backoff. */
+/**
+ * Dials admitted peers directly: one dial per peer at a time, and members again and again, with backoff,
+ * until they have a direct link.
+ */
 
 import type { Connection, Libp2p } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { abortError } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
+import { dialDirectly } from './dial-failure.ts';
 import type { MeshLimits } from './limits.ts';
 import type { Link } from './link.ts';
 import type { MeshMetrics } from './mesh-metrics.ts';
-import { addressesOf, type Entry } from './peer-entry.ts';
+import { addressesOf, type Entry, isDirect } from './peer-entry.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
 export type DiallerOptions = {
@@ -28,7 +32,14 @@ type Table = {
   /** True while a connection with the peer has to be kept. */
   readonly isMember: (entry: Entry) => boolean;
   readonly linkOf: (connection: Connection) => Link | undefined;
+  /** Tries relays while `direct` is dialled; resolves when it has ended, with or without a link. */
+  readonly tryRelays: (entry: Entry, direct: Promise<void>) => Promise<void>;
+  /** The obstacle of an entry has changed. */
+  readonly onObstacle: (entry: Entry) => void;
 };
+
+/** How long the verdict of a dial back holds. */
+const DIAL_BACK_AGE_MS_MAX = 60_000;
 
 export class Dialler {
   readonly #options: DiallerOptions;
@@ -44,27 +55,61 @@ export class Dialler {
     this.#scheduleDial(entry, this.#deferMs(entry.peer));
   }
 
-  /** A member has new addresses: dials it at once if it is not connected. */
+  /** A member has new addresses: dials it at once if it has no direct link. */
   relocated(entry: Entry): void {
     entry.attempt = 0;
-    if (entry.active === undefined) this.#scheduleDial(entry, 0);
+    entry.dialBack = undefined;
+    if (!isDirect(entry)) this.#scheduleDial(entry, 0);
   }
 
-  /** A link with the peer is up: ends the backoff. */
-  connected(entry: Entry): void {
-    entry.attempt = 0;
-    entry.redial?.cancel();
-    entry.redial = undefined;
+  /** The link in use with the peer has changed from `previous`. */
+  linkChanged(entry: Entry, previous: Link | undefined): void {
+    if (entry.active !== undefined) for (const wake of entry.waiting) wake();
+    if (isDirect(entry) || previous !== undefined) {
+      entry.attempt = 0;
+      entry.redial?.cancel();
+      entry.redial = undefined;
+    }
+    if (isDirect(entry)) entry.obstacle = undefined;
+    else if (previous !== undefined && entry.onDemand === undefined) {
+      // Behind NAT the peer is unlikely to dial first.
+      const deferMs = previous.behindNat ? 0 : this.#deferMs(entry.peer);
+      this.#scheduleDial(entry, deferMs + this.#backoffMs(entry));
+    }
   }
 
-  /** A link with a member has ended: dials again if it was the last one. */
+  /**
+   * Dials a second connection beside an overdue one that passes through NAT: if the router has a new
+   * address or has forgotten the connection, nothing says so, and only a new one gets through.
+   */
+  dialSpare(entry: Entry): void {
+    if (entry.extraDial !== undefined || entry.links.size > 1) return;
+    void this.#dialExtra(entry, 'spare').catch(() => {});
+  }
+
+  /** Resolves with true if we can dial a peer that has a direct link. */
+  canDial(entry: Entry): Promise<boolean> {
+    if (entry.active?.dialledByUs) return Promise.resolve(true);
+    const nowMs = this.#options.clock.monotonicMs();
+    if (entry.dialBack === undefined || nowMs - entry.dialBack.atMs > DIAL_BACK_AGE_MS_MAX) {
+      // The peer table closes the connection of a check as soon as it has been authenticated.
+      const verdict = this.#dialExtra(entry, 'check').then(
+        () => true,
+        (cause: Error) => (cause.cause as Error | undefined)?.name === 'ConnectionClosedError',
+      );
+      entry.dialBack = { atMs: nowMs, verdict };
+    }
+    return entry.dialBack.verdict;
+  }
+
+  /** A connection with a member has ended, perhaps in its handshake: makes sure that a dial follows. */
   disconnected(entry: Entry): void {
     if (entry.active === undefined && entry.redial === undefined && entry.dialling === undefined) {
       this.#scheduleDial(entry, this.#deferMs(entry.peer) + this.#backoffMs(entry));
     }
   }
 
-  /** Returns the link that a dial brings, be it a new dial or the one in progress. */
+  /** Returns the first link that comes up during a dial, be it a new dial or the one in progress. */
   async connect(entry: Entry, options: RequestOptions): Promise<Link> {
     const { peer } = entry;
     const { clock } = this.#options;
@@ -75,8 +120,14 @@ export class Dialler {
     ) {
       throw entry.lastFailure;
     }
-    const dialled = this.#dial(entry);
-    await waitFor(dialled, clock, options, `connecting to ${peer}`);
+    const direct = this.#dial(entry);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    entry.waiting.add(resolve);
+    void Promise.allSettled([direct, this.#table.tryRelays(entry, direct)]).then(() => {
+      entry.waiting.delete(resolve);
+      resolve();
+    });
+    await waitFor(promise, clock, options, `connecting to ${peer}`);
     const link = entry.active;
     if (link === undefined) throw entry.lastFailure ?? unreachable(peer, 'the connection broke');
     return link;
@@ -95,14 +146,14 @@ export class Dialler {
     if (!this.#table.isMember(entry)) return;
     entry.redial = this.#options.clock.after(delayMs, () => {
       entry.redial = undefined;
-      if (entry.active === undefined) void this.#dial(entry).catch(() => {});
+      if (!isDirect(entry)) void this.#dial(entry).catch(() => {});
     });
   }
 
   #dial(entry: Entry): Promise<void> {
     entry.dialling ??= this.#tryDial(entry).finally(() => {
       entry.dialling = undefined;
-      if (entry.active === undefined && entry.redial === undefined) {
+      if (!isDirect(entry) && entry.redial === undefined) {
         this.#scheduleDial(entry, this.#backoffMs(entry));
       }
     });
@@ -110,24 +161,23 @@ export class Dialler {
   }
 
   async #tryDial(entry: Entry): Promise<void> {
-    const { host, clock, limits, log } = this.#options;
+    const { clock, limits, log } = this.#options;
     try {
       const waiting = [...entry.links].find((link) => !link.up && !link.dialledByUs);
       if (waiting !== undefined) {
         await waiting.ready.catch(() => {});
-        if (entry.active !== undefined) return;
+        if (isDirect(entry)) return;
       }
-      const known = dialable(entry.peer, addressesOf(entry));
-      if (known.length === 0) throw new Error('no address is known');
-      const addresses = rotated(known, entry.attempt);
-      const connection = await host.dial(addresses, { signal: AbortSignal.timeout(limits.dialMs) });
-      const link = this.#table.linkOf(connection);
+      const link = this.#table.linkOf(await this.#open(entry, false));
       if (link === undefined) throw new Error('the connection closed at once');
       await link.ready;
       entry.lastFailure = undefined;
     } catch (cause) {
+      if (isDirect(entry)) return;
+      const reason = messageOf(cause);
+      entry.obstacle = reason;
+      this.#table.onObstacle(entry);
       if (entry.active !== undefined) return;
-      const reason = cause instanceof Error ? cause.message : String(cause);
       entry.lastFailure = unreachable(entry.peer, reason, cause);
       this.#options.metrics.dialFailed();
       entry.nextDialMs = clock.monotonicMs() + limits.redialInitialMs;
@@ -136,10 +186,27 @@ export class Dialler {
     }
   }
 
+  async #dialExtra(entry: Entry, purpose: Entry['extraDial']): Promise<void> {
+    entry.extraDial = purpose;
+    try {
+      await this.#open(entry, true);
+    } finally {
+      entry.extraDial = undefined;
+    }
+  }
+
+  async #open(entry: Entry, force: boolean): Promise<Connection> {
+    const { host, limits } = this.#options;
+    const known = dialable(entry.peer, addressesOf(entry));
+    if (known.length === 0) throw new Error('no address is known');
+    const signal = AbortSignal.timeout(limits.dialMs);
+    return dialDirectly(host, rotated(known, entry.attempt), { signal, force });
+  }
+
   #backoffMs(entry: Entry): number {
     const { random, limits } = this.#options;
-    const { redialInitialMs: initialMs, redialMaxMs: maxMs } = limits;
-    return backoffMs(entry.attempt++, random, { initialMs, maxMs });
+    const maxMs = entry.active === undefined ? limits.redialMaxMs : limits.relayRetryMaxMs;
+    return backoffMs(entry.attempt++, random, { initialMs: limits.redialInitialMs, maxMs });
   }
 }
 

@@ -54,15 +54,15 @@ export class Handlers {
 
   /** Registers the mesh's own protocols. */
   async start(): Promise<void> {
-    await this.#register(CONTROL_PROTOCOL, (stream, link) => link.acceptControl(stream));
-    await this.#register(RPC_PROTOCOL, (stream, link) => this.#serveRequests(stream, link));
+    await this.register(CONTROL_PROTOCOL, (stream, link) => link.acceptControl(stream));
+    await this.register(RPC_PROTOCOL, (stream, link) => this.#serveRequests(stream, link));
   }
 
   /** See `Mesh.handle`. */
   handle(protocol: string, handler: StreamHandler, options: StreamOptions = {}): void {
     if (this.#protocols.has(protocol)) throw new Error(`${protocol} has a handler already`);
     const { frameBytesMax = this.#limits.frameBytesMax } = options;
-    this.#register(protocol, (stream, link) => {
+    this.register(protocol, (stream, link) => {
       void runHandler(link.frame(stream, frameBytesMax), handler, this.#log);
     }).catch((error: unknown) => this.#log.error({ protocol, error }, 'cannot serve a protocol'));
   }
@@ -91,7 +91,7 @@ export class Handlers {
   }
 
   /** Registers a protocol for admitted peers; for workers and witnesses only if it is open to them. */
-  async #register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
+  async register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void> {
     this.#protocols.add(protocol);
     const { host, table } = this.#components.running();
     const isOwn = [CONTROL_PROTOCOL, RPC_PROTOCOL].includes(protocol);

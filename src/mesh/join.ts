@@ -19,6 +19,7 @@ import { type Clock, systemClock } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
 import { hasCode, messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
 import { entropyRandom } from '../lib/random.ts';
+import { diagnosesIn } from './dial-failure.ts';
 import { type JoinToken, peerOf } from './join-token.ts';
 import type { JoinableMesh } from './mesh.ts';
 import type { MeshStream, PeerId, RequestOptions } from './types.ts';
@@ -40,8 +41,6 @@ export type JoinServerOptions = {
 const NONCE_BYTES = 32;
 /** Before the members are asked again. Hundreds of machines may have been started together. */
 const AGAIN = { initialMs: 500, maxMs: 4000, jitter: 0.9 };
-/** Failures of a dial that waiting does not mend. */
-const NO_SUCH_MEMBER = /ECONNREFUSED|E(?:HOST|NET)UNREACH|does not match expected/;
 
 /** Serves the join protocol until the returned function is called. */
 export function serveJoin(mesh: JoinableMesh, options: JoinServerOptions): () => Promise<void> {
@@ -138,14 +137,16 @@ export async function awaitInvitation(
 
 /** A member that takes no more handshakes or non-members closes the connection, or leaves it waiting. */
 const mayBeBusy = (error: SkeinError): boolean =>
-  hasCode(error, 'peer-unreachable') && !NO_SUCH_MEMBER.test(error.message);
+  hasCode(error, 'peer-unreachable') && diagnosesIn(error.message).every(({ mayPass }) => mayPass);
 
 function joinFailure(failures: ReadonlyMap<PeerId, SkeinError>): SkeinError {
   const last = [...failures.values()].at(-1);
   if (last !== undefined && !hasCode(last, 'peer-unreachable')) return last;
-  const tried = [...failures].map(([peer, { message }]) => `${peer}: ${message}`).join('; ');
+  const tried = [...failures.values()].map(({ message }) => message).join('; ');
+  const remedies = [...new Set(diagnosesIn(tried).map(({ remedy }) => remedy))];
   const text = `no member of the cluster answered: ${tried || 'the token names no other machine'}`;
-  return new SkeinError('peer-unreachable', text, { retryable: true });
+  const advice = remedies.length === 0 ? '' : `. To mend it, ${remedies.join('; or ')}`;
+  return new SkeinError('peer-unreachable', text + advice, { retryable: true });
 }
 
 async function receive(

@@ -52,6 +52,16 @@ export type MeshLimits = {
   readonly dialDeferMs: number;
   /** How long a surplus connection may finish its streams. Default 5 s. */
   readonly surplusStayMs: number;
+  /** The same for a relayed connection, which a direct one may replace at any time. Default 10 min. */
+  readonly relayedStayMs: number;
+  /** How long a direct dial runs alone before a relay is looked for. Default 500 ms. */
+  readonly relayHeadStartMs: number;
+  /** The same for a new member while no link has shown NAT. Default 3 s. */
+  readonly relayAfterMs: number;
+  /** Longest backoff of the search for a relay, and of direct dials beside a relayed link. Default 30 s. */
+  readonly relayRetryMaxMs: number;
+  /** Circuits that this node relays at once. Default 1024. */
+  readonly circuitsMax: number;
   /** An unused link with a peer on demand is closed after once to twice this time. Default 20 s. */
   readonly unusedStayMs: number;
   /** Largest request or response body of a worker's requests. Default 4 MiB. */
@@ -90,6 +100,11 @@ export const MESH_LIMITS: MeshLimits = {
   redialMaxMs: 3000,
   dialDeferMs: 250,
   surplusStayMs: 5000,
+  relayedStayMs: 600_000,
+  relayHeadStartMs: 500,
+  relayAfterMs: 3000,
+  relayRetryMaxMs: 30_000,
+  circuitsMax: 1024,
   unusedStayMs: 20_000,
   workerFrameBytesMax: 4 * 1024 * 1024,
   workerRequestsMax: 256,

@@ -5,6 +5,7 @@
 
 import type { MeshLimits } from './limits.ts';
 import type { LinkPace } from './link-watch.ts';
+import { NEAR_MS } from './round-trip.ts';
 import type { PeerId } from './types.ts';
 
 /** The roles in the Raft group, as this node knows them. */
@@ -22,6 +23,10 @@ export type LinkFacts = {
   readonly metered: boolean;
   /** True for a link between a replica and a worker. Default false. */
   readonly onDemand?: boolean;
+  /** Default: that of a near link. */
+  readonly roundTripMs?: number | undefined;
+  /** True if the link passes through NAT. Default false. */
+  readonly translated?: boolean;
 };
 
 /** Idle times in heartbeats: between the leader and a learner, and per link of the budget. */
@@ -34,13 +39,21 @@ const METERED_LEARNER_BEATS = 30;
 const METERED_BUDGET_BEATS = 120;
 /** A mobile radio that has gone to sleep needs this many times as long to answer. */
 const METERED_ANSWERS = 4;
+/**
+ * A far link loses packets, and TCP doubles its delay with each loss of the same one: at a round trip of
+ * 150 ms an answer takes 2.6 s after three. So a probe gets this many round trips more, up to a limit.
+ */
+const FAR_ROUND_TRIPS = 14;
+const FAR_EXTRA_MS_MAX = 5000;
+/** Some NAT routers forget a connection that is idle for four minutes. */
+const TRANSLATED_IDLE_MS_MAX = 120_000;
 
 /** Returns the pace of one link, at this end. */
 export function decideLinkPace(
   facts: LinkFacts,
   { heartbeatMs, silenceMs }: Pick<MeshLimits, 'heartbeatMs' | 'silenceMs'>,
 ): LinkPace {
-  const { self, peer, roles } = facts;
+  const { self, peer, roles, roundTripMs = 0 } = facts;
   // A worker does not know the leader.
   const leads = facts.onDemand ? undefined : [self, peer].find((end) => end === roles?.leader);
   // One end probes, and the other only if that probe is overdue: both at once would cost double.
@@ -48,10 +61,13 @@ export function decideLinkPace(
   const probesFirst = leads === undefined ? self < peer : leads === self;
   const slackMs = probesFirst ? 0 : heartbeatMs / 2;
   const { beats, sleeps } = classify(facts, leads !== undefined);
+  const idleMsMax = facts.translated ? TRANSLATED_IDLE_MS_MAX : Infinity;
+  const farMs =
+    roundTripMs < NEAR_MS ? 0 : Math.min(FAR_ROUND_TRIPS * roundTripMs, FAR_EXTRA_MS_MAX);
   return {
-    idleMs: beats * heartbeatMs + slackMs,
+    idleMs: Math.min(beats * heartbeatMs, idleMsMax) + slackMs,
     reactionMs: heartbeatMs + slackMs,
-    answerMs: (silenceMs - heartbeatMs / 2) * (sleeps ? METERED_ANSWERS : 1) - slackMs,
+    answerMs: (silenceMs - heartbeatMs / 2) * (sleeps ? METERED_ANSWERS : 1) + farMs - slackMs,
   };
 }
 

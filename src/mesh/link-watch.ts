@@ -25,6 +25,10 @@ export type LinkWatchComponents = {
   readonly probe: () => void;
   /** Sends a frame that needs no answer. */
   readonly answer: () => void;
+  /** The probe has had no answer for a fifth of its time. Default: nothing. */
+  readonly onOverdue?: () => void;
+  /** Bytes arrived `tookMs` after the probe. Default: nothing. */
+  readonly onAnswer?: (tookMs: number) => void;
   /** The probe got no answer; nothing has arrived for `silentMs`. */
   readonly onDead: (silentMs: number) => void;
 };
@@ -37,7 +41,7 @@ const ANSWER_STEPS = 5;
 
 type Phase =
   | { readonly kind: 'listening' }
-  | { readonly kind: 'probing'; stepsLeft: number }
+  | { readonly kind: 'probing'; readonly sinceMs: number; stepsLeft: number }
   | { readonly kind: 'stopped' };
 
 const LISTENING: Phase = { kind: 'listening' };
@@ -62,6 +66,12 @@ export class LinkWatch {
     this.#listen();
   }
 
+  /** While a probe is under way: for how long nothing has arrived. */
+  get doubtedMs(): number | undefined {
+    if (this.#phase.kind !== 'probing') return undefined;
+    return this.#components.clock.monotonicMs() - this.#heardMs;
+  }
+
   setPace(pace: LinkPace): void {
     this.#pace = pace;
     this.#maybeAdvanceTimer();
@@ -72,8 +82,10 @@ export class LinkWatch {
     this.#heardMs = this.#components.clock.monotonicMs();
     this.#unansweredMs = undefined;
     if (this.#phase.kind !== 'probing') return;
+    const tookMs = this.#heardMs - this.#phase.sinceMs;
     this.#phase = LISTENING;
     this.#listen();
+    this.#components.onAnswer?.(tookMs);
   }
 
   /**
@@ -103,7 +115,8 @@ export class LinkWatch {
   /** Probes now, unless a probe is under way. */
   check(): void {
     if (this.#phase.kind !== 'listening') return;
-    this.#phase = { kind: 'probing', stepsLeft: ANSWER_STEPS };
+    const sinceMs = this.#components.clock.monotonicMs();
+    this.#phase = { kind: 'probing', sinceMs, stepsLeft: ANSWER_STEPS };
     this.#components.probe();
     this.#setTimer(this.#pace.answerMs / ANSWER_STEPS);
   }
@@ -140,8 +153,10 @@ export class LinkWatch {
       // Compared with the timer's own time as well, since a timer may fire a fraction early.
       if (this.#probeDueMs() <= Math.max(nowMs, this.#timerDueMs)) this.check();
       else this.#listen();
-    } else if (--phase.stepsLeft > 0) this.#setTimer(this.#pace.answerMs / ANSWER_STEPS);
-    else {
+    } else if (--phase.stepsLeft > 0) {
+      this.#setTimer(this.#pace.answerMs / ANSWER_STEPS);
+      if (phase.stepsLeft === ANSWER_STEPS - 1) this.#components.onOverdue?.();
+    } else {
       this.stop();
       this.#components.onDead(nowMs - this.#heardMs);
     }

@@ -20,9 +20,11 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { FramedStream } from './framed-stream.ts';
+import { type Ends, type Hello, isTranslated, parseHello, relayOf } from './hello.ts';
 import { parseRefusal, type Refusal, refusalFrame } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
 import { type LinkPace, LinkWatch } from './link-watch.ts';
+import { RoundTrip } from './round-trip.ts';
 import { RpcClient } from './rpc-client.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
@@ -31,32 +33,34 @@ export const CONTROL_PROTOCOL = '/skein/control/1';
 /** Carries requests; each side opens a stream for its own. */
 export const RPC_PROTOCOL = '/skein/rpc/1';
 
-/** The first message of each side. */
-export type Hello = {
-  /** Identifies a start of the process: after a restart a peer's old links are invalid. */
-  readonly incarnation: string;
-  /** Number of the sender's starts; 0 if it does not count them. */
-  readonly start: number;
-  /** Counter of the dialling side's dials; 0 from the other side. */
-  readonly sequence: number;
-  /** Addresses at which the sender can be dialled. */
-  readonly addresses: readonly string[];
-  /** True if the sender pays for its traffic. */
-  readonly metered: boolean;
+/**
+ * What one side tells the other on the control stream: a member that it has lost to silence, whether it
+ * can dial the other, a ping or its answer. Release 0.3.0 ignores them.
+ */
+export type Note = {
+  readonly suspect?: PeerId;
+  readonly canDial?: boolean;
+  readonly ping?: number;
+  readonly pong?: number;
 };
 
 export type LinkOptions = {
   readonly clock: Clock;
   readonly limits: MeshLimits;
-  readonly hello: Hello;
+  readonly hello: Hello & { readonly ends: Ends };
+  readonly isWitness: (peer: PeerId) => boolean;
   /** Checks the peer's hello message; undefined accepts it. */
   readonly check: (link: Link, remote: Hello) => Promise<Refusal | undefined>;
   /** The peer refused our hello message. */
   readonly onRefused: (refusal: Refusal) => void;
   /** Returns the pace at which this link is watched. */
   readonly pace: (remote: Hello) => LinkPace;
-  /** The peer has lost `suspect` to silence. */
-  readonly onSuspect: (suspect: PeerId) => void;
+  /** The peer sent a note; its fields have not been checked. */
+  readonly onNote: (note: Partial<Record<keyof Note, unknown>>) => void;
+  /** The estimate of the round trip has changed. */
+  readonly onMeasured: () => void;
+  /** The answer to a probe is overdue. */
+  readonly onOverdue: () => void;
   readonly onUp: (link: Link) => void;
   readonly onDown: (link: Link, reason: string) => void;
 };
@@ -94,21 +98,17 @@ const LEAVE = encode('leave');
 const PROBE = encode('probe');
 const ALIVE = encode('alive');
 const CONTROL_FRAME_BYTES_MAX = 64 * 1024;
-const ADDRESSES_MAX = 32;
-
-/** The properties that decide. */
-export type Choosable = {
-  readonly peer: PeerId;
-  readonly usable: boolean;
-  readonly dialledByUs: boolean;
-  /** The dialling side's counter of its dials. */
-  readonly sequence: number;
-};
 
 export class Link {
   readonly peer: PeerId;
   readonly connection: Connection;
   readonly dialledByUs: boolean;
+  /** The relay; undefined for a direct link. */
+  readonly via: PeerId | undefined;
+  readonly isViaWitness: boolean;
+  readonly ends: Ends;
+  /** Set when the link comes up, unless the peer runs release 0.3.0. */
+  roundTrip: RoundTrip | undefined;
   /** Resolves when the handshake is complete; rejects with peer-unreachable. */
   readonly ready: Promise<void>;
   /** Set when the link is closed because the peer fell silent: for how long it had been. */
@@ -121,6 +121,7 @@ export class Link {
   served = 0;
 
   readonly #options: LinkOptions;
+  readonly #reopening = new Set<FramedStream>();
   #phase: Phase;
   #rpc: Rpc = { kind: 'none' };
   #used = true;
@@ -129,6 +130,9 @@ export class Link {
     this.peer = connection.remotePeer.toString();
     this.connection = connection;
     this.dialledByUs = connection.direction === 'outbound';
+    this.via = relayOf(connection);
+    this.isViaWitness = this.via !== undefined && options.isWitness(this.via);
+    this.ends = options.hello.ends;
     this.#options = options;
     const ready = Promise.withResolvers<void>();
     ready.promise.catch(() => {});
@@ -163,6 +167,27 @@ export class Link {
   /** The link's sequence number, equal on both sides: the dialling side counts its dials. */
   get sequence(): number {
     return (this.dialledByUs ? this.#options.hello : this.remote)?.sequence ?? 0;
+  }
+
+  get isSpare(): boolean {
+    return (this.dialledByUs ? this.#options.hello : this.remote)?.spare === true;
+  }
+
+  get behindNat(): boolean {
+    return isTranslated(this.ends, this.remote?.ends);
+  }
+
+  get peerBehindNat(): boolean {
+    return isTranslated(this.remote?.ends, this.ends);
+  }
+
+  get isTranslated(): boolean {
+    return this.behindNat || this.peerBehindNat;
+  }
+
+  /** True while a probe waits for its answer. */
+  get isDoubted(): boolean {
+    return this.#watch?.doubtedMs !== undefined;
   }
 
   /** Our pending requests on this link. */
@@ -221,6 +246,13 @@ export class Link {
     }
   }
 
+  /** Ends `stream` as soon as this link is surplus, if it is relayed: it could stay for minutes. */
+  endWhenReplaced(stream: FramedStream): void {
+    if (this.via === undefined) return;
+    this.#reopening.add(stream);
+    stream.closed.addEventListener('abort', () => this.#reopening.delete(stream));
+  }
+
   /** Sends a request over this link's request stream, which the first request opens. */
   request(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
     const rpc = this.#rpc;
@@ -239,9 +271,8 @@ export class Link {
     this.#watch?.check();
   }
 
-  /** Tells the peer that `suspect` fell silent, so that it checks its own link. */
-  tellSuspect(suspect: PeerId): void {
-    if (this.#phase.kind === 'up') this.#phase.control.send(encode({ suspect })).catch(() => {});
+  tell(note: Note): void {
+    if (this.#phase.kind === 'up') this.#phase.control.send(encode(note)).catch(() => {});
   }
 
   /** True if the process at the other end answers within `contestMs`. */
@@ -261,6 +292,7 @@ export class Link {
    */
   leave(): void {
     if (this.#phase.kind !== 'up' || this.#phase.left.has('us')) return;
+    for (const stream of this.#reopening) stream.abort();
     if (this.streams > 0 || this.outstanding > 0) return;
     this.#phase.left.add('us');
     this.#phase.control.send(LEAVE).catch(() => {});
@@ -289,11 +321,29 @@ export class Link {
       this.silentMs = silentMs;
       this.close('the peer fell silent');
     };
-    const { clock, pace } = this.#options;
+    const onAnswer = (tookMs: number) => this.roundTrip?.probed(tookMs);
+    const { clock, pace, onOverdue } = this.#options;
     return new LinkWatch(
-      { clock, probe: sending(HEARTBEAT), answer: sending(ALIVE), onDead },
+      { clock, probe: sending(HEARTBEAT), answer: sending(ALIVE), onOverdue, onAnswer, onDead },
       pace(remote),
     );
+  }
+
+  #startRoundTrip(remote: Hello): void {
+    const { clock, hello, onMeasured } = this.#options;
+    const onChange = () => {
+      this.adaptPace();
+      onMeasured();
+    };
+    const ping = (id: number) => this.tell({ ping: id });
+    this.roundTrip = new RoundTrip({ clock, ping, onChange }, hello.metered || remote.metered);
+    this.roundTrip.maybeMeasure();
+  }
+
+  #receiveNote(note: Partial<Record<keyof Note, unknown>>): void {
+    if (typeof note.ping === 'number') this.tell({ pong: note.ping });
+    else if (typeof note.pong === 'number') this.roundTrip?.answered(note.pong);
+    else this.#options.onNote(note);
   }
 
   async #openControl(): Promise<void> {
@@ -327,7 +377,7 @@ export class Link {
         else if (phase.kind === 'up') {
           if (value === 'leave') phase.left.add('peer');
           else if (value === 'alive') for (const resolve of phase.probes.splice(0)) resolve(true);
-          else if (isSuspicion(value)) this.#options.onSuspect(value.suspect);
+          else if (typeof value === 'object' && value !== null) this.#receiveNote(value);
         }
       }
       this.close('the peer ended the connection');
@@ -364,6 +414,9 @@ export class Link {
     const watch = this.#startWatch(control, remote);
     this.#phase = { kind: 'up', control, remote, watch, probes: [], left: new Set() };
     phase.deadline.cancel();
+    // Only now does the link know whether it passes through NAT.
+    this.adaptPace();
+    if (remote.ends !== undefined) this.#startRoundTrip(remote);
     this.#options.onUp(this);
     phase.ready.resolve();
   }
@@ -402,7 +455,13 @@ export class Link {
       phase.deadline.cancel();
       phase.ready.reject(error);
     } else {
+      // A relay that loses the peer to silence ends the circuit, perhaps just before our own probe fails.
+      const { doubtedMs } = phase.watch;
+      if (this.via !== undefined && doubtedMs !== undefined) {
+        this.silentMs = Math.min(doubtedMs, this.#options.limits.silenceMs);
+      }
       phase.watch.stop();
+      this.roundTrip?.stop();
       for (const resolve of phase.probes) resolve(false);
     }
     if (this.#rpc.kind === 'open') {
@@ -410,49 +469,4 @@ export class Link {
     }
     this.#options.onDown(this, reason);
   }
-}
-
-function isSuspicion(value: unknown): value is { readonly suspect: PeerId } {
-  return typeof (value as { suspect?: unknown } | null)?.suspect === 'string';
-}
-
-function parseHello(value: unknown): Hello | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  const { incarnation, sequence, addresses, start, metered } = value as Partial<
-    Record<keyof Hello, unknown>
-  >;
-  if (typeof incarnation !== 'string' || typeof sequence !== 'number') return undefined;
-  if (!Array.isArray(addresses)) return undefined;
-  const known = addresses.filter((address) => typeof address === 'string');
-  return {
-    incarnation,
-    // Members of the first release do not count their starts.
-    start: Number.isSafeInteger(start) ? (start as number) : 0,
-    sequence,
-    addresses: known.slice(0, ADDRESSES_MAX),
-    metered: metered === true,
-  };
-}
-
-/**
- * Selects one of several connections with the same peer. Both sides choose the same one: that
- * dialled by the lower peer id, and of several such the latest. Returns the link to use, or
- * undefined if none is usable.
- */
-export function chooseLink<L extends Choosable>(links: readonly L[], self: PeerId): L | undefined {
-  let best: L | undefined;
-  for (const link of links) {
-    if (link.usable && (best === undefined || isBetter(link, best, self))) best = link;
-  }
-  return best;
-}
-
-function isBetter(link: Choosable, other: Choosable, self: PeerId): boolean {
-  const preferred = dialledByLower(link, self);
-  if (preferred !== dialledByLower(other, self)) return preferred;
-  return link.sequence > other.sequence;
-}
-
-function dialledByLower(link: Choosable, self: PeerId): boolean {
-  return link.dialledByUs === self < link.peer;
 }

@@ -9,6 +9,8 @@ import type { Registry } from '../lib/metrics.ts';
 export type MeshFacts = {
   readonly members: number;
   readonly connected: number;
+  readonly relayed: number;
+  readonly circuits: number;
   readonly connections: number;
   readonly nonMembers: number;
   readonly requestsOutstanding: number;
@@ -19,6 +21,8 @@ export type MeshMetrics = { readonly dialFailed: () => void; readonly peerLost: 
 const GAUGES: readonly (readonly [Metric, keyof MeshFacts])[] = [
   [gauge('skein_mesh_members', 'Other members of the cluster that this node knows.'), 'members'],
   [gauge('skein_mesh_peers_connected', 'Members with a working connection.'), 'connected'],
+  [gauge('skein_mesh_peers_relayed', 'Peers whose link another member relays.'), 'relayed'],
+  [gauge('skein_mesh_circuits', 'Links of other nodes that this node relays.'), 'circuits'],
   [gauge('skein_mesh_connections', 'Open connections of all kinds.'), 'connections'],
   [gauge('skein_mesh_strangers', 'Connections of peers that want to join.'), 'nonMembers'],
   [

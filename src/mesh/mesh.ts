@@ -11,6 +11,7 @@ import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
 import { ADDRESSES_METHOD } from './address-exchange.ts';
 import { Admission } from './admission.ts';
+import { Circuits } from './circuit/circuits.ts';
 import type { FramedStream } from './framed-stream.ts';
 import { Gossip } from './gossip.ts';
 import { Handlers, stopped } from './handlers.ts';
@@ -23,11 +24,14 @@ import type { Roles } from './link-pace.ts';
 import { type MeshFacts, registerMeshMetrics } from './mesh-metrics.ts';
 import { NonMembers } from './non-members.ts';
 import type { OnDemandMesh, OnDemandPeer } from './on-demand.ts';
+import { PathTable } from './path-table.ts';
+import type { PathListener, PathMesh, PeerPath } from './paths.ts';
 import { PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';
 import { PeerTable } from './peer-table.ts';
 import type {
   Mesh,
   MeshStream,
+  OpenOptions,
   PeerEvent,
   PeerId,
   PeerInfo,
@@ -64,7 +68,7 @@ export type MeshOptions = PeerAddressesOptions & {
 };
 
 /** The mesh with the methods that joining needs; see join.ts. */
-export interface JoinableMesh extends Mesh, OnDemandMesh {
+export interface JoinableMesh extends Mesh, OnDemandMesh, PathMesh {
   /** Identifies this start of the process; part of every hello message. */
   readonly incarnation: string;
   /** Lets non-members open `protocol`, and nothing else. Returns the function that stops it. */
@@ -107,6 +111,7 @@ type Started = {
   readonly host: Libp2p;
   readonly table: PeerTable;
   readonly nonMembers: NonMembers;
+  readonly circuits: Circuits;
 };
 
 class Libp2pMesh implements MeshNode {
@@ -123,6 +128,7 @@ class Libp2pMesh implements MeshNode {
   readonly #isWitness = (peer: PeerId): boolean => this.#admission.witnesses.has(peer);
   readonly #peerAddresses: PeerAddresses;
   readonly #handlers: Handlers;
+  readonly #paths: PathTable;
   readonly #silenceListeners = new Set<(peer: PeerId, silentMs: number) => void>();
   #started: Started | undefined;
 
@@ -133,6 +139,7 @@ class Libp2pMesh implements MeshNode {
     this.#identity = identity;
     this.#limits = limits;
     this.#log = components.logger.child({ part: 'mesh' });
+    this.#paths = new PathTable(this.#log);
     this.#admission = new Admission(identity.id, limits, components.clock);
     const isMember = (peer: PeerId) => this.#admission.isMember(peer);
     this.#gossipsWith = (peer) => options.gossip !== false && !this.#isWitness(peer);
@@ -190,7 +197,15 @@ class Libp2pMesh implements MeshNode {
         cause,
       });
     });
-    const table = new PeerTable({
+    const circuits = new Circuits({
+      ...{ host, log: this.#log, limits: this.#limits },
+      isAdmitted: (peer) => this.#admission.isAdmitted(peer),
+      active: (peer) => table.active(peer),
+      canDial: (peer) => table.canDial(peer),
+    });
+    const table: PeerTable = new PeerTable({
+      circuits,
+      paths: this.#paths,
       self: this.self,
       host,
       clock,
@@ -216,12 +231,13 @@ class Libp2pMesh implements MeshNode {
       limits: this.#limits,
       introduction: () => this.#introduction,
     });
-    this.#started = { host, table, nonMembers };
+    this.#started = { host, table, nonMembers, circuits };
     host.addEventListener('connection:open', ({ detail: connection }) => {
       if (this.#admission.isAdmitted(connection.remotePeer.toString())) table.adopt(connection);
       else nonMembers.adopt(connection);
     });
     await this.#handlers.start();
+    await circuits.serve(this.#handlers);
     table.onPeer((event) => this.#peerAddresses.onPeer(event));
     await this.#peerAddresses.start(this.addresses());
   }
@@ -242,11 +258,7 @@ class Libp2pMesh implements MeshNode {
     this.#handlers.handle(protocol, handler, options);
   }
 
-  async openStream(
-    peer: PeerId,
-    protocol: string,
-    options: RequestOptions & StreamOptions,
-  ): Promise<MeshStream> {
+  async openStream(peer: PeerId, protocol: string, options: OpenOptions): Promise<MeshStream> {
     const { frameBytesMax = this.#limits.frameBytesMax } = options;
     const { clock } = this.#components;
     const what = `opening ${protocol} to ${peer}`;
@@ -256,7 +268,9 @@ class Libp2pMesh implements MeshNode {
       async (signal) => {
         const { table } = this.#running();
         const link = await table.connect(peer, { ...options, signal });
-        return await openTracked(link, protocol, frameBytesMax, signal);
+        const stream = await openTracked(link, protocol, frameBytesMax, signal);
+        if (options.reopens) link.endWhenReplaced(stream);
+        return stream;
       },
       { ...options, clock, what },
     );
@@ -321,6 +335,18 @@ class Libp2pMesh implements MeshNode {
     return this.#running().table.onPeer(listener);
   }
 
+  paths(): readonly PeerPath[] {
+    return this.#paths.paths();
+  }
+
+  measurePaths(): Promise<readonly PeerPath[]> {
+    return this.#paths.measurePaths();
+  }
+
+  onPath(listener: PathListener): () => void {
+    return this.#paths.onPath(listener);
+  }
+
   async stop(): Promise<void> {
     const started = this.#started;
     if (started === undefined) return;
@@ -348,6 +374,8 @@ class Libp2pMesh implements MeshNode {
     return {
       members: started?.table.peers().length ?? 0,
       connected: started?.table.peers().filter((peer) => peer.connected).length ?? 0,
+      relayed: this.paths().filter(({ via }) => via !== undefined).length,
+      circuits: started?.circuits.relayed ?? 0,
       connections: started?.host.getConnections().length ?? 0,
       nonMembers: this.#admission.nonMembers,
       requestsOutstanding: started?.table.outstanding ?? 0,

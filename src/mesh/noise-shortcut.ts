@@ -15,7 +15,8 @@ type Bytes = Uint8Array | Uint8ArrayList<ArrayBufferLike>;
 
 /** The private members of libp2p's streams that are used here. */
 type AnyStream = MessageStream & Pick<Stream, 'readStatus' | 'writeStatus'>;
-type TcpStream = AnyStream & { readonly socket: Socket; onData(bytes: Uint8Array): void };
+/** Below a relayed connection is a stream, which has no socket and takes no shortcut. */
+type TcpStream = AnyStream & { readonly socket?: Socket; onData(bytes: Uint8Array): void };
 type NoiseStream = AnyStream & {
   readonly stream: TcpStream;
   /** Holds the start of an incomplete message. */
@@ -38,6 +39,7 @@ const SHORT_BYTES_MAX = 8 * 1024;
 export function maybeSendDirectly(connection: MessageStream, text: Uint8Array): boolean {
   const noise = connection as NoiseStream;
   const { socket } = noise.stream;
+  if (socket === undefined) return false;
   if (text.byteLength > SHORT_BYTES_MAX || socket.writableLength > 0) return false;
   if (!hasSentAll(noise) || !hasSentAll(noise.stream)) return false;
   try {
@@ -62,6 +64,7 @@ export function maybeSendDirectly(connection: MessageStream, text: Uint8Array): 
 export function receiveDirectly(connection: MessageStream, receive: (text: Bytes) => void): void {
   const noise = connection as NoiseStream;
   const tcp = noise.stream;
+  if (tcp.socket === undefined) return;
   const onData = tcp.onData.bind(tcp);
   const mayPass = () =>
     noise.decoder.buffer.byteLength === 0 && hasDeliveredAll(tcp) && hasDeliveredAll(noise);

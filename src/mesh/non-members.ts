@@ -10,6 +10,7 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
+import { dialDirectly } from './dial-failure.ts';
 import { FramedStream } from './framed-stream.ts';
 import { runHandler, stopped } from './handlers.ts';
 import { type Introduction, type Refusal, refusalFrame } from './introduction.ts';
@@ -87,10 +88,7 @@ export class NonMembers {
     const release = this.#admission.sponsor(peer);
     const what = `asking ${peer} at ${addresses.join(', ')}`;
     const open = async (signal: AbortSignal): Promise<MeshStream> => {
-      const connection = await host.dial(
-        addresses.map((address) => multiaddr(address)),
-        { signal },
-      );
+      const connection = await dialInTurn(host, addresses, signal);
       const stream = await connection.newStream(protocol, { signal });
       const { frameBytesMax } = this.#limits;
       const framed = new FramedStream(stream, {
@@ -111,10 +109,7 @@ export class NonMembers {
     } catch (cause) {
       release();
       if (cause instanceof SkeinError) throw cause;
-      const text = (cause instanceof AggregateError ? cause.errors : [cause])
-        .map(messageOf)
-        .join(', ');
-      throw new SkeinError('peer-unreachable', `${what} failed: ${text}`, {
+      throw new SkeinError('peer-unreachable', `${what} failed: ${messageOf(cause)}`, {
         cause,
         retryable: true,
       });
@@ -132,6 +127,23 @@ export class NonMembers {
     void refuseHandshake(new FramedStream(stream, options), refusal);
     return true;
   }
+}
+
+/** One dial per address, so that the error has the finding of each. */
+async function dialInTurn(
+  host: Libp2p,
+  addresses: readonly string[],
+  signal: AbortSignal,
+): Promise<Connection> {
+  const findings: string[] = [];
+  for (const address of addresses) {
+    try {
+      return await dialDirectly(host, [multiaddr(address)], { signal });
+    } catch (error) {
+      findings.push(messageOf(error));
+    }
+  }
+  throw new SkeinError('peer-unreachable', findings.join('; '), { retryable: true });
 }
 
 /**

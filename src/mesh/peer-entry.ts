@@ -26,6 +26,28 @@ export type Entry = {
   lastFailure: SkeinError | undefined;
   /** Until then callers get the last failure instead of another dial. */
   nextDialMs: number;
+  /** Callers that wait for any link. */
+  readonly waiting: Set<() => void>;
+  /** Why the last direct dial failed, for operators. */
+  obstacle: string | undefined;
+  /** Why the peer is being dialled although it has a direct link; see dialler.ts. */
+  extraDial: 'spare' | 'check' | undefined;
+  /** The last check whether we can dial the peer. */
+  dialBack: { readonly atMs: number; readonly verdict: Promise<boolean> } | undefined;
+  /** Whether the peer can dial us, as far as known. */
+  canDialUs: boolean | undefined;
+  /** Our address as the peer last saw it. */
+  seenAs: string | undefined;
+  readonly search: Search;
+};
+
+/** The state of the search for a relay. */
+type Search = {
+  attempt: number;
+  timer?: Timer;
+  running?: Promise<void> | undefined;
+  /** The relay of the last link; undefined if that was direct. */
+  lastRelay?: PeerId | undefined;
 };
 
 /** Returns the entry of a peer that has never been connected. */
@@ -48,10 +70,22 @@ export function newEntry(
     redial: undefined,
     lastFailure: undefined,
     nextDialMs: 0,
+    waiting: new Set(),
+    obstacle: undefined,
+    extraDial: undefined,
+    dialBack: undefined,
+    canDialUs: undefined,
+    seenAs: undefined,
+    search: { attempt: 0 },
   };
 }
 
 /** Returns all known addresses of the peer, the most trusted first. */
 export function addressesOf({ signed, hints, learned }: Entry): string[] {
   return [...new Set([...signed, ...hints, ...learned])];
+}
+
+/** True if the link in use with the peer is a direct one. */
+export function isDirect({ active }: Entry): boolean {
+  return active !== undefined && active.via === undefined;
 }

@@ -5,51 +5,67 @@
  */
 
 import type { Connection } from '@libp2p/interface';
-import type { Timer } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { RelaySearch, type RelaySearchOptions } from './circuit/relay-search.ts';
 import { Dialler, type DiallerOptions } from './dialler.ts';
+import { endsOf, type Hello, relayOf } from './hello.ts';
 import type { Introduction, Refusal } from './introduction.ts';
-import { chooseLink, type Hello, Link } from './link.ts';
+import { Link, type LinkOptions } from './link.ts';
+import { chooseLink } from './link-choice.ts';
 import { decideLinkPace, type Roles } from './link-pace.ts';
+import { LinkUpkeep } from './link-upkeep.ts';
+import { NatWatch } from './nat-watch.ts';
 import type { OnDemandPeer } from './on-demand.ts';
-import { addressesOf, type Entry, newEntry } from './peer-entry.ts';
+import type { PathTable } from './path-table.ts';
+import { addressesOf, type Entry, isDirect, newEntry } from './peer-entry.ts';
 import type { PeerEvent, PeerId, PeerInfo, RequestOptions } from './types.ts';
 
-export type PeerTableOptions = DiallerOptions & {
-  /** Identifies this start of the process. */
-  readonly incarnation: string;
-  /** True if this node pays for its traffic. */
-  readonly metered: boolean;
-  /** Returns the current introduction: our start, and the checks of others'. */
-  readonly introduction: () => Introduction;
-  /** The link in use with a peer changed; undefined if none is left. */
-  readonly onActive: (peer: PeerId, link: Link | undefined, previous: Link | undefined) => void;
-  /** The link with a peer on demand is closed because the peer fell silent. */
-  readonly onSilence: (peer: PeerId, silentMs: number) => void;
-  readonly isWitness: (peer: PeerId) => boolean;
-};
+export type PeerTableOptions = DiallerOptions &
+  RelaySearchOptions & {
+    readonly paths: Pick<PathTable, 'update'>;
+    /** Identifies this start of the process. */
+    readonly incarnation: string;
+    /** True if this node pays for its traffic. */
+    readonly metered: boolean;
+    /** Returns the current introduction: our start, and the checks of others'. */
+    readonly introduction: () => Introduction;
+    /** The link in use with a peer changed; undefined if none is left. */
+    readonly onActive: (peer: PeerId, link: Link | undefined, previous: Link | undefined) => void;
+    /** The link with a peer on demand is closed because the peer fell silent. */
+    readonly onSilence: (peer: PeerId, silentMs: number) => void;
+  };
 
 export class PeerTable {
   readonly #options: PeerTableOptions;
   readonly #dialler: Dialler;
+  readonly #relaySearch: RelaySearch;
+  readonly #natWatch: NatWatch;
+  readonly #upkeep: LinkUpkeep;
   /** The members. */
   readonly #entries = new Map<PeerId, Entry>();
   readonly #onDemand = new Map<PeerId, Entry>();
   readonly #listeners = new Set<(event: PeerEvent) => void>();
   #dials = 0;
   #roles: Roles | undefined;
-  /** Runs while there are surplus links. */
-  #draining: Timer | undefined;
-  /** Runs while there are links with peers on demand. */
-  #sweeping: Timer | undefined;
   #stopped = false;
 
   constructor(options: PeerTableOptions) {
     this.#options = options;
+    const table = {
+      members: () => [...this.#entries.values()],
+      isMember: (entry: Entry) => !this.#stopped && this.#entries.get(entry.peer) === entry,
+      linkOf: (connection: Connection) => this.linkOf(connection),
+    };
+    const entries = () => [...this.#entries.values(), ...this.#onDemand.values()];
+    this.#relaySearch = new RelaySearch(options, table);
     this.#dialler = new Dialler(options, {
-      isMember: (entry) => !this.#stopped && this.#entries.get(entry.peer) === entry,
-      linkOf: (connection) => this.linkOf(connection),
+      ...table,
+      tryRelays: (entry, direct) => this.#relaySearch.assist(entry, direct),
+      onObstacle: (entry) => options.paths.update(entry),
     });
+    const active = (peer: PeerId) => this.active(peer);
+    this.#natWatch = new NatWatch({ dialler: this.#dialler, entries, active });
+    this.#upkeep = new LinkUpkeep(options, entries);
   }
 
   /** Updates the set of members: dials new ones, closes the connections of former ones. */
@@ -107,32 +123,24 @@ export class PeerTable {
       connection.abort(new SkeinError('not-admitted', 'the peer is no member'));
       return;
     }
-    const { self, clock, limits, metered } = this.#options;
-    const link = new Link(connection, {
-      clock,
-      limits,
-      hello: this.#hello(connection.direction === 'outbound' ? ++this.#dials : 0),
-      check: (_link, remote) => this.#checkHello(entry, remote),
-      onRefused: (refusal) => {
-        // A refusal ends this process, which a worker or a witness must not be able to do.
-        if (entry.onDemand !== 'worker' && !this.#options.isWitness(entry.peer))
-          this.#options.introduction().onRefused(entry.peer, refusal);
-      },
-      pace: (remote) => {
-        const group = { roles: this.#roles, members: this.#entries.size + 1 };
-        const ends = { self, peer: entry.peer, metered: metered || remote.metered };
-        return decideLinkPace(
-          { ...group, ...ends, onDemand: entry.onDemand !== undefined },
-          limits,
-        );
-      },
-      onSuspect: (suspect) => {
-        if (entry.onDemand === undefined) this.active(suspect)?.check();
-      },
-      onUp: () => this.#onUp(entry, link),
-      onDown: (_link, reason) => this.#onDown(entry, link, reason),
+    const isDialled = connection.direction === 'outbound';
+    const isExtra = isDialled && relayOf(connection) === undefined && isDirect(entry);
+    if (isExtra && entry.extraDial === 'check') {
+      connection.abort(new SkeinError('aborted', 'the peer can be dialled'));
+      return;
+    }
+    const link = this.#createLink(entry, connection, {
+      ...this.#hello(isDialled ? ++this.#dials : 0),
+      ends: endsOf(connection),
+      spare: isExtra && entry.extraDial === 'spare',
     });
     if (connection.status === 'open') entry.links.add(link);
+  }
+
+  /** Resolves with true if we can dial `peer`, which has a direct link. */
+  async canDial(peer: PeerId): Promise<boolean> {
+    const entry = this.#entryOf(peer);
+    return entry !== undefined && this.#dialler.canDial(entry);
   }
 
   /** Returns the link that owns `connection`, if its peer is admitted. */
@@ -163,6 +171,7 @@ export class PeerTable {
     return [...this.#entries.values()].map((entry) => ({
       peer: entry.peer,
       connected: entry.active !== undefined,
+      ...(entry.active?.via !== undefined && { via: entry.active.via }),
       ...(entry.metered && { metered: true }),
       ...(this.#options.isWitness(entry.peer) && { witness: true }),
       addresses: addressesOf(entry),
@@ -184,16 +193,15 @@ export class PeerTable {
 
   stop(): void {
     this.#stopped = true;
-    this.#draining?.cancel();
-    this.#sweeping?.cancel();
+    this.#upkeep.stop();
     for (const entry of [...this.#entries.values(), ...this.#onDemand.values()]) {
       this.#remove(entry);
     }
     this.#listeners.clear();
   }
 
-  #links(entries = this.#entries): Link[] {
-    return [...entries.values()].flatMap(({ links }) => [...links]);
+  #links(): Link[] {
+    return [...this.#entries.values()].flatMap(({ links }) => [...links]);
   }
 
   #entryOf(peer: PeerId): Entry | undefined {
@@ -205,15 +213,49 @@ export class PeerTable {
     const entry = newEntry(peer, hints, undefined);
     this.#entries.set(peer, entry);
     this.#dialler.added(entry);
+    this.#relaySearch.added(entry);
   }
 
   #remove(entry: Entry): void {
     entry.redial?.cancel();
+    entry.search.timer?.cancel();
     (entry.onDemand === undefined ? this.#entries : this.#onDemand).delete(entry.peer);
     for (const link of [...entry.links]) link.close('the peer is no member any more');
   }
 
-  #hello(sequence: number): Hello {
+  #createLink(entry: Entry, connection: Connection, hello: LinkOptions['hello']): Link {
+    const { self, clock, limits, metered, isWitness, paths } = this.#options;
+    const link: Link = new Link(connection, {
+      ...{ clock, limits, hello, isWitness },
+      check: (_link, remote) => this.#checkHello(entry, remote),
+      onRefused: (refusal) => {
+        // A refusal ends this process, which a worker or a witness must not be able to do.
+        if (entry.onDemand !== 'worker' && !isWitness(entry.peer))
+          this.#options.introduction().onRefused(entry.peer, refusal);
+      },
+      pace: (remote) => {
+        const group = { roles: this.#roles, members: this.#entries.size + 1 };
+        const ends = { self, peer: entry.peer, metered: metered || remote.metered };
+        const way = { roundTripMs: link.roundTrip?.estimateMs, translated: link.isTranslated };
+        return decideLinkPace(
+          { ...group, ...ends, ...way, onDemand: entry.onDemand !== undefined },
+          limits,
+        );
+      },
+      onNote: ({ suspect, canDial }) => {
+        if (typeof suspect === 'string' && !entry.onDemand) this.active(suspect)?.check();
+        if (typeof canDial === 'boolean') entry.canDialUs = canDial;
+        paths.update(entry);
+      },
+      onMeasured: () => paths.update(entry),
+      onOverdue: () => this.#natWatch.overdue(entry, link),
+      onUp: () => this.#onUp(entry, link),
+      onDown: (_link, reason) => this.#onDown(entry, link, reason),
+    });
+    return link;
+  }
+
+  #hello(sequence: number): Omit<Hello, 'ends' | 'spare'> {
     const addresses = this.#options.host.getMultiaddrs().map(String);
     const { start } = this.#options.introduction();
     const { incarnation, metered } = this.#options;
@@ -243,7 +285,6 @@ export class PeerTable {
   }
 
   #onUp(entry: Entry, link: Link): void {
-    this.#dialler.connected(entry);
     entry.learned = link.remote?.addresses ?? [];
     entry.metered = link.remote?.metered === true;
     // Links of an earlier incarnation lead to a process that has ended.
@@ -255,6 +296,7 @@ export class PeerTable {
         other.check();
       }
     }
+    for (const dead of this.#natWatch.linkUp(entry, link)) dead.close('its address has changed');
     this.#selectLink(entry);
   }
 
@@ -279,7 +321,7 @@ export class PeerTable {
   #spreadSuspicion(silent: PeerId): void {
     const leader = this.#roles?.leader;
     for (const link of this.#links()) {
-      if (leader === this.#options.self) link.tellSuspect(silent);
+      if (leader === this.#options.self) link.tell({ suspect: silent });
       else if (leader === undefined || leader === silent) link.check();
     }
   }
@@ -288,20 +330,13 @@ export class PeerTable {
   #selectLink(entry: Entry): void {
     const previous = entry.active;
     const next = chooseLink([...entry.links], this.#options.self);
-    const nowMs = this.#options.clock.monotonicMs();
-    for (const link of entry.links) {
-      if (link === next) link.surplusSinceMs = undefined;
-      else if (link.up) {
-        link.surplusSinceMs ??= nowMs;
-        this.#scheduleDrain();
-      }
-    }
-    if (next === previous) return;
     entry.active = next;
-    if (entry.onDemand !== undefined) {
-      this.#scheduleSweep();
-      return;
-    }
+    this.#upkeep.follow(entry);
+    this.#options.paths.update(entry);
+    if (next === previous) return;
+    this.#dialler.linkChanged(entry, previous);
+    this.#relaySearch.linkChanged(entry);
+    if (entry.onDemand !== undefined) return;
     this.#options.onActive(entry.peer, next, previous);
     const sameLife = next?.remote?.incarnation === previous?.remote?.incarnation;
     if (previous !== undefined && !sameLife) {
@@ -321,38 +356,5 @@ export class PeerTable {
         this.#options.log.error({ error, ...event }, 'a peer listener failed');
       }
     }
-  }
-
-  #scheduleDrain(): void {
-    const { clock, limits } = this.#options;
-    if (this.#stopped) return;
-    this.#draining ??= clock.after(limits.heartbeatMs, () => {
-      this.#draining = undefined;
-      this.#drain();
-    });
-  }
-
-  /** Closes the surplus links that both sides have left, or whose time is up. */
-  #drain(): void {
-    const { clock, limits } = this.#options;
-    for (const link of [...this.#links(), ...this.#links(this.#onDemand)]) {
-      if (link.surplusSinceMs === undefined) continue;
-      link.leave();
-      const late = clock.monotonicMs() - link.surplusSinceMs > limits.surplusStayMs;
-      if (link.left || late) link.close('another connection took over');
-      else this.#scheduleDrain();
-    }
-  }
-
-  #scheduleSweep(): void {
-    const { clock, limits } = this.#options;
-    if (this.#stopped) return;
-    this.#sweeping ??= clock.after(limits.unusedStayMs, () => {
-      this.#sweeping = undefined;
-      for (const link of this.#links(this.#onDemand)) {
-        if (link.takeUsed()) this.#scheduleSweep();
-        else link.close('the connection is not used');
-      }
-    });
   }
 }

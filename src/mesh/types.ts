@@ -33,6 +33,15 @@ export type StreamHandler = (stream: MeshStream) => void | Promise<void>;
 
 export type RequestOptions = { readonly deadlineMs: number; readonly signal?: AbortSignal };
 
+export type OpenOptions = RequestOptions &
+  StreamOptions & {
+    /**
+     * True if the caller opens another stream when this one ends, and can lose frames: the mesh ends it
+     * when a better link replaces a relayed one. Default false. Only in the mesh's own thread.
+     */
+    readonly reopens?: boolean;
+  };
+
 /**
  * Receives the decoded body and returns the response (any msgpack value), or throws a SkeinError,
  * whose code is sent.
@@ -49,6 +58,8 @@ export type PeerEvent = {
 export type PeerInfo = {
   readonly peer: PeerId;
   readonly connected: boolean;
+  /** The member that relays the link. Then the peer's host, and its pods, may be out of reach. */
+  readonly via?: PeerId;
   /** Present if the peer's last hello message said that it pays for its traffic. */
   readonly metered?: true;
   /** Present for a witness: it has no Node, and serves only what witness-access.ts lists. */
@@ -62,11 +73,7 @@ export interface Mesh {
   addresses(): readonly string[];
   /** Handles streams that peers open. Throws if the protocol already has a handler. */
   handle(protocol: string, handler: StreamHandler, options?: StreamOptions): void;
-  openStream(
-    peer: PeerId,
-    protocol: string,
-    options: RequestOptions & StreamOptions,
-  ): Promise<MeshStream>;
+  openStream(peer: PeerId, protocol: string, options: OpenOptions): Promise<MeshStream>;
   /** Serves requests named `method`, over one multiplexed stream per peer. */
   serve(method: string, handler: RequestHandler): void;
   request(peer: PeerId, method: string, body: unknown, options: RequestOptions): Promise<unknown>;

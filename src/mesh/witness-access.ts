@@ -12,6 +12,7 @@ const OPEN_PREFIXES = [
   '/skein/raft/',
   '/skein/raft-snapshot/',
   '/skein/witness/',
+  '/libp2p/circuit/relay/',
   'witness.',
   'mesh.',
 ];

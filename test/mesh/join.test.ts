@@ -172,5 +172,5 @@ t.test('join: a stopped member with several addresses is not asked again', async
     {},
     { deadlineMs: 30_000, clock: new VirtualClock() },
   );
-  await t.rejects(joining, { code: 'peer-unreachable', message: /ECONNREFUSED.*ECONNREFUSED/ });
+  await t.rejects(joining, { code: 'peer-unreachable', message: /is refused.*is refused/ });
 });

@@ -8,3 +8,4 @@ await import('./requests.test.ts');
 await import('./join.test.ts');
 await import('./container-tunnel.test.ts');
 await import('./on-demand.test.ts');
+await import('./circuit.test.ts');

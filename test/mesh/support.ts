@@ -4,6 +4,7 @@ import { type AddressInfo, connect as connectTcp, createServer, type Socket } fr
 import type { Clock } from '../../src/lib/clock.ts';
 import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
+import type { Registry } from '../../src/lib/metrics.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { createIdentity } from '../../src/mesh/identity.ts';
 import type { MeshLimits } from '../../src/mesh/limits.ts';
@@ -24,6 +25,9 @@ export type NodeOptions = PeerAddressesOptions & {
   readonly listen?: readonly string[];
   readonly limits?: Partial<MeshLimits>;
   readonly metered?: boolean;
+  readonly announce?: readonly string[];
+  readonly dialFrom?: string;
+  readonly metrics?: Registry;
 };
 
 let seed = 1;
@@ -34,7 +38,12 @@ export const relay = { on: false };
 /** A mesh node on a free loopback port; stops when the test ends. */
 export async function startNode(t: Teardown, options: NodeOptions = {}): Promise<MeshNode> {
   const mesh = await createMesh(
-    { logger: silentLogger, clock: options.clock ?? pacedClock, random: seededRandom(seed++) },
+    {
+      logger: silentLogger,
+      clock: options.clock ?? pacedClock,
+      random: seededRandom(seed++),
+      ...(options.metrics && { metrics: options.metrics }),
+    },
     {
       ...options,
       identity: options.identity ?? (await createIdentity()).bytes,

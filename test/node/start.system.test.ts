@@ -138,8 +138,8 @@ t.test('join: unreachable members are reported with their addresses', async (t) 
   const dir = `${dockerd.directory}/join`;
   const { code, err } = await skein(dir, ['join', token]).ended;
   t.equal(code, 1);
-  t.match(lastLine(err), /^skein: no member of the cluster answered: .*127\.0\.0\.1\/tcp\/9/);
-  t.match(lastLine(err), /ECONNREFUSED/, 'the refusal ended it, not the deadline');
+  t.match(lastLine(err), /^skein: no member of the cluster answered: .*TCP 127\.0\.0\.1:9:/);
+  t.match(lastLine(err), /is refused/, 'the refusal ended it, not the deadline');
   t.notMatch(await readdir(dir), ['cluster.json'], 'nothing pretends that it joined');
   t.notMatch(err, token, 'the token is in no log');
 });

@@ -28,6 +28,7 @@ export type MemberFacts = {
 /** Serves `mesh` over `calls` while both are open. */
 export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
   const table = new StreamTable<StreamEnd>(calls);
+  const relayed = new Set<PeerId>();
   let lastOpened = 0;
   const hand = (protocol: string) => (stream: MeshStream) => {
     // The other thread numbers the streams it opens from 1 up, so that it knows the number before
@@ -47,6 +48,14 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     tellPeers();
     calls.tell('mesh.peer', event);
   });
+  // A link that is replaced causes no peer event, and may have another relay.
+  mesh.onPath((peer, path) => {
+    const wasRelayed = relayed.delete(peer);
+    if (path?.via !== undefined) relayed.add(peer);
+    if (path !== undefined && (wasRelayed || path.via !== undefined)) tellPeers();
+    calls.tell('mesh.path', peer, path);
+  });
+  calls.serve('mesh.measurePaths', () => mesh.measurePaths());
   calls.listen('mesh.admit', ([members, witnesses]) => {
     const admitted = new Map(members as readonly (readonly [PeerId, readonly string[]])[]);
     mesh.admit(admitted, new Set(witnesses as readonly PeerId[]));

@@ -11,6 +11,7 @@ import type { Refusal } from '../introduction.ts';
 import { MESH_LIMITS } from '../limits.ts';
 import type { JoinableMesh } from '../mesh.ts';
 import type { OnDemandPeer } from '../on-demand.ts';
+import type { PathListener, PeerPath } from '../paths.ts';
 import type {
   MeshStream,
   PeerEvent,
@@ -44,6 +45,8 @@ export class RelayedMesh implements JoinableMesh {
   readonly #gossipHandlers = new Map<string, Set<GossipHandler>>();
   readonly #listeners = new Set<(event: PeerEvent) => void>();
   readonly #silenceListeners = new Set<(peer: PeerId, silentMs: number) => void>();
+  readonly #paths = new Map<PeerId, PeerPath>();
+  readonly #pathListeners = new Set<PathListener>();
   #onRefused: (by: PeerId, refusal: Refusal) => void = () => {};
   #addresses: readonly string[];
   #peers: readonly PeerInfo[] = [];
@@ -62,6 +65,12 @@ export class RelayedMesh implements JoinableMesh {
     });
     calls.listen('mesh.peer', ([event]) => {
       for (const listener of this.#listeners) listener(event as PeerEvent);
+    });
+    calls.listen('mesh.path', ([peer, now]) => {
+      const path = (now ?? undefined) as PeerPath | undefined;
+      if (path === undefined) this.#paths.delete(peer as PeerId);
+      else this.#paths.set(path.peer, path);
+      for (const listener of this.#pathListeners) listener(peer as PeerId, path);
     });
     calls.listen('mesh.silence', ([peer, silentMs]) => {
       for (const listener of this.#silenceListeners) listener(peer as PeerId, silentMs as number);
@@ -169,6 +178,19 @@ export class RelayedMesh implements JoinableMesh {
   onPeer(listener: (event: PeerEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  paths(): readonly PeerPath[] {
+    return [...this.#paths.values()];
+  }
+
+  async measurePaths(): Promise<readonly PeerPath[]> {
+    return (await this.#calls.call('mesh.measurePaths', [])) as readonly PeerPath[];
+  }
+
+  onPath(listener: PathListener): () => void {
+    this.#pathListeners.add(listener);
+    return () => void this.#pathListeners.delete(listener);
   }
 
   async stop(): Promise<void> {

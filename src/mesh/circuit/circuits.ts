@@ -1,0 +1,120 @@
+/**
+ * A node's part in circuits, as their relay and as either end: whom it offers to relay, and how many.
+ * Until the first circuit it is two protocol names and a request handler.
+ */
+
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { MeshLimits } from '../limits.ts';
+import type { Link } from '../link.ts';
+import type { PeerId, RequestHandler } from '../types.ts';
+import type { CircuitHost } from './circuit-host.ts';
+
+export type CircuitsComponents = {
+  readonly host: Libp2p;
+  readonly log: Logger;
+  readonly limits: MeshLimits;
+  readonly isAdmitted: (peer: PeerId) => boolean;
+  readonly active: (peer: PeerId) => Link | undefined;
+  /** Resolves with true if this node can dial the connected `peer`. */
+  readonly canDial: (peer: PeerId) => Promise<boolean>;
+};
+
+/** The part of handlers.ts that is used here. */
+type Registrar = {
+  serve(method: string, handler: RequestHandler): void;
+  register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void>;
+};
+
+/** Takes the id of a peer, and returns an Offer, or null if this member does not relay to it. */
+export const OFFER_METHOD = 'mesh.relay-offer';
+/** The round trip between the relay and the peer. */
+export type Offer = { readonly roundTripMs: number };
+
+const HOP_PROTOCOL = '/libp2p/circuit/relay/0.2.0/hop';
+const STOP_PROTOCOL = '/libp2p/circuit/relay/0.2.0/stop';
+
+export class Circuits {
+  /** Number of circuits that this node relays. */
+  relayed = 0;
+  readonly #components: CircuitsComponents;
+  #host: Promise<CircuitHost> | undefined;
+
+  constructor(components: CircuitsComponents) {
+    this.#components = components;
+  }
+
+  /** Neither name is open to workers: a worker can only be the end that is dialled. */
+  async serve(handlers: Registrar): Promise<void> {
+    handlers.serve(OFFER_METHOD, (peer, from) => this.#offer(from, String(peer)));
+    await handlers.register(HOP_PROTOCOL, (hop, source) => void this.#relay(hop, source));
+    await handlers.register(STOP_PROTOCOL, (stop, carrier) => {
+      void this.#take(stop, carrier, (host) => host.accept(stop, carrier));
+    });
+  }
+
+  /** Returns the direct link in use with `peer`, if the peer's release knows circuits. */
+  carrierTo(peer: PeerId): Link | undefined {
+    const link = this.#components.active(peer);
+    return link?.via === undefined && link?.remote?.ends !== undefined ? link : undefined;
+  }
+
+  /** Connects to `peer` through the member at the other end of `carrier`. */
+  async dial(carrier: Link, peer: PeerId): Promise<Connection> {
+    const host = await this.#load();
+    return host.dial(carrier, peer, AbortSignal.timeout(this.#components.limits.dialMs));
+  }
+
+  async #offer(from: PeerId, to: PeerId): Promise<Offer | null> {
+    const [source, target] = [this.carrierTo(from), this.carrierTo(to)];
+    if (source === undefined || target === undefined) return null;
+    if (this.relayed >= this.#components.limits.circuitsMax) return null;
+    if (await this.#isOneNetwork(source, target)) return null;
+    return { roundTripMs: target.roundTrip?.estimateMs ?? 0 };
+  }
+
+  /**
+   * Two nodes of one network that do not reach each other are cut off, and so are their pods. A relay
+   * would hide that from Services and from the failover of addresses.
+   */
+  async #isOneNetwork(source: Link, target: Link): Promise<boolean> {
+    const legs = [source, target];
+    if (legs.some((leg) => leg.isTranslated) || source.ends.local !== target.ends.local)
+      return false;
+    const verdicts = await Promise.all(legs.map(({ peer }) => this.#components.canDial(peer)));
+    return verdicts.every(Boolean);
+  }
+
+  async #relay(hop: Stream, source: Link): Promise<void> {
+    if (this.relayed >= this.#components.limits.circuitsMax) {
+      return hop.abort(new SkeinError('overloaded', `${this.relayed} circuits are relayed here`));
+    }
+    this.relayed++;
+    await this.#take(hop, source, (host) => host.relay(hop, source));
+    this.relayed--;
+  }
+
+  /** Never rejects. */
+  async #take(
+    stream: Stream,
+    link: Link,
+    work: (host: CircuitHost) => Promise<void>,
+  ): Promise<void> {
+    try {
+      if (link.via !== undefined) throw new SkeinError('not-admitted', 'a circuit has one relay');
+      await work(await this.#load());
+    } catch (error) {
+      const reason = messageOf(error);
+      this.#components.log.debug({ peer: link.peer, reason }, 'a circuit failed');
+      stream.abort(new SkeinError('stream-closed', reason));
+    }
+  }
+
+  #load(): Promise<CircuitHost> {
+    this.#host ??= import('./circuit-host.ts').then(({ createCircuitHost }) =>
+      createCircuitHost({ ...this.#components, carrierTo: (peer) => this.carrierTo(peer) }),
+    );
+    return this.#host;
+  }
+}

@@ -1,0 +1,132 @@
+/** Dials a peer, and tells from a failure what stands in the way: for paths, and for a failed join. */
+
+import type { Connection, Libp2p } from '@libp2p/interface';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+
+/**
+ * `timeout`: no answer to the first packet. `closed` and `silent`: TCP connected, and then the other side
+ * closed the connection or said nothing. `other-node` has another key; `other-service` is no Skein node.
+ */
+type Obstacle =
+  | 'refused'
+  | 'timeout'
+  | 'no-route'
+  | 'unknown-name'
+  | 'closed'
+  | 'silent'
+  | 'other-node'
+  | 'other-service';
+
+type Diagnosis = {
+  readonly finding: string;
+  /** For a machine that cannot join. */
+  readonly remedy: string;
+  /** True if a member that is merely busy fails in this way too. */
+  readonly mayPass?: true;
+};
+
+const DIAGNOSES: Readonly<Record<Obstacle, Diagnosis>> = {
+  refused: {
+    finding: 'the connection is refused',
+    remedy: 'start Skein on that machine, or let its firewall or router accept the port',
+  },
+  timeout: {
+    finding: 'the connection times out',
+    remedy:
+      'open the port outbound from this machine and inbound to that one (firewall, security group, ' +
+      'port forwarding); this machine needs no open port',
+    mayPass: true,
+  },
+  'no-route': {
+    finding: 'there is no route to the host',
+    remedy:
+      'check that the machine is up and that its firewall accepts the port; from another network, ' +
+      'use a token of a member whose --advertise-address this machine can reach',
+  },
+  'unknown-name': {
+    finding: 'the name cannot be resolved',
+    remedy: 'check the DNS servers of this machine',
+    mayPass: true,
+  },
+  closed: {
+    finding: 'the connection is accepted and then closed',
+    remedy: 'check that the port leads to Skein, and that no proxy is in between',
+    mayPass: true,
+  },
+  silent: {
+    finding: 'the connection is accepted and then not answered',
+    remedy: 'check that the port leads to Skein, and that no proxy is in between',
+    mayPass: true,
+  },
+  'other-node': {
+    finding: 'another Skein node answers',
+    remedy:
+      'the address belongs to another machine on this network; use a new token of a member whose ' +
+      '--advertise-address this machine can reach',
+  },
+  'other-service': {
+    finding: 'something answers that is not Skein',
+    remedy: 'check that the port leads to Skein, and that no proxy is in between',
+  },
+};
+
+/** By the `code` of Node's errors. */
+const OBSTACLES: Readonly<Record<string, Obstacle>> = {
+  ECONNREFUSED: 'refused',
+  ETIMEDOUT: 'timeout',
+  EHOSTUNREACH: 'no-route',
+  ENETUNREACH: 'no-route',
+  ENOTFOUND: 'unknown-name',
+  EAI_AGAIN: 'unknown-name',
+  ECONNRESET: 'closed',
+  EPIPE: 'closed',
+};
+
+/** Returns the diagnoses of the failed dials that a text reports: only the text passes between threads. */
+export function diagnosesIn(text: string): readonly Diagnosis[] {
+  return Object.values(DIAGNOSES).filter(({ finding }) => text.includes(finding));
+}
+
+/**
+ * Dials `addresses` in turn. Without `force` an open direct connection is returned instead. Rejects with
+ * peer-unreachable, whose message names the addresses and the finding.
+ */
+export async function dialDirectly(
+  host: Libp2p,
+  addresses: readonly Multiaddr[],
+  options: { readonly signal: AbortSignal; readonly force?: boolean },
+): Promise<Connection> {
+  let isAccepted = false;
+  const onProgress = ({ type }: { readonly type: string }): void => {
+    isAccepted ||= type === 'upgrader:encrypt-outbound-connection';
+  };
+  try {
+    return await host.dial([...addresses], { ...options, onProgress });
+  } catch (cause) {
+    const errors: unknown[] = cause instanceof AggregateError ? cause.errors : [cause];
+    const obstacles = errors.map((error) => obstacleOf(error, isAccepted));
+    const obstacle = obstacles.find((one) => one?.startsWith('other-')) ?? obstacles[0];
+    const finding = obstacle === undefined ? messageOf(cause) : DIAGNOSES[obstacle].finding;
+    const text = `TCP ${addresses.map(hostAndPort).join(', ')}: ${finding}`;
+    throw new SkeinError('peer-unreachable', text, { cause, retryable: true });
+  }
+}
+
+/** libp2p wraps the errors of a handshake in one class and keeps only their text. */
+function obstacleOf(error: unknown, isAccepted: boolean): Obstacle | undefined {
+  const { code = '', name = '' } = (error ?? {}) as { code?: string; name?: string };
+  const known = OBSTACLES[code];
+  if (known !== undefined) return known;
+  const text = `${name} ${messageOf(error)}`;
+  const isLate = /Timeout|Abort|timed out|was aborted/.test(text);
+  if (!isAccepted) return isLate ? 'timeout' : undefined;
+  if (/does not match expected|Can not dial self/.test(text)) return 'other-node';
+  if (isLate) return 'silent';
+  return /newline|too long|too large|could not negotiate/i.test(text) ? 'other-service' : 'closed';
+}
+
+function hostAndPort(address: Multiaddr): string {
+  const [host, port] = address.getComponents();
+  return `${host?.name === 'ip6' ? `[${host.value}]` : host?.value}:${port?.value}`;
+}

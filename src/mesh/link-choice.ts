@@ -1,0 +1,38 @@
+/** Selects one of several connections with the same peer, so that both sides select the same. Pure. */
+
+import type { PeerId } from './types.ts';
+
+/** The properties that decide. */
+export type Choosable = {
+  readonly peer: PeerId;
+  readonly usable: boolean;
+  readonly dialledByUs: boolean;
+  /** The dialling side's counter of its dials. */
+  readonly sequence: number;
+  /** The relay; undefined for a direct link. */
+  readonly via: PeerId | undefined;
+  readonly isViaWitness: boolean;
+  /** A spare link takes over only if the older one ends: that one may merely have lost packets. */
+  readonly isSpare: boolean;
+};
+
+/**
+ * Returns the link to use, or undefined if none is usable: a direct one before one that a node relays,
+ * before one that a witness relays; then one that is not spare; then that dialled by the lower peer id;
+ * then the latest, but of spare ones the earliest.
+ */
+export function chooseLink<L extends Choosable>(links: readonly L[], self: PeerId): L | undefined {
+  const rankOf = (link: L): readonly number[] => [
+    Number(link.via !== undefined),
+    Number(link.isViaWitness),
+    Number(link.isSpare),
+    Number(link.dialledByUs !== self < link.peer),
+    link.isSpare ? link.sequence : -link.sequence,
+  ];
+  const compare = (left: L, right: L): number => {
+    const others = rankOf(right);
+    const differences = rankOf(left).map((rank, at) => rank - (others[at] ?? 0));
+    return differences.find((difference) => difference !== 0) ?? 0;
+  };
+  return links.filter((link) => link.usable).sort(compare)[0];
+}
