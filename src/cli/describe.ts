@@ -1,6 +1,7 @@
 /** Text output of commands. */
 
 import type { ActorInfo } from '../actors/types.ts';
+import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
@@ -27,6 +28,7 @@ export function describeStatus(status: NodeStatusReport): string {
   const health = status.health.map(
     ({ check, ok, detail }) => `${ok ? 'ok    ' : 'FAILED'} ${check}${detail ? `: ${detail}` : ''}`,
   );
+  const advice = twoMachinesAdvice(status);
   return [
     `node      ${status.node} (${status.role})`,
     `cluster   ${status.clusterId}`,
@@ -45,6 +47,7 @@ export function describeStatus(status: NodeStatusReport): string {
     formatTable(['NODE', 'ROLE', 'LEADS', 'CONNECTED', 'READY', 'ADDRESS', 'PEER'], rows),
     '',
     ...health,
+    ...(advice ? [[`NOTE   ${advice.cause}`, ...remedyLines(advice)].join('\n       ')] : []),
     escapeControls(describeVerdict(status)),
   ].join('\n');
 }

@@ -4,6 +4,7 @@ import { readlink } from 'node:fs/promises';
 import { awaitProgress, type Patience } from '../control/await-progress.ts';
 import { callControl, controlSocketPath, DEFAULT_DATA_DIR } from '../control/client.ts';
 import { observeStart } from '../control/start-progress.ts';
+import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { hasSystemd, nodeProcess, serviceProcess } from '../host/node-process.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -58,6 +59,7 @@ async function replicaSteps(
 ): Promise<Record<string, string>> {
   const { dataDir } = config;
   const token = await firstToken(dataDir, status);
+  const advice = twoMachinesAdvice(status);
   return {
     'Use it': config.writeKubeconfig
       ? await mergeKubeconfig(dataDir, skein('kubeconfig --merge'))
@@ -66,6 +68,9 @@ async function replicaSteps(
       token === undefined
         ? `here:  ${skein('token create')}\nthere: sudo skein join <token>`
         : `sudo skein join ${token}\nThe token is secret, and valid for an hour. Another: ${skein('token create')}`,
+    ...(advice && {
+      'Survive the loss of either machine': [`${advice.cause}.`, ...remedyLines(advice)].join('\n'),
+    }),
     ...(config.apiAddress === undefined && {
       'Keep kubectl working when this node dies':
         'start a node with --api-address <an unused address>',

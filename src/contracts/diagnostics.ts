@@ -105,6 +105,8 @@ export type Overview = {
   readonly problems: readonly Problem[];
   /** May exceed the length of `problems`. */
   readonly problemCount: number;
+  /** A risk in how the cluster is set up. It is not counted as a problem. */
+  readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
   /** The last hour, the newest first, without the topic `scheduling`. */
   readonly timeline: readonly JournalEntry[];
 };

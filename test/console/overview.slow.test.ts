@@ -39,6 +39,16 @@ await t.test('overview: it shows the leader, the lag and the last hour', async (
   await region('Nodes').getByText('Elected').waitFor();
 });
 
+await t.test('overview: two machines are advised to add a witness', async (t) => {
+  member.isPair = true;
+  await region('Advice').getByText('skein join --witness <token>').waitFor();
+  t.match(await region('Advice').textContent(), 'if b fails');
+  await region('Problems').getByText('No problems').waitFor();
+  await screenshot(page, 'advice');
+  member.isPair = false;
+  await region('Advice').waitFor({ state: 'detached' });
+});
+
 await t.test('why: a remedy is applied after its diff; a ConfigMap has no banner', async (t) => {
   const JOB = '/apis/batch/v1/namespaces/default/jobs';
   const pod = { restartPolicy: 'Never', containers: [{ name: 'main', image: 'job' }] };

@@ -22,7 +22,7 @@ async function recover(host: string): Promise<void> {
   await cluster.startHost(host);
 }
 
-const hasReturned = (host: string) =>
+const isReadyLearner = (host: string) =>
   waitFor(`${host} to be a Ready learner`, async () => {
     const status = await cluster.status(host);
     const own = status?.members.find(({ node }) => node === host);
@@ -52,6 +52,15 @@ spec:
       containers: [{name: web, image: "k8s-demo:latest", imagePullPolicy: IfNotPresent}]
 `;
 
+t.test('two machines are advised to add a witness, and no command fails for it', async (t) => {
+  t.setTimeout(0);
+  await isReadyLearner('node2');
+  const advice = /no witness: if node1 fails.*--role witness.*skein join --witness <token>/s;
+  t.match(await succeeds('node2', 'status', '--check'), advice);
+  t.match(await succeeds('node2', 'doctor'), advice);
+  t.match(await kubectl('node2', 'get --raw /skein/v1/overview'), advice);
+});
+
 t.test('the voter that worked on while cut off returns, and its writes are kept', async (t) => {
   t.setTimeout(0);
   await cluster.apply(WEB);
@@ -67,7 +76,7 @@ t.test('the voter that worked on while cut off returns, and its writes are kept'
   await kubectl('node2', 'create configmap recovered');
   await cluster.heal();
 
-  await hasReturned('node1');
+  await isReadyLearner('node1');
   t.match((await finding('node2', 'lost-writes')).detail, /^node1 returned .* with 3 writes/);
   t.match(await eventOf('LostWrites'), /secrets default\/alone created/);
   t.strictSame(await cluster.containers('node1'), containers, 'its containers went on');
@@ -91,7 +100,7 @@ t.test('the learner returns to the recovered voter after a power cut', async (t)
   await cluster.kill('node1', true);
   await recover('node2');
   await cluster.startHost('node1');
-  await hasReturned('node1');
+  await isReadyLearner('node1');
   t.match(await eventOf('Returned'), /node1 returned .* no writes that the cluster lacks/);
   await waitFor('the token to be deleted', async () => {
     return !(await skein('node2', 'token', 'list')).stdout.includes('return-');
@@ -111,7 +120,7 @@ t.test('two machines that were both recovered say so, and keep their data', asyn
   await cluster.stopHost('node1');
   await succeeds('node1', 'reset', '--yes', '--keep-pods');
   await cluster.startHost('node1');
-  await hasReturned('node1');
+  await isReadyLearner('node1');
   t.notMatch(await succeeds('node2', 'status'), /recovered too/, 'the remedy ends it');
 });
 

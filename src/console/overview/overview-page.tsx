@@ -6,8 +6,10 @@ import { Badge } from '../ui/badge.tsx';
 import { Page } from '../ui/page.tsx';
 import { listHref } from '../ui/routes.ts';
 import { Loaded } from '../ui/states.tsx';
+import { Cause } from './cause.tsx';
 import { Members } from './members.tsx';
 import { Problems } from './problems.tsx';
+import { Remedies } from './remedies.tsx';
 import { Timeline } from './timeline.tsx';
 import './overview.css';
 
@@ -24,9 +26,15 @@ export function OverviewPage() {
   return (
     <Page title="Overview" subtitle={live.data && <Consensus overview={live.data} />}>
       <Loaded of={live}>
-        {({ problems, problemCount, workloads, members, leader, timeline }) => (
+        {({ problems, problemCount, workloads, members, leader, timeline, advice }) => (
           <>
             <Problems problems={problems} count={problemCount} />
+            {advice && (
+              <section class="card why finding warning" aria-label="Advice">
+                <Cause severity="warning" reason="Advice" cause={advice.cause} />
+                <Remedies remedies={advice.remedies} />
+              </section>
+            )}
             {workloads.length > 0 && <Workloads counts={workloads} />}
             <div class="columns">
               {members.length > 0 && <Members members={members} leader={leader} />}

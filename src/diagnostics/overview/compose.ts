@@ -7,6 +7,7 @@ import type {
   Overview,
   Problem,
 } from '../../contracts/diagnostics.ts';
+import { twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { ReadAccess } from '../types.ts';
 import { kubectl } from '../why/common/commands.ts';
@@ -16,7 +17,10 @@ import type { Survey } from './surveys.ts';
 
 /** The cluster as the answering node sees it, whoever asks. */
 export type ClusterState = {
-  readonly status: Pick<NodeStatusReport, 'node' | 'leader' | 'term' | 'quorum' | 'health'>;
+  readonly status: Pick<
+    NodeStatusReport,
+    'node' | 'leader' | 'term' | 'quorum' | 'health' | 'role' | 'members' | 'witnesses'
+  >;
   readonly members: readonly Member[];
   readonly leadership: Explanation;
   /** The newest first. */
@@ -41,11 +45,13 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     ],
     survey.problems,
   );
+  const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
   return {
     ...{ node, quorum, term, members, workloads: survey.workloads, problems },
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,
+    ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };
 }

@@ -3,6 +3,7 @@
 import { readSiteNetworks } from '../../../agents/node/network/site-networks.ts';
 import type { ManifestStatus } from '../../contracts/manifests.ts';
 import { callControl } from '../../control/client.ts';
+import { remedyLines, twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { MemberClock, NodeStatusReport } from '../../control/types.ts';
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -68,6 +69,7 @@ async function checksFor(
   const cluster = await readNodeFile(paths.cluster).catch(() => undefined);
   const ranges = cluster ?? (await rangesOfNewCluster(config, given));
   const { clusterCidrs } = cidrsOf(ranges);
+  const advice = status && twoMachinesAdvice(status);
   return {
     programs: () => checkPrograms(config),
     docker: () => checkDocker(config, process.env),
@@ -90,6 +92,7 @@ async function checksFor(
         'no files or devices of k3s or Podman are in the way',
       ),
     node: async () => (status ? evaluateNode(status) : checkStoppedNode(config.dataDir)),
+    ...(advice && { witness: async () => [warning(advice.cause, remedyLines(advice).join('. '))] }),
     ...(status && { manifests: async () => evaluateManifests(await ask('/manifests')) }),
   };
 }

@@ -18,6 +18,8 @@ const VOTERS = ['a', 'b', 'c'];
 export class FakeMember {
   readonly journal: SharedJournal;
   lost: readonly string[] = [];
+  /** Only a and b are members, and a is a learner. */
+  isPair = false;
   health: NodeStatusReport['health'] = [];
   streams: ContainerStreams | undefined;
   readonly #network = new MemoryNetwork();
@@ -45,8 +47,9 @@ export class FakeMember {
 
   #status(): NodeStatusReport {
     const quorum = this.lost.length < 2;
-    const members = VOTERS.map((node) => ({
-      ...{ node, peer: node, role: 'voter', ready: 'True', version: '0.3.0', addresses: [] },
+    const members = VOTERS.slice(0, this.isPair ? 2 : 3).map((node) => ({
+      role: this.isPair && node === 'a' ? 'learner' : 'voter',
+      ...{ node, peer: node, ready: 'True', version: '0.3.0', addresses: [] },
       connected: !this.lost.includes(node),
     }));
     const leader = quorum ? { node: 'b', peer: 'b' } : undefined;
