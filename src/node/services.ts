@@ -21,6 +21,7 @@ import { serveLeaving } from '../membership/leaving.ts';
 import { Liveness } from '../membership/liveness/liveness.ts';
 import { memberOfNode } from '../membership/members.ts';
 import { answers, removeNode } from '../membership/removal.ts';
+import { SplitWatch } from '../membership/split/split-watch.ts';
 import { remoteContainerStreams } from '../mesh/container-client.ts';
 import { serveJoin } from '../mesh/join.ts';
 import { dismissLostWrites } from '../recovery/returning/findings.ts';
@@ -39,7 +40,7 @@ import { serveWorkerImages } from './agents/worker-images.ts';
 import type { NodeContext } from './context.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
-import { reportStatus, withWorkers } from './control/status-report.ts';
+import { hasQuorum, reportStatus, withWorkers } from './control/status-report.ts';
 import { startApi } from './serving/api-server.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import { keepKeys } from './serving/keys.ts';
@@ -49,6 +50,14 @@ import { openGateway, serveWorkerRequests, watchWorkers } from './worker-gateway
 
 /** The services that a shutdown of the machine drains. */
 export type Services = { readonly pods: PodsAgent; readonly addresses: AnnouncedAddresses };
+
+type AgentParts = {
+  readonly local: LocalApi;
+  readonly actors: ActorSystem;
+  readonly images: ClusterImages;
+  readonly gateway: Gateway;
+  readonly split: SplitWatch;
+};
 
 /** Starts the services in order: each is given only earlier ones. */
 export async function startServices(context: NodeContext): Promise<Services> {
@@ -69,11 +78,13 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const images = startClusterImages(context);
   const gateway = openGateway(context, local);
   serveWorkerImages({ mesh, clock, gateway, images });
+  const split = watchSplit(context);
   const { agents, pods, addresses, health } = await createAgents(context, {
     local,
     actors,
     images,
     gateway,
+    split,
   });
 
   const streamsFor = containerStreams(context, pods);
@@ -103,8 +114,9 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const { aggregator, customMetrics } = api;
   const { authorizer } = local.permissions;
   const readiness = () => health.reportedReadiness();
+  const isWithheld = () => split.state().kind === 'cut-off';
   const liveness = new Liveness(
-    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness },
+    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness, isWithheld },
     config.nodeName,
   );
   stops.add('liveness', async () => liveness.stop());
@@ -127,15 +139,18 @@ export async function startServices(context: NodeContext): Promise<Services> {
   return { pods, addresses };
 }
 
+function watchSplit({ core, shared: { clock, log }, stops }: NodeContext): SplitWatch {
+  const { mesh, consensus, keyring } = core;
+  const leads = () => consensus.status().role === 'leader' && hasQuorum(consensus.status(), mesh);
+  const split = new SplitWatch({ mesh, leads, cipher: keyring.localCipher('split'), clock, log });
+  stops.add('split watch', async () => split.stop());
+  return split;
+}
+
 /** Creates the node agents and the health checks that watch them. Starts none. */
 async function createAgents(
   context: NodeContext,
-  {
-    local,
-    actors,
-    images,
-    gateway,
-  }: { local: LocalApi; actors: ActorSystem; images: ClusterImages; gateway: Gateway },
+  { local, actors, images, gateway, split }: AgentParts,
 ): Promise<NodeAgents & { readonly health: NodeHealthChecks }> {
   const { core, config, shared } = context;
   const { clock, random, log, metrics } = shared;
@@ -145,6 +160,7 @@ async function createAgents(
   const vault = (localKey ? ClusterKey.fromText(localKey) : core.keyring).localCipher(VAULT);
   const tokens = (asNode: Client, log: Logger) =>
     podTokens({ client: asNode, issuer: local.tokens, log });
+  const cutOff = () => split.problem();
   const ruleHealth = new RuleHealth(clock);
   const created = createNodeAgents(
     {
@@ -152,14 +168,14 @@ async function createAgents(
       nodeName: config.nodeName,
       site: core.site,
       linkLost: () => shared.links.emit('lost'),
-      members: membersPort({ core, client, clock, hasLeader, gateway }, config),
+      members: membersPort({ core, client, clock, hasLeader, split, gateway }, config),
       objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
-      pods: await openPodPorts(context, { client, tokens, vault, images }),
+      pods: await openPodPorts(context, { client, tokens, vault, images, cutOff }),
     },
     agentOptions(core, config),
   );
   const problems = { ...created.problems, priority: () => shared.priorityProblem };
-  const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems });
+  const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems, cutOff });
   return { ...created, health };
 }
 

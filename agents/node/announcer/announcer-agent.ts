@@ -19,7 +19,7 @@ import {
 import type { Announcer, AnnouncerPorts, AnnouncerSettings } from './announcer.ts';
 
 export type AnnouncerAgentDeps = NodeAgentDeps & {
-  readonly members: Pick<Members, 'count' | 'followApiAddress' | 'hasLeader'>;
+  readonly members: Pick<Members, 'count' | 'followApiAddress' | 'hasLeader' | 'split'>;
   readonly ruleHealth: RuleHealth;
 };
 

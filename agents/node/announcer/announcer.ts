@@ -25,7 +25,7 @@ import { type Announcement, announcementsOf, apiAnnouncement } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 
 export type AnnouncerPorts = {
-  readonly routers: Pick<VirtualRouters, 'sync'>;
+  readonly routers: Pick<VirtualRouters, 'sync' | 'recorded' | 'candidacies'>;
   /** The ports (`portKey`) that programs use at the node's addresses. */
   readonly listeningPorts: () => Promise<ReadonlySet<string>>;
   /** Ties the address to the health of this node's API, until the returned function is called. */
@@ -41,7 +41,7 @@ export type AnnouncerSettings = {
 
 type AnnouncerDeps = NodeAgentContext &
   AnnouncerPorts & {
-    readonly members: Pick<Members, 'followApiAddress'>;
+    readonly members: Pick<Members, 'followApiAddress' | 'split'>;
     readonly isWithdrawn: () => boolean;
   };
 
@@ -83,6 +83,11 @@ export class Announcer {
         this.#addresses.request();
       }),
     );
+    const unfollow = deps.members.split?.follow({
+      addresses: () => deps.routers.candidacies(),
+      changed: () => this.#addresses.request(),
+    });
+    if (unfollow) deps.defer(unfollow);
   }
 
   /** Resolves when the addresses are in place, or withdrawn; rejects if that has failed. */
@@ -106,10 +111,18 @@ export class Announcer {
       await this.#syncRouters([]);
       return DONE;
     }
-    const { client } = this.#deps;
-    this.#track(this.#api?.address);
+    const { client, routers } = this.#deps;
+    const split = this.#deps.members.split?.state();
+    const ofLeader = new Set(split?.kind === 'cut-off' ? split.addresses : []);
+    const isOurs = ({ address }: Announcement) => !ofLeader.has(address);
+    this.#track(this.#api && isOurs(this.#api) ? this.#api.address : undefined);
     const node = this.#node();
-    if (!this.#isSynced || node === undefined) return DONE;
+    if (!this.#isSynced || node === undefined) {
+      // A node that is cut off cannot wait for its informers.
+      const recorded = ofLeader.size > 0 ? await routers.recorded() : [];
+      if (!recorded.every(isOurs)) await this.#syncRouters(recorded.filter(isOurs));
+      return DONE;
+    }
     const [services, api] = [this.#services(), this.#api ? [this.#api] : []];
     const view = {
       node,
@@ -117,7 +130,9 @@ export class Announcer {
       pools: listPools(client),
       slicesOf: (service: Service) => slicesOf(client, service),
     };
-    await this.#syncRouters([...announcementsOf(services, view), ...api]);
+    const ours = [...announcementsOf(services, view), ...api].filter(isOurs);
+    const contested = split?.kind === 'leading' && ({ isContested: true } as const);
+    await this.#syncRouters(ours.map((one) => ({ ...one, ...contested })));
     return services.length + api.length > 0 ? RESYNC : DONE;
   }
 

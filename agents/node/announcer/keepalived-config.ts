@@ -49,7 +49,7 @@ export function keepalivedConfig(routers: readonly VirtualRouter[], directory: s
  * those of neighbours at 224.0.0.18 and ff02::12. The label, or the lifetime, keeps the address
  * from being taken for the node's.
  */
-function instanceOf({ address, device, priority, isApi }: VirtualRouter): string {
+function instanceOf({ address, device, priority, isApi, isContested }: VirtualRouter): string {
   const slot = routerSlot(address);
   const group = FIRST_GROUP + Math.floor(slot / ROUTER_IDS);
   const isIpv4 = familyOf(address) === 'IPv4';
@@ -64,6 +64,6 @@ function instanceOf({ address, device, priority, isApi }: VirtualRouter): string
   virtual_ipaddress {
     ${hostCidr(address)} ${isIpv4 ? 'label skein-lb' : 'preferred_lft 0'}
   }
-${isApi ? '  track_file {\n    api\n  }\n' : ''}}
+${isContested ? '  garp_master_refresh 1\n' : ''}${isApi ? '  track_file {\n    api\n  }\n' : ''}}
 `;
 }

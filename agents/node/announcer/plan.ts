@@ -22,6 +22,8 @@ export type Announcement = {
   readonly priority: number;
   /** The API's address: the host itself serves it, and gives it up when its API fails. */
   readonly isApi?: true;
+  /** Another node that this one cannot hear may have announced it to the same clients. */
+  readonly isContested?: true;
 };
 
 export type VirtualRouter = Announcement & { readonly device: string };

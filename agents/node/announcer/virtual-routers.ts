@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { sleep } from '../../../src/lib/async.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
@@ -37,6 +38,8 @@ export class VirtualRouters {
   #tables: { readonly guard: TableSyncer; readonly lease: TableSyncer } | undefined;
   /** The configuration that this process has had keepalived read. */
   #loaded: string | undefined;
+  /** The routers of that configuration. */
+  #running: readonly VirtualRouter[] = [];
 
   constructor(deps: VirtualRoutersDeps, nodeAddresses: readonly string[]) {
     this.#deps = deps;
@@ -48,7 +51,7 @@ export class VirtualRouters {
    * of partial failures. Rejects with prerequisite-missing or network-failed.
    */
   async sync(announcements: readonly Announcement[]): Promise<string[]> {
-    const previous: VirtualRouter[] = JSON.parse((await this.#read(RECORD)) || '[]');
+    const previous = await this.recorded();
     const { routers, problems } = await this.#place(announcements, previous);
     if (routers.length === 0) {
       await this.#stop(previous);
@@ -60,6 +63,7 @@ export class VirtualRouters {
     // An address is guarded from before keepalived may add it until it has left the device.
     let hasLeases = await this.#protect([...routers, ...obsolete]);
     await this.#configure(keepalivedConfig(routers, this.#deps.daemon.directory));
+    this.#running = routers;
     if (obsolete.length > 0) {
       await this.#waitUntil(async () => (await presentOf(obsolete)).length === 0);
       await deleteAddresses(obsolete);
@@ -68,6 +72,19 @@ export class VirtualRouters {
     const noLeases =
       'the egress rules were refused (they need Linux 5.16): if keepalived freezes, two nodes answer for its addresses';
     return hasLeases ? problems : [...problems, noLeases];
+  }
+
+  /** The routers of the last sync, also that of an earlier process. */
+  async recorded(): Promise<readonly VirtualRouter[]> {
+    return JSON.parse((await this.#read(RECORD)) || '[]');
+  }
+
+  /** The addresses that this node holds, or takes when nobody else advertises them. */
+  candidacies(): readonly string[] {
+    if (this.#deps.daemon.pid() === undefined) return [];
+    // It lists only devices that have a carrier.
+    const devices = networkInterfaces();
+    return this.#running.filter(({ device }) => device in devices).map(({ address }) => address);
   }
 
   async #place(announcements: readonly Announcement[], previous: readonly VirtualRouter[]) {

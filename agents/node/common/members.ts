@@ -1,6 +1,7 @@
 /** What node agents may know of the cluster's members and the mesh. It needs no quorum. */
 
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
+import type { Split } from '../../../src/contracts/split.ts';
 
 export type Member = {
   /** Its peer id, which is also the key of its signatures. */
@@ -48,6 +49,8 @@ export interface Members {
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
   /** True while this node knows a leader. */
   hasLeader(): boolean;
+  /** Undefined on a worker. */
+  readonly split?: Split | undefined;
   /** Answers other nodes' requests for `method`. A later call replaces the handler. */
   serve(method: string, handler: (from: string, signal: AbortSignal) => Promise<unknown>): void;
   /** Asks another node's handler. Rejects with peer-unreachable if that is no member. */

@@ -14,6 +14,8 @@ import { OwnReport } from './own-report.ts';
 export type LivenessComponents = HeartbeatComponents & {
   readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
   readonly votersFreeSpace: Pick<VotersFreeSpace, 'tellPeers'>;
+  /** True while this node gives no report, so that the leader declares it lost. Default: never. */
+  readonly isWithheld?: () => boolean;
 };
 
 /** Interval of the look at this node's own state, which sends nothing unless that has changed. */
@@ -34,12 +36,13 @@ export class Liveness implements NodeLiveness {
   #timer: Timer;
 
   constructor(components: LivenessComponents, nodeName: string) {
-    const { mesh, consensus, clock, readiness } = components;
+    const { mesh, consensus, clock, readiness, isWithheld } = components;
     this.#components = components;
     if (!this.#isQuiet()) this.#stopHeartbeats = startHeartbeats(components, nodeName);
     this.#report = new OwnReport({
       mesh,
       readiness,
+      isWithheld,
       sendDoubt: () => this.#sendDoubt(),
       onAsked: () => this.#endHeartbeats(),
     });

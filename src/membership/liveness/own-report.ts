@@ -16,6 +16,8 @@ export type OwnReportComponents = {
   readonly mesh: Pick<Mesh, 'serve' | 'request'>;
   /** Returns the node's own readiness problems. */
   readonly readiness: () => ReportedReadiness | 'starting' | undefined;
+  /** True while the leader is to count this node as lost. Default: never. */
+  readonly isWithheld?: (() => boolean) | undefined;
   /** Has the leader ask again. Rejects if it may not have got the request. */
   readonly sendDoubt: () => Promise<unknown>;
   /** Called at each question, which shows that the cluster needs no heartbeats. */
@@ -47,7 +49,7 @@ export class OwnReport {
     });
   }
 
-  /** Returns the report for the leader or a witness; undefined after `stop`. */
+  /** Returns the report for the leader or a witness; undefined while withheld and after `stop`. */
   give(): Report | undefined {
     const report = this.#current();
     this.#given.add(JSON.stringify(report ?? null));
@@ -77,6 +79,7 @@ export class OwnReport {
   }
 
   #current(): Report | undefined {
-    return this.#stopped ? undefined : reportOf(this.#components.readiness());
+    const { readiness, isWithheld } = this.#components;
+    return this.#stopped || isWithheld?.() ? undefined : reportOf(readiness());
   }
 }

@@ -26,6 +26,8 @@ import type { CommonCore } from '../context.ts';
 export type MembersComponents = {
   readonly core: CommonCore;
   readonly hasLeader: () => boolean;
+  /** Of a replica. */
+  readonly split?: Members['split'];
   /** Of a worker, which asks other nodes through its home. */
   readonly uplink?: Pick<Uplink, 'request'>;
   /** Of a replica, which asks on behalf of its workers. */
@@ -39,7 +41,7 @@ const RELAY_DEADLINE_MS = 30_000;
 
 /** Create one for each node. */
 export function membersPort(
-  { core, client, clock, hasLeader, uplink, gateway }: MembersComponents,
+  { core, client, clock, hasLeader, split, uplink, gateway }: MembersComponents,
   config: NodeConfig,
 ): Members {
   const { store, mesh, cluster, nodeAddresses, site } = core;
@@ -95,6 +97,7 @@ export function membersPort(
     followApiAddress: (changed) =>
       followApiNames(store, () => changed(readApiNames(store).endpoint)),
     hasLeader,
+    split,
     serve(method, handler) {
       if (!handlers.has(method)) {
         mesh.serve(method, async (body, from, signal) => {

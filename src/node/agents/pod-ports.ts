@@ -12,6 +12,7 @@ import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service
 import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
 import { checkDocker } from '../../host/doctor/docker-checks.ts';
+import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import type { ClusterImages } from './cluster-images.ts';
@@ -20,6 +21,8 @@ type Parts = {
   readonly client: Client;
   readonly images: ClusterImages;
   readonly vault: Vault;
+  /** Returns why this node must not renew fencing leases despite a quorum. Default: it always may. */
+  readonly cutOff?: () => string | undefined;
   /** Gets the client and the log of the pod agent. */
   readonly tokens: (client: Client, log: Logger) => ServiceAccountTokens;
 };
@@ -37,7 +40,7 @@ export const VAULT = 'pods on disk';
 /** Starts to keep the pods' fencing leases, to which every start of a container is subject. */
 export async function openPodPorts(
   { core, config, paths, shared, stops }: NodeContext<CommonCore>,
-  { images, vault, ...api }: Parts,
+  { images, vault, cutOff, ...api }: Parts,
 ): Promise<NodeAgentsDeps['pods']> {
   const { clock, random } = shared;
   const { nodeName, cgroupRoot } = config;
@@ -58,8 +61,13 @@ export async function openPodPorts(
     random,
   });
   const watchdogs = new ProcessWatchdogs({ root, cgroupRoot });
+  const readBarrier = async (options: { readonly deadlineMs: number }): Promise<void> => {
+    const why = cutOff?.();
+    if (why !== undefined) throw new SkeinError('no-leader', why);
+    await core.store.readBarrier(options);
+  };
   const fencing = await startFencing(
-    { client, runtime, watchdogs, clock, log, readBarrier: (how) => core.store.readBarrier(how) },
+    { client, runtime, watchdogs, clock, log, readBarrier },
     { nodeName, root },
   );
   stops.add('fencing leases', async () => fencing.stop());

@@ -18,21 +18,25 @@ export type HealthSources = {
   readonly ruleHealth: Pick<RuleHealth, 'refusals'>;
   /** Warnings, by the name of their check: the node works without a resolver or a proxy. */
   readonly problems: Readonly<Record<string, () => string | undefined>>;
+  /** Why a replica gives way to the other of two. Default: it never does. */
+  readonly cutOff?: () => string | undefined;
 };
 
 /** Returns the checks that fail or warn, besides that of the runtime. */
 export function agentFindings(
   core: Pick<CommonCore, 'store' | 'cluster'> & OwnAddresses,
-  { ruleHealth, problems }: HealthSources,
+  { ruleHealth, problems, cutOff }: HealthSources,
 ): NodeHealth[] {
   const advice = restartAdvice(core.store, core.cluster);
   const refused = describeRefusals(ruleHealth.refusals());
+  const split = cutOff?.();
   const warnings = Object.entries(problems).map(([check, problem]) => ({
     check,
     why: undefined,
     note: problem(),
   }));
   return [
+    ...(split === undefined ? [] : [{ check: 'split', why: split }]),
     ...(refused === undefined ? [] : [{ check: 'rules', why: refused.message }]),
     ...(advice === undefined ? [] : [{ check: 'families', why: undefined, note: advice }]),
     ...missingAddresses(core).map((note) => ({ check: 'address', why: undefined, note })),

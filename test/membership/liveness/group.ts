@@ -25,6 +25,7 @@ export type TestNode = {
   leader: string | undefined;
   /** While true, its main thread answers nothing. */
   frozen: boolean;
+  isWithheld?: boolean;
   readonly handlers: Map<string, RequestHandler>;
   readonly peerListeners: Set<(event: PeerEvent) => void>;
   tellLeadership: (event: LeadershipEvent) => void;
@@ -176,6 +177,7 @@ export class Group {
       clock: this.clock,
       store: this.store,
       readiness: () => node.readiness,
+      isWithheld: () => node.isWithheld === true,
       votersFreeSpace: { beat: () => Uint8Array.of(1), recordBeat() {}, tellPeers() {} },
       actors: { resolve: () => ({ tell }) as never },
       consensus: {

@@ -50,6 +50,14 @@ t.test('liveness: a dead process is lost after 2.5 s, unless it is back by then'
   t.strictSame((await group.pass(3000, 'b')).at(-1), ['lost', 2500]);
 });
 
+t.test('liveness: a node that withholds its report is lost until it gives one', async (t) => {
+  const group = await Group.of('ab');
+  group.node('b').isWithheld = true;
+  t.strictSame(kinds(await group.pass(10_000, 'b')), ['present', 'suspect', 'lost']);
+  group.node('b').isWithheld = false;
+  t.equal(kinds(await group.pass(1100, 'b')).at(-1), 'present');
+});
+
 t.test('liveness: a joining node is not lost while it is starting', async (t) => {
   const group = await Group.of('abc');
   await group.add('d');

@@ -12,6 +12,7 @@ import type { ApiAddress } from '../../../../agents/node/common/members.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { KindName } from '../../../../src/client/types.ts';
+import type { Split, SplitState } from '../../../../src/contracts/split.ts';
 import type { Service } from '../../../../src/resources/generated/kinds.ts';
 import { agentDeps } from '../../node/common/agent-deps.ts';
 import { node, TestCluster } from '../support.ts';
@@ -54,6 +55,15 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
       return () => {};
     },
   };
+  /** By node: the list of its last sync, which outlasts its process. */
+  const lists: Record<string, readonly Announcement[]> = {};
+  const splits = new Map<string, SplitState>();
+  const followers = new Map<string, Parameters<Split['follow']>[0]>();
+  const setSplit = (nodeName: string, state: SplitState) => {
+    splits.set(nodeName, state);
+    followers.get(nodeName)?.changed();
+    return settle();
+  };
   const announcers = new Map<string, ReturnType<typeof createAnnouncerAgent>>();
   const kill = (name: string) => void announcers.get(name)?.agent.stop();
   const run = (nodeName: string, enabled = true) => {
@@ -61,6 +71,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     const sync = async (list: readonly Announcement[]) => {
       const failure = failures.get(nodeName);
       if (failures.delete(nodeName)) throw failure;
+      lists[nodeName] = list;
       announced[nodeName] = list.map(({ address }) => address);
       opened[nodeName] = list.flatMap(({ ports }) => ports.map(portKey)).sort();
       return [];
@@ -70,13 +81,25 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
       tracked.set(nodeName, address);
       return () => void tracked.delete(nodeName);
     };
+    const routers = {
+      sync,
+      recorded: async () => (lists[nodeName] ?? []).map((one) => ({ ...one, device: 'eth0' })),
+      candidacies: () => announced[nodeName] ?? [],
+    };
+    const split: Split = {
+      state: () => splits.get(nodeName) ?? { kind: 'whole' },
+      follow(follower) {
+        followers.set(nodeName, follower);
+        return () => {};
+      },
+    };
     const deps = agentDeps(t, cluster, nodeName);
     const announcer = createAnnouncerAgent(
-      { ...deps, members, ruleHealth: new RuleHealth(deps.clock) },
+      { ...deps, members: { ...members, split }, ruleHealth: new RuleHealth(deps.clock) },
       { enabled, api: { address: '::', port: 6443 }, nodeAddresses: [], defaultPool: [] },
       {
         daemon: { directory: import.meta.dirname },
-        open: async () => ({ routers: { sync }, listeningPorts, trackApi }),
+        open: async () => ({ routers, listeningPorts, trackApi }),
       },
     );
     announcers.set(nodeName, announcer);
@@ -122,6 +145,8 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     opened,
     tracked,
     failures,
+    lists,
+    setSplit,
     run,
     kill,
     settle,

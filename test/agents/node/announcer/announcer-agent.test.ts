@@ -1,4 +1,4 @@
-/** The announcer's crash, and its withdrawal at a shutdown of the machine. */
+/** The announcer's crash, and its withdrawal at a shutdown of the machine and in a split. */
 
 import t, { type Test } from 'tap';
 import { writeDefaultPool } from '../../../../agents/common/default-pool.ts';
@@ -53,4 +53,29 @@ t.test('announcer: a withdrawal that fails says why, and is retried', async (t) 
   await cluster.pass(2000);
   await refused;
   t.strictSame(held(), { announced: [], tracked: undefined });
+});
+
+t.test(
+  'announcer: a node that is cut off keeps only what the leader cannot announce',
+  async (t) => {
+    const { add, setSplit, held, lists } = await setUp(t);
+    await add('shop', 81);
+    await setSplit('a', { kind: 'cut-off', addresses: [FIRST, API] });
+    t.strictSame(held(), { announced: [SECOND], tracked: undefined });
+    for (const kind of ['leading', 'whole'] as const) {
+      await setSplit('a', { kind });
+      t.strictSame(held(), { announced: [FIRST, SECOND, API], tracked: API });
+      t.equal(
+        lists['a']?.filter(({ isContested }) => isContested).length,
+        kind === 'whole' ? 0 : 3,
+      );
+    }
+  },
+);
+
+t.test('announcer: it gives way also before it knows its Node', async (t) => {
+  const { client, settle, setSplit, held } = await setUp(t);
+  await settle(client.delete('Node', { name: 'a' }));
+  await setSplit('a', { kind: 'cut-off', addresses: [API] });
+  t.strictSame(held(), { announced: [FIRST], tracked: undefined });
 });

@@ -1,0 +1,53 @@
+/** The question of a follower to the leader that it cannot reach, and the witness' part in it. */
+
+import { SkeinError } from '../../lib/errors.ts';
+import type { PathMesh } from '../../mesh/paths.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
+
+/** From a follower to a witness, with a Question; answered with an Answer. */
+export const ASK_METHOD = 'witness.ask-leader';
+/** From the witness to the leader, with the same Question; answered with the Answer's `addresses`. */
+export const ADDRESSES_METHOD = 'witness.leader-addresses';
+/** Two round trips of up to 300 ms, and a lost packet. */
+export const QUESTION_DEADLINE_MS = 2000;
+
+export type Question = {
+  /** The other replica, which answers only if it leads. */
+  readonly peer: PeerId;
+  readonly nonce: string;
+  /** True if the follower has given way after an earlier answer. */
+  readonly isCutOff: boolean;
+};
+
+export type Answer = {
+  /** A JSON array, encrypted for the question's nonce. */
+  readonly addresses: Uint8Array;
+  /** The IP addresses at which the witness sees the two. */
+  readonly followerAt?: string | undefined;
+  readonly leaderAt?: string | undefined;
+};
+
+const NONCE_LENGTH_MAX = 64;
+
+/** Parses a question from the network. Throws config-invalid. */
+export function parseQuestion(body: unknown): Question {
+  const { peer, nonce, isCutOff } = (body ?? {}) as Record<string, unknown>;
+  if (typeof peer === 'string' && typeof nonce === 'string' && nonce.length <= NONCE_LENGTH_MAX) {
+    return { peer: peer as PeerId, nonce, isCutOff: isCutOff === true };
+  }
+  throw new SkeinError('config-invalid', 'peer and nonce must be strings');
+}
+
+/** Makes a witness forward these questions. */
+export function forwardSplitQuestions(
+  mesh: Pick<Mesh, 'serve' | 'request'> & Pick<PathMesh, 'paths'>,
+): void {
+  const addressOf = (peer: PeerId) => mesh.paths().find((path) => path.peer === peer)?.address;
+  mesh.serve(ASK_METHOD, async (body, from, signal): Promise<Answer> => {
+    const question = parseQuestion(body);
+    const options = { deadlineMs: QUESTION_DEADLINE_MS, signal };
+    const addresses = await mesh.request(question.peer, ADDRESSES_METHOD, question, options);
+    const seen = { followerAt: addressOf(from), leaderAt: addressOf(question.peer) };
+    return { addresses: addresses as Uint8Array, ...seen };
+  });
+}

@@ -1,0 +1,163 @@
+/** A replica's side of a cut between two machines with a witness: it asks, or as the leader answers. */
+
+import { randomUUID } from 'node:crypto';
+import { networkInterfaces } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
+import type { Split, SplitState } from '../../contracts/split.ts';
+import type { ValueCipher } from '../../encryption/value-cipher.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { cidrContains } from '../../lib/ip.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Mesh, PeerId, PeerInfo } from '../../mesh/types.ts';
+import {
+  ADDRESSES_METHOD,
+  type Answer,
+  ASK_METHOD,
+  parseQuestion,
+  QUESTION_DEADLINE_MS,
+  type Question,
+} from './protocol.ts';
+
+export type SplitWatchComponents = {
+  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve' | 'request'>;
+  /** True while this node leads with a quorum. */
+  readonly leads: () => boolean;
+  /** One that all replicas share. */
+  readonly cipher: Pick<ValueCipher, 'encrypt' | 'decrypt'>;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Default: true for an address in a subnet of one of this host's devices. */
+  readonly isOnLink?: (address: string) => boolean;
+};
+
+type Follower = Parameters<Split['follow']>[0];
+
+const ASK_MS = 1000;
+/** How long a state lasts that no answer, or no question, has confirmed. */
+const STATE_MS = 5000;
+const WHOLE: SplitState = { kind: 'whole' };
+const CUT_OFF =
+  'the link to the leader is cut, and only the witness reaches both machines: this node has given up its addresses and fencing leases, and is not Ready; repair the network between the two machines';
+
+/** Runs from its creation until `stop`. */
+export class SplitWatch implements Split {
+  readonly #components: SplitWatchComponents;
+  readonly #unfollow: () => void;
+  #state: SplitState = WHOLE;
+  #confirmedMs = 0;
+  #follower: Follower | undefined;
+  #timer: Timer | undefined;
+  #isAsking = false;
+  #isStopped = false;
+
+  constructor(components: SplitWatchComponents) {
+    const { mesh } = components;
+    this.#components = components;
+    mesh.serve(ADDRESSES_METHOD, async (body) => this.#answer(parseQuestion(body)));
+    this.#unfollow = mesh.onPeer(() => this.#schedule());
+    this.#schedule();
+  }
+
+  state(): SplitState {
+    return this.#state;
+  }
+
+  /** Returns `problem; remedy` while this node is cut off. */
+  problem(): string | undefined {
+    return this.#state.kind === 'cut-off' ? CUT_OFF : undefined;
+  }
+
+  follow(follower: Follower): () => void {
+    this.#follower = follower;
+    return () => {
+      if (this.#follower === follower) this.#follower = undefined;
+    };
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#unfollow();
+  }
+
+  /** The other of two replicas if there is no direct link to it, and the witnesses to ask. */
+  #apart(): { readonly other: PeerInfo; readonly witnesses: readonly PeerId[] } | undefined {
+    const peers = this.#components.mesh.peers();
+    const [other, third] = peers.filter(({ witness }) => !witness);
+    if (other === undefined || third !== undefined || peers.length === 1) return undefined;
+    if (other.connected && other.via === undefined) return undefined;
+    const witnesses = peers.filter(({ witness, connected }) => witness && connected);
+    return { other, witnesses: witnesses.map(({ peer }) => peer) };
+  }
+
+  #schedule(): void {
+    if (this.#isStopped || (this.#state === WHOLE && this.#apart() === undefined)) return;
+    this.#timer ??= this.#components.clock.after(ASK_MS, () => this.#tick());
+  }
+
+  #tick(): void {
+    const { clock, leads } = this.#components;
+    this.#timer = undefined;
+    const isOld = clock.monotonicMs() - this.#confirmedMs >= STATE_MS;
+    // `leading` outlasts the cut: the follower may have announced an address at the last moment.
+    if (isOld || (this.#state.kind === 'cut-off' && !this.#mustAsk())) this.#become(WHOLE);
+    if (!this.#isAsking && !leads()) void this.#ask();
+    this.#schedule();
+  }
+
+  #mustAsk(): boolean {
+    return this.#apart() !== undefined && !this.#components.leads();
+  }
+
+  async #ask(): Promise<void> {
+    const { mesh, cipher, log } = this.#components;
+    const apart = this.#apart();
+    if (apart === undefined || apart.witnesses.length === 0) return;
+    const isCutOff = this.#state.kind === 'cut-off';
+    const question: Question = { peer: apart.other.peer, nonce: randomUUID(), isCutOff };
+    const options = { deadlineMs: QUESTION_DEADLINE_MS };
+    this.#isAsking = true;
+    try {
+      const asked = apart.witnesses.map((one) => mesh.request(one, ASK_METHOD, question, options));
+      const answer = (await Promise.any(asked)) as Answer;
+      const addresses = cipher.decrypt(question.nonce, answer.addresses);
+      if (addresses === undefined || !this.#mustAsk() || this.#isStopped) return;
+      if (this.#apart()?.other.connected && !this.#isOneSite(answer)) this.#become(WHOLE);
+      else this.#become({ kind: 'cut-off', addresses: JSON.parse(addresses.toString('utf8')) });
+    } catch (error) {
+      log.debug({ error: messageOf(error) }, 'no leader answers through a witness');
+    } finally {
+      this.#isAsking = false;
+    }
+  }
+
+  #isOneSite({ followerAt, leaderAt }: Answer): boolean {
+    const { isOnLink = isOnHostLink } = this.#components;
+    return typeof leaderAt === 'string' && (leaderAt === followerAt || isOnLink(leaderAt));
+  }
+
+  #answer({ nonce, isCutOff }: Question): Uint8Array {
+    const { leads, cipher } = this.#components;
+    if (!leads()) throw new SkeinError('not-leader', 'this node does not lead');
+    if (isCutOff) this.#become({ kind: 'leading' });
+    return cipher.encrypt(nonce, Buffer.from(JSON.stringify(this.#follower?.addresses() ?? [])));
+  }
+
+  #become(state: SplitState): void {
+    const { clock, log } = this.#components;
+    const before = this.#state;
+    this.#confirmedMs = clock.monotonicMs();
+    if (isDeepStrictEqual(state, before)) return;
+    this.#state = state;
+    if (state.kind === 'cut-off') log.warn({ addresses: state.addresses }, CUT_OFF);
+    else if (before.kind === 'cut-off') log.info({}, 'this node no longer gives way to the other');
+    this.#follower?.changed();
+    this.#schedule();
+  }
+}
+
+function isOnHostLink(address: string): boolean {
+  const entries = Object.values(networkInterfaces()).flat();
+  return entries.some((entry) => entry?.cidr && cidrContains(entry.cidr, address));
+}
