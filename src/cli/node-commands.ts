@@ -12,7 +12,13 @@ import { localCommand, oneOf, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
 import { formatTable, printSecret, say } from './output.ts';
-import { isServiceDefault, PROGRAM, pendingJoinToken, serviceUnit } from './service-unit.ts';
+import {
+  isServiceDefault,
+  PROGRAM,
+  pendingJoinToken,
+  serviceUnit,
+  witnessUnit,
+} from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 import { faultsIn } from './status-verdict.ts';
 
@@ -35,7 +41,7 @@ export function addNodeCommands(program: Command): void {
   addTokenCommands(program);
 }
 
-type RunFlags = SettingFlags & { readonly service?: true; readonly foreground?: true };
+type RunFlags = SettingFlags & Partial<Record<'service' | 'foreground' | 'witness', true>>;
 
 function withRunFlags(command: Command): Command {
   const foreground = new Option('--foreground', 'run the node in this process (default elsewhere)');
@@ -44,16 +50,25 @@ function withRunFlags(command: Command): Command {
       '--service',
       'save the settings, start the node as a systemd service and return (default for the Debian package at a terminal)',
     )
-    .addOption(foreground.conflicts('service'));
+    .addOption(foreground.conflicts('service'))
+    .option(
+      '--witness',
+      'run a witness instead of a node: a voter without pods, API, keys, Docker or root. It reads no configuration file, and takes only --data-dir, --node-name, --advertise-address, --bind-address, --mesh-port, --peers, --link and --log-level',
+    );
   return withSettings(command);
 }
 
 async function run(
-  { service, foreground, ...flags }: RunFlags,
+  { service, foreground, witness, ...flags }: RunFlags,
   token: string | undefined,
 ): Promise<void> {
+  const asService = service ?? (!foreground && isServiceDefault());
+  if (witness) {
+    const { runWitness } = await import('./run-witness.ts');
+    return runWitness({ flags, token, asService });
+  }
   const { config, given, warnings } = await loadConfig(flags);
-  if (service || (!foreground && isServiceDefault())) {
+  if (asService) {
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     const { runAsService } = await import('./run-service.ts');
     return runAsService(config, flags, token);
@@ -100,7 +115,10 @@ function addRunCommands(program: Command): void {
       'after',
       '\nThe Debian package has this unit. `skein up --service` writes it where it is missing, and starts it.',
     )
-    .action(() => void process.stdout.write(serviceUnit(PROGRAM)));
+    .option('--witness', 'print the unit of a witness, skein-witness.service')
+    .action(({ witness }: { readonly witness?: true }) => {
+      process.stdout.write((witness ? witnessUnit : serviceUnit)(PROGRAM));
+    });
   withSettings(
     program
       .command('reset')
@@ -173,7 +191,12 @@ async function showStatus(
   if (isUnwell) process.exitCode = EXIT_UNWELL;
 }
 
-type Removal = { readonly node: string; readonly untold?: string; readonly wasWorker?: boolean };
+type Removal = {
+  readonly node: string;
+  readonly untold?: string;
+  readonly wasWorker?: boolean;
+  readonly wasWitness?: true;
+};
 
 const COMPROMISED_ADVICE = `
 The machine still has the keys of the cluster, which make it an administrator. Now:
@@ -190,7 +213,7 @@ function addMemberCommands(program: Command): void {
   localCommand(
     program,
     'remove <node>',
-    'remove another node from the cluster, running or not; it cannot return under its old identity. If it still works, run `kubectl drain` first',
+    'remove another node or a witness from the cluster, running or not; it cannot return under its old identity. If it still works, run `kubectl drain` first',
   )
     .option(
       '--compromised',
@@ -204,6 +227,7 @@ function addMemberCommands(program: Command): void {
         path: `/nodes/${encodeURIComponent(node)}`,
         deadlineMs: REMOVE_DEADLINE_MS,
       });
+      if (removal.wasWitness) return sayWitnessRemoved(removal, compromised === true);
       say(`node ${removal.node} is no member any more`);
       if (removal.untold !== undefined) {
         say(`it could not be told (${removal.untold}): whatever runs there goes on until it is`);
@@ -211,6 +235,14 @@ function addMemberCommands(program: Command): void {
       }
       if (compromised) say(removal.wasWorker ? COMPROMISED_WORKER_ADVICE : COMPROMISED_ADVICE);
     });
+}
+
+function sayWitnessRemoved({ node, untold }: Removal, isCompromised: boolean): void {
+  say(`witness ${node} is no member any more`);
+  if (untold !== undefined) {
+    say(`it could not be told (${untold}); run there: skein witness leave --force <site>`);
+  }
+  if (isCompromised) say('A witness has no key of the cluster, so none needs a rotation.');
 }
 
 async function revokeJoinTokens(dataDir: string): Promise<void> {
@@ -238,7 +270,7 @@ function addTokenCommands(program: Command): void {
     )
     .option(
       '--role <role>',
-      'worker: admit machines that are never trusted with the store or its keys. Default: the cluster chooses the role',
+      'worker: admit machines that are never trusted with the store or its keys; witness: admit only witnesses. Default: the cluster chooses the role',
     )
     .action(async ({ dataDir, ttl, role }: AtNode & { ttl: number; role?: string }) => {
       const answer = await callControl<{ token: string }>(controlSocketPath(dataDir), {

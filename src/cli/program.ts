@@ -16,6 +16,7 @@ import { addRotateCommand } from './rotate-command.ts';
 import { addSecretsCommands } from './secrets-commands.ts';
 import { addUiCommand } from './ui-command.ts';
 import { addWhyCommands } from './why-commands.ts';
+import { addWitnessCommands } from './witness-commands.ts';
 
 /** Creates the program with all commands, flags and help. */
 export function createProgram(): Command {
@@ -27,6 +28,7 @@ export function createProgram(): Command {
     .showHelpAfterError('(run with --help for the options)')
     .enablePositionalOptions();
   addNodeCommands(program);
+  addWitnessCommands(program);
   addMachineCommands(program);
   addImageCommands(program);
   addBackupCommands(program);

@@ -1,4 +1,4 @@
-/** The systemd unit of a node, and when `skein up` leaves the node to it. */
+/** The systemd units of a node and of a witness, and when `skein up` leaves them to systemd. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -12,6 +12,10 @@ export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.
 export const PACKAGED_PROGRAM = '/usr/lib/skein/scripts/skein';
 /** Holds the token while `skein join` waits for the service. */
 export const JOIN_TOKEN_FILE = '/run/skein-join-token';
+
+export const WITNESS_UNIT = 'skein-witness.service';
+/** The `StateDirectory` of that unit. */
+export const WITNESS_DATA_DIR = '/var/lib/skein-witness';
 
 /** True for the Debian package at a terminal. A program that starts a node expects it as its child. */
 export function isServiceDefault(): boolean {
@@ -60,6 +64,38 @@ IOWeight=${GROUP_WEIGHT}
 OOMScoreAdjust=${OOM_SCORE_ADJUST}
 MemoryLow=512M
 MemorySwapMax=0
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+/** As `serviceUnit`, for a witness. Its settings are saved with its sites. */
+export function witnessUnit(program: string): string {
+  return `[Unit]
+Description=Skein witness
+Wants=network-online.target
+After=network-online.target
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart="${program.replaceAll('%', '%%')}" up --witness --foreground --data-dir ${WITNESS_DATA_DIR}
+Restart=always
+RestartSec=2
+# A user of its own, which can write only these two directories.
+DynamicUser=yes
+StateDirectory=skein-witness
+StateDirectoryMode=0700
+CacheDirectory=skein-witness
+Environment=NODE_COMPILE_CACHE=/var/cache/skein-witness
+CapabilityBoundingSet=
+PrivateDevices=yes
+ProtectKernelTunables=yes
+ProtectControlGroups=yes
+RestrictNamespaces=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK
+LimitNOFILE=65536
+LimitCORE=0
 
 [Install]
 WantedBy=multi-user.target

@@ -6,9 +6,10 @@
 
 import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
+import type { Mesh } from '../mesh/types.ts';
 import { checkUnchanged, internalKey, objectKey } from '../store/keys.ts';
 import type { Store, StoredObject, StoreReader, Transaction } from '../store/types.ts';
-import { readWitnesses, WITNESSES_PREFIX } from './witness-records.ts';
+import { readWitnesses, WITNESSES_PREFIX, witnessAddresses } from './witness-records.ts';
 import { readWorkers, workerKey, workerOfNode } from './worker-records.ts';
 
 const AREA = 'members';
@@ -211,10 +212,21 @@ export const putRecord = (key: string, value: object) =>
  * added to every member.
  */
 export function admissionOf(
-  members: readonly MemberRecord[],
+  members: readonly Pick<MemberRecord, 'peer' | 'addresses'>[],
   self: string,
   further: readonly string[] = [],
 ): ReadonlyMap<string, readonly string[]> {
   const others = members.filter(({ peer }) => peer !== self);
   return new Map(others.map(({ peer, addresses }) => [peer, [...addresses, ...further]]));
+}
+
+/** Has the mesh admit exactly these members and witnesses; see `admissionOf`. */
+export function admitMembers(
+  mesh: Pick<Mesh, 'self' | 'admit'>,
+  { members, witnesses = [] }: Omit<MemberList, 'membersRevision'>,
+  further: readonly string[],
+): void {
+  const located = witnesses.map((one) => ({ peer: one.peer, addresses: witnessAddresses(one) }));
+  const admitted = admissionOf([...members, ...located], mesh.self, further);
+  mesh.admit(admitted, new Set(witnesses.map(({ peer }) => peer)));
 }

@@ -7,7 +7,7 @@
 import { isNotFound } from '../client/errors.ts';
 import type { Client } from '../client/types.ts';
 import { type Consensus, STATUS_METHOD } from '../consensus/types.ts';
-import type { MemberRecord } from '../data-directory/data-dir.ts';
+import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -15,11 +15,11 @@ import type { Store } from '../store/types.ts';
 import { REPORT_METHOD } from './liveness/protocol.ts';
 import { deleteMember, memberOfNode, memberOfPeer, readAllNodes } from './members.ts';
 import { returnTokenKey, withdrawOffer } from './return-offer.ts';
+import { REMOVED_METHOD } from './witness-protocol.ts';
+import { readWitnesses, witnessOfName } from './witness-records.ts';
+import { changeWitness } from './witnesses.ts';
 import { workerOfNode } from './worker-records.ts';
 import { deleteWorker } from './workers.ts';
-
-/** The RPC method that informs a node of its removal, while it is still connected. */
-export const REMOVED_METHOD = 'node.removed';
 
 export type RemovalComponents = {
   readonly store: Store;
@@ -30,11 +30,14 @@ export type RemovalComponents = {
   readonly log: Logger;
 };
 
+type GroupComponents = Omit<RemovalComponents, 'client'>;
+
 export type Removed = {
   readonly node: string;
   readonly peer: string | undefined;
   /** True if it was a worker to the end, and so never had the cluster's keys. */
   readonly wasWorker: boolean;
+  readonly wasWitness?: true;
   /**
    * Undefined if the node was informed: it stops. Otherwise the reason why not: it continues to
    * run, disconnected, until it is stopped by hand.
@@ -57,21 +60,21 @@ export function removedError(clusterId: string, root: string): SkeinError {
 }
 
 /**
- * Removes node `name`. Rejects with config-invalid when there is none, when it is this node, or
+ * Removes node or witness `name`. Rejects with config-invalid when there is none, when it is this node, or
  * when the remaining voters would have no quorum (with the reason); with no-leader while there is
  * no quorum.
  */
 export async function removeNode(components: RemovalComponents, name: string): Promise<Removed> {
   const { store, mesh, log } = components;
   await store.readBarrier();
+  const witness = witnessOfName(store, name);
+  if (witness !== undefined) return removeWitness(components, witness);
   // First: a machine that returns after a recovery is a member by now, or will be refused.
   const mayReturn = store.get(returnTokenKey(name)) !== undefined;
   if (mayReturn) await store.transact({ checks: [], operations: [withdrawOffer(name)] });
   const member = memberOfNode(store, name);
   if (!member && !mayReturn && !(await hasNodeObject(components, name))) {
-    const known = readAllNodes(store)
-      .map(({ node }) => node)
-      .sort();
+    const known = [...readAllNodes(store), ...readWitnesses(store)].map(({ node }) => node).sort();
     throw new SkeinError(
       'config-invalid',
       `there is no node "${name}"; nodes are ${known.join(', ')}`,
@@ -92,11 +95,23 @@ export async function removeNode(components: RemovalComponents, name: string): P
   return { node: name, peer: member?.peer, untold, wasWorker };
 }
 
+/** As `removeNode`, for a witness. */
+export async function removeWitness(
+  components: GroupComponents,
+  witness: WitnessRecord,
+): Promise<Removed> {
+  const { node, peer } = witness;
+  const untold = await removeFromGroup(components, witness);
+  await changeWitness(components.store, peer, () => undefined);
+  components.log.info({ witness: node, peer, untold }, 'a witness was removed from the cluster');
+  return { node, peer, untold, wasWorker: false, wasWitness: true };
+}
+
 async function removeMember(
   components: RemovalComponents,
   member: MemberRecord,
 ): Promise<Pick<Removed, 'untold' | 'wasWorker'>> {
-  const { store, consensus } = components;
+  const { store } = components;
   const { node, peer } = member;
   if (workerOfNode(store, node) !== undefined) {
     const untold = await tell(components, peer);
@@ -104,8 +119,18 @@ async function removeMember(
     // Otherwise it was promoted meanwhile.
     if (wasWorker || !memberOfPeer(store, peer)) return { untold, wasWorker };
   }
+  const untold = await removeFromGroup(components, member);
+  await deleteMember(store, peer);
+  return { untold, wasWorker: false };
+}
+
+/** Removes a member from the Raft group and informs it. Resolves with `Removed.untold`. */
+async function removeFromGroup(
+  components: GroupComponents,
+  { node, peer }: Pick<MemberRecord, 'node' | 'peer'>,
+): Promise<string | undefined> {
   try {
-    await consensus.removeMember(peer);
+    await components.consensus.removeMember(peer);
   } catch (error) {
     // The reason names the peer id; users know the node's name.
     if (!hasCode(error, 'config-invalid')) throw error;
@@ -113,13 +138,11 @@ async function removeMember(
     throw new SkeinError('config-invalid', text, { cause: error });
   }
   // Before its connections are closed: afterwards it cannot be informed.
-  const untold = await tell(components, peer);
-  await deleteMember(store, peer);
-  return { untold, wasWorker: false };
+  return tell(components, peer);
 }
 
 async function tell(
-  { mesh, clusterId }: RemovalComponents,
+  { mesh, clusterId }: GroupComponents,
   peer: string,
 ): Promise<string | undefined> {
   const options = { deadlineMs: TELL_DEADLINE_MS };

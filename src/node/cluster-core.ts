@@ -23,7 +23,7 @@ import {
 } from '../membership/joining/cluster-bootstrap.ts';
 import { refusedError } from '../membership/joining/own-identity.ts';
 import { Supersession } from '../membership/joining/superseded.ts';
-import { admissionOf } from '../membership/members.ts';
+import { admitMembers } from '../membership/members.ts';
 import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
 import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import { readExchangeKey } from '../mesh/identity-keys.ts';
@@ -119,7 +119,7 @@ export async function openCluster(
   const introduce = () =>
     mesh.introduce(memberFacts(state, cluster, returnOffers(state, mesh, keyring)), onRefused);
   introduce();
-  mesh.admit(admissionOf(cluster.members, mesh.self, config.peers));
+  admitMembers(mesh, cluster, config.peers);
   const consensus = await thread.startConsensus(mesh, state, {
     directory,
     root: config.dataDir,

@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
 import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
 import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
+import { readWitnesses, WITNESSES_PREFIX } from '../membership/witness-records.ts';
 import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
@@ -26,11 +27,17 @@ export function memberFacts(
   cluster: ClusterFile,
   offers: ReadonlyMap<string, string>,
 ): MemberFacts {
+  const witnesses = [...(cluster.witnesses ?? []), ...readWitnesses(state)];
   const members = new Map(
-    [...cluster.members, ...readMembers(state)].map(({ peer, start, incarnation }) => [
-      peer,
-      { ...(start !== undefined && { start }), ...(incarnation !== undefined && { incarnation }) },
-    ]),
+    [...cluster.members, ...readMembers(state), ...witnesses].map(
+      ({ peer, start, incarnation }) => [
+        peer,
+        {
+          ...(start !== undefined && { start }),
+          ...(incarnation !== undefined && { incarnation }),
+        },
+      ],
+    ),
   );
   const superseded = state.list(SUPERSEDED_PREFIX);
   const records = superseded.kind === 'listed' ? superseded.items : [];
@@ -72,6 +79,7 @@ export function followMemberFacts(
   };
   const watches = [
     state.watch(MEMBERS_PREFIX, undefined, onMembers),
+    state.watch(WITNESSES_PREFIX, undefined, tell.facts),
     state.watch(SUPERSEDED_PREFIX, undefined, tell.facts),
     state.watch(JOIN_TOKENS_PREFIX, undefined, tell.facts),
     state.watch(resourcePrefix('', 'nodes'), undefined, tellZonesSoon),

@@ -12,6 +12,8 @@ import { abortableWait } from '../lib/async.ts';
 import { messageOf } from '../lib/errors.ts';
 import { VERSION } from '../lib/version.ts';
 import { startMembership } from '../membership/joining/membership.ts';
+import { removeWitness } from '../membership/removal.ts';
+import { serveWitnesses } from '../membership/witnesses.ts';
 import { type ClusterCore, openCluster } from './cluster-core.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
 import type { NodeRole, RunningParts, Shared, Starting } from './context.ts';
@@ -71,6 +73,9 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   await begin('replay');
   // Agents that followed the replay would put the cluster's past into the kernel and the proxies.
   await abortableWait(Promise.race([core.consensus.replayed, thread.failed]), signal);
+  const group = { ...core, clock, log, clusterId: core.cluster.clusterId };
+  const endWitnesses = serveWitnesses({ ...group, remove: (one) => removeWitness(group, one) });
+  stops.add('witnesses', async () => endWitnesses());
   checkApiAddress(core, config);
   await recordHostChanges(config, core.cluster);
   return {

@@ -34,6 +34,7 @@ import { type SupersededRecord, supersededKey } from '../membership/joining/supe
 import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/members.ts';
 import { offerReturn, readReturnTokens, withdrawOffer } from '../membership/return-offer.ts';
 import { currentCidrs } from '../membership/second-family.ts';
+import { readWitnesses, witnessKey } from '../membership/witness-records.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
@@ -137,8 +138,9 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
       former: survivor.former,
     });
     const own = readMembers(state);
+    const { witnesses: _, ...alone } = cluster;
     const recovered: ClusterFile = {
-      ...cluster,
+      ...alone,
       ...survivor.keyring?.keys,
       ...currentCidrs(state, cluster),
       clusterId,
@@ -239,7 +241,7 @@ function othersOf(state: StoreState, cluster: ClusterFile): readonly MemberRecor
 function supersedeMembers(state: StoreState, cluster: ClusterFile, clusterId: string): Operation[] {
   const own = cluster.members.find(({ peer }) => peer === cluster.peer);
   const operations: Operation[] = [];
-  for (const { peer, node } of othersOf(state, cluster)) {
+  for (const { peer, node } of [...othersOf(state, cluster), ...readWitnesses(state)]) {
     const record: SupersededRecord = {
       peer,
       node,
@@ -249,6 +251,7 @@ function supersedeMembers(state: StoreState, cluster: ClusterFile, clusterId: st
     operations.push(
       { op: 'delete', key: memberKey(peer) },
       { op: 'delete', key: memberNameKey(node) },
+      { op: 'delete', key: witnessKey(node) },
       putRecord(supersededKey(peer), record),
     );
   }

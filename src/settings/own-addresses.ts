@@ -71,7 +71,9 @@ export function listenAddress(
 }
 
 /** The multiaddrs for the mesh to listen on; libp2p's IPv6 sockets take no IPv4. */
-export function meshListenAddresses(config: NodeConfig): string[] {
+export function meshListenAddresses(
+  config: Pick<NodeConfig, 'advertiseAddress' | 'bindAddress' | 'meshPort'>,
+): string[] {
   const host = listenAddress(config, config.advertiseAddress);
   const hosts = host === EVERY_ADDRESS.IPv6 ? Object.values(EVERY_ADDRESS) : [host];
   return hosts.map((address) => tcpMultiaddr(address, config.meshPort));

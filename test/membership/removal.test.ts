@@ -4,7 +4,8 @@ import type { Client } from '../../src/client/types.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { putMember, readMembers } from '../../src/membership/members.ts';
-import { REMOVED_METHOD, removeNode } from '../../src/membership/removal.ts';
+import { removeNode } from '../../src/membership/removal.ts';
+import { REMOVED_METHOD } from '../../src/membership/witness-protocol.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 type World = {

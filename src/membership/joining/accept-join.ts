@@ -24,8 +24,11 @@ import {
 } from '../members.ts';
 import { isReturnToken, returnTokenId } from '../return-offer.ts';
 import { currentCidrs } from '../second-family.ts';
+import type { WitnessGrant } from '../witness-protocol.ts';
+import { readWitnesses, witnessKey } from '../witness-records.ts';
 import { readWorkers, type WorkerRecord, workerOfNode } from '../worker-records.ts';
 import { putWorker } from '../workers.ts';
+import { acceptWitness, isWitnessJoin } from './accept-witness.ts';
 import {
   type JoinGrant,
   type JoinRequest,
@@ -67,14 +70,17 @@ export type AcceptComponents = GrantComponents & {
 /**
  * Admits a node that has proven its token, as a replica while the cluster has too few, otherwise as a
  * worker. With a token for replicas it replaces a dead node of its name on the same machine.
- * Otherwise throws not-admitted with the remedy when its name is taken.
+ * Otherwise throws not-admitted with the remedy when its name is taken. Also admits witnesses.
  */
 export async function acceptJoin(
   components: AcceptComponents,
   { peer, tokenId }: Applicant,
   request: unknown,
-): Promise<JoinGrant | WorkerGrant> {
+): Promise<JoinGrant | WorkerGrant | WitnessGrant> {
   const { cluster, keyring, store, consensus, log } = components;
+  if (isWitnessJoin(store, tokenId, request)) {
+    return acceptWitness(components, { peer, tokenId }, request);
+  }
   const trusted = requireToken(store, tokenId).role === undefined;
   const record = { ...(trusted ? parseMember : parseWorkerPlace)(request), peer };
   if (!isNodeName(record.node)) {
@@ -135,6 +141,7 @@ async function putNode(
   for (;;) {
     requireToken(store, tokenId);
     refuseSecondName(store, record, trusted);
+    refuseWitness(store, record);
     const worker = workerOfNode(store, record.node);
     const isWorker = worker?.peer === record.peer;
     // A replica that returns after a recovery stays one: it needs the store to find its lost writes.
@@ -144,11 +151,8 @@ async function putNode(
       store.count(MEMBERS_PREFIX) < replicasMax;
     // Two joins of one identity must not both succeed, under two names.
     const joinKey = workerJoinKey(record.peer);
-    const ofPeer = [joinKey, memberKey(record.peer)];
-    const checks = [
-      checkToken(tokenId),
-      ...ofPeer.map((key) => checkUnchanged(key, store.get(key))),
-    ];
+    const read = [joinKey, memberKey(record.peer), witnessKey(record.node)];
+    const checks = [checkToken(tokenId), ...read.map((key) => checkUnchanged(key, store.get(key)))];
     let outcome: PutMemberOutcome;
     if (trusted && !isWorker && (hasRoom || memberOfPeer(store, record.peer))) {
       // Two joins at once must not both take the last place.
@@ -177,6 +181,14 @@ function refuseSecondName(store: Store, { peer, node }: MemberRecord, trusted: b
   const known = nodes.find((one) => one.peer === peer && one.node !== node);
   if (known === undefined) return;
   throw new SkeinError('not-admitted', `this machine has joined as "${known.node}" already`);
+}
+
+/** A witness becomes no node, and no node takes its name. */
+function refuseWitness(store: Store, { peer, node }: MemberRecord): void {
+  const witness = readWitnesses(store).find((one) => one.peer === peer || one.node === node);
+  if (witness === undefined) return;
+  const text = `the cluster has a witness "${witness.node}" of this name or identity; choose another --node-name, or remove it first: skein remove ${witness.node}`;
+  throw new SkeinError('not-admitted', text);
 }
 
 /**

@@ -5,13 +5,18 @@
 
 import { isIP } from 'node:net';
 import type { LevelRange } from '../../consensus/versions.ts';
-import type { ClusterSettings, MemberRecord } from '../../data-directory/data-dir.ts';
+import type {
+  ClusterSettings,
+  MemberRecord,
+  WitnessRecord,
+} from '../../data-directory/data-dir.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { type ClusterKeys, malformedRotationField } from '../../encryption/key-set.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { parseIp, parsePort } from '../../lib/ip.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { MemberList } from '../members.ts';
+import { parseAnnouncement } from '../witness-protocol.ts';
 
 export type JoinRequest = MemberRecord & {
   readonly version: string;
@@ -77,12 +82,28 @@ export function parseWorkerPlace(value: unknown): MemberRecord {
 
 /** Parses another node's list of members. Throws not-admitted when it is malformed. */
 export function parseMemberList(value: unknown): MemberList {
-  const { members, membersRevision = 0 } = (value ?? {}) as Record<string, unknown>;
+  const { members, witnesses, membersRevision = 0 } = (value ?? {}) as Record<string, unknown>;
   if (!Array.isArray(members)) throw new SkeinError('not-admitted', 'the grant names no members');
   if (!Number.isSafeInteger(membersRevision)) {
     throw new SkeinError('not-admitted', 'the join exchange lacks a valid "membersRevision"');
   }
-  return { members: members.map(parseMember), membersRevision: Number(membersRevision) };
+  const hasWitnesses = Array.isArray(witnesses) && witnesses.length > 0;
+  return {
+    members: members.map(parseMember),
+    ...(hasWitnesses && { witnesses: witnesses.map(parseWitness) }),
+    membersRevision: Number(membersRevision),
+  };
+}
+
+function parseWitness(value: unknown): WitnessRecord {
+  const peer = field(value, 'peer', NAME_LENGTH_MAX);
+  const isInvited = (value as Partial<WitnessRecord>).invitedAt !== undefined;
+  return {
+    peer,
+    node: field(value, 'node', NAME_LENGTH_MAX),
+    ...parseAnnouncement(value),
+    ...(isInvited && { invitedAt: field(value, 'invitedAt') }),
+  };
 }
 
 /** Parses a grant. Throws not-admitted when it is malformed. */

@@ -30,8 +30,8 @@ type TokenRecord = {
   readonly secret: string;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
-  /** `worker`: the token admits untrusted workers only. From WORKERS_LEVEL on. */
-  readonly role?: 'worker';
+  /** The token admits only untrusted workers, or only witnesses. From feature level 4 on. */
+  readonly role?: 'worker' | 'witness';
 };
 
 export type TokenInfo = Pick<TokenRecord, 'id' | 'expiresAtMs' | 'role'>;

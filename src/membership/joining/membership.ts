@@ -25,10 +25,11 @@ import type { Random } from '../../lib/random.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { Store } from '../../store/types.ts';
-import { admissionOf, followMembers, type MemberList, putMember } from '../members.ts';
-import { REMOVED_METHOD, removedError } from '../removal.ts';
+import { admitMembers, followMembers, type MemberList, putMember } from '../members.ts';
+import { removedError } from '../removal.ts';
 import { parseOffer } from '../return-offer.ts';
 import { currentCidrs, followCidrs } from '../second-family.ts';
+import { REMOVED_METHOD } from '../witness-protocol.ts';
 import { parseMemberList } from './join-grant.ts';
 import { ownRecord } from './own-record.ts';
 import {
@@ -105,8 +106,8 @@ class Membership {
     };
     mesh.serve(MEMBERS_METHOD, async (body) => {
       const { membersRevision } = (body ?? {}) as Partial<Record<keyof MemberList, unknown>>;
-      const { members, membersRevision: ours = 0 } = this.#file;
-      return ours > Number(membersRevision) ? { members, membersRevision: ours } : {};
+      const { members, witnesses = [], membersRevision: ours = 0 } = this.#file;
+      return ours > Number(membersRevision) ? { members, witnesses, membersRevision: ours } : {};
     });
     mesh.serve(REMOVED_METHOD, async (body) => {
       const { clusterId } = (body ?? {}) as { clusterId?: unknown };
@@ -126,16 +127,18 @@ class Membership {
   }
 
   /** Adopts `list`, unless ours is newer. */
-  #follow({ members, membersRevision }: MemberList): void {
+  #follow({ members, witnesses = [], membersRevision }: MemberList): void {
     // Until the first record is applied the copy from the last run, or from the grant, is used.
     if (members.length === 0 || membersRevision < (this.#file.membersRevision ?? 0)) return;
     const { core, config } = this.#components;
     const { mesh } = core;
-    mesh.admit(admissionOf(members, mesh.self, config.peers));
+    admitMembers(mesh, { members, witnesses }, config.peers);
     const settled = this.#file.settled || members.some(({ peer }) => peer === mesh.self);
-    const same = JSON.stringify(members) === JSON.stringify(this.#file.members);
+    const { witnesses: had = [], ...file } = this.#file;
+    const same = JSON.stringify([members, witnesses]) === JSON.stringify([file.members, had]);
     if (same && settled === this.#file.settled) return;
-    this.#write({ ...this.#file, members, membersRevision, settled });
+    const listed = { members, ...(witnesses.length > 0 && { witnesses }), membersRevision };
+    this.#write({ ...file, ...listed, settled });
   }
 
   /** Saves a second address family for the next start. */

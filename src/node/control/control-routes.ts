@@ -6,18 +6,20 @@ import type { ActorSystem } from '../../actors/types.ts';
 import { authorityHash } from '../../api/auth/pki.ts';
 import { rotateTokenKey } from '../../api/auth/token-keys.ts';
 import type { Client } from '../../client/types.ts';
-import { requireLevel, WORKERS_LEVEL } from '../../consensus/versions.ts';
+import { requireLevel, WITNESS_LEVEL, WORKERS_LEVEL } from '../../consensus/versions.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { SkeinError } from '../../lib/errors.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
+import { inviteWitness } from '../../membership/joining/accept-witness.ts';
 import {
   issueToken,
   listTokens,
   revokeToken,
   TOKEN_TTL_SECONDS,
+  type TokenInfo,
   tokenDeletions,
 } from '../../membership/joining/join-tokens.ts';
 import { requestLeave } from '../../membership/leaving.ts';
@@ -31,6 +33,7 @@ import { Backups } from '../../recovery/backup.ts';
 import type { KeyRotation } from '../../rotation/key-rotation.ts';
 import type { SecretsAtRest } from '../../rotation/secrets-at-rest.ts';
 import { defaultAddress } from '../../settings/default-address.ts';
+import { readPeerAddress } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { ClusterCore } from '../cluster-core.ts';
@@ -61,6 +64,7 @@ const ADDRESSES_MAX = 16;
 const withPeer = (address: string, peer: string): string =>
   address.includes('/p2p/') ? address : `${address}/p2p/${peer}`;
 
+const PEER_ID = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/;
 const ACTIONS = ['rotate', 'enable', 'disable'] as const;
 
 /** Returns the routes of one node's control socket. */
@@ -95,14 +99,15 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
     'POST /tokens': (request) => createToken(components, request),
     'POST /worker-tokens': (request) => {
       const { role } = request;
-      if (role !== 'worker') {
-        const text = `--role: expected worker, got "${role}"; without --role the cluster chooses`;
+      if (role !== 'worker' && role !== 'witness') {
+        const text = `--role: expected worker or witness, got "${role}"; without --role the cluster chooses`;
         throw new SkeinError('config-invalid', text);
       }
       // A member of release 0.3.0 would give the keys for any token.
-      requireLevel(consensus.levels().level, WORKERS_LEVEL);
+      requireLevel(consensus.levels().level, role === 'worker' ? WORKERS_LEVEL : WITNESS_LEVEL);
       return createToken(components, request, role);
     },
+    'POST /witnesses': (request) => addWitness(components, request),
     'DELETE /tokens': async () => {
       await store.readBarrier();
       const operations = tokenDeletions(store);
@@ -139,7 +144,7 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
 async function createToken(
   { core: { store, mesh, keyring }, clock }: ControlComponents,
   { ttlSeconds = TOKEN_TTL_SECONDS }: Readonly<Record<string, unknown>>,
-  role?: 'worker',
+  role?: TokenInfo['role'],
 ): Promise<{ readonly token: string }> {
   const seconds = Number(ttlSeconds);
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > TTL_SECONDS_MAX) {
@@ -154,6 +159,25 @@ async function createToken(
     .slice(0, ADDRESSES_MAX);
   const caHash = authorityHash(keyring.keys.caCertificatePem);
   return { token: encodeToken({ caHash, id, secret, addresses }) };
+}
+
+async function addWitness(
+  { core, clock, log }: ControlComponents,
+  request: Readonly<Record<string, unknown>>,
+): Promise<{ readonly node: string }> {
+  requireLevel(core.consensus.levels().level, WITNESS_LEVEL);
+  const peer = String(request['peer']);
+  if (!PEER_ID.test(peer)) {
+    const text = `"${peer}" is no peer id; copy it from the output of skein join --witness`;
+    throw new SkeinError('config-invalid', text);
+  }
+  let address: string;
+  try {
+    address = readPeerAddress(request['address']);
+  } catch (cause) {
+    throw new SkeinError('config-invalid', `the witness' address: ${messageOf(cause)}`, { cause });
+  }
+  return { node: await inviteWitness({ ...core, clock, log }, { peer, address }) };
 }
 
 /** Returns the route of `skein rotate`. */

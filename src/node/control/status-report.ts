@@ -12,7 +12,7 @@ import type {
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
 import { podRangeUsage } from '../../membership/pod-ranges.ts';
-import { readWitnesses } from '../../membership/witness-records.ts';
+import { readWitnesses, witnessAddresses } from '../../membership/witness-records.ts';
 import { readWorkers, type WorkerRecord } from '../../membership/worker-records.ts';
 import { phaseEndMs } from '../../rotation/decide.ts';
 import { readRotation } from '../../rotation/record.ts';
@@ -41,9 +41,9 @@ export function reportStatus(
   const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
   const witnesses = (members.length > 0 ? readWitnesses(store) : (cluster.witnesses ?? [])).map(
-    ({ node, peer, addresses, invitedAt }): WitnessStatus => ({
+    ({ node, peer, ...place }): WitnessStatus => ({
       ...{ node, peer, voter: voting.has(peer), connected: connected.has(peer) },
-      addresses: invitedAt === undefined ? addresses : [invitedAt, ...addresses],
+      addresses: witnessAddresses({ node, peer, ...place }),
       ...(mesh.peers().some((one) => one.peer === peer && one.metered) && { metered: true }),
       ...levelsOf(understood.get(peer)),
     }),

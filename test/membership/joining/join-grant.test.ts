@@ -203,7 +203,7 @@ for (const [what, request] of [
   t.test(`join: a machine that lost its data takes its old place if it ${what}`, async (t) => {
     const { added, store, components } = await cluster();
     await acceptJoin(components, withToken('p2'), REQUEST);
-    const grant = await acceptJoin(components, withToken('p3'), request);
+    const grant = parseGrant(await acceptJoin(components, withToken('p3'), request));
     t.strictSame(
       grant.members.map(({ peer, node }) => `${peer} ${node}`),
       ['p3 node2'],

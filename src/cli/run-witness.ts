@@ -1,0 +1,140 @@
+/** `skein up --witness` and `skein join --witness`. */
+
+import type { SiteReport } from '../control/witness-types.ts';
+import { hasCode, SkeinError } from '../lib/errors.ts';
+import { joinHostPort } from '../lib/ip.ts';
+import { createLogger } from '../lib/logger.ts';
+import { nameAsGiven, settingOf } from '../settings/config.ts';
+import { SETTING_KEYS, type SettingKey, variableOf } from '../settings/settings.ts';
+import { type GivenSettings, readSiteSettings, SITE_SETTING_KEYS } from '../witness/site-file.ts';
+import { say, sayAside } from './output.ts';
+import { WITNESS_DATA_DIR } from './service-unit.ts';
+import type { SettingFlags } from './settings-flags.ts';
+import { askWitness, witnessDataDir } from './witness-commands.ts';
+
+export type WitnessRun = {
+  readonly flags: SettingFlags;
+  /** Undefined for `skein up`. */
+  readonly token: string | undefined;
+  readonly asService: boolean;
+};
+
+const PROCESS_KEYS = ['dataDir', 'logLevel'] as const;
+const OWN_KEYS: readonly SettingKey[] = [...PROCESS_KEYS, ...SITE_SETTING_KEYS];
+/** The witness has its own deadlines, the longest for `skein witness add`. */
+const JOIN_DEADLINE_MS = 35 * 60_000;
+/** For a stop that waits for a disk that hangs. */
+const STOP_DEADLINE_MS = 10_000;
+
+/**
+ * Joins through the witness of the data directory. If none runs there, this process becomes it, and
+ * goes on after the promise has resolved.
+ */
+export async function runWitness({ flags, token, asService }: WitnessRun): Promise<void> {
+  refuseOthers(flags);
+  const sources = { flags, environment: process.env };
+  const settings = readSiteSettings(sources);
+  const logLevel = settingOf('logLevel', sources);
+  if (asService) {
+    const given = PROCESS_KEYS.map((key) => nameAsGiven(key, sources)).find(Boolean);
+    if (given === undefined) return runAsService(token, settings);
+    const text = `${given}: the service of a witness does not take it; use --foreground, or: systemctl edit skein-witness`;
+    throw new SkeinError('config-invalid', text);
+  }
+  const dataDir = settingOf('dataDir', {
+    ...sources,
+    flags: { dataDir: witnessDataDir(flags.dataDir) },
+  });
+  if (await answers(dataDir)) {
+    if (token === undefined) {
+      throw new SkeinError('config-invalid', `a witness runs in ${dataDir} already; stop it first`);
+    }
+    if (flags.logLevel) sayAside('warning: --log-level: the witness runs already, with its own');
+    return join(dataDir, token, settings);
+  }
+  const { startWitnessProcess } = await import('../witness/process.ts');
+  const log = createLogger(logLevel, { node: 'witness' }, { sync: true });
+  const own = await startWitnessProcess(dataDir, { log, ...(token === undefined && { settings }) });
+  let isStopping = false;
+  const stop = (): void => {
+    if (isStopping) process.exit(1);
+    isStopping = true;
+    setTimeout(() => process.exit(1), STOP_DEADLINE_MS).unref();
+    void own.stop().then(() => process.exit(0));
+  };
+  process.on('SIGTERM', stop).on('SIGINT', stop);
+  if (token === undefined) return;
+  // A reader that has gone must not end the witness.
+  process.stdout.on('error', () => {});
+  await join(dataDir, token, settings).catch(async (error: unknown) => {
+    if (isStopping) return;
+    await own.stop();
+    throw error;
+  });
+}
+
+async function runAsService(token: string | undefined, settings: GivenSettings): Promise<void> {
+  const { startWitnessService } = await import('./witness-service.ts');
+  await startWitnessService(() => answers(WITNESS_DATA_DIR));
+  if (token !== undefined) await join(WITNESS_DATA_DIR, token, settings);
+  else if (Object.keys(settings).length > 0) {
+    const request = { method: 'POST', path: '/sites/settings', body: { settings } } as const;
+    await askWitness(WITNESS_DATA_DIR, request);
+  }
+  say('The witness runs as skein-witness.service, also after a reboot. See: skein witness list');
+}
+
+/** A flag is refused. A variable may be meant for a node on the same machine. */
+function refuseOthers(flags: SettingFlags): void {
+  const others = SETTING_KEYS.filter((key) => !OWN_KEYS.includes(key));
+  const given = others.flatMap((key) => nameAsGiven(key, { flags, environment: {} }) ?? []);
+  if (flags.config !== undefined) given.push('--config');
+  if (given.length > 0) {
+    const text = `${given.join(', ')}: a witness has no such setting; see --witness in: skein join --help`;
+    throw new SkeinError('config-invalid', text);
+  }
+  for (const name of [...others.map(variableOf), 'SKEIN_CONFIG']) {
+    if (process.env[name]) sayAside(`warning: ${name} has no effect on a witness`);
+  }
+}
+
+function answers(dataDir: string): Promise<boolean> {
+  return askWitness(dataDir, { method: 'GET', path: '/sites' }).then(
+    () => true,
+    (error: unknown) => {
+      if (hasCode(error, 'peer-unreachable')) return false;
+      if (!hasCode(error, 'config-invalid')) throw error;
+      const text = `--data-dir: a node runs in ${dataDir}; a witness needs a directory of its own`;
+      throw new SkeinError('config-invalid', text, { cause: error });
+    },
+  );
+}
+
+async function join(dataDir: string, token: string, settings: GivenSettings): Promise<void> {
+  const post = (path: string, body: object) =>
+    askWitness<SiteReport & { readonly known?: true }>(dataDir, {
+      ...{ method: 'POST', path, body },
+      deadlineMs: JOIN_DEADLINE_MS,
+    });
+  let site = await post('/sites', { token, settings });
+  if (site.state === 'waiting') {
+    say(describeInvitation(site));
+    site = await post('/sites/await', { id: site.id });
+  }
+  const { id, node, clusterId, port, problem } = site;
+  if (site.known) {
+    sayAside(`Site ${id} joined with this token already, and keeps its settings.`);
+  }
+  if (problem !== undefined) sayAside(`warning: site ${id} does not run: ${problem}`);
+  else say(`${node} is a witness of cluster ${clusterId}, as site ${id} on TCP port ${port}.`);
+}
+
+function describeInvitation({ problem, addresses = [], port = 0, peer }: SiteReport): string {
+  const host = addresses[0]?.split('/')[2] ?? '';
+  return `This machine cannot dial the cluster (${problem}).
+If the nodes are behind NAT, let them dial it. Open TCP port ${port} here, and run on one of them:
+
+  sudo skein witness add ${joinHostPort(host, port)} ${peer}
+
+Replace ${host} if they reach this machine under another address or name. Waiting for that.`;
+}

@@ -1,0 +1,50 @@
+/** `--witness` with `--service`: systemd runs the witness, without privileges. */
+
+import { writeFile } from 'node:fs/promises';
+import { hasSystemd } from '../host/node-process.ts';
+import { sleep } from '../lib/async.ts';
+import { systemClock as clock } from '../lib/clock.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { runCommand } from '../lib/linux/command.ts';
+import { PROGRAM, WITNESS_UNIT, witnessUnit } from './service-unit.ts';
+
+/** A small board takes long to load the program. */
+const START_DEADLINE_MS = 180_000;
+const POLL_MS = 200;
+
+const systemctl = (...args: string[]): Promise<string> =>
+  runCommand('systemctl', args, { deadlineMs: START_DEADLINE_MS });
+const property = async (name: string): Promise<string> =>
+  (await systemctl('show', '--value', `--property=${name}`, WITNESS_UNIT)).trim();
+
+/**
+ * Starts and enables the service, which needs no site to run, and waits until it `answers`. A service
+ * that fails at its start is stopped.
+ */
+export async function startWitnessService(answers: () => Promise<boolean>): Promise<void> {
+  if (!hasSystemd() || process.getuid?.() !== 0) {
+    throw new SkeinError(
+      'prerequisite-missing',
+      'the service of a witness needs systemd and sudo; with --foreground it needs neither',
+    );
+  }
+  if ((await property('MainPID')) === '0' && (await answers())) {
+    throw new SkeinError('config-invalid', 'the witness runs outside the service; end it first');
+  }
+  if ((await property('FragmentPath')) === '') {
+    await writeFile(`/etc/systemd/system/${WITNESS_UNIT}`, witnessUnit(PROGRAM));
+    await systemctl('daemon-reload');
+  }
+  await systemctl('start', WITNESS_UNIT);
+  const pid = await property('MainPID');
+  const endMs = clock.monotonicMs() + START_DEADLINE_MS;
+  while (!(await answers())) {
+    if (pid === '0' || pid !== (await property('MainPID')) || clock.monotonicMs() > endMs) {
+      await systemctl('stop', WITNESS_UNIT);
+      const text = `the witness did not start; see: journalctl -u skein-witness. It runs as a user of its own, who must be able to read ${PROGRAM}`;
+      throw new SkeinError('command-failed', text);
+    }
+    await sleep(POLL_MS, clock);
+  }
+  await systemctl('enable', WITNESS_UNIT);
+}

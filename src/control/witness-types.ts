@@ -1,0 +1,29 @@
+/** Responses of the control socket of a witness. */
+
+/** What a running site knows of its cluster. */
+export type SiteView = {
+  readonly addresses: readonly string[];
+  readonly voter: boolean;
+  /** How many replicas the cluster has, and with how many the witness is connected. */
+  readonly replicas: number;
+  readonly connected: number;
+  readonly term: number;
+  readonly commit: number;
+};
+
+/** One cluster that a witness serves. */
+export type SiteReport = Partial<SiteView> & {
+  readonly id: string;
+  /** `waiting`: for `skein witness add`. `failing`: it is restarted. `ended`: it is not. */
+  readonly state: 'joining' | 'waiting' | 'starting' | 'running' | 'failing' | 'ended';
+  readonly problem?: string;
+  readonly clusterId?: string;
+  /** The witness' name and peer id in that cluster. */
+  readonly node?: string;
+  readonly peer?: string;
+  readonly port?: number;
+  readonly metered?: true;
+};
+
+/** `GET /sites`. */
+export type WitnessReport = { readonly version: string; readonly sites: readonly SiteReport[] };

@@ -1,0 +1,89 @@
+/** The process of a witness: its data directory, its sites and its control socket. */
+
+import { stat } from 'node:fs/promises';
+import { flushCompileCache } from 'node:module';
+import { controlSocketPath } from '../control/client.ts';
+import { type ControlRoutes, checkSocketPath, serveControl } from '../control/server.ts';
+import type { WitnessReport } from '../control/witness-types.ts';
+import { dataPaths, takeDataDir } from '../data-directory/data-dir.ts';
+import { keepIdleMemoryLow, releaseAfterStart } from '../host/idle-memory.ts';
+import { releaseMemory } from '../host/release-memory.ts';
+import { systemClock as clock } from '../lib/clock.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { isRecord } from '../lib/is-record.ts';
+import type { Logger } from '../lib/logger.ts';
+import { exists } from '../lib/missing-files.ts';
+import { entropyRandom } from '../lib/random.ts';
+import { VERSION } from '../lib/version.ts';
+import { parseToken } from '../mesh/join-token.ts';
+import { type GivenSettings, readSiteSettings } from './site-file.ts';
+import { Sites } from './sites.ts';
+
+export type WitnessProcess = { stop(): Promise<void> };
+
+/**
+ * Starts the sites in `root`, with `settings` saved in each, and serves the control socket. Rejects with
+ * config-invalid or disk-failed; a site that cannot start only reports that.
+ */
+export async function startWitnessProcess(
+  root: string,
+  { log, settings = {} }: { readonly log: Logger; readonly settings?: GivenSettings },
+): Promise<WitnessProcess> {
+  checkSocketPath(controlSocketPath(root));
+  await refuseForeign(root);
+  const lock = await takeDataDir(root);
+  const sites = new Sites({ clock, random: entropyRandom(), logger: log }, root);
+  const memory = { clock, log, releaseHeaps: () => releaseMemory({ clock, log }) };
+  const endIdleMemory = keepIdleMemoryLow({ ...memory, history: { dropOld() {} } });
+  let endReleases = releaseAfterStart(memory);
+  const onJoined = () => {
+    endReleases();
+    endReleases = releaseAfterStart(memory);
+  };
+  const stop = async () => {
+    await sites.stop();
+    endReleases();
+    endIdleMemory();
+    await lock.release();
+  };
+  try {
+    await sites.open(settings);
+    const control = await serveControl(controlSocketPath(root), routesOf(sites, onJoined), log);
+    flushCompileCache();
+    return { stop: () => control.close().then(stop) };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+function routesOf(sites: Sites, onJoined: () => void): ControlRoutes {
+  const read = (settings: unknown) =>
+    readSiteSettings({ flags: isRecord(settings) ? settings : {}, environment: {} });
+  return {
+    'GET /sites': (): WitnessReport => ({ version: VERSION, sites: sites.list() }),
+    'POST /sites': ({ token, settings }) =>
+      sites.join(parseToken(String(token)), read(settings)).finally(onJoined),
+    'POST /sites/await': ({ id }) => sites.joined(String(id)).finally(onJoined),
+    'POST /sites/leave': ({ site, force }) => sites.leave(String(site), force === true),
+    'POST /sites/settings': ({ settings }) => sites.configure(read(settings)).then(() => ({})),
+    '*': () => {
+      const text = 'this is a witness, not a node; see: skein witness list';
+      throw new SkeinError('config-invalid', text);
+    },
+  };
+}
+
+async function refuseForeign(root: string): Promise<void> {
+  const found = await stat(root).catch(() => undefined);
+  if (found === undefined) return;
+  // Files that root wrote there could not be read by the service afterwards.
+  if (found.uid !== process.getuid?.()) {
+    const text = `--data-dir: ${root} belongs to user ${found.uid}; run the witness as that user (the service: systemctl start skein-witness), or name another directory`;
+    throw new SkeinError('config-invalid', text);
+  }
+  if (await exists(dataPaths(root).cluster)) {
+    const text = `--data-dir: ${root} is the directory of a node; a witness needs one of its own`;
+    throw new SkeinError('config-invalid', text);
+  }
+}

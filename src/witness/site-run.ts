@@ -1,0 +1,208 @@
+/** One start of a site: its mesh and its member of the Raft group, until either ends. */
+
+import { readdir } from 'node:fs/promises';
+import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
+import { StoredEntries } from '../consensus/wal/stored-entries.ts';
+import { createWitness, type Witness } from '../consensus/witness/witness.ts';
+import type { SiteView } from '../control/witness-types.ts';
+import { sleep } from '../lib/async.ts';
+import { backoffMs } from '../lib/backoff.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
+import { ifMissing } from '../lib/missing-files.ts';
+import { VERSION } from '../lib/version.ts';
+import { decideSuperseded } from '../membership/joining/superseded.ts';
+import {
+  ANNOUNCE_METHOD,
+  PEERS_METHOD,
+  parsePeerList,
+  REMOVED_METHOD,
+  WITNESS_LEAVE_METHOD,
+} from '../membership/witness-protocol.ts';
+import { checkClaim, type Refusal } from '../mesh/introduction.ts';
+import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
+import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
+
+export type SiteEnd =
+  | { readonly kind: 'removed' }
+  /** It must never start again. */
+  | { readonly kind: 'refused'; readonly why: string }
+  | { readonly kind: 'failed'; readonly error: unknown };
+
+export type SiteRunOptions = {
+  readonly directory: string;
+  readonly saved: SavedSite;
+  /** May be called more than once. The caller then calls `stop`. */
+  readonly onEnd: (end: SiteEnd) => void;
+};
+
+const ANNOUNCE_BACKOFF = { initialMs: 200, maxMs: 30_000 };
+const REQUEST_DEADLINE_MS = 30_000;
+
+export class SiteRun {
+  readonly #components: MeshComponents;
+  readonly #options: SiteRunOptions;
+  readonly #mesh: MeshNode;
+  readonly #stopping = new AbortController();
+  readonly #startMs: number;
+  #witness: Witness | undefined;
+
+  private constructor(components: MeshComponents, options: SiteRunOptions, mesh: MeshNode) {
+    this.#components = components;
+    this.#options = options;
+    this.#mesh = mesh;
+    this.#startMs = components.clock.monotonicMs();
+  }
+
+  /** Rejects with data-damaged, config-invalid or the error of the disk; nothing runs then. */
+  static async start(components: MeshComponents, options: SiteRunOptions): Promise<SiteRun> {
+    const { directory, saved } = options;
+    const mesh = await createMesh(components, meshOptionsOf(directory, saved.file.settings));
+    const run = new SiteRun(components, options, mesh);
+    try {
+      await run.#open();
+      return run;
+    } catch (error) {
+      await run.stop();
+      throw error;
+    }
+  }
+
+  view(): SiteView {
+    const { term = 0, commit = 0, confState } = this.#witness?.status() ?? {};
+    const replicas = this.#mesh.peers().filter(({ witness }) => !witness);
+    return {
+      addresses: this.#mesh.addresses(),
+      voter: confState?.voters.includes(this.#mesh.self) ?? false,
+      replicas: replicas.length,
+      connected: replicas.filter(({ connected }) => connected).length,
+      term,
+      commit,
+    };
+  }
+
+  /** Asks the cluster to remove this witness. The answer may be lost after a success. */
+  async requestRemoval(): Promise<void> {
+    await this.#askReplica(WITNESS_LEAVE_METHOD, {});
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort(new SkeinError('aborted', 'the witness is stopping'));
+    try {
+      await this.#witness?.stop();
+    } finally {
+      await this.#mesh.stop();
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { directory, saved, onEnd } = this.#options;
+    const { clusterId, peer, settled, starts } = saved.file;
+    const mesh = this.#mesh;
+    const { log, identity } = sitePaths(directory);
+    if (mesh.self !== peer) throw damaged(`${identity} is not the key of ${peer}`);
+    if (settled && !(await hasLog(log))) throw damaged(`the log in ${log} is gone`);
+    await saved.save({ starts: starts + 1 });
+    mesh.introduce({
+      start: saved.file.starts,
+      check: (from, claim) =>
+        checkClaim(
+          claim,
+          saved.file.peers.find((one) => one.peer === from),
+        ),
+      onRefused: (by, refusal) => this.#onRefused(by, refusal),
+    });
+    this.#serve();
+    const stored = new StoredEntries(walDirectory(log), this.#components.clock);
+    const storage = createFileStorage({ directory: log, nodeId: peer, clusterId, stored });
+    this.#witness = await createWitness(
+      { ...this.#components, mesh, storage, stored, onRoles: (roles) => mesh.followRoles(roles) },
+      { levels: { product: VERSION }, onFatal: (error) => onEnd({ kind: 'failed', error }) },
+    );
+    // Before any connection, and so before any promise.
+    if (!settled && (await hasLog(log))) await saved.save({ settled: true });
+    this.#admit();
+    void this.#announce();
+  }
+
+  #serve(): void {
+    const { saved, onEnd } = this.#options;
+    const fromReplica = (from: string): void => {
+      if (saved.file.peers.some(({ peer, witness }) => peer === from && !witness)) return;
+      throw new SkeinError('not-admitted', 'only a replica may send this');
+    };
+    this.#mesh.serve(PEERS_METHOD, async (body, from) => {
+      fromReplica(from);
+      const list = parsePeerList(body);
+      if (list.revision <= saved.file.revision) return {};
+      const written = saved.save(list);
+      this.#admit();
+      await written.catch((error: unknown) => onEnd({ kind: 'failed', error }));
+      return {};
+    });
+    this.#mesh.serve(REMOVED_METHOD, async (_body, from) => {
+      fromReplica(from);
+      onEnd({ kind: 'removed' });
+      return {};
+    });
+  }
+
+  #admit(): void {
+    const { peers, settings } = this.#options.saved.file;
+    const others = peers.filter(({ peer }) => peer !== this.#mesh.self);
+    const further = settings.peers ?? [];
+    this.#mesh.admit(
+      new Map(others.map(({ peer, addresses }) => [peer, [...addresses, ...further]])),
+      new Set(others.flatMap(({ peer, witness }) => (witness ? [peer] : []))),
+    );
+  }
+
+  /** Has its start and addresses recorded; retries while there is no quorum. */
+  async #announce(): Promise<void> {
+    const { clock, random, logger } = this.#components;
+    const { signal } = this.#stopping;
+    const { incarnation } = this.#mesh;
+    const { starts: start } = this.#options.saved.file;
+    const body = { addresses: this.#mesh.addresses(), start, incarnation };
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      try {
+        await sleep(backoffMs(attempt, random, ANNOUNCE_BACKOFF), clock, signal);
+        await this.#askReplica(ANNOUNCE_METHOD, body);
+        logger.info({ addresses: body.addresses }, 'the cluster has recorded this start');
+        return;
+      } catch (error) {
+        logger.debug({ error: messageOf(error) }, 'this start cannot be announced yet');
+      }
+    }
+  }
+
+  async #askReplica(method: string, body: object): Promise<unknown> {
+    const replicas = this.#mesh.peers().filter(({ connected, witness }) => connected && !witness);
+    const leader = this.#witness?.status().leader;
+    const replica = replicas.find(({ peer }) => peer === leader) ?? replicas[0];
+    if (replica === undefined) throw new SkeinError('peer-unreachable', 'no node is connected');
+    const options = { deadlineMs: REQUEST_DEADLINE_MS, signal: this.#stopping.signal };
+    return this.#mesh.request(replica.peer, method, body, options);
+  }
+
+  #onRefused(by: string, { kind, detail }: Refusal): void {
+    const { onEnd } = this.#options;
+    if (kind !== 'superseded') {
+      onEnd({ kind: 'refused', why: `${by} refused its files as a copy: ${detail}` });
+      return;
+    }
+    const decision = decideSuperseded({
+      hasLeader: this.#witness?.status().leader !== undefined,
+      upMs: this.#components.clock.monotonicMs() - this.#startMs,
+      members: this.#mesh.peers().length + 1,
+      isOffered: false,
+    });
+    if (decision === 'ignore') return;
+    onEnd({ kind: 'refused', why: `its cluster was recovered without it, as cluster ${detail}` });
+  }
+}
+
+async function hasLog(log: string): Promise<boolean> {
+  return (await readdir(walDirectory(log)).catch(ifMissing([]))).length > 0;
+}
+
+const damaged = (text: string): SkeinError => new SkeinError('data-damaged', text);

@@ -1,0 +1,151 @@
+/** Keeps one site running: its failure must not end the others, so it is restarted in this process. */
+
+import { EventEmitter } from 'node:events';
+import { rm } from 'node:fs/promises';
+import { basename } from 'node:path';
+import type { SiteReport } from '../control/witness-types.ts';
+import { backoffMs } from '../lib/backoff.ts';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import type { MeshComponents } from '../mesh/mesh.ts';
+import { defaultAdvertiseAddress, watchAddress } from '../settings/default-address.ts';
+import { type GivenSettings, rejoinRemedy, type SavedSite, sitePaths } from './site-file.ts';
+import { type SiteEnd, SiteRun } from './site-run.ts';
+
+const RESTART_BACKOFF = { initialMs: 1000, maxMs: 30_000 };
+/** After a run of this length the backoff begins anew. */
+const STABLE_MS = 10_000;
+/** For the answer to the message of its removal to leave. */
+const FAREWELL_MS = 200;
+const REMOVED = 'it was removed from its cluster';
+
+type Interruption = SiteEnd | { readonly kind: 'restart' };
+
+export class Site {
+  readonly id: string;
+  readonly saved: SavedSite;
+  readonly #components: MeshComponents;
+  readonly #directory: string;
+  #run: SiteRun | undefined;
+  #problem: string | undefined;
+  /** Ends the present run or pause. */
+  #interrupt: (why: Interruption) => void = () => {};
+  #isStopped = false;
+  readonly #started = Promise.withResolvers<void>();
+  readonly #over: Promise<void>;
+
+  /** Starts the site, unless it has ended. */
+  constructor(components: MeshComponents, directory: string, saved: SavedSite) {
+    this.id = basename(directory);
+    this.saved = saved;
+    this.#directory = directory;
+    const logger = components.logger.child({ site: this.id, cluster: saved.file.clusterId });
+    this.#components = { ...components, logger };
+    this.#over = this.#supervise().finally(this.#started.resolve);
+  }
+
+  /** Resolves when its first start has succeeded or failed. */
+  get started(): Promise<void> {
+    return this.#started.promise;
+  }
+
+  report(): SiteReport {
+    const { clusterId, peer, settings, ended } = this.saved.file;
+    const { nodeName: node, meshPort: port, link } = settings;
+    const metered = link === 'metered';
+    const own = { id: this.id, clusterId, node, peer, port, ...(metered && { metered }) };
+    if (ended !== undefined) return { ...own, state: 'ended', problem: ended };
+    if (this.#run !== undefined) return { ...own, state: 'running', ...this.#run.view() };
+    if (this.#problem === undefined) return { ...own, state: 'starting' };
+    return { ...own, state: 'failing', problem: this.#problem };
+  }
+
+  /** Saves other settings, and restarts with them. */
+  async configure(given: GivenSettings): Promise<void> {
+    await this.saved.save({ settings: { ...this.saved.file.settings, ...given } });
+    this.#interrupt({ kind: 'restart' });
+  }
+
+  /** Has the cluster remove this witness. Rejects with the cluster's refusal. */
+  async leave(): Promise<void> {
+    try {
+      if (this.#run === undefined) throw new SkeinError('peer-unreachable', 'it is not running');
+      await this.#run.requestRemoval();
+    } catch (error) {
+      if (this.saved.file.ended === undefined) throw error;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#interrupt({ kind: 'restart' });
+    await this.#over;
+    await this.saved.flush();
+  }
+
+  async #supervise(): Promise<void> {
+    const { clock, random, logger } = this.#components;
+    let failures = 0;
+    while (!this.#isStopped && this.saved.file.ended === undefined) {
+      const startMs = clock.monotonicMs();
+      try {
+        await this.#runOnce();
+      } catch (error) {
+        const remedy = hasCode(error, 'data-damaged') ? `; ${rejoinRemedy(this.id)}` : '';
+        this.#problem = `${messageOf(error)}${remedy}`;
+        logger.error({ error, problem: this.#problem }, 'a site has failed');
+        this.#started.resolve();
+        if (clock.monotonicMs() - startMs > STABLE_MS) failures = 0;
+        await this.#pause(backoffMs(failures++, random, RESTART_BACKOFF));
+      }
+    }
+  }
+
+  async #runOnce(): Promise<void> {
+    const { promise: interrupted, resolve: onEnd } = Promise.withResolvers<Interruption>();
+    this.#interrupt = onEnd;
+    const unwatch = this.#watchAddress();
+    const options = { directory: this.#directory, saved: this.saved, onEnd };
+    let run: SiteRun | undefined;
+    let end: Interruption;
+    try {
+      run = await SiteRun.start(this.#components, options);
+      this.#run = run;
+      this.#problem = undefined;
+      this.#components.logger.info({ addresses: run.view().addresses }, 'the witness is up');
+      this.#started.resolve();
+      end = await interrupted;
+      if (end.kind === 'failed') throw end.error;
+      if (end.kind !== 'restart') await this.#end(end.kind === 'removed' ? REMOVED : end.why);
+    } finally {
+      unwatch();
+      this.#run = undefined;
+      await run?.stop();
+    }
+    if (end.kind !== 'removed') return;
+    await rm(sitePaths(this.#directory).log, { recursive: true, force: true });
+  }
+
+  async #end(why: string): Promise<void> {
+    this.#components.logger.warn({ why }, 'a site has ended');
+    await this.saved.save({ ended: why });
+    await this.#pause(FAREWELL_MS);
+  }
+
+  /** An address that was set may belong to no interface, and is never changed. */
+  #watchAddress(): () => void {
+    if (this.saved.file.settings.advertiseAddress !== undefined) return () => {};
+    // No process follows the kernel's reports here, so the watch relies on its timer.
+    const components = { clock: this.#components.clock, links: new EventEmitter() };
+    const onMoved = () => this.#interrupt({ kind: 'restart' });
+    return watchAddress(components, defaultAdvertiseAddress(), onMoved);
+  }
+
+  async #pause(delayMs: number): Promise<void> {
+    if (this.#isStopped) return;
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    this.#interrupt = resolve;
+    const timer = this.#components.clock.after(delayMs, () => resolve(undefined));
+    await promise;
+    timer.cancel();
+  }
+}
