@@ -75,6 +75,8 @@ function addLifeCommands(lab: Command): void {
     containerdStore?: string[];
     faults?: boolean;
     workers: number;
+    witness?: boolean;
+    witnessFlag?: string[];
     ipFamilies?: LabFamilies;
     nat?: string[];
     natKind?: NatKind;
@@ -87,6 +89,8 @@ function addLifeCommands(lab: Command): void {
       wholeNumber,
       0,
     )
+    .option('--witness', 'a further host, named witness, which runs a witness without root')
+    .option('--witness-flag <flag...>', 'further flags for it, e.g. --witness-flag=--link=metered')
     .option(
       '--flag <flag...>',
       'further flags for `skein up` on every host, e.g. --flag=--log-level=debug',
@@ -114,7 +118,10 @@ function addLifeCommands(lab: Command): void {
       'make disks and clocks that `lab disk` and `lab clock` can break; needs gcc',
     )
     .action(async ({ name, nodes, workers, flag, program, faults, ipFamilies, ...rest }: Up) => {
-      const { nat, natKind: kind, ...docker } = rest;
+      const { nat, natKind: kind, witness = false, witnessFlag, ...docker } = rest;
+      if (witnessFlag && !witness) {
+        throw new SkeinError('config-invalid', '--witness-flag: add --witness too');
+      }
       if (kind && !nat) {
         throw new SkeinError('config-invalid', '--nat-kind: name the hosts too, as in --nat node3');
       }
@@ -123,6 +130,8 @@ function addLifeCommands(lab: Command): void {
         name,
         nodes,
         workers,
+        witness,
+        witnessFlags: witnessFlag,
         program,
         report: sayAside,
         docker: docker.stockDocker ? 'stock' : 'bare',
@@ -165,14 +174,14 @@ function addLifeCommands(lab: Command): void {
 /** Formats `skein lab status`. */
 export function describeLab(status: LabStatus): string {
   const state = (up: boolean) => (up ? 'up' : 'down');
-  const rows = status.hosts.map(({ host, address, up, dockerd, skein, status: node }) => [
+  const rows = status.hosts.map(({ host, address, up, dockerd, skein, status: node, site }) => [
     host,
     address,
     state(up),
-    state(dockerd),
+    host === 'witness' ? undefined : state(dockerd),
     state(skein),
-    node?.role,
-    node?.term,
+    node?.role ?? (site && (site.state === 'running' ? 'witness' : site.state)),
+    (node ?? site)?.term,
     node?.revision,
     node?.leader?.node,
   ]);

@@ -6,7 +6,7 @@ import { SkeinError } from '../lib/errors.ts';
 import type { StallFacts } from '../lib/event-loop/loop-watch.ts';
 import { exists } from '../lib/missing-files.ts';
 import { execInHost, pathInHost } from './host.ts';
-import { hostOf } from './plan.ts';
+import { hostOf, nodesOf } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { nameFlag, openLab, type Report } from './session.ts';
 import { planOf, readState } from './state.ts';
@@ -61,7 +61,7 @@ export async function labLoadImage(name: string, source: string, report: Report)
     }
   };
   await Promise.all(
-    lab.plan.hosts.map(async (host) => {
+    nodesOf(lab.plan).map(async (host) => {
       const { init } = lab.processesOf(host);
       if (!init || !(await isAlive(init))) return;
       const docker = dockerAt(pathInHost(init, '/run/docker.sock'));

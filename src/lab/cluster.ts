@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import type { SiteReport } from '../control/witness-types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { IpFamily } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
@@ -20,9 +21,10 @@ import { enterHost } from './host.ts';
 import { readFaults } from './host-faults.ts';
 import { labNatKind, labReaddress, labStart, labStop } from './lifecycle.ts';
 import { labCut, labDelay, labIsolate } from './link-faults.ts';
-import { type HostPlan, hostOf, type LabPlan, spareAddress } from './plan.ts';
+import { type HostPlan, hostOf, type LabPlan, nodesOf, spareAddress } from './plan.ts';
 import { controlSocketOf } from './session.ts';
 import { loadLab } from './state.ts';
+import { siteOf } from './status.ts';
 import { waitUntil } from './wait.ts';
 
 export type Output = { readonly code: number; readonly stdout: string; readonly stderr: string };
@@ -48,9 +50,19 @@ export class LabCluster {
     return new LabCluster(name, (await loadLab(name)).plan);
   }
 
-  /** The names of all hosts. */
+  /** The names of all hosts that run a node. */
   get hosts(): readonly string[] {
-    return this.#plan.hosts.map(({ name }) => name);
+    return nodesOf(this.#plan).map(({ name }) => name);
+  }
+
+  /** The name of the witness' host, which every fault takes too; undefined without one. */
+  get witness(): string | undefined {
+    return this.#plan.hosts.find(({ isWitness }) => isWitness)?.name;
+  }
+
+  /** Returns the witness' own report, or undefined when it does not answer. */
+  witnessStatus(): Promise<SiteReport | undefined> {
+    return siteOf(this.#host('witness'));
   }
 
   /** The address families of the lab, the primary one first. */

@@ -4,7 +4,7 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
-import type { HostPlan, LabPlan } from './plan.ts';
+import { type HostPlan, type LabPlan, nodesOf } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { controlSocketOf, type LabSession, onLab } from './session.ts';
 import { kubeconfigPath, statusOf } from './status.ts';
@@ -36,7 +36,7 @@ export async function writeKubeconfig(
     all.flatMap((status) => (status?.role === 'worker' ? status.node : [])),
   );
   let failure: unknown;
-  for (const host of lab.plan.hosts) {
+  for (const host of nodesOf(lab.plan)) {
     if (!(await isAlive(lab.processesOf(host).skein))) continue;
     try {
       const answer = await callControl<{ kubeconfig: string }>(controlSocketOf(host), {
@@ -69,7 +69,7 @@ export function spreadContexts(
   const port = new URL(cluster.server).port;
   return {
     ...config,
-    clusters: plan.hosts.map((host) => ({
+    clusters: nodesOf(plan).map((host) => ({
       name: host.name,
       cluster: {
         ...cluster,
@@ -78,7 +78,7 @@ export function spreadContexts(
         ...((workers.includes(host.name) || host.nat) && { 'tls-server-name': 'kubernetes' }),
       },
     })),
-    contexts: plan.hosts.map((host) => ({
+    contexts: nodesOf(plan).map((host) => ({
       name: host.name,
       context: { cluster: host.name, user },
     })),

@@ -30,6 +30,7 @@ import {
   type LabFamilies,
   lastByte,
   type NatKind,
+  nodesOf,
 } from './plan.ts';
 import { isAlive, pause, signalProcess, waitGone } from './processes.ts';
 import { startDockerd, startSkein, waitForDockerd } from './programs.ts';
@@ -46,12 +47,17 @@ import {
 } from './state.ts';
 import { statusOf } from './status.ts';
 import { newToken } from './tokens.ts';
+import { ensureWitness } from './witness.ts';
 
 export type LabUpOptions = LabDaemons & {
   readonly name: string;
   readonly nodes: number;
   /** Further hosts, which join as untrusted workers. Default 0. */
   readonly workers?: number;
+  /** A further host, `witness`, which runs one. Default false. */
+  readonly witness?: boolean;
+  /** Extra flags for that witness. Default none. */
+  readonly witnessFlags?: readonly string[] | undefined;
   /** Extra flags for every node's `skein up`. */
   readonly flags?: readonly string[];
   /** Default bare. */
@@ -113,12 +119,14 @@ export async function labUp(options: LabUpOptions): Promise<string> {
         `lab "${name}" exists with ${other}; take it down first: skein lab down${nameFlag(name)}`,
       );
     }
+    if (existing) checkSameWitness(name, existing.witness === true, options.witness === true);
     if (existing && options.nats) checkSameNats(name, existing.nats ?? [], options.nats);
     const state =
       existing ??
       (await createState(name, {
         nodes,
         workers,
+        witness: options.witness === true,
         docker,
         ...daemonsOf({ ...options, nodes }),
         faults,
@@ -134,10 +142,12 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await restoreFaults(lab);
     report(`${nodes} hosts: starting Docker on each`);
     await Promise.all(lab.plan.hosts.map((host) => bootHost(lab, host)));
-    const [first, ...others] = lab.plan.hosts as [HostPlan, ...HostPlan[]];
+    const [first, ...others] = nodesOf(lab.plan) as [HostPlan, ...HostPlan[]];
     report('starting Skein');
     await ensureSkein(lab, first);
     await Promise.all(others.map((host) => ensureSkein(lab, host)));
+    const witness = lab.plan.hosts.find(({ isWitness }) => isWitness);
+    if (witness) await ensureWitness(lab, witness, options.witnessFlags);
     await waitNodesReady(lab, report);
     return (await writeKubeconfig(lab)).path;
   });
@@ -189,7 +199,7 @@ export async function labStart(options: LabStartOptions): Promise<void> {
     await ensureHostLink(lab.plan, host);
     await restoreFaults(lab);
     await bootHost(lab, host);
-    await ensureSkein(lab, host, flags);
+    await (host.isWitness ? ensureWitness : ensureSkein)(lab, host, flags);
   });
 }
 
@@ -251,6 +261,14 @@ async function changeNat(lab: LabSession, host: HostPlan, change: Partial<NatSit
   await changeRouter(lab.plan, nat.router);
 }
 
+function checkSameWitness(name: string, had: boolean, wanted: boolean): void {
+  if (had === wanted) return;
+  throw new SkeinError(
+    'config-invalid',
+    `lab "${name}" exists ${had ? 'with' : 'without'} --witness; take it down first: skein lab down${nameFlag(name)}`,
+  );
+}
+
 /** Throws config-invalid unless a lab has the routers that are asked for. */
 function checkSameNats(name: string, had: readonly NatSite[], wanted: readonly NatSite[]): void {
   const describe = (sites: readonly NatSite[]) =>
@@ -289,6 +307,7 @@ async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
   }
   const init = await lab.initOf(host);
   await waitForInit(host, init);
+  if (host.isWitness) return;
   if (!(await isAlive(lab.processesOf(host).dockerd))) {
     await lab.saveHost(host, {
       dockerd: await startDockerd(lab.plan, host, { ...lab.state, init }),
@@ -359,11 +378,13 @@ async function waitNodesReady(lab: LabSession, report: Report): Promise<void> {
       .sort((one, other) => (other?.revision ?? 0) - (one?.revision ?? 0));
     const members = status?.members ?? [];
     const ready = members.filter((member) => member.ready === 'True').map((member) => member.node);
-    const voters = members.filter((member) => member.role === 'voter').length;
+    const voters =
+      members.filter((member) => member.role === 'voter').length +
+      (status?.witnesses ?? []).filter(({ voter }) => voter).length;
     const line = `nodes ready: ${ready.length === 0 ? 'none yet' : ready.sort().join(', ')}`;
     if (line !== shown) report(line);
     shown = line;
-    const missing = lab.plan.hosts.filter((host) => !ready.includes(host.name));
+    const missing = nodesOf(lab.plan).filter((host) => !ready.includes(host.name));
     // Until the other hosts vote, losing the first one would lose the cluster.
     const safe = status !== undefined && voters >= status.votersWanted;
     if (missing.length === 0 && safe) return;

@@ -61,6 +61,8 @@ export type HostPlan = {
   readonly dir: string;
   /** Only for a host behind a NAT router. */
   readonly nat?: NatPlan;
+  /** It runs a witness instead of a node, and no Docker. */
+  readonly isWitness?: true;
 };
 
 export type LabPlan = {
@@ -74,6 +76,7 @@ export type LabPlan = {
   readonly uplink: string;
   /** The primary family first. */
   readonly subnets: readonly SubnetPlan[];
+  /** The nodes, then the witness if there is one. */
   readonly hosts: readonly HostPlan[];
   /** The namespace of all hollow workers, which exists only if the lab has some. */
   readonly hollowHost: HostPlan;
@@ -98,6 +101,8 @@ export type PlanOptions = {
   readonly index: number;
   /** Hosts node1 to node<nodes>. */
   readonly nodes: number;
+  /** A further host, `witness`. Default false. */
+  readonly witness?: boolean;
   /** Hosts whose address differs from the default for their number. */
   readonly addresses?: Readonly<Record<string, string>>;
   /** Default ipv4. */
@@ -108,6 +113,7 @@ const FAMILIES = { ipv4: ['IPv4'], dual: ['IPv4', 'IPv6'], ipv6: ['IPv6'] } as c
 /** The last byte of an address, which is the same in both families. */
 const GATEWAY_BYTE = 1;
 const FIRST_HOST_BYTE = 11;
+const WITNESS_BYTE = 10;
 const FIRST_SPARE_BYTE = 192;
 const HOLLOW_BYTE = 253;
 const UPLINK_BYTE = 254;
@@ -144,11 +150,19 @@ export function planLab(options: PlanOptions): LabPlan {
     switchNetns: `skein-${name}-switch`,
     uplink: `skein${index}`,
     subnets,
-    hosts: Array.from({ length: nodes }, (_, at) =>
-      planHost(`node${at + 1}`, FIRST_HOST_BYTE + at),
-    ),
+    hosts: [
+      ...Array.from({ length: nodes }, (_, at) => planHost(`node${at + 1}`, FIRST_HOST_BYTE + at)),
+      ...(options.witness
+        ? [{ ...planHost('witness', WITNESS_BYTE), isWitness: true } as const]
+        : []),
+    ],
     hollowHost: planHost('hollow', HOLLOW_BYTE),
   };
+}
+
+/** Returns the hosts that run a node. */
+export function nodesOf({ hosts }: LabPlan): readonly HostPlan[] {
+  return hosts.filter(({ isWitness }) => !isWitness);
 }
 
 /** Throws config-invalid if `address` is not available for `host` in this lab. */

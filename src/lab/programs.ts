@@ -76,18 +76,20 @@ export type SkeinStart = {
   readonly args: readonly string[];
   /** NAME=value, in addition to this process's environment. */
   readonly environment: readonly string[];
+  /** A command that runs the program, as another user. Default: none. */
+  readonly through?: readonly string[];
 };
 
 /** Starts Skein; does not wait for readiness. */
 export async function startSkein(
   host: HostPlan,
   init: ProcessId,
-  { program = LAUNCHER, args, environment }: SkeinStart,
+  { program = LAUNCHER, args, environment, through = [] }: SkeinStart,
 ): Promise<ProcessId> {
   const start = {
     what: `skein on ${host.name}`,
     program: 'nsenter',
-    args: [...enterHost(init), 'env', ...environment, program, ...args],
+    args: [...enterHost(init), ...through, 'env', ...environment, program, ...args],
     logFile: `${host.dir}/skein.log`,
   };
   return childOf(await launch(start), start);

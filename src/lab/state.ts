@@ -51,8 +51,10 @@ export type HollowState = HollowSize & {
 
 export type LabState = LabDaemons & {
   readonly index: number;
-  /** All hosts. */
+  /** All hosts but the witness. */
   readonly nodes: number;
+  /** Default false. */
+  readonly witness?: boolean;
   /** So many of the last hosts are untrusted workers. Default 0. */
   readonly workers?: number;
   readonly hosts: Readonly<Record<string, HostProcesses>>;
@@ -81,7 +83,10 @@ export type LabState = LabDaemons & {
 };
 
 export type NewLab = LabDaemons &
-  Pick<LabState, 'nodes' | 'workers' | 'flags' | 'docker' | 'faults' | 'ipFamilies' | 'nats'>;
+  Pick<
+    LabState,
+    'nodes' | 'witness' | 'workers' | 'flags' | 'docker' | 'faults' | 'ipFamilies' | 'nats'
+  >;
 
 type LockOptions = {
   /** How long to wait for another command. Default 120 s: enough to start a big lab. */
@@ -107,8 +112,9 @@ const stateFile = (name: string): string => `${labRoot()}/${name}/lab.json`;
 
 /** Returns the plan for a lab's state. */
 export function planOf(name: string, state: LabState): LabPlan {
-  const { index, nodes, addresses = {}, ipFamilies = 'ipv4', nats = [] } = state;
-  return withNat(planLab({ root: labRoot(), name, index, nodes, addresses, ipFamilies }), nats);
+  const { index, nodes, witness = false, addresses = {}, ipFamilies = 'ipv4', nats = [] } = state;
+  const options = { root: labRoot(), name, index, nodes, witness, addresses, ipFamilies };
+  return withNat(planLab(options), nats);
 }
 
 /**

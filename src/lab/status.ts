@@ -4,6 +4,7 @@
 
 import { callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
+import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { type HostFaults, NO_FAULTS, readFaults } from './host-faults.ts';
 import type { HostPlan, LabPlan, NatPlan } from './plan.ts';
@@ -19,6 +20,8 @@ export type LabHostStatus = {
   readonly dockerd: boolean;
   readonly skein: boolean;
   readonly status: NodeStatusReport | undefined;
+  /** Only for the witness, while it answers. */
+  readonly site?: SiteReport;
   /** Current faults of its disk and clock. */
   readonly faults: HostFaults;
 };
@@ -44,6 +47,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
     plan.hosts.map(async (host) => {
       const processes = state.hosts[host.name] ?? {};
       const skein = await isAlive(processes.skein);
+      const site = skein && host.isWitness ? await siteOf(host) : undefined;
       return {
         host: host.name,
         address: host.addresses.join(','),
@@ -52,6 +56,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
         dockerd: await isAlive(processes.dockerd),
         skein,
         status: skein ? await statusOf(host) : undefined,
+        ...(site && { site }),
         faults: (await readFaults(host)) ?? NO_FAULTS,
       };
     }),
@@ -68,6 +73,13 @@ export async function statusOf(host: HostPlan): Promise<NodeStatusReport | undef
     path: '/status',
     deadlineMs: STATUS_DEADLINE_MS,
   }).catch(() => undefined);
+}
+
+/** Returns the witness' report of its newest site, or undefined while there is none. */
+export async function siteOf(host: HostPlan): Promise<SiteReport | undefined> {
+  const request = { method: 'GET', path: '/sites', deadlineMs: STATUS_DEADLINE_MS } as const;
+  const report = await callControl<WitnessReport>(controlSocketOf(host), request).catch(() => {});
+  return report?.sites.find(({ state }) => state !== 'ended') ?? report?.sites[0];
 }
 
 /** Returns the host that claims leadership in the newest term. Throws no-leader if none does. */

@@ -2,7 +2,7 @@
 
 import { callControl } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
-import type { HostPlan } from './plan.ts';
+import { type HostPlan, nodesOf } from './plan.ts';
 import { isAlive } from './processes.ts';
 import { controlSocketOf, type LabSession } from './session.ts';
 import { waitUntil } from './wait.ts';
@@ -12,14 +12,20 @@ const LEVEL_DEADLINE_MS = 180_000;
 
 /** Returns the join token for `newcomer`. */
 export function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
+  if (newcomer.isWitness) return restrictedToken(lab, 'witness');
   const { nodes, workers = 0 } = lab.state;
   const position = lab.plan.hosts.findIndex(({ name }) => name === newcomer.name);
   return position >= nodes - workers ? workerToken(lab) : askForToken(lab, '/tokens');
 }
 
-/** Returns a token for untrusted workers, which a new cluster issues once it has raised its level. */
+/** Returns a token for untrusted workers. */
 export function workerToken(lab: LabSession): Promise<string> {
-  return waitUntil('a token for a worker', () => askForToken(lab, '/worker-tokens', 'worker'), {
+  return restrictedToken(lab, 'worker');
+}
+
+/** A new cluster issues it once it has raised its level. */
+function restrictedToken(lab: LabSession, role: 'worker' | 'witness'): Promise<string> {
+  return waitUntil(`a token for a ${role}`, () => askForToken(lab, '/worker-tokens', role), {
     deadlineMs: LEVEL_DEADLINE_MS,
   });
 }
@@ -27,7 +33,7 @@ export function workerToken(lab: LabSession): Promise<string> {
 /** Returns a join token from the first host that issues one. */
 async function askForToken(lab: LabSession, path: string, role?: string): Promise<string> {
   let failure: unknown;
-  for (const host of lab.plan.hosts) {
+  for (const host of nodesOf(lab.plan)) {
     if (!(await isAlive(lab.processesOf(host).skein))) continue;
     try {
       const answer = await callControl<{ token: string }>(controlSocketOf(host), {

@@ -30,6 +30,8 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly nodes?: number;
   /** Further hosts that are untrusted workers. Default 0. */
   readonly workers?: number;
+  /** A further host, `witness`. Default false. */
+  readonly witness?: boolean;
   /** Further flags for every node. */
   readonly flags?: readonly string[];
   /** Load the test images on every host. Default true; tests without pods save the time. */
