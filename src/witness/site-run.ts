@@ -11,6 +11,7 @@ import { messageOf, SkeinError } from '../lib/errors.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { VERSION } from '../lib/version.ts';
 import { decideSuperseded } from '../membership/joining/superseded.ts';
+import { forwardSplitQuestions } from '../membership/split/protocol.ts';
 import {
   ANNOUNCE_METHOD,
   PEERS_METHOD,
@@ -112,6 +113,7 @@ export class SiteRun {
       onRefused: (by, refusal) => this.#onRefused(by, refusal),
     });
     this.#serve();
+    forwardSplitQuestions(mesh);
     const stored = new StoredEntries(walDirectory(log), this.#components.clock);
     const storage = createFileStorage({ directory: log, nodeId: peer, clusterId, stored });
     this.#witness = await createWitness(
