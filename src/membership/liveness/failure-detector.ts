@@ -10,8 +10,8 @@ import type { Report } from './protocol.ts';
 export type Question =
   /** Ask `peer` itself, and pass the question to `reported` with the outcome. */
   | { readonly kind: 'report'; readonly peer: PeerId }
-  /** Have `witness` ask `peer`, and call `witnessed` if it replies. */
-  | { readonly kind: 'confirm'; readonly peer: PeerId; readonly witness: PeerId };
+  /** Have `intermediary` ask `peer`, and call `probed` if it replies. */
+  | { readonly kind: 'confirm'; readonly peer: PeerId; readonly intermediary: PeerId };
 
 export type Step = {
   readonly questions: readonly Question[];
@@ -21,21 +21,21 @@ export type Step = {
   readonly nextMs: number;
 };
 
-/** Time without a sign of life after which a suspect is lost, and after which witnesses are asked. */
+/** Time without a sign of life after which a suspect is lost, and after which intermediaries are asked. */
 const LOST_MS = 2_500;
 const LATE_MS = 1_000;
 /** Interval of questions about one member. */
 const ROUND_MS = 500;
-const WITNESSES = 3;
-/** The time from the first round to the verdict: at least, and while no witness has replied. */
+const INTERMEDIARIES = 3;
+/** The time from the first round to the verdict: at least, and while no intermediary has replied. */
 const INQUIRY_MIN_MS = 500;
 const INQUIRY_MAX_MS = 1_500;
 
-/** The rounds of questions to witnesses since a suspect's last sign of life. */
+/** The rounds of questions to intermediaries since a suspect's last sign of life. */
 type Inquiry = {
   readonly beganMs: number;
   nextRoundMs: number;
-  witnesses: 'none asked' | 'silent' | 'replied';
+  intermediaries: 'none asked' | 'silent' | 'replied';
 };
 
 /** A member that is not present. */
@@ -46,7 +46,7 @@ type Absence = {
   /** The question to itself that is under way. */
   asking: Question | undefined;
   nextAskMs: number;
-  /** The witness that reached it last. */
+  /** The intermediary that reached it last. */
   reachedBy: PeerId | undefined;
 };
 
@@ -60,7 +60,7 @@ export class FailureDetector {
   /** Every member is in exactly one of these two. */
   readonly #present = new Map<PeerId, Presence>();
   readonly #absent = new Map<PeerId, Absence>();
-  #witnessTurn = 0;
+  #intermediaryTurn = 0;
   #changed = false;
 
   /** @param connected the peers with a link at this moment. */
@@ -124,18 +124,18 @@ export class FailureDetector {
     this.#changed = true;
   }
 
-  /** Handles the reply of a witness. It does not revive a lost member: only its own report does. */
-  witnessed(
-    { peer, witness }: Extract<Question, { kind: 'confirm' }>,
+  /** Handles the reply of an intermediary. It does not revive a lost member: only its own report does. */
+  probed(
+    { peer, intermediary }: Extract<Question, { kind: 'confirm' }>,
     reached: boolean,
     nowMs: number,
   ): void {
     const absence = this.#absent.get(peer);
     if (absence?.heardMs === undefined) return;
     if (reached) {
-      absence.reachedBy = witness;
+      absence.reachedBy = intermediary;
       noteSignOfLife(absence, nowMs);
-    } else if (absence.inquiry !== undefined) absence.inquiry.witnesses = 'replied';
+    } else if (absence.inquiry !== undefined) absence.inquiry.intermediaries = 'replied';
   }
 
   /** Must be called after every input, and at the `nextMs` of its last result. */
@@ -170,12 +170,12 @@ export class FailureDetector {
     return Infinity;
   }
 
-  /** Asks witnesses about a late suspect, or declares it lost. Returns when either is due next. */
+  /** Asks intermediaries about a late suspect, or declares it lost. Returns when either is due next. */
   #inquire(peer: PeerId, absence: Absence, { nowMs, questions }: Stepping): number {
     const { heardMs } = absence;
     if (heardMs === undefined) return Infinity;
     if (nowMs < heardMs + LATE_MS) return heardMs + LATE_MS;
-    absence.inquiry ??= { beganMs: nowMs, nextRoundMs: nowMs, witnesses: 'none asked' };
+    absence.inquiry ??= { beganMs: nowMs, nextRoundMs: nowMs, intermediaries: 'none asked' };
     const { inquiry } = absence;
     if (nowMs >= verdictMs(heardMs, inquiry)) {
       absence.heardMs = undefined;
@@ -185,20 +185,20 @@ export class FailureDetector {
     }
     if (nowMs >= inquiry.nextRoundMs) {
       inquiry.nextRoundMs = nowMs + ROUND_MS;
-      for (const witness of this.#chooseWitnesses(absence.reachedBy)) {
-        questions.push({ kind: 'confirm', peer, witness });
-        if (inquiry.witnesses === 'none asked') inquiry.witnesses = 'silent';
+      for (const intermediary of this.#chooseIntermediaries(absence.reachedBy)) {
+        questions.push({ kind: 'confirm', peer, intermediary });
+        if (inquiry.intermediaries === 'none asked') inquiry.intermediaries = 'silent';
       }
     }
     return Math.min(inquiry.nextRoundMs, verdictMs(heardMs, inquiry));
   }
 
-  /** The witness that succeeded last, and the present members in turn. */
-  #chooseWitnesses(proven: PeerId | undefined): Set<PeerId> {
+  /** The intermediary that succeeded last, and the present members in turn. */
+  #chooseIntermediaries(proven: PeerId | undefined): Set<PeerId> {
     const able = [...this.#present.keys()].filter((peer) => peer !== this.#self);
     const chosen = new Set(able.filter((peer) => peer === proven));
-    while (chosen.size < Math.min(WITNESSES, able.length)) {
-      chosen.add(able[this.#witnessTurn++ % able.length] as PeerId);
+    while (chosen.size < Math.min(INTERMEDIARIES, able.length)) {
+      chosen.add(able[this.#intermediaryTurn++ % able.length] as PeerId);
     }
     return chosen;
   }
@@ -211,7 +211,7 @@ function noteSignOfLife(absence: Absence, nowMs: number): void {
   absence.inquiry = undefined;
 }
 
-function verdictMs(heardMs: number, { beganMs, witnesses }: Inquiry): number {
-  const inquiryMs = witnesses === 'silent' ? INQUIRY_MAX_MS : INQUIRY_MIN_MS;
+function verdictMs(heardMs: number, { beganMs, intermediaries }: Inquiry): number {
+  const inquiryMs = intermediaries === 'silent' ? INQUIRY_MAX_MS : INQUIRY_MIN_MS;
   return Math.max(heardMs + LOST_MS, beganMs + inquiryMs);
 }

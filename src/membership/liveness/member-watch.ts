@@ -99,8 +99,10 @@ export class MemberWatch {
       this.#input((nowMs) => this.#detector.reported(question, parseReport(answer), nowMs));
       return;
     }
-    const reached = await ask(question.witness, CONFIRM_METHOD, { peer } satisfies ConfirmRequest);
+    const reached = await ask(question.intermediary, CONFIRM_METHOD, {
+      peer,
+    } satisfies ConfirmRequest);
     if (typeof reached !== 'boolean') return;
-    this.#input((nowMs) => this.#detector.witnessed(question, reached, nowMs));
+    this.#input((nowMs) => this.#detector.probed(question, reached, nowMs));
   }
 }

@@ -1,4 +1,4 @@
-/** A node's side of liveness: its report, its doubts about the last one, and its part as a witness. */
+/** A node's side of liveness: its report, its doubts about the last one, and its part as an intermediary. */
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -24,8 +24,8 @@ export type OwnReportComponents = {
   readonly onAsked: () => void;
 };
 
-/** How long a witness waits for the suspect. */
-const WITNESS_MS = 500;
+/** How long an intermediary waits for the suspect. */
+const INTERMEDIARY_MS = 500;
 
 /** Serves the report from its creation until `stop`. */
 export class OwnReport {
@@ -42,14 +42,14 @@ export class OwnReport {
     mesh.serve(CONFIRM_METHOD, async (body) => {
       const { peer } = (body ?? {}) as Partial<ConfirmRequest>;
       if (typeof peer !== 'string') throw new SkeinError('config-invalid', 'peer is missing');
-      return mesh.request(peer, REPORT_METHOD, null, { deadlineMs: WITNESS_MS }).then(
+      return mesh.request(peer, REPORT_METHOD, null, { deadlineMs: INTERMEDIARY_MS }).then(
         (answer) => parseReport(answer) !== undefined,
         () => false,
       );
     });
   }
 
-  /** Returns the report for the leader or a witness; undefined while withheld and after `stop`. */
+  /** Returns the report for the leader or an intermediary; undefined while withheld and after `stop`. */
   give(): Report | undefined {
     const report = this.#current();
     this.#given.add(JSON.stringify(report ?? null));

@@ -5,7 +5,7 @@ import type { PeerId } from '../../mesh/types.ts';
 
 /** Asks a node's main thread for its Report. */
 export const REPORT_METHOD = 'liveness.report';
-/** Asks a witness whether the peer of a ConfirmRequest gives it a report; answered with a boolean. */
+/** Asks an intermediary whether the peer of a ConfirmRequest gives it a report; answered with a boolean. */
 export const CONFIRM_METHOD = 'liveness.confirm';
 
 export type Report =

@@ -15,10 +15,11 @@ function settled(): FailureDetector {
 }
 
 /** Steps from `fromMs` on, and returns when `b` is lost. */
-function lostAtMs(detector: FailureDetector, fromMs: number, witnessReplies: boolean): number {
+function lostAtMs(detector: FailureDetector, fromMs: number, intermediaryReplies: boolean): number {
   for (let nowMs = fromMs; ; nowMs += 10) {
     for (const question of detector.step(nowMs).questions) {
-      if (question.kind === 'confirm' && witnessReplies) detector.witnessed(question, false, nowMs);
+      if (question.kind === 'confirm' && intermediaryReplies)
+        detector.probed(question, false, nowMs);
     }
     if (detector.presenceOf('b')?.kind === 'lost') return nowMs;
   }
@@ -42,28 +43,31 @@ t.test('failure detector: an answer that may be older than a doubt settles nothi
   t.equal(detector.presenceOf('b')?.kind, 'present');
 });
 
-t.test('failure detector: a leader that hears no witness waits longer', async (t) => {
-  for (const [witnessReplies, expectedMs] of [
+t.test('failure detector: a leader that hears no intermediary waits longer', async (t) => {
+  for (const [intermediaryReplies, expectedMs] of [
     [true, 2500],
     [false, 3250],
   ] as const) {
     const detector = settled();
     detector.disconnected('b', 1750, 1750);
-    t.equal(lostAtMs(detector, 1750, witnessReplies), expectedMs);
+    t.equal(lostAtMs(detector, 1750, intermediaryReplies), expectedMs);
   }
 });
 
-t.test('failure detector: witnesses are heard first, however long the silence was', async (t) => {
-  const detector = settled();
-  detector.disconnected('b', 20_000, 20_000);
-  t.equal(lostAtMs(detector, 20_000, true), 20_500);
-});
+t.test(
+  'failure detector: intermediaries are heard first, however long the silence was',
+  async (t) => {
+    const detector = settled();
+    detector.disconnected('b', 20_000, 20_000);
+    t.equal(lostAtMs(detector, 20_000, true), 20_500);
+  },
+);
 
-t.test('failure detector: a late witness does not revive a lost member', async (t) => {
+t.test('failure detector: a late intermediary does not revive a lost member', async (t) => {
   const detector = settled();
   detector.disconnected('b', 0, 0);
   const nowMs = lostAtMs(detector, 0, true);
-  detector.witnessed({ kind: 'confirm', peer: 'b', witness: 'c' }, true, nowMs);
+  detector.probed({ kind: 'confirm', peer: 'b', intermediary: 'c' }, true, nowMs);
   t.equal(detector.presenceOf('b')?.kind, 'lost');
 });
 

@@ -70,7 +70,7 @@ for (const [what, cut] of [
   ['both ways', (group: Group) => group.cut('a', 'b')],
   ['towards the node', (group: Group) => group.drop('a', 'b')],
   ['towards the leader', (group: Group) => group.drop('b', 'a')],
-  ['with all but one witness', (group: Group) => group.cut('acdef', 'b')],
+  ['with all but one intermediary', (group: Group) => group.cut('acdef', 'b')],
 ] as const) {
   t.test(`liveness: a node whose link to the leader is cut ${what} is not lost`, async (t) => {
     const group = await Group.of('abcdefg');
