@@ -84,6 +84,8 @@ export class Pace {
     this.#rolesOf = status;
     const { tickMs, heartbeatTicks } = this.#timing;
     raft.restLearners(Math.floor(LEARNER_HEARTBEAT_MS / (tickMs * heartbeatTicks)));
-    onRoles?.({ leader, voters: [...new Set([...confState.voters, ...confState.votersOutgoing])] });
+    const { witnesses } = confState;
+    const voters = [...new Set([...confState.voters, ...confState.votersOutgoing])];
+    onRoles?.({ leader, voters, ...(witnesses && { witnesses }) });
   }
 }

@@ -9,7 +9,12 @@ import { NEAR_MS } from './round-trip.ts';
 import type { PeerId } from './types.ts';
 
 /** The roles in the Raft group, as this node knows them. */
-export type Roles = { readonly leader: PeerId | undefined; readonly voters: readonly PeerId[] };
+export type Roles = {
+  readonly leader: PeerId | undefined;
+  readonly voters: readonly PeerId[];
+  /** Default: none. */
+  readonly witnesses?: readonly PeerId[] | undefined;
+};
 
 /** The facts that decide the pace of one link. Both of its ends know them. */
 export type LinkFacts = {
@@ -77,9 +82,14 @@ function classify(
 ): { readonly beats: number; readonly sleeps: boolean } {
   if (onDemand) return { beats: metered ? METERED_LEARNER_BEATS : WORKER_BEATS, sleeps: metered };
   if (roles === undefined) return { beats: 1, sleeps: false };
-  const { voters } = roles;
-  // A voter's link is never spared: the quorum depends on it.
+  const { voters, witnesses } = roles;
   if (voters.includes(self) && voters.includes(peer)) {
+    // An election does not wait for a witness to notice a loss: the survivor asks it. So its links to
+    // all replicas only have to be there.
+    if (metered && (witnesses?.includes(self) || witnesses?.includes(peer))) {
+      return { beats: METERED_LEARNER_BEATS, sleeps: true };
+    }
+    // A link between voting replicas is never spared: the quorum depends on it.
     return { beats: ofLeader ? 1 : Math.max(1, voters.length - 2), sleeps: false };
   }
   if (ofLeader) return { beats: metered ? METERED_LEARNER_BEATS : LEARNER_BEATS, sleeps: metered };

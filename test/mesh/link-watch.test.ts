@@ -66,6 +66,24 @@ t.test('link watch: the idle traffic of a learner does not grow with the cluster
   }
 });
 
+t.test('link watch: both links of a metered witness are probed every 15 s', async (t) => {
+  const { roles, ...rest } = group(3, true);
+  const facts = { ...rest, roles: { ...roles, witnesses: ['n2'] } };
+  const clock = new VirtualClock();
+  const links = ['n0', 'n1'].map((replica) => link(clock, replica, 'n2', facts));
+  const [between] = link(clock, 'n0', 'n1', facts);
+  clock.advance(HOUR_MS / 2);
+  const megabytes = (links.flat().reduce((sum, { bytes }) => sum + bytes, 0) * 48) / 1e6;
+  t.ok(megabytes < 4, `${megabytes} MB a day in both directions`);
+  t.ok(between.bytes > 25 * (links[0]?.[0].bytes ?? 0), 'the link of the replicas is not spared');
+  for (const [, witness] of links) witness.cut = true;
+  clock.advance(60_000);
+  t.strictSame(
+    links.map(([replica]) => replica.deadAfterMs),
+    [20_000, 20_000],
+  );
+});
+
 t.test('link watch: a silent peer is dead after the time of its role', async (t) => {
   for (const [peer, facts, expectedMs] of [
     ['n1', group(3), 1750],
