@@ -49,8 +49,8 @@ export type LevelKeeperComponents = {
   readonly level: () => number;
   /** Appends an entry, if this member leads. */
   readonly propose: (data: Uint8Array) => void;
-  /** Returns why this member must not continue in a cluster at that level, or undefined. */
-  readonly fault: (level: number) => SkeinError | undefined;
+  /** Returns why this member must not continue if `peer` is at that level, or undefined. */
+  readonly fault: (level: number, peer: NodeId) => SkeinError | undefined;
   readonly onFatal: (error: unknown) => void;
 };
 
@@ -146,7 +146,7 @@ export class LevelKeeper {
       const understood = parseLevels(answer);
       if (understood === undefined) return;
       this.#known.set(peer, { ...understood, product: String(product ?? '') });
-      if (Number.isSafeInteger(level)) this.#mustUnderstand(level as number);
+      if (Number.isSafeInteger(level)) this.#mustUnderstand(level as number, peer);
     } catch (error) {
       if (hasCode(error, 'remote-failed')) this.#known.set(peer, NOT_SERVED);
       else
@@ -163,9 +163,9 @@ export class LevelKeeper {
    * The peer has applied a level that we have not; but it may lag as well, and still be below the
    * levels that we support.
    */
-  #mustUnderstand(level: number): void {
+  #mustUnderstand(level: number, peer: NodeId): void {
     const { fault, onFatal } = this.#components;
-    const found = level > this.#own.max ? fault(level) : undefined;
+    const found = level > this.#own.max ? fault(level, peer) : undefined;
     if (found !== undefined) onFatal(found);
   }
 }

@@ -104,6 +104,7 @@ export class Member implements ConsensusMember {
   readonly #silenceNotice: SilenceNotice;
   /** The status after the engine's last turn; see `#shownStatus`. */
   #status: RaftStatus;
+  readonly #coreStatus = (): RaftStatus => this.#raft.status();
   #stopped = false;
   #forgetPeers: () => void = () => {};
   #notifyStatus: () => void = () => {};
@@ -170,7 +171,9 @@ export class Member implements ConsensusMember {
       clock,
       random: components.random,
       vacant: () => {
-        const { leader, confState } = raft.status();
+        const { role, leader, confState } = raft.status();
+        // A new campaign would discard a witness' vote, which takes longer than the pauses here.
+        if (role === 'candidate' && this.#boundary.votersBeyond().length > 0) return false;
         return !witness && leader === undefined && confState.voters.includes(this.nodeId);
       },
       campaign: () => this.#whileRunning((core) => core.campaign()),
@@ -185,13 +188,13 @@ export class Member implements ConsensusMember {
     });
     const changeContext = () =>
       stateMachine.level >= REMEMBERING_LEVEL ? rememberingContext : new Uint8Array(0);
-    this.#quorumProbe = new QuorumProbe({ mesh, status: () => raft.status() });
+    this.#quorumProbe = new QuorumProbe({ mesh, status: this.#coreStatus });
     this.#control = new Control({
       mesh,
       clock,
       engine: this.#engine,
       leadership: this.#leadership,
-      status: () => raft.status(),
+      status: this.#coreStatus,
       quorumProbe: this.#quorumProbe,
       changeContext,
     });
@@ -259,7 +262,9 @@ export class Member implements ConsensusMember {
         logger,
         level: () => stateMachine.level,
         propose: (data) => void this.#append([data]),
-        fault: (level) => stateMachine.fault(level),
+        // A witness' word must not end a replica, which meets the true level in the log.
+        fault: (level, peer) =>
+          this.#boundary.isWitness(peer) ? undefined : stateMachine.fault(level),
         onFatal: (error) => this.#onFatal(error),
       },
       { ...understood, product },
@@ -401,6 +406,7 @@ export class Member implements ConsensusMember {
   }
 
   #step(message: Message): void {
+    if (this.#boundary.refuses(message, this.#coreStatus)) return;
     const { role, term, confState } = this.#status;
     if (role !== 'leader' || message.term > term) this.#pace.catchUp();
     if ((message.type === 'heartbeat' || message.type === 'append') && message.term >= term) {

@@ -21,6 +21,8 @@ export type SnapshotKeeper = Pick<
   Snapshotter,
   'begin' | 'count' | 'consider' | 'installed' | 'discard' | 'stop'
 > & {
+  /** See `Snapshotter.previous`. Default 0. */
+  readonly previous?: number;
   /** True if a snapshot at `index` is of use although its entries are applied. Default: never. */
   wants?(index: LogIndex): boolean;
   /** Another member's snapshot is durable here. */
@@ -53,7 +55,7 @@ export function createSnapshotParts(
   snapshotIndex: LogIndex,
   options: Options,
 ): { transfer: SnapshotTransfer; keeper: SnapshotKeeper } {
-  const { raft, use } = components;
+  const { raft, use, protection } = components;
   const transfer = new SnapshotTransfer(
     components,
     {
@@ -62,9 +64,11 @@ export function createSnapshotParts(
         components.step(message);
         if (message.type === 'snapshot') keeper.received?.(message.snapshot);
       },
-      verdict: (meta) => checkSnapshot(components, meta, keeper),
+      verdict: (meta, peer) => checkSnapshot(components, { meta, peer }, keeper),
       progressOf: (node) => raft.status().progress.find((one) => one.node === node),
       lastIndex: () => raft.status().lastIndex,
+      // A witness' link may be slower than the writes for ever, and the log must not grow with them.
+      mayRetain: (node, index) => index >= (keeper.previous ?? 0) || !protection.isWitness(node),
     },
     options.snapshotTransfer,
   );
@@ -113,13 +117,15 @@ function createSnapshotter(
 }
 
 function checkSnapshot(
-  { engine, stateMachine, onFatal }: KeeperComponents,
-  meta: SnapshotMeta,
+  { engine, stateMachine, protection, onFatal }: KeeperComponents,
+  { meta, peer }: { readonly meta: SnapshotMeta; readonly peer: NodeId },
   keeper: SnapshotKeeper,
 ): SnapshotVerdict {
   if (!engine.running || engine.installing) return 'busy';
   const fault = stateMachine.fault(meta.level ?? FIRST_LEVELS.min);
   if (fault !== undefined) {
+    // Nothing of a witness' snapshot is verified yet: only its transfer fails.
+    if (protection.isWitness(peer)) throw fault;
     onFatal(fault);
     return 'busy';
   }

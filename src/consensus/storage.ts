@@ -102,6 +102,15 @@ export type OldestStored = {
   readonly snapshot: LogIndex | undefined;
 };
 
+/** Describes what a disk holds of the log up to `index`, or of the state before it; else undefined. */
+export function storedUpTo({ entry, snapshot }: OldestStored, index: number): string | undefined {
+  if (entry !== undefined && entry <= index) {
+    return `log entries from position ${entry} on, and ${index} is the last to go`;
+  }
+  if (snapshot === undefined || snapshot >= index) return undefined;
+  return `a snapshot of position ${snapshot}, before ${index}`;
+}
+
 /**
  * One member's durable state. After a failed write every call rejects with disk-failed: there are
  * no retries.

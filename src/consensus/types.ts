@@ -117,6 +117,12 @@ export type LeadershipEvent =
   | { readonly kind: 'gained'; readonly term: Term; readonly election?: Election }
   | { readonly kind: 'lost'; readonly term: Term; readonly stepDown?: StepDown };
 
+/**
+ * The RPC method that has a witness delete its log up to the index in the body, and older snapshots.
+ * It answers at once with `OldestStored`: ask again until that shows it done.
+ */
+export const DISCARD_METHOD = 'witness.discard';
+
 /** A witness votes and keeps the log, but has no state machine; see raft/witness.ts. */
 export type MemberKind = 'replica' | 'witness';
 

@@ -42,6 +42,8 @@ export class MemoryDisk {
   openings = 0;
   /** Awaited before each sync; lets a test block or slow the disk. Default: the next microtask. */
   beforeSync: () => Promise<void> = () => Promise.resolve();
+  /** Called before a snapshot of another member is stored; throws to play a full disk. */
+  beforeSnapshot: () => void = () => {};
 }
 
 /** Storage on `disk`. */
@@ -157,6 +159,7 @@ function incomingOn(disk: MemoryDisk): IncomingSnapshots {
       return disk.incoming?.bytes.length ?? 0;
     },
     async receive(identity, from) {
+      disk.beforeSnapshot();
       const parts = from === 0 ? [] : [disk.incoming?.bytes ?? Buffer.alloc(0)];
       return {
         write: async (chunk) => void parts.push(Buffer.from(chunk)),

@@ -13,6 +13,11 @@ import { MachineRelay } from '../../src/consensus/relay/machine-relay.ts';
 import { startRelayedConsensus } from '../../src/consensus/relay/relayed-consensus.ts';
 import type { Storage } from '../../src/consensus/storage.ts';
 import type { Consensus, LeadershipEvent } from '../../src/consensus/types.ts';
+import {
+  createWitness,
+  type Witness,
+  type WitnessComponents,
+} from '../../src/consensus/witness/witness.ts';
 import type { Clock } from '../../src/lib/clock.ts';
 import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { createLogger, type Logger, silentLogger } from '../../src/lib/logger.ts';
@@ -47,8 +52,10 @@ export type TestClusterOptions = {
   readonly storage?: (name: string) => Storage;
   /** The state of a starting member. Default: an empty one. */
   readonly state?: (name: string, logger: Logger) => StoreState;
-  /** Default: none. */
-  readonly witnessKeys?: ConsensusComponents['witnessKeys'];
+  /** The keys of a replica now. Default: none. */
+  readonly witnessKeys?: (name: string) => readonly Uint8Array[];
+  /** Where the storage of a witness locates its entries. Default: they stay in memory. */
+  readonly stored?: (name: string) => WitnessComponents['stored'];
 };
 
 /** True: members have their state in another thread, see test/consensus/relayed.slow.test.ts. */
@@ -62,6 +69,7 @@ export class TestCluster {
   readonly network: MemoryNetwork;
   readonly disks = new Map<string, MemoryDisk>();
   readonly members = new Map<string, TestMember>();
+  readonly witnesses = new Map<string, Witness>();
   readonly #options: TestClusterOptions;
   readonly #logger: Logger;
   readonly #alive = setInterval(() => {}, 1000);
@@ -95,23 +103,15 @@ export class TestCluster {
   }
 
   async start(name: string, options: ConsensusOptions = {}): Promise<TestMember> {
-    const disk = this.disks.get(name) ?? new MemoryDisk();
-    this.disks.set(name, disk);
-    const logger = this.#logger.child({ member: name });
+    const components = this.#componentsOf(name);
+    const { mesh, logger } = components;
     const state = this.#options.state?.(name, logger) ?? new StoreState({ logger });
-    const mesh = this.network.start(name);
     const fatal: unknown[] = [];
     const consensus = await (relay.on ? createRelayed : createConsensus)(
       {
-        mesh,
-        storage:
-          this.#options.storage?.(name) ??
-          createMemoryStorage(disk, { nodeId: name, clusterId: 'test' }),
+        ...components,
         stateMachine: state,
-        clock: this.#options.clock ?? pacedClock,
-        random: this.#options.random?.fork() ?? seededRandom(name.charCodeAt(0)),
-        logger,
-        witnessKeys: this.#options.witnessKeys ?? (() => []),
+        witnessKeys: () => this.#options.witnessKeys?.(name) ?? [],
       },
       { ...QUICK, onFatal: (error) => fatal.push(error), ...this.#options.consensus, ...options },
     );
@@ -128,6 +128,23 @@ export class TestCluster {
     return member;
   }
 
+  /** Starts a witness; a replica must add it. */
+  async startWitness(name: string, options: ConsensusOptions = {}): Promise<void> {
+    const components = this.#componentsOf(name);
+    const stored = this.#options.stored?.(name);
+    const witness = await createWitness(
+      { ...components, ...(stored && { stored }) },
+      { ...QUICK, ...this.#options.consensus, ...options },
+    );
+    this.witnesses.set(name, witness);
+  }
+
+  witness(name = 'w'): Witness {
+    const witness = this.witnesses.get(name);
+    if (witness === undefined) throw new Error(`${name} does not run`);
+    return witness;
+  }
+
   member(name: string): TestMember {
     const member = this.members.get(name);
     if (member === undefined) throw new Error(`${name} does not run`);
@@ -136,10 +153,11 @@ export class TestCluster {
 
   /** Kills the process; its disk stays. */
   kill(name: string): void {
-    const member = this.member(name);
+    const running = this.witnesses.get(name) ?? this.member(name).consensus;
     this.members.delete(name);
+    this.witnesses.delete(name);
     this.network.kill(name);
-    void member.consensus.stop();
+    void running.stop();
   }
 
   /** Waits for the leader that all of `names` (default: all members) follow. */
@@ -159,9 +177,25 @@ export class TestCluster {
 
   async stop(): Promise<void> {
     clearInterval(this.#alive);
-    await Promise.all([...this.members.values()].map(({ consensus }) => consensus.stop()));
-    for (const name of [...this.members.keys()]) this.network.kill(name);
+    const replicas = [...this.members.values()].map(({ consensus }) => consensus);
+    await Promise.all([...replicas, ...this.witnesses.values()].map((running) => running.stop()));
+    for (const name of [...this.members.keys(), ...this.witnesses.keys()]) this.network.kill(name);
     this.members.clear();
+    this.witnesses.clear();
+  }
+
+  #componentsOf(name: string): Omit<ConsensusComponents, 'stateMachine'> {
+    const disk = this.disks.get(name) ?? new MemoryDisk();
+    this.disks.set(name, disk);
+    return {
+      mesh: this.network.start(name),
+      storage:
+        this.#options.storage?.(name) ??
+        createMemoryStorage(disk, { nodeId: name, clusterId: 'test' }),
+      clock: this.#options.clock ?? pacedClock,
+      random: this.#options.random?.fork() ?? seededRandom(name.charCodeAt(0)),
+      logger: this.#logger.child({ member: name }),
+    };
   }
 }
 

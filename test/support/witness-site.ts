@@ -6,10 +6,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type ConsensusOptions, timingOf } from '../../src/consensus/consensus-options.ts';
-import { createWitness, type Witness } from '../../src/consensus/witness/witness.ts';
-import { createLogger, silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
-import { createMemoryStorage, MemoryDisk } from '../consensus/memory-storage.ts';
+import type { MemoryDisk } from '../consensus/memory-storage.ts';
 import { TestCluster, type TestMember } from './consensus-cluster.ts';
 import { put } from './store-values.ts';
 import { VirtualClock } from './virtual-clock.ts';
@@ -30,12 +28,10 @@ const CALM_MS = 11_000;
 export class WitnessSite {
   readonly clock = new VirtualClock();
   readonly cluster: TestCluster;
-  readonly witnesses = new Map<string, Witness>();
   readonly fatal: unknown[] = [];
   /** The keys of all replicas; replace the array to change them. */
   keys: readonly Uint8Array[] = [Buffer.alloc(32, 1)];
   readonly #options: SiteOptions;
-  readonly #random = seededRandom(1);
   #writes = 0;
 
   private constructor(options: SiteOptions) {
@@ -43,7 +39,7 @@ export class WitnessSite {
     const onFatal = (error: unknown) => this.fatal.push(error);
     this.cluster = new TestCluster({
       clock: this.clock,
-      random: this.#random,
+      random: seededRandom(1),
       consensus: { tickMs: timingOf({}).tickMs, onFatal, ...options.consensus },
       witnessKeys: () => this.keys,
     });
@@ -52,7 +48,7 @@ export class WitnessSite {
   /** Resolves when the voters are settled. The test fails if a member ends by itself. */
   static async start(t: Test, options: SiteOptions = {}): Promise<WitnessSite> {
     const site = new WitnessSite(options);
-    t.teardown(() => site.#stop());
+    t.teardown(() => site.run(site.cluster.stop()));
     const [first = 'a', ...others] = options.replicas ?? ['a', 'b'];
     await site.run(site.cluster.start(first, { bootstrap: true }));
     for (const name of others) await site.addReplica(name);
@@ -71,42 +67,36 @@ export class WitnessSite {
     await this.run((await this.leader()).consensus.addMember(name, 'witness'));
   }
 
-  async startWitness(name: string): Promise<void> {
-    const { network, disks } = this.cluster;
+  async startWitness(name: string, options: ConsensusOptions = {}): Promise<void> {
+    const { network } = this.cluster;
     const oneWayMs = (this.#options.roundTripMs ?? 0) / 2;
     for (const replica of 'abcde') {
       network.delay(replica, name, oneWayMs);
       network.delay(name, replica, oneWayMs);
     }
-    const disk = disks.get(name) ?? new MemoryDisk();
-    disks.set(name, disk);
-    const logger = process.env['SKEIN_TEST_LOG'] ? createLogger('debug') : silentLogger;
-    const witness = createWitness(
-      {
-        mesh: network.start(name),
-        storage: createMemoryStorage(disk, { nodeId: name, clusterId: 'test' }),
-        clock: this.clock,
-        random: this.#random.fork(),
-        logger: logger.child({ member: name }),
-      },
-      { ...this.#options.consensus, onFatal: (error) => this.fatal.push(error) },
-    );
-    this.witnesses.set(name, await this.run(witness));
+    await this.run(this.cluster.startWitness(name, options));
   }
 
-  /** Kills the process of a replica or a witness; its disk stays. */
-  kill(name: string): void {
-    const witness = this.witnesses.get(name);
-    if (witness === undefined) this.cluster.kill(name);
-    this.witnesses.delete(name);
-    this.cluster.network.kill(name);
-    void witness?.stop();
+  /** Waits until all running members have these voters, and no joint configuration. */
+  untilVoters(voters: string): Promise<void> {
+    const { members, witnesses } = this.cluster;
+    return this.until(() => {
+      const running = [...members.values()].map(({ consensus }) => consensus);
+      return [...running, ...witnesses.values()].every((member) => {
+        const { confState } = member.status();
+        return confState.voters.join('') === voters && confState.votersOutgoing.length === 0;
+      });
+    }, 10);
   }
 
-  witness(name = 'w'): Witness {
-    const witness = this.witnesses.get(name);
-    if (witness === undefined) throw new Error(`${name} does not run`);
-    return witness;
+  /** Returns the leader and another replica. */
+  async pair(): Promise<[leader: TestMember, follower: TestMember]> {
+    const leader = await this.leader();
+    return [leader, this.cluster.followers(leader)[0] as TestMember];
+  }
+
+  disk(name: string): MemoryDisk {
+    return this.cluster.disks.get(name) as MemoryDisk;
   }
 
   /** Waits for a replica that leads the newest term. */
@@ -129,6 +119,11 @@ export class WitnessSite {
     const startMs = this.clock.monotonicMs();
     await this.run(member.store.transact({ checks: [], operations: [put(key, value)] }));
     return { key, ms: this.clock.monotonicMs() - startMs };
+  }
+
+  /** Writes `count` keys, each in an entry of its own. */
+  async writeMany(member: TestMember, count: number, value: object = {}): Promise<void> {
+    for (let left = count; left > 0; left--) await this.write(member, value);
   }
 
   /** Lets time pass, `turnMs` per turn, until `work` has ended. */
@@ -154,10 +149,5 @@ export class WitnessSite {
   pass(ms: number): Promise<void> {
     const endMs = this.clock.monotonicMs() + ms;
     return this.until(() => this.clock.monotonicMs() >= endMs, Math.min(10, ms));
-  }
-
-  async #stop(): Promise<void> {
-    const witnesses = [...this.witnesses.values()].map((witness) => witness.stop());
-    await this.run(Promise.all([this.cluster.stop(), ...witnesses]));
   }
 }

@@ -4,7 +4,7 @@
  * kept for the next one.
  */
 
-import type { Message, SnapshotMeta } from '../../../raft/types.ts';
+import type { Message, NodeId, SnapshotMeta } from '../../../raft/types.ts';
 import { crc32c } from '../../lib/crc32c.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { MeshStream } from '../../mesh/types.ts';
@@ -25,7 +25,7 @@ import {
 
 export type ReceiverEvents = {
   onReceived(message: Message): void;
-  verdict(meta: SnapshotMeta): SnapshotVerdict;
+  verdict(meta: SnapshotMeta, peer: NodeId): SnapshotVerdict;
 };
 
 type Next = () => Promise<Uint8Array>;
@@ -85,7 +85,7 @@ export class SnapshotReceiver {
     const header = decrypter === undefined ? announced : { ...announced, checksum: undefined };
     const { meta, size } = header;
     const envelope = { from: stream.peer, to: mesh.self, term: header.term };
-    const verdict = this.#events.verdict(meta);
+    const verdict = this.#events.verdict(meta, stream.peer);
     if (verdict === 'busy') throw malformed('another snapshot is being installed');
     if (verdict === 'known') {
       // If refused, it would be sent for ever: 1. a snapshot is installed; 2. the acknowledgement

@@ -50,6 +50,7 @@ export class Snapshotter {
   readonly #components: SnapshotterComponents;
   readonly #options: Required<SnapshotterOptions>;
   #last: LogIndex;
+  #previous = 0;
   #bytes = 0;
   #bytesAtLast = 0;
   #marks: { readonly index: LogIndex; readonly bytes: number }[] = [];
@@ -67,6 +68,11 @@ export class Snapshotter {
       trailingBytes: 32 * 1024 * 1024,
       ...options,
     };
+  }
+
+  /** The index of the snapshot before the last one taken; 0 until one is taken. */
+  get previous(): number {
+    return this.#previous;
   }
 
   /**
@@ -149,6 +155,7 @@ export class Snapshotter {
     const meta = metaAt(index);
     const source = machine.snapshot();
     this.#bytesAtLast = this.#bytes;
+    this.#previous = this.#last;
     this.#last = index;
     this.#running = this.#write(meta, source.chunks({ overwrite: true }), keepFrom)
       .catch((error: unknown) => this.#components.onFatal(error))

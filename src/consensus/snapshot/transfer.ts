@@ -30,11 +30,13 @@ export type SnapshotTransferEvents = {
   /** The snapshot is durable, or already applied: step `message`. */
   onReceived(message: Message): void;
   /** Decides on a snapshot at `meta`: receive it, report it as known, or refuse it for now. */
-  verdict(meta: SnapshotMeta): SnapshotVerdict;
+  verdict(meta: SnapshotMeta, peer: NodeId): SnapshotVerdict;
   /** Returns the leader's progress of `node`; undefined when this member does not lead. */
   progressOf(node: NodeId): ProgressStatus | undefined;
   /** Returns the last index of our log. */
   lastIndex(): number;
+  /** False if the entries after `index` are too many to keep for `node`. Default: always true. */
+  mayRetain?(node: NodeId, index: number): boolean;
 };
 
 type SnapshotMessage = Extract<Message, { readonly type: 'snapshot' }>;
@@ -89,13 +91,16 @@ export class SnapshotTransfer {
    */
   get oldestNeeded(): number {
     let oldest = Number.POSITIVE_INFINITY;
-    for (const meta of this.#sending.values()) oldest = Math.min(oldest, meta?.index ?? 0);
+    const need = (node: NodeId, index: number): void => {
+      if (this.#events.mayRetain?.(node, index) !== false) oldest = Math.min(oldest, index);
+    };
+    for (const [node, meta] of this.#sending) need(node, meta?.index ?? 0);
     const caughtUp = this.#events.lastIndex() - CAUGHT_UP_ENTRIES;
     const nowMs = this.#components.clock.monotonicMs();
     for (const [node, catchUp] of this.#catchingUp) {
       const progress = this.#events.progressOf(node);
       if (progress && progress.match < caughtUp && isAwaited(catchUp, progress, nowMs)) {
-        oldest = Math.min(oldest, progress.match);
+        need(node, progress.match);
       } else this.#catchingUp.delete(node);
     }
     return oldest;

@@ -34,6 +34,7 @@ export type SnapshotTransferComponents = {
 
 /** Encrypts and decrypts the snapshots of witnesses. */
 export interface SnapshotProtection {
+  isWitness(peer: NodeId): boolean;
   /** Returns the encrypted bytes to send to `peer`; undefined if it gets them unencrypted. */
   protect(peer: NodeId, stored: SnapshotReader): Promise<SnapshotReader | undefined>;
   /**

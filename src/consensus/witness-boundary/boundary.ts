@@ -4,7 +4,7 @@
  */
 
 import { isVoter, isWitness } from '../../../raft/quorum.ts';
-import type { ConfState, Entry, Message, NodeId } from '../../../raft/types.ts';
+import type { ConfState, Entry, Message, NodeId, RaftStatus } from '../../../raft/types.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { MembershipOptions } from '../membership.ts';
@@ -94,6 +94,21 @@ export class WitnessBoundary implements SnapshotProtection {
     return { ...message, entries };
   }
 
+  /**
+   * True if `message` comes from a witness and contradicts this member's state. From a replica that
+   * means a bug or lost data, and ends the process; a witness must not be able to end a replica.
+   */
+  refuses(message: Message, status: () => RaftStatus): boolean {
+    const { type, from } = message;
+    // Asking the directory about every answer of a learner would cost too much.
+    if (!(type === 'heartbeat' ? this.isWitness(from) : isWitness(this.#confState, from))) {
+      return false;
+    }
+    const reason = contradiction(message, status());
+    if (reason !== undefined) this.#drop(from, reason);
+    return reason !== undefined;
+  }
+
   async protect(peer: NodeId, stored: SnapshotReader): Promise<SnapshotReader | undefined> {
     if (this.#components.witnessing) return stored;
     if (!isWitness(this.#confState, peer)) return undefined;
@@ -128,9 +143,30 @@ export class WitnessBoundary implements SnapshotProtection {
   /** Raft sends the message again and again, so each reason is logged once. */
   #drop(peer: NodeId, reason: string): undefined {
     if (reason !== this.#lastWarning) {
-      this.#components.logger.warn({ peer, reason }, 'dropped entries to or from a witness');
+      this.#components.logger.warn({ peer, reason }, 'dropped a message to or from a witness');
     }
     this.#lastWarning = reason;
     return undefined;
+  }
+}
+
+/** Returns why no correct member could have sent `message` to one in `status`, or undefined. */
+function contradiction(message: Message, status: RaftStatus): string | undefined {
+  const { role, term, lastIndex } = status;
+  if (message.type === 'heartbeat' && message.commit > lastIndex) {
+    return 'its commit index is after the end of this log';
+  }
+  if (role !== 'leader' || message.term !== term) return undefined;
+  switch (message.type) {
+    case 'append':
+    case 'heartbeat':
+    case 'snapshot':
+      return 'it claims to lead the term of this leader';
+    case 'append-response':
+      return Math.max(message.index, message.hintIndex) > lastIndex
+        ? 'it answers for entries that it was not sent'
+        : undefined;
+    default:
+      return undefined;
   }
 }

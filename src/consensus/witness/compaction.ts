@@ -1,17 +1,25 @@
 /**
  * Compacts a witness' log. It has no state to take a snapshot of, so it asks the leader for one:
- * after a number of entries or bytes, and when the key changes, to be rid of what a former key opens.
+ * after a number of entries or bytes, and to be rid of what a former key opens: when the key of the
+ * entries changes, or a replica says that the data key has.
  */
 
 import type { Entry, LogIndex, SnapshotMeta } from '../../../raft/types.ts';
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { SnapshotterOptions } from '../snapshot/snapshotter.ts';
 import { type KeeperComponents, SNAPSHOT_METHOD, type SnapshotKeeper } from '../snapshot-parts.ts';
+import { type OldestStored, storedUpTo } from '../storage.ts';
+import { DISCARD_METHOD } from '../types.ts';
 import { decodeWrapped } from '../witness-boundary/entry-format.ts';
 
-/** A leader that is still sending the last one ignores the request. */
-const ASK_AGAIN_MS = 2_000;
+/**
+ * A leader that is still sending the last one ignores the request. Any other costs it a snapshot and
+ * the link its transfer, which a full disk would have repeated without end.
+ */
+const ASK_AGAIN = { initialMs: 2_000, maxMs: 300_000 };
+const ASK_DEADLINE_MS = 2_000;
 
 /** Notices that consecutive entries or snapshots have different keys. */
 export class KeyChanges {
@@ -44,6 +52,10 @@ export class WitnessCompaction implements SnapshotKeeper {
   #bytes = 0;
   /** No entry up to this index may stay on disk. */
   #purgeUpTo: LogIndex | undefined;
+  /** A replica wants the log up to this index deleted; it may not have arrived yet. */
+  #discardAt: number | undefined;
+  /** Requests since the last snapshot arrived. */
+  #asked = 0;
   #timer: Timer | undefined;
   #work = Promise.resolve();
   #stopped = false;
@@ -62,6 +74,7 @@ export class WitnessCompaction implements SnapshotKeeper {
       trailingEntries: 2_000,
       ...options,
     };
+    components.mesh.serve(DISCARD_METHOD, (index) => this.#serveDiscard(index));
   }
 
   begin(retained: readonly Entry[]): void {
@@ -79,6 +92,9 @@ export class WitnessCompaction implements SnapshotKeeper {
   received(meta: SnapshotMeta): void {
     if (!this.wants(meta.index)) return;
     this.#received = meta;
+    this.#asked = 0;
+    this.#timer?.cancel();
+    this.#timer = undefined;
     this.#reconsider();
   }
 
@@ -92,12 +108,15 @@ export class WitnessCompaction implements SnapshotKeeper {
   consider(applied: LogIndex): void {
     if (this.#stopped) return;
     const { keyChanges, raft } = this.#components;
-    if (keyChanges.take()) this.#then(() => this.discard(raft.status().lastIndex));
+    const isOrdered = this.#discardAt !== undefined && this.#discardAt <= applied;
+    if (isOrdered) this.#discardAt = undefined;
+    if (keyChanges.take() || isOrdered) this.#then(() => this.discard(raft.status().lastIndex));
     const received = this.#received;
     if (received !== undefined && received.index <= applied) this.#compact(received);
     // A leader may have replaced the entries at the end by fewer.
     const purgeUpTo = this.#purgeUpTo && Math.min(this.#purgeUpTo, raft.status().lastIndex);
     if (purgeUpTo !== undefined && purgeUpTo <= this.#last) this.#purge();
+    else if (this.#received !== undefined) return;
     else if (purgeUpTo !== undefined) this.#ask(purgeUpTo);
     else if (this.#isDue(applied)) this.#ask(applied);
   }
@@ -116,6 +135,16 @@ export class WitnessCompaction implements SnapshotKeeper {
     await this.#work;
   }
 
+  async #serveDiscard(index: unknown): Promise<OldestStored> {
+    const oldest = await this.#components.storage.oldest();
+    const isNews = typeof index === 'number' && index > (this.#purgeUpTo ?? 0);
+    if (isNews && storedUpTo(oldest, index) !== undefined) {
+      this.#discardAt = index;
+      this.#reconsider();
+    }
+    return oldest;
+  }
+
   #reconsider(): void {
     const { engine } = this.#components;
     if (engine.running && !engine.installing) this.consider(engine.applied);
@@ -128,14 +157,15 @@ export class WitnessCompaction implements SnapshotKeeper {
 
   #ask(index: number): void {
     if (this.#timer !== undefined) return;
-    const { mesh, raft, clock, logger } = this.#components;
-    this.#timer = clock.after(ASK_AGAIN_MS, () => {
+    const { mesh, raft, clock, random, logger } = this.#components;
+    const { leader } = raft.status();
+    const canAsk = leader !== undefined && leader !== mesh.self;
+    this.#timer = clock.after(backoffMs(canAsk ? this.#asked++ : 0, random, ASK_AGAIN), () => {
       this.#timer = undefined;
       this.#reconsider();
     });
-    const { leader } = raft.status();
-    if (leader === undefined || leader === mesh.self) return;
-    mesh.request(leader, SNAPSHOT_METHOD, index, { deadlineMs: ASK_AGAIN_MS }).catch((error) => {
+    if (!canAsk) return;
+    mesh.request(leader, SNAPSHOT_METHOD, index, { deadlineMs: ASK_DEADLINE_MS }).catch((error) => {
       logger.debug({ leader, reason: messageOf(error) }, 'no answer to a request for a snapshot');
     });
   }

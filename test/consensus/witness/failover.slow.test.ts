@@ -1,15 +1,9 @@
 /** Two replicas and a witness under each loss, on virtual time with the product's default timing. */
 
 import t from 'tap';
-import type { TestMember } from '../../support/consensus-cluster.ts';
 import { WitnessSite } from '../../support/witness-site.ts';
 
 const ROUNDS = 3;
-
-async function pairOf(site: WitnessSite): Promise<[leader: TestMember, follower: TestMember]> {
-  const leader = await site.leader();
-  return [leader, site.cluster.followers(leader)[0] as TestMember];
-}
 
 /** Silences a machine, as a power cut does. */
 function cutOff({ cluster }: WitnessSite, name: string): void {
@@ -25,7 +19,7 @@ for (const { roundTripMs, limitMs } of [
     const site = await WitnessSite.start(t, { roundTripMs });
     const times: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
-      const [leader, survivor] = await pairOf(site);
+      const [leader, survivor] = await site.pair();
       const { term } = leader.consensus.status();
       site.cluster.network.cut([leader.name], [survivor.name]);
       const { key } = await site.write(leader);
@@ -44,7 +38,7 @@ for (const { roundTripMs, limitMs } of [
     const site = await WitnessSite.start(t, { roundTripMs });
     const times: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
-      const [leader, survivor] = await pairOf(site);
+      const [leader, survivor] = await site.pair();
       const { term } = leader.consensus.status();
       cutOff(site, leader.name);
       times.push((await site.write(survivor)).ms);
@@ -56,14 +50,27 @@ for (const { roundTripMs, limitMs } of [
     }
     t.ok(Math.max(...times) <= 900 + 5 * roundTripMs, `${times.join(' ')} ms`);
   });
+
+  t.test(`witness at ${roundTripMs} ms: a fast campaign waits for its vote`, async (t) => {
+    const site = await WitnessSite.start(t, { roundTripMs });
+    for (let round = 0; round < 2 * ROUNDS; round++) {
+      const [leader, survivor] = await site.pair();
+      const { term } = leader.consensus.status();
+      site.cluster.kill(leader.name);
+      await site.write(survivor);
+      t.equal(survivor.consensus.status().term, term + 1, 'one election');
+      await site.run(site.cluster.start(leader.name));
+      await site.pass(3_000);
+    }
+  });
 }
 
 t.test('witness: the replicas write and read without waiting for it', async (t) => {
   const site = await WitnessSite.start(t, { roundTripMs: 300 });
-  const [leader, follower] = await pairOf(site);
+  const [leader, follower] = await site.pair();
   t.strictSame(leader.consensus.status().confState.voters, ['a', 'b', 'w']);
   // The witness answers the reads of this time, and must not be asked for later ones.
-  site.kill(follower.name);
+  site.cluster.kill(follower.name);
   await site.run(leader.consensus.readBarrier());
   const back = await site.run(site.cluster.start(follower.name));
   await site.pass(2_000);
@@ -73,17 +80,17 @@ t.test('witness: the replicas write and read without waiting for it', async (t) 
     await site.run(member.consensus.readBarrier());
     t.ok(site.clock.monotonicMs() - startMs < 50, `on ${member.name}`);
   }
-  site.kill('w');
+  site.cluster.kill('w');
   t.ok((await site.write(back)).ms < 50, 'and without it');
 });
 
 t.test('witness: while it leads, a replica shows no leader', async (t) => {
   const site = await WitnessSite.start(t, { roundTripMs: 200 });
-  const [leader, survivor] = await pairOf(site);
+  const [leader, survivor] = await site.pair();
   site.cluster.network.cut([leader.name], [survivor.name]);
   await site.write(leader);
-  site.kill(leader.name);
-  await site.until(() => site.witness().status().role === 'leader');
+  site.cluster.kill(leader.name);
+  await site.until(() => site.cluster.witness().status().role === 'leader');
   const shown = new Set<string | undefined>();
   await site.until(() => {
     shown.add(survivor.consensus.status().leader);
@@ -94,9 +101,9 @@ t.test('witness: while it leads, a replica shows no leader', async (t) => {
 
 t.test('witness: leadership is never transferred to it', async (t) => {
   const site = await WitnessSite.start(t);
-  const [leader, follower] = await pairOf(site);
+  const [leader, follower] = await site.pair();
   await t.rejects(site.run(leader.consensus.transferLeadership('w')), /w is a witness/);
-  site.kill(follower.name);
+  site.cluster.kill(follower.name);
   await site.write(leader);
   await site.pass(1_000);
   await t.rejects(site.run(leader.consensus.transferLeadership()), /no other voter/);
@@ -105,7 +112,7 @@ t.test('witness: leadership is never transferred to it', async (t) => {
 for (const roundTripMs of [0, 300]) {
   t.test(`witness at ${roundTripMs} ms: a cut between the replicas moves nothing`, async (t) => {
     const site = await WitnessSite.start(t, { roundTripMs });
-    const [leader, follower] = await pairOf(site);
+    const [leader, follower] = await site.pair();
     const { network } = site.cluster;
     const { term } = leader.consensus.status();
     network.cut([leader.name], [follower.name]);
@@ -127,7 +134,7 @@ for (const roundTripMs of [0, 300]) {
 t.test('witness: an idle site sends it a heartbeat every 30 s, and it stays quiet', async (t) => {
   const site = await WitnessSite.start(t, { roundTripMs: 300 });
   const { network } = site.cluster;
-  const { term } = site.witness().status();
+  const { term } = site.cluster.witness().status();
   const carry = network.carry.bind(network);
   let frames = 0;
   network.carry = (from, to, action) => {
@@ -136,5 +143,5 @@ t.test('witness: an idle site sends it a heartbeat every 30 s, and it stays quie
   };
   await site.pass(95_000);
   t.equal(frames, 6);
-  t.match(site.witness().status(), { role: 'follower', term, leader: 'a' });
+  t.match(site.cluster.witness().status(), { role: 'follower', term, leader: 'a' });
 });
