@@ -7,6 +7,7 @@
  */
 
 import type { LogIndex } from '../../raft/types.ts';
+import { storedUpTo } from '../consensus/storage.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
@@ -25,7 +26,7 @@ export type PurgeComponents = {
 };
 
 /** Backoff while a transfer or another member needs the old data. */
-const RETRY = { initialMs: 250, maxMs: 30_000 };
+export const PURGE_RETRY = { initialMs: 250, maxMs: 30_000 };
 
 /** Deletes data older than the current encryption record. */
 export class Purge {
@@ -46,13 +47,8 @@ export class Purge {
   /** Returns what this disk still holds from before the current record; undefined when nothing. */
   async left(): Promise<string | undefined> {
     const { consensus, encryption } = this.#components;
-    const { entry, snapshot } = await consensus.oldestStored();
     // The entry at `since` is the record itself, or one that arrived too late with the former key.
-    if (entry !== undefined && entry <= encryption.since) {
-      return `log entries from position ${entry} on, and ${encryption.since} is the last to go`;
-    }
-    if (snapshot === undefined || snapshot >= encryption.since) return undefined;
-    return `a snapshot of position ${snapshot}, before ${encryption.since}`;
+    return storedUpTo(await consensus.oldestStored(), encryption.since);
   }
 
   async stop(): Promise<void> {
@@ -86,7 +82,7 @@ export class Purge {
           return;
         }
         log.debug({ left, attempt }, 'deleting data older than the current key');
-        if (attempt > 0) await sleep(backoffMs(attempt - 1, random, RETRY), clock, signal);
+        if (attempt > 0) await sleep(backoffMs(attempt - 1, random, PURGE_RETRY), clock, signal);
         await consensus.discardOld(encryption.since as LogIndex);
       }
     } catch (error) {

@@ -27,6 +27,7 @@ import { ENCRYPTION_RECORD_KEY, type Encryption } from '../store/encryption.ts';
 import { checkUnchanged } from '../store/keys.ts';
 import type { Store } from '../store/types.ts';
 import { Purge } from './purge.ts';
+import { WitnessPurge } from './witness-purge.ts';
 
 /** The RPC method that returns a node's progress. */
 export const SECRETS_METHOD = 'node.secrets';
@@ -63,6 +64,7 @@ const TAKE_OVER_RETRY = { initialMs: 500, maxMs: 10_000 };
 export class SecretsAtRest {
   readonly #components: SecretsComponents;
   readonly #purge: Purge;
+  readonly #witnessPurge: WitnessPurge;
   readonly #shutdown = new AbortController();
   readonly #unfollow: () => void;
   #leading = false;
@@ -71,6 +73,7 @@ export class SecretsAtRest {
   constructor(components: SecretsComponents, { takeOver }: SecretsOptions) {
     this.#components = components;
     this.#purge = new Purge(components);
+    this.#witnessPurge = new WitnessPurge(components);
     components.mesh.serve(SECRETS_METHOD, () => this.#progress());
     this.#unfollow = components.consensus.onLeadership(({ kind }) => {
       this.#leading = kind === 'gained';
@@ -84,7 +87,10 @@ export class SecretsAtRest {
     const { store, encryption, keyring } = this.#components;
     const record = encryption.inForce?.record;
     const members = readMembers(store);
-    const nodes = await Promise.all(members.map((member) => this.#nodeStatus(member)));
+    const nodes = await Promise.all([
+      ...members.map((member) => this.#nodeStatus(member)),
+      ...this.#witnessPurge.askAll(),
+    ]);
     return {
       encrypted: (record?.key ?? null) !== null,
       kinds: record?.key ? record.kinds : [],
@@ -130,6 +136,7 @@ export class SecretsAtRest {
     this.#leading = false;
     this.#retry?.cancel();
     this.#unfollow();
+    this.#witnessPurge.stop();
     await this.#purge.stop();
   }
 

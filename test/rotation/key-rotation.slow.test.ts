@@ -3,12 +3,8 @@
 import { X509Certificate } from 'node:crypto';
 import t, { type Test } from 'tap';
 import { authorityEndMs } from '../../src/api/auth/pki.ts';
-import { createFileStorage } from '../../src/consensus/file-storage.ts';
-import { type ClusterKeys, clusterKeyOf, stageOf } from '../../src/encryption/key-set.ts';
+import { clusterKeyOf } from '../../src/encryption/key-set.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
-import { DEFAULT_KINDS, encodeRecord, newRecord } from '../../src/encryption/record.ts';
-import { silentLogger } from '../../src/lib/logger.ts';
-import { seededRandom } from '../../src/lib/random.ts';
 import {
   checkToken,
   issueToken,
@@ -16,112 +12,14 @@ import {
   recordJoin,
 } from '../../src/membership/joining/join-tokens.ts';
 import { deleteMember, putMember } from '../../src/membership/members.ts';
-import { KeyRotation } from '../../src/rotation/key-rotation.ts';
-import { followPhase, readRotation } from '../../src/rotation/record.ts';
-import { SecretsAtRest } from '../../src/rotation/secrets-at-rest.ts';
+import { readRotation } from '../../src/rotation/record.ts';
 import { StoreState } from '../../src/store/state.ts';
-import type { Store } from '../../src/store/types.ts';
-import { TestCluster } from '../support/consensus-cluster.ts';
-import { scratch } from '../support/data-dir.ts';
 import { pacedClock } from '../support/paced-clock.ts';
-import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
 import { firstKeys, identityOf } from './support.ts';
+import { IDENTITIES, memberOf, NAMES, SECRET, type World, worldOf } from './world.ts';
 
-const NAMES = ['a', 'b', 'c'];
 const DAY_MS = 86_400_000;
-const SECRET = '/core/secrets/default/words';
-const IDENTITIES = new Map([...NAMES, 'joiner'].map((name) => [name, identityOf(name)]));
-const memberOf = (name: string) => ({ peer: name, node: name, addresses: [], api: '' });
-
-type Node = { readonly secrets: SecretsAtRest; readonly rotation: KeyRotation };
-type WorldOptions = { readonly keys?: ClusterKeys; readonly level?: number };
-
-/** No member ever saves its keys: each start is one after a crash before `cluster.json` was written. */
-async function worldOf(t: Test, { keys, level = 4 }: WorldOptions = {}) {
-  const first = keys ?? (await firstKeys());
-  const keyrings = new Map<string, Keyring>();
-  const nodes = new Map<string, Node>();
-  const hooks = { beforeWrite: (_name: string) => {}, duringPlan: async () => {} };
-  const stop = (node: Node) => Promise.all([node.rotation.stop(), node.secrets.stop()]);
-  const directory = await scratch(t);
-  const record = encodeRecord(newRecord(clusterKeyOf(first), DEFAULT_KINDS, 0));
-  const cluster = await TestCluster.of(NAMES, {
-    consensus: { levels: { understood: { min: 1, max: level }, product: 'x', raiseAfterMs: 50 } },
-    storage: (nodeId) =>
-      createFileStorage({
-        ...{ clusterId: 'test', segmentBytes: 64 * 1024, nodeId },
-        directory: `${directory}/${nodeId}`,
-      }),
-    state: (name, logger) => {
-      const keyring = new Keyring(first, IDENTITIES.get(name));
-      keyrings.set(name, keyring);
-      const state = new StoreState({ logger, clusterKey: keyring });
-      if (name === 'a') state.initialize(record);
-      return state;
-    },
-  });
-  t.teardown(async () => {
-    await Promise.all([...nodes.values()].map(stop));
-    await cluster.stop();
-  });
-  const keyringOf = (name: string) => keyrings.get(name) as Keyring;
-  const attend = (name: string): void => {
-    const member = cluster.member(name);
-    const keyring = keyringOf(name);
-    followPhase(member.state, keyring);
-    const parts = { clock: pacedClock, random: seededRandom(1), log: silentLogger };
-    const common = { ...member, ...parts, keyring, encryption: member.state.encryption };
-    const secrets = new SecretsAtRest(common, { takeOver: false });
-    const transact: Store['transact'] = (...args) => {
-      hooks.beforeWrite(name);
-      return member.store.transact(...args);
-    };
-    const rotation = new KeyRotation({
-      ...common,
-      store: { ...member.store, transact },
-      publicKeyOf: async (peer) => {
-        await hooks.duringPlan();
-        return IDENTITIES.get(peer)?.publicKey as Uint8Array;
-      },
-      issuedAt: () => stageOf(keyring.keys),
-      isPurged: () => secrets.isPurged(),
-    });
-    nodes.set(name, { secrets, rotation });
-  };
-  const { store } = await cluster.leader();
-  for (const name of NAMES) await putMember(store, memberOf(name));
-  await store.transact({ checks: [], operations: [put(SECRET, { word: 'before' })] });
-  await until(() => NAMES.every((name) => cluster.member(name).consensus.levels().level === level));
-  for (const name of NAMES) attend(name);
-  const running = () => [...cluster.members.values()];
-  return {
-    ...{ first, cluster, hooks, keyringOf },
-    node: (name: string) => nodes.get(name) as Node,
-    async kill(name: string) {
-      const { consensus } = cluster.member(name);
-      cluster.kill(name);
-      await Promise.all([stop(nodes.get(name) as Node), consensus.stop()]);
-      nodes.delete(name);
-    },
-    async restart(name: string) {
-      await cluster.start(name);
-      attend(name);
-    },
-    /** Waits until every running member has this record. */
-    reach: (generation: number, phase: string, pending: readonly string[] = []) =>
-      until(
-        () =>
-          running().every(({ store: replica }) => {
-            const found = readRotation(replica);
-            const summary = [found?.generation, found?.phase, found?.pending];
-            return String(summary) === String([generation, phase, pending]);
-          }),
-        `generation ${generation} in ${phase}, pending: ${pending}`,
-      ),
-  };
-}
-type World = Awaited<ReturnType<typeof worldOf>>;
 
 function assertReplaced(t: Test, { keyringOf, first, cluster }: World): void {
   const { keys, clusterKey } = keyringOf('a');
