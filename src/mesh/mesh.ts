@@ -200,6 +200,8 @@ class Libp2pMesh implements MeshNode {
     const circuits = new Circuits({
       ...{ host, log: this.#log, limits: this.#limits },
       isAdmitted: (peer) => this.#admission.isAdmitted(peer),
+      isWorker: (peer) => table.onDemandRole(peer) === 'worker',
+      isReplica: (peer) => this.#admission.isMember(peer) && !this.#isWitness(peer),
       active: (peer) => table.active(peer),
       canDial: (peer) => table.canDial(peer),
     });

@@ -57,7 +57,14 @@ export class PeerTable {
       linkOf: (connection: Connection) => this.linkOf(connection),
     };
     const entries = () => [...this.#entries.values(), ...this.#onDemand.values()];
-    this.#relaySearch = new RelaySearch(options, table);
+    this.#relaySearch = new RelaySearch(options, {
+      ...table,
+      // A worker has no members, and a replica may have hundreds of workers.
+      relays: () =>
+        this.#entries.size > 0
+          ? table.members()
+          : entries().filter((entry) => entry.onDemand === 'replica'),
+    });
     this.#dialler = new Dialler(options, {
       ...table,
       tryRelays: (entry, direct) => this.#relaySearch.assist(entry, direct),

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import t, { type Test } from 'tap';
+import type { MeshLimits } from '../../src/mesh/limits.ts';
 import { isDialable } from '../../src/mesh/paths.ts';
 import type { MeshStream } from '../../src/mesh/types.ts';
 import { until } from '../support/until.ts';
@@ -18,10 +19,12 @@ const ECHO = '/skein/echo/1';
 const limits = { relayHeadStartMs: 50, relayAfterMs: 100, relayRetryMaxMs: 400 };
 
 /** A reachable host, and two behind routers of their own. None is admitted yet. */
-async function startSites(t: Test) {
+async function startSites(t: Test, more: Partial<MeshLimits> = {}) {
   const network = new NatNetwork(t);
   const start = async (isHidden: boolean) => {
-    const host = await network.host(isHidden ? network.router() : undefined, { limits });
+    const host = await network.host(isHidden ? network.router() : undefined, {
+      limits: { ...limits, ...more },
+    });
     host.node.serve('node.who', async (_, from) => from);
     host.node.handle(ECHO, async (stream) => {
       for await (const frame of stream.frames) await stream.send(frame);
@@ -119,19 +122,21 @@ t.test('circuit: a witness relays until a node can', async (t) => {
   t.strictSame(lossesOf(a, b), []);
 });
 
-t.test('circuit: a replica reaches a worker through its home, both behind NAT', async (t) => {
-  const { hub, a, b: worker } = await startSites(t);
+t.test('circuit: a replica and a worker, both behind NAT, meet at its home', async (t) => {
+  const { hub, a, b: worker } = await startSites(t, { unusedStayMs: 300 });
   admit([hub, a]);
   for (const { node } of [hub, a]) {
     node.admitOnDemand(worker.node.self, { role: 'worker', addresses: worker.node.addresses() });
     worker.node.admitOnDemand(node.self, { role: 'replica', addresses: node.addresses() });
   }
-  hub.node.serve('worker.hello', async () => null);
-  await worker.node.request(hub.node.self, 'worker.hello', null, within);
+  hub.node.handle('/skein/worker/session', () => {});
+  await worker.node.openStream(hub.node.self, '/skein/worker/session', within);
   await untilLinked(a, hub);
   t.equal(await who(a, worker), a.node.self);
   t.equal(pathOf(a, worker)?.via, hub.node.self);
+  await until(() => pathOf(worker, a) === undefined && pathOf(a, worker) === undefined);
   await t.rejects(who(worker, a), { code: 'not-admitted' }, 'it has the rights of a worker');
+  t.match(pathOf(worker, a), { via: hub.node.self, dialledBy: 'self' });
 });
 
 t.test('circuit: a peer that the other end does not admit gets no link', async (t) => {

@@ -31,8 +31,11 @@ export type CircuitHost = {
   dial(carrier: Link, peer: PeerId, signal: AbortSignal): Promise<Connection>;
   /** Accepts a circuit on a stream that a relay opened. */
   accept(stop: Stream, carrier: Link): Promise<void>;
-  /** Relays the circuit that a member asks for. Resolves when it has ended or was refused. */
-  relay(hop: Stream, source: Link): Promise<void>;
+  /**
+   * Relays the circuit that a peer asks for, if `targetOf` has a link for its other end. Resolves when it
+   * has ended or was refused.
+   */
+  relay(hop: Stream, source: Link, targetOf: CircuitHostComponents['carrierTo']): Promise<void>;
 };
 
 type TransportComponents = Parameters<ReturnType<typeof circuitRelayTransport>>[0];
@@ -80,13 +83,13 @@ export async function createCircuitHost(components: CircuitHostComponents): Prom
   } as unknown as TransportComponents) as Transport & { onStop: RawHandler };
   await start(transport);
 
-  const createServer = (): Server => {
+  const createServer = (targetOf: typeof carrierTo): Server => {
     const init = { hopTimeout: limits.dialMs, maxOutboundStopStreams: limits.circuitsMax };
     const server = circuitRelayServer(init)(
       shared as unknown as ServerComponents,
     ) as unknown as Server;
     const get = (peer: Libp2pPeerId) =>
-      carrierTo(peer.toString()) && { signal: new AbortController().signal };
+      targetOf(peer.toString()) && { signal: new AbortController().signal };
     server.reservationStore = { get };
     return server;
   };
@@ -96,7 +99,7 @@ export async function createCircuitHost(components: CircuitHostComponents): Prom
       return transport.dial(address, { signal, upgrader });
     },
     accept: (stop, carrier) => transport.onStop(stop, carrier.connection),
-    relay: (hop, source) => relayCircuit(createServer(), hop, source),
+    relay: (hop, source, targetOf) => relayCircuit(createServer(targetOf), hop, source),
   };
 }
 

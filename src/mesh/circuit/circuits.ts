@@ -16,6 +16,9 @@ export type CircuitsComponents = {
   readonly log: Logger;
   readonly limits: MeshLimits;
   readonly isAdmitted: (peer: PeerId) => boolean;
+  readonly isWorker: (peer: PeerId) => boolean;
+  /** True for a member that is no witness. */
+  readonly isReplica: (peer: PeerId) => boolean;
   readonly active: (peer: PeerId) => Link | undefined;
   /** Resolves with true if this node can dial the connected `peer`. */
   readonly canDial: (peer: PeerId) => Promise<boolean>;
@@ -45,7 +48,7 @@ export class Circuits {
     this.#components = components;
   }
 
-  /** Neither name is open to workers: a worker can only be the end that is dialled. */
+  /** A worker may ask for a circuit, but cannot be the relay of one. */
   async serve(handlers: Registrar): Promise<void> {
     handlers.serve(OFFER_METHOD, (peer, from) => this.#offer(from, String(peer)));
     await handlers.register(HOP_PROTOCOL, (hop, source) => void this.#relay(hop, source));
@@ -66,10 +69,22 @@ export class Circuits {
     return host.dial(carrier, peer, AbortSignal.timeout(this.#components.limits.dialMs));
   }
 
+  /** Returns the link over which this node would relay to `to`. A worker may reach only replicas. */
+  #targetOf(from: PeerId, to: PeerId): Link | undefined {
+    const { isWorker, isReplica } = this.#components;
+    return isWorker(from) && !isReplica(to) ? undefined : this.carrierTo(to);
+  }
+
+  /** Workers get half of the circuits at most, so that they cannot crowd out those of Raft. */
+  #isFull(from: PeerId): boolean {
+    const { limits, isWorker } = this.#components;
+    return this.relayed >= limits.circuitsMax / (isWorker(from) ? 2 : 1);
+  }
+
   async #offer(from: PeerId, to: PeerId): Promise<Offer | null> {
-    const [source, target] = [this.carrierTo(from), this.carrierTo(to)];
+    const [source, target] = [this.carrierTo(from), this.#targetOf(from, to)];
     if (source === undefined || target === undefined) return null;
-    if (this.relayed >= this.#components.limits.circuitsMax) return null;
+    if (this.#isFull(from)) return null;
     if (await this.#isOneNetwork(source, target)) return null;
     return { roundTripMs: target.roundTrip?.estimateMs ?? 0 };
   }
@@ -87,11 +102,13 @@ export class Circuits {
   }
 
   async #relay(hop: Stream, source: Link): Promise<void> {
-    if (this.relayed >= this.#components.limits.circuitsMax) {
+    if (this.#isFull(source.peer)) {
       return hop.abort(new SkeinError('overloaded', `${this.relayed} circuits are relayed here`));
     }
     this.relayed++;
-    await this.#take(hop, source, (host) => host.relay(hop, source));
+    await this.#take(hop, source, (host) =>
+      host.relay(hop, source, (to) => this.#targetOf(source.peer, to)),
+    );
     this.relayed--;
   }
 

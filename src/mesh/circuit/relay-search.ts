@@ -27,6 +27,8 @@ export type RelaySearchOptions = {
 
 type Table = {
   readonly members: () => readonly Entry[];
+  /** The peers that may be asked to relay. */
+  readonly relays: () => readonly Entry[];
   readonly isMember: (entry: Entry) => boolean;
   readonly linkOf: (connection: Connection) => Link | undefined;
 };
@@ -80,7 +82,7 @@ export class RelaySearch {
    * or without success.
    */
   async assist(entry: Entry, direct: Promise<void>): Promise<void> {
-    if (entry.onDemand !== 'worker') return entry.search.running;
+    if (entry.onDemand === undefined) return entry.search.running;
     if (entry.search.lastRelay === undefined) {
       const { clock, limits } = this.#options;
       const { promise, resolve } = Promise.withResolvers<void>();
@@ -128,7 +130,7 @@ export class RelaySearch {
     const last = lastRelay === undefined ? undefined : circuits.carrierTo(lastRelay);
     if (last && attempt === 0 && entry.active === undefined) await this.#dial(entry, last);
     const carriers = this.#table
-      .members()
+      .relays()
       .flatMap(({ peer }) => circuits.carrierTo(peer) ?? [])
       .filter(({ peer }) => !isWitness(peer) || (!entry.active && entry.onDemand === undefined))
       // A member that we could dial is likely to be dialled by the peer too.

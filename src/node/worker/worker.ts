@@ -127,11 +127,12 @@ async function openPorts({ core, config, shared: { log }, stops }: Context): Pro
   return kubelet.port;
 }
 
-/** The home first: it is known to have a leader. */
-function apiEndpoints({ membership, uplink }: WorkerCore): Endpoint[] {
-  const isHome = ({ peer }: { readonly peer: string }) => Number(peer === uplink.home);
+/** The home first: it is known to have a leader. But its relay if it has one, as it cannot be dialled. */
+function apiEndpoints({ membership, uplink, mesh }: WorkerCore): Endpoint[] {
+  const first = mesh.paths().find(({ peer }) => peer === uplink.home)?.via ?? uplink.home;
+  const isFirst = ({ peer }: { readonly peer: string }) => Number(peer === first);
   return membership.replicas
-    .toSorted((a, b) => isHome(b) - isHome(a))
+    .toSorted((a, b) => isFirst(b) - isFirst(a))
     .flatMap(({ api }) => {
       const { host, port } = splitHostPort(api);
       return port === undefined ? [] : [{ host, port }];
