@@ -7,6 +7,7 @@
 import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
 import type { MemberRecord } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
+import type { PathMesh } from '../mesh/paths.ts';
 import type { Mesh, PeerId } from '../mesh/types.ts';
 
 export type ReachLimits = {
@@ -23,6 +24,9 @@ export type ReachLimits = {
   /** The longest of these times. Default 60 s. */
   readonly trialMsMax?: number;
 };
+
+/** Without `onPath` a change of the relay is noticed at the next peer event. */
+type ReachMesh = Pick<Mesh, 'peers' | 'onPeer'> & Partial<Pick<PathMesh, 'onPath'>>;
 
 const DEFAULTS = { lostMs: 2500, trialMs: 2000, trialMsMax: 60_000 } as const;
 /** A link that has held this many times as long starts again with `trialMs`. */
@@ -113,11 +117,11 @@ export class ReachTracker {
 }
 
 /**
- * Calls `changed` with the unreachable members whenever the set changes. Returns the function that
- * stops it.
+ * Calls `changed` with the unreachable members whenever the set changes. A link that a witness relays
+ * counts as none, because a witness passes on no pod traffic. Returns the function that stops it.
  */
 export function followReach(
-  { mesh, clock }: { readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>; readonly clock: Clock },
+  { mesh, clock }: { readonly mesh: ReachMesh; readonly clock: Clock },
   changed: (lost: readonly PeerId[]) => void,
 ): () => void {
   const tracker = new ReachTracker();
@@ -127,7 +131,10 @@ export function followReach(
     const nowMs = clock.monotonicMs();
     const peers = mesh.peers();
     tracker.keep(new Set(peers.map(({ peer }) => peer)));
-    for (const { peer, connected } of peers) tracker.see(peer, connected, nowMs);
+    const witnesses = peers.flatMap(({ peer, witness }) => (witness ? peer : []));
+    for (const { peer, connected, via = '' } of peers) {
+      tracker.see(peer, connected && !witnesses.includes(via), nowMs);
+    }
     const lost = tracker.lost(nowMs);
     const dueMs = tracker.nextMs(nowMs);
     timer?.cancel();
@@ -140,8 +147,16 @@ export function followReach(
     if (silentMs !== undefined) tracker.see(peer, false, clock.monotonicMs(), silentMs);
     look();
   });
+  const relayed = new Set<PeerId>();
+  const unfollowPaths = mesh.onPath?.((peer, path) => {
+    const wasRelayed = relayed.delete(peer);
+    if (path?.via !== undefined) relayed.add(peer);
+    if (path !== undefined && (wasRelayed || relayed.has(peer))) look();
+  });
   look();
+  for (const { peer, via } of mesh.peers()) if (via !== undefined) relayed.add(peer);
   return () => {
+    unfollowPaths?.();
     unfollow();
     timer?.cancel();
   };

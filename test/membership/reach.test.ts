@@ -1,5 +1,6 @@
 import t from 'tap';
 import { followReach, placesOf, ReachTracker } from '../../src/membership/reach.ts';
+import type { PathListener } from '../../src/mesh/paths.ts';
 import type { PeerEvent, PeerInfo } from '../../src/mesh/types.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
@@ -128,4 +129,30 @@ t.test('reach: unreachable nodes are reported by name and address', async (t) =>
     [...placesOf(['p2', 'gone'], members, { nodes, ranges: [] })],
     ['node2', '10.0.0.2'],
   );
+});
+
+t.test('reach: a member that only a witness relays is lost, until a node relays it', async (t) => {
+  const clock = new VirtualClock();
+  const [listeners, told] = [new Set<PathListener>(), [] as string[]];
+  const linked = { connected: true, addresses: [] };
+  let via = 'w';
+  const mesh = {
+    peers: (): PeerInfo[] => [
+      { ...linked, peer: 'w', witness: true },
+      { ...linked, peer: 'b', via },
+    ],
+    onPeer: () => () => {},
+    onPath: (listener: PathListener) => {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+  };
+  t.teardown(followReach({ mesh, clock }, (lost) => told.push(lost.join())));
+  clock.advance(2500);
+  t.strictSame(told, ['b']);
+  via = 'c';
+  const path = { via, dialledBy: 'self', behindNat: false, peerBehindNat: false } as const;
+  for (const listener of listeners) listener('b', { ...path, peer: 'b' });
+  clock.advance(60_000);
+  t.strictSame(told, ['b', '']);
 });
