@@ -1,8 +1,9 @@
 /**
  * Autopilot of the leader: observes the peers' progress, and turns the decisions of membership.ts
- * into membership changes, one at a time.
+ * into membership changes, one at a time. It also finds the voter that is better placed to lead.
  */
 
+import { isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, NodeId, RaftStatus } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -14,6 +15,13 @@ import {
   type MemberView,
   PRESENT_MS,
 } from './membership.ts';
+import { betterLeader } from './placement.ts';
+
+/** How long a voter must have kept up before leadership moves to it; longer than reports settle. */
+const SUCCESSOR_STABLE_MS = 15_000;
+/** The pause after such a move. It doubles, because the successor may refuse or hand back. */
+const MOVE_PAUSE_MS = 60_000;
+const MOVE_PAUSE_MS_MAX = 3_600_000;
 
 type Watched = { healthySinceMs: number | undefined; heardMs: number; heard: boolean };
 
@@ -25,6 +33,7 @@ export class Autopilot {
   readonly #promotionLagMax: number;
   readonly #directory: NonNullable<MembershipOptions['directory']>;
   readonly #watched = new Map<NodeId, Watched>();
+  #move = { atMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
 
   constructor(clock: Clock, logger: Logger, options: MembershipOptions = {}) {
     const { votersMax = 5, promotionStableMs = 1_000, voterGoneMs = 60_000 } = options;
@@ -64,6 +73,27 @@ export class Autopilot {
     return decision.steps;
   }
 
+  /** Returns the voter that should lead instead, if a transfer is due now. Call after `observe`. */
+  maybeSuccessor(status: RaftStatus): NodeId | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    const { atMs, pauseMs } = this.#move;
+    const { confState, members } = this.#view(status);
+    const [self] = members;
+    if (self === undefined || nowMs < atMs + pauseMs || confState.votersOutgoing.length > 0) return;
+    const voters = members.filter(({ node }) => confState.voters.includes(node));
+    const able = voters
+      .filter(({ node, metered }) => !isWitness(confState, node) && (self.metered || !metered))
+      .filter(
+        ({ healthyMs, silentMs }) => healthyMs >= SUCCESSOR_STABLE_MS && silentMs < PRESENT_MS,
+      );
+    const successor = betterLeader(self, able, voters)?.node;
+    if (successor === undefined) return undefined;
+    const nextMs = nowMs - atMs > 2 * pauseMs ? MOVE_PAUSE_MS : 2 * pauseMs;
+    this.#move = { atMs: nowMs, pauseMs: Math.min(nextMs, MOVE_PAUSE_MS_MAX) };
+    this.#logger.info({ successor }, 'transferring leadership to a voter with more direct links');
+    return successor;
+  }
+
   #view({ id: self, confState, progress }: RaftStatus): MembershipView {
     const directory = this.#directory();
     const others = progress.filter(({ node }) => node !== self).map(({ node }) => node);
@@ -82,6 +112,7 @@ export class Autopilot {
       node,
       zone: facts?.zone,
       metered: facts?.metered === true,
+      links: facts?.links,
       stale: facts === undefined && directory.size > 0,
       // 1. a leader dies; 2. the next one counts the dead voter as present, and demotes a live one;
       //    3. no majority is left.

@@ -163,6 +163,8 @@ export class LeaderDuties {
     const { id, confState } = core.status();
     if (this.#asking || isWitness(confState, id)) return;
     const steps = this.#autopilot.observe(core.status());
+    const successor = steps.length === 0 && this.#autopilot.maybeSuccessor(core.status());
+    if (successor) core.transferLeadership(successor);
     const { voters } = confState;
     // A decision removes one vote at most.
     const loser = steps.find(({ kind, node }) => kind !== 'add-voter' && voters.includes(node));

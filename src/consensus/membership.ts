@@ -2,7 +2,7 @@
  * Decides which members vote: a pure function of the leader's observations, one small step at a
  * time. Members join as learners; the leader promotes those that keep up, in pairs where one alone
  * would leave an even number of voters; it replaces voters that are gone, and spreads the voters
- * over zones. A witness is no replica: it votes only where it makes an even number of them odd.
+ * over zones; where zones leave a choice, it prefers voters that reach each other directly. A witness is no replica: it votes only where it makes an even number of them odd.
  *
  * Three rules hold in every round. A promotion is never combined with a demotion: only one machine
  * of uncertain state changes at a time. The reachable voters must be a majority after every step.
@@ -13,6 +13,7 @@
 
 import { areWitnessesMajority, isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, ConfState, NodeId } from '../../raft/types.ts';
+import { type LinkReport, linkCost } from './placement.ts';
 
 export type MembershipOptions = {
   /** Most voters: 1, 3 or 5. Default 5. */
@@ -40,6 +41,8 @@ export type MemberFacts = {
   readonly metered?: boolean;
   /** True for a witness: it is not trusted even before the configuration names it. */
   readonly witness?: boolean;
+  /** Default: all its links are direct and free of NAT. */
+  readonly links?: LinkReport | undefined;
 };
 
 /** The limits, with their defaults. */
@@ -52,6 +55,7 @@ export type MemberView = {
   readonly node: NodeId;
   readonly zone: string | undefined;
   readonly metered?: boolean;
+  readonly links?: LinkReport | undefined;
   /** True if the cluster has no record of the member. */
   readonly stale: boolean;
   /** How long it has been caught up and answering; 0 if it is not. */
@@ -179,23 +183,19 @@ class MembershipRules {
 
   /**
    * Demotes surplus voters: gone ones first, then silent ones, then a witness that is not needed,
-   * then metered ones, then those in the zone with most voters; never the leader.
+   * then metered ones, then those in the zone with most voters, then those with the worst links;
+   * never the leader.
    */
   demoteSurplus(): MembershipDecision | undefined {
     if (this.#voters.length <= this.#target) return undefined;
     const others = this.#voters.filter((one) => one.node !== this.#self && this.#mayLeave(one));
     const replicas = this.#replicasOf(others);
-    const crowding = zonesOf(this.#replicasOf(this.#voters));
     const node =
       others.find((voter) => this.#isGone(voter)) ??
       others.find((voter) => !this.#isPresent(voter)) ??
       this.#surplusWitness() ??
       replicas.find(({ metered }) => metered) ??
-      replicas.reduce<MemberView | undefined>(
-        (worst, voter) =>
-          worst !== undefined && crowding(worst) > crowding(voter) ? worst : voter,
-        undefined,
-      );
+      replicas.toSorted(byPlace(this.#replicasOf(this.#voters))).at(-1);
     if (node === undefined || !this.#canSpare(node)) return undefined;
     return demote(node, `${this.#voters.length} vote and ${this.#target} should`);
   }
@@ -224,11 +224,11 @@ class MembershipRules {
       this.#target - Number(this.#needsWitness) - replicas.length,
     );
     while (chosen.length < seats) {
-      const crowding = zonesOf([...replicas, ...chosen]);
+      const compare = byPlace([...replicas, ...chosen]);
       const left = this.#ready.filter((member) => !chosen.includes(member));
       const unmetered = left.filter(({ metered }) => !metered);
       const best = (unmetered.length > 0 ? unmetered : left).reduce((a, b) =>
-        crowding(b) < crowding(a) ? b : a,
+        compare(b, a) < 0 ? b : a,
       );
       chosen.push(best);
     }
@@ -241,8 +241,8 @@ class MembershipRules {
   }
 
   /**
-   * Promotes a learner in place of a witness or a metered voter, or in a zone with too few voters;
-   * the next round demotes the surplus voter.
+   * Promotes a learner in place of a witness or a metered voter, in a zone with too few voters, or
+   * with better links than a voter; the next round demotes the surplus voter.
    */
   rebalance(): MembershipDecision | undefined {
     const replicas = this.#replicasOf(this.#voters);
@@ -262,8 +262,23 @@ class MembershipRules {
       return promote([relief], 'a voter is on a metered link');
     }
     const better = unmetered.find((learner) => most - crowding(learner) >= 2);
-    if (better === undefined || !this.#canCarry([better])) return undefined;
-    return promote([better], `${most} of ${this.#voters.length} voters are in one zone`);
+    if (better !== undefined && this.#canCarry([better])) {
+      return promote([better], `${most} of ${this.#voters.length} voters are in one zone`);
+    }
+    const nearer = unmetered.find((learner) => this.#hasBetterLinks(learner, replicas));
+    if (nearer === undefined || !this.#canCarry([nearer])) return undefined;
+    return promote([nearer], 'a voter is behind NAT or a relay');
+  }
+
+  /**
+   * True if the voter that `demoteSurplus` would choose after the promotion of `learner` has worse
+   * links. So each exchange lowers the cost of all links between voters, and exchanges come to an end.
+   */
+  #hasBetterLinks(learner: MemberView, replicas: readonly MemberView[]): boolean {
+    const all = [...replicas, learner].sort((a, b) => (a.node < b.node ? -1 : 1));
+    const others = all.filter(({ node }) => node !== this.#self);
+    const worst = others.sort(byPlace(all)).at(-1) ?? learner;
+    return linkCost(worst, all) > linkCost(learner, all);
   }
 
   #witnessesOf(members: readonly MemberView[]): MemberView[] {
@@ -312,6 +327,12 @@ class MembershipRules {
 function eligibleOf(members: readonly MemberView[]): number {
   const unmetered = members.filter(({ metered }) => !metered).length;
   return Math.max(unmetered, Math.min(members.length, VOTERS_FOR_FAILOVER));
+}
+
+/** Orders members by how well they fit to `voters`, the best first: by zone, then by links. */
+function byPlace(voters: readonly MemberView[]): (a: MemberView, b: MemberView) => number {
+  const crowding = zonesOf(voters);
+  return (a, b) => crowding(a) - crowding(b) || linkCost(a, voters) - linkCost(b, voters);
 }
 
 /** Counts the `voters` in a member's zone; those without a zone count alone. */

@@ -10,6 +10,7 @@ import { createConsensus } from '../consensus/consensus.ts';
 import { observeGroupCommits } from '../consensus/consensus-metrics.ts';
 import type { ConsensusOptions } from '../consensus/consensus-options.ts';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
+import { LinkReports } from '../consensus/link-reports.ts';
 import type { MemberFacts } from '../consensus/membership.ts';
 import { relayConsensus } from '../consensus/relay/consensus-relay.ts';
 import { MachineRelay } from '../consensus/relay/machine-relay.ts';
@@ -77,6 +78,7 @@ flushCompileCache();
 raiseThreadPriority();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
+let linkReports: LinkReports | undefined;
 let isMetered = false;
 let zones: Zones = [];
 let witnessKeys: readonly Uint8Array[] = [];
@@ -99,6 +101,7 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
     },
   );
   mesh = started;
+  linkReports = new LinkReports({ mesh: started, clock });
   relayMesh(started, calls);
   return { self: started.self, incarnation: started.incarnation, addresses: started.addresses() };
 });
@@ -131,7 +134,10 @@ calls.serve('start.consensus', async ([settings]) => {
           onCommit: observeGroupCommits(metrics),
         }),
         stateMachine: new MachineRelay(calls, clock, stored),
-        onRoles: (roles) => started.followRoles(roles),
+        onRoles: (roles) => {
+          started.followRoles(roles);
+          linkReports?.follow(roles.leader);
+        },
         witnessKeys: () => witnessKeys,
       },
       {
@@ -155,7 +161,10 @@ function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
   const metered = new Set(started.peers().flatMap((one) => (one.metered ? [one.peer] : [])));
   if (isMetered) metered.add(started.self);
   const facts = new Map<string, MemberFacts>(
-    zones.map(([peer, zone]) => [peer, { zone, metered: metered.has(peer) }]),
+    zones.map(([peer, zone]) => [
+      peer,
+      { zone, metered: metered.has(peer), links: linkReports?.of(peer) },
+    ]),
   );
   // Without the members' records the directory must stay empty, or all of them would be stale.
   if (facts.size === 0) return facts;

@@ -129,3 +129,19 @@ t.test('stalls: slow progress is no stall', async (t) => {
   const silent = at(97_100, 1001, 1001, { machineSilentMs: 5_000 });
   t.strictSame(silent, { of: 'apply', ageMs: 5_000 }, 'a state that does not answer is one');
 });
+
+t.test('placement: a leader behind NAT hands over to the voter that all reach', async (t) => {
+  const links = { relayed: ['b'], hiddenFrom: ['c'] };
+  const directory = () =>
+    new Map(Object.entries({ a: { links }, b: { links: { ...links, relayed: ['a'] } }, c: {} }));
+  const { cluster, run, leader } = bench({ directory });
+  run(10_000);
+  t.equal(leader(), 'a', 'not before the successor has kept up for a while');
+  run(10_000);
+  t.equal(leader(), 'c');
+  cluster.leader?.node.transferLeadership('a');
+  run(30_000);
+  t.equal(leader(), 'a', 'if leadership comes back, it stays for a while');
+  run(40_000);
+  t.equal(leader(), 'c');
+});
