@@ -5,12 +5,15 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ActorInfo } from '../actors/types.ts';
+import type { PathsReport } from '../contracts/paths.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
+import { describePaths } from './describe-paths.ts';
+import { toJson } from './describe-why.ts';
 import { formatTable, printSecret, say } from './output.ts';
 import {
   isServiceDefault,
@@ -158,6 +161,12 @@ function addStatusCommands(program: Command): void {
       '--check',
       `exit with ${EXIT_UNWELL} also for a lost voter, a failing node or a warning`,
     )
+    .addOption(
+      new Option(
+        '--paths [node]',
+        'show instead how each node, or one, reaches the others: direct or relayed and why, round trips',
+      ).conflicts('check'),
+    )
     .addHelpText(
       'after',
       `\nExit code: 0 the node's own checks pass, ${EXIT_UNWELL} one failed, ${EXIT_NOT_RUNNING} no node runs here or answers kubectl.`,
@@ -175,20 +184,35 @@ function addStatusCommands(program: Command): void {
     });
 }
 
-async function showStatus(
-  flags: AtNode & AccessFlags & { readonly check?: true },
-  command: Command,
-) {
-  const asking = usesKubeconfig(command, { isOfThisNode: true })
+type StatusFlags = AtNode & AccessFlags & { readonly check?: true; readonly paths?: string | true };
+
+async function showStatus(flags: StatusFlags, command: Command) {
+  const isRemote = usesKubeconfig(command, { isOfThisNode: true });
+  if (flags.paths !== undefined) return showPaths(flags, isRemote).catch(noteNotRunning);
+  const asking = isRemote
     ? askApi<NodeStatusReport>(flags, 'status')
     : ask<NodeStatusReport>(flags.dataDir, '/status');
-  const status = await asking.catch((error: unknown) => {
-    if (hasCode(error, 'peer-unreachable')) process.exitCode = EXIT_NOT_RUNNING;
-    throw error;
-  });
+  const status = await asking.catch(noteNotRunning);
   say(flags.output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
   const isUnwell = flags.check ? faultsIn(status).length > 0 : status.health.some(({ ok }) => !ok);
   if (isUnwell) process.exitCode = EXIT_UNWELL;
+}
+
+async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {
+  const body = typeof flags.paths === 'string' ? { node: flags.paths } : {};
+  const report = await (isRemote
+    ? askApi<PathsReport>(flags, 'paths', body)
+    : callControl<PathsReport>(controlSocketPath(flags.dataDir), {
+        method: 'POST',
+        path: '/paths',
+        body,
+      }));
+  say(flags.output === 'json' ? toJson(report) : describePaths(report));
+}
+
+function noteNotRunning(error: unknown): never {
+  if (hasCode(error, 'peer-unreachable')) process.exitCode = EXIT_NOT_RUNNING;
+  throw error;
 }
 
 type Removal = {

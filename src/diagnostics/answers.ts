@@ -2,6 +2,7 @@
 
 import type { StreamsFor } from '../api/streams/pod-target.ts';
 import type { Client } from '../client/types.ts';
+import type { Explanation } from '../contracts/diagnostics.ts';
 import type { Journal } from '../contracts/journal.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -13,6 +14,8 @@ import { qualify } from './overview/last-known.ts';
 import { describeMembers, type MemberSources } from './overview/members.ts';
 import { type Survey, Surveys } from './overview/surveys.ts';
 import { countWorkloads } from './overview/workloads.ts';
+import { pathEvidence } from './paths/evidence.ts';
+import { gatherPaths } from './paths/gather.ts';
 import type { Answers, ReadAccess } from './types.ts';
 import type { EndedRun, WhyContext } from './why/common/explainer.ts';
 import { refOf } from './why/common/refs.ts';
@@ -72,17 +75,28 @@ export function createAnswers(components: AnswerComponents): Answers {
     return { status, timeline, members, leadership: leadership(status) };
   }
 
+  /** The paths of a node name all the others. */
+  async function withPaths(explanation: Explanation, access: ReadAccess): Promise<Explanation> {
+    const { apiVersion, kind, name } = explanation.subject;
+    if (apiVersion !== 'v1' || kind !== 'Node' || !access.mayList({ apiVersion, kind }))
+      return explanation;
+    if (!components.status().members.some(({ node }) => node === name)) return explanation;
+    const { paths } = await gatherPaths(components, name);
+    return { ...explanation, evidence: [...explanation.evidence, ...pathEvidence(paths)] };
+  }
+
   const surveys = new Surveys({ clock, revision: () => store.revision(), survey });
   const feed = new OverviewFeed({ clock, surveys, observe });
   return {
     async explain(object, access) {
       const explanation = await ask(access, (context) => explain(object, context));
-      return explanation && qualify(explanation, components.status());
+      return explanation && qualify(await withPaths(explanation, access), components.status());
     },
     resolve: (question) => resolveRef(client, question),
     explainConnection: (question, { mayList }) =>
       explainConnection({ ...components.network, client, clock, mayList }, question),
     status: components.status,
+    paths: (node) => gatherPaths(components, node),
     explainLeader: async () => leadership(components.status()),
     overviews: (access, signal) => feed.lines(access, signal),
   };

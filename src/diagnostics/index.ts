@@ -13,6 +13,7 @@ import { viewHandlers } from './history/handlers.ts';
 import { type OwnHistoryComponents, startOwnHistory } from './history/own-history.ts';
 import { recordElections } from './journal/elections.ts';
 import { SharedJournal } from './journal/shared-journal.ts';
+import { type OwnPathsComponents, serveOwnPaths } from './paths/own-paths.ts';
 import { controlRoutes } from './routes/control-routes.ts';
 import { mountApiRoutes } from './routes/mount.ts';
 import type { Answers } from './types.ts';
@@ -28,7 +29,8 @@ type JournalComponents = {
 };
 
 export type DiagnosticsComponents = AnswerComponents &
-  OwnHistoryComponents & { readonly mesh: Mesh };
+  OwnHistoryComponents &
+  OwnPathsComponents & { readonly mesh: Mesh };
 
 export type Diagnostics = {
   readonly apiRoutes: DiagnosticRoutes;
@@ -64,6 +66,7 @@ export function startDiagnostics(
 ): Diagnostics {
   const { client, network, clock } = components;
   const { members, stop } = startOwnHistory(components, options);
+  serveOwnPaths(components);
   const { networkPolicy } = network;
   const handlers = viewHandlers({ members, client, clock, networkPolicy });
   let loaded: Answers | undefined;

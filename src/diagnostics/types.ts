@@ -2,6 +2,7 @@
 
 import type { Query } from '../api/http/query.ts';
 import type { Explanation, ObjectRef } from '../contracts/diagnostics.ts';
+import type { PathsReport } from '../contracts/paths.ts';
 
 export type Resource = {
   readonly group: string;
@@ -40,6 +41,8 @@ export interface Answers {
   explainConnection(question: Question, access: ReadAccess): Promise<object>;
   /** The report of `skein status`. */
   status(): object;
+  /** The paths from one node, or from all. Rejects with config-invalid if there is no such node. */
+  paths(node?: string): Promise<PathsReport>;
   explainLeader(): Promise<Explanation>;
   /**
    * Yields the Overview as a line of JSON, and then the newest one whenever it differs. Ends when

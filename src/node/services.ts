@@ -79,7 +79,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const gateway = openGateway(context, local);
   serveWorkerImages({ mesh, clock, gateway, images });
   const split = watchSplit(context);
-  const { agents, pods, addresses, health } = await createAgents(context, {
+  const { agents, pods, podPaths, addresses, health } = await createAgents(context, {
     local,
     actors,
     images,
@@ -96,6 +96,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     journal,
     actors,
     status,
+    podPaths,
   });
   const leases = connectNodeLeases({ ...core, clock, log }, config.nodeLeaseDurationSeconds);
   const api = await startApi(context, local, {

@@ -39,6 +39,19 @@ await t.test('overview: it shows the leader, the lag and the last hour', async (
   await region('Nodes').getByText('Elected').waitFor();
 });
 
+await t.test('overview: it shows the paths between nodes on request', async (t) => {
+  await page.getByRole('button', { name: 'Paths between nodes' }).click();
+  const table = page.getByRole('table', { name: 'Paths' });
+  await table.waitFor();
+  t.match(await table.getByRole('row').allInnerTexts(), [
+    /From/,
+    /^b\s+c\s+relayed via a 31 ms\s+wireguard 12 ms\s+mesh: TCP .* times out/,
+  ]);
+  await region('Nodes').getByText('node c does not answer').waitFor();
+  await screenshot(page, 'paths');
+  await page.getByRole('button', { name: 'Paths between nodes' }).click();
+});
+
 await t.test('overview: two machines are advised to add a witness', async (t) => {
   member.isPair = true;
   await region('Advice').getByText('skein join --witness <token>').waitFor();

@@ -1,4 +1,4 @@
-/** The nodes with their part in consensus, and on request why the leader leads. */
+/** The nodes with their part in consensus, and on request why the leader leads and how they reach each other. */
 
 import { useState } from 'preact/hooks';
 import type { Explanation, Member } from '../../contracts/diagnostics.ts';
@@ -7,12 +7,14 @@ import { Badge } from '../ui/badge.tsx';
 import { Button } from '../ui/button.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Loaded } from '../ui/states.tsx';
+import { Paths } from './paths.tsx';
 import { Explained, REFRESH_MS } from './why-panel.tsx';
 
 type MembersProps = { readonly members: readonly Member[]; readonly leader: string | undefined };
 
 export function Members({ members, leader }: MembersProps) {
   const [asksWhy, setAsksWhy] = useState(false);
+  const [showsPaths, setShowsPaths] = useState(false);
   const path = asksWhy ? '/skein/v1/leader/why' : undefined;
   const why = useRequest<Explanation>(path, { refreshMs: REFRESH_MS });
   const hasZones = members.some(({ zone }) => zone !== undefined);
@@ -55,6 +57,18 @@ export function Members({ members, leader }: MembersProps) {
           ))}
         </tbody>
       </table>
+      {members.length > 1 && (
+        <div class="row">
+          <Button
+            variant="quiet"
+            aria-expanded={showsPaths}
+            onClick={() => setShowsPaths(!showsPaths)}
+          >
+            Paths between nodes
+          </Button>
+        </div>
+      )}
+      {showsPaths && <Paths />}
     </section>
   );
 }

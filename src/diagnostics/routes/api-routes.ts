@@ -67,6 +67,11 @@ export async function servePath(components: Components, exchange: Exchange): Pro
     access.require('list', { group: '', resource: 'nodes' });
     return sendJson(exchange, (await answers()).status());
   }
+  if (name === 'paths' && rest === '') {
+    access.require('list', { group: '', resource: 'nodes' });
+    const report = (await answers()).paths(query.text('node'));
+    return sendJson(exchange, await report.catch(asBadRequest));
+  }
   if (name === 'why' && (rest === 'object' || rest === 'connection')) {
     const answer = answerWhy(await answers(), { rest, query, access });
     return sendJson(exchange, await answer.catch(asBadRequest));

@@ -1,4 +1,4 @@
-/** The routes of `skein why` and the overview on the control socket. */
+/** The routes of `skein why`, the paths and the overview on the control socket. */
 
 import type { ControlRoutes } from '../../control/server.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -20,6 +20,8 @@ export function controlRoutes(answers: () => Promise<Answers>): ControlRoutes {
       if (explanation !== undefined) return explanation;
       throw new SkeinError('config-invalid', `there is no ${describeRef(object)}`);
     },
+    'POST /paths': async ({ node }) =>
+      (await answers()).paths(typeof node === 'string' ? node : undefined),
     'GET /why/leader': async () => (await answers()).explainLeader(),
     'GET /overview': async () => {
       const signal = AbortSignal.timeout(OVERVIEW_DEADLINE_MS);

@@ -24,7 +24,10 @@ export function startNodeJournal({ core, config, shared, stops }: NodeContext): 
 /** Starts after the client and before the listeners, which mount its routes. */
 export function startNodeDiagnostics(
   { core, config, paths, shared, stops }: NodeContext,
-  sources: Pick<DiagnosticsComponents, 'client' | 'streamsFor' | 'journal' | 'actors' | 'status'>,
+  sources: Pick<
+    DiagnosticsComponents,
+    'client' | 'streamsFor' | 'journal' | 'actors' | 'status' | 'podPaths'
+  >,
 ): Diagnostics {
   const { mesh, consensus, store, cluster } = core;
   const { clock, random, log } = shared;

@@ -10,6 +10,7 @@ import { createActorSystem } from '../../actors/system.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { serveControl } from '../../control/server.ts';
 import { startOwnHistory } from '../../diagnostics/history/own-history.ts';
+import { serveOwnPaths } from '../../diagnostics/paths/own-paths.ts';
 import { recordHostChanges } from '../../host/host-changes.ts';
 import { keepIdleMemoryLow } from '../../host/idle-memory.ts';
 import { releaseMemory } from '../../host/release-memory.ts';
@@ -82,6 +83,7 @@ async function startWorker(
   serveUsage({ mesh, store, clock, random }, config);
   serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
   serveHistory(context, actors);
+  serveOwnPaths({ mesh, podPaths: agents.podPaths });
   const routes = workerRoutes({ core, config, clock, actors, images, health });
   const control = await serveControl(paths.socket, routes, log);
   stops.add('control socket', () => control.close());

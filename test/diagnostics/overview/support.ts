@@ -29,7 +29,19 @@ export class FakeMember {
   constructor(clock: Clock = systemClock) {
     this.#clock = clock;
     this.journal = new SharedJournal({ mesh: this.#mesh, clock, random: seededRandom(1) });
-    this.#network.start('b').serve('consensus.status', async () => ({
+    const b = this.#network.start('b');
+    b.serve('node.paths', async () => ({
+      mesh: [
+        {
+          peer: 'c',
+          via: 'a',
+          reason: 'TCP 192.168.1.3:7946: the connection times out',
+          roundTripMs: 31,
+        },
+      ],
+      pods: [{ node: 'c', transport: 'wireguard', roundTripMs: 12 }],
+    }));
+    b.serve('consensus.status', async () => ({
       commit: 100,
       progress: VOTERS.map((node) => ({ node, match: node === 'c' ? 93 : 100 })),
     }));

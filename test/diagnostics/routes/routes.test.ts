@@ -105,6 +105,9 @@ await t.test('/skein/v1: the questions of skein why and status need permissions'
   t.equal(await codeOf('/skein/v1/why/object?kind=pdo&name=a'), 400);
   t.equal(await codeOf('/skein/v1/why/connection?from=shop/shop-pod&to=db:1', { as: viewer }), 403);
   t.equal(await codeOf('/skein/v1/status', { as: viewer }), 403);
+  t.equal(await codeOf('/skein/v1/paths', { as: viewer }), 403);
+  t.match((await api.ask('/skein/v1/paths?node=b')).body, { paths: [{ from: 'b', to: 'c' }] });
+  t.equal((await api.ask('/skein/v1/paths?node=x')).body.code, 400);
 });
 
 await t.test('why: without a quorum a node out of reach is not called ready', async (t) => {
