@@ -46,7 +46,40 @@ export async function checkPrograms(config: NodeConfig): Promise<Finding[]> {
     const said = await runCommand(path, [BUILDS[program].flag]).catch(messageOf);
     findings.push(...evaluateBuild(program, said));
   }
+  findings.push(...evaluateWireguard(await observeWireguard()));
   return orElse(findings, 'all programs and CNI plugins are installed, in versions that fit');
+}
+
+type WireguardParts = { readonly hasTools: boolean; readonly hasDevice: boolean };
+
+async function observeWireguard(): Promise<WireguardParts> {
+  const has = (program: string): boolean => {
+    try {
+      return Boolean(findProgram({ program, package: program }));
+    } catch {
+      return false;
+    }
+  };
+  const inKernel = () =>
+    runCommand('unshare', ['--net', 'ip', 'link', 'add', 'probe', 'type', 'wireguard']).then(
+      () => true,
+      // Any other failure, such as the lack of root, says nothing about the kernel.
+      (error: unknown) => !/Unknown device type|not supported/.test(messageOf(error)),
+    );
+  return { hasTools: has('wg'), hasDevice: has('wireguard-go') || (await inKernel()) };
+}
+
+/** Any node needs WireGuard as soon as one is behind NAT. Pure. */
+export function evaluateWireguard({ hasTools, hasDevice }: WireguardParts): Finding[] {
+  const missing = (what: string, from: string) =>
+    warning(
+      `missing: ${what}, for nodes behind NAT and --pod-network-encryption`,
+      `apt-get install ${from}`,
+    );
+  return [
+    ...(hasTools ? [] : [missing('the program "wg"', 'wireguard-tools')]),
+    ...(hasDevice ? [] : [missing('WireGuard in the kernel or as a program', 'wireguard-go')]),
+  ];
 }
 
 /** `said` is what the program prints about itself. Pure. */

@@ -7,7 +7,7 @@ import {
   evaluateDisk,
 } from '../../../src/host/doctor/machine-checks.ts';
 import { checkNames, evaluateRoutes } from '../../../src/host/doctor/network-checks.ts';
-import { evaluateBuild } from '../../../src/host/doctor/program-checks.ts';
+import { evaluateBuild, evaluateWireguard } from '../../../src/host/doctor/program-checks.ts';
 
 t.test('doctor: a missing cgroup controller is an error', async (t) => {
   const base = t.testdir({ 'cgroup.controllers': 'cpuset cpu io pids\n' });
@@ -70,4 +70,12 @@ t.test('doctor: versions and builds of HAProxy and Unbound', async (t) => {
   ] as const) {
     t.match(findings, [{ level: 'warning', detail }]);
   }
+});
+
+t.test('doctor: names the package of each part of WireGuard that is missing', async (t) => {
+  const remedies = (hasTools: boolean, hasDevice: boolean) =>
+    evaluateWireguard({ hasTools, hasDevice }).map((one) => 'remedy' in one && one.remedy);
+  t.strictSame(remedies(true, true), []);
+  t.strictSame(remedies(false, true), ['apt-get install wireguard-tools']);
+  t.strictSame(remedies(true, false), ['apt-get install wireguard-go']);
 });
