@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { lacksPodNetwork } from '../../agents/common/host-state.ts';
+import { addressesInPodNetwork, isUndialable } from '../../agents/common/undialable.ts';
 import type { Client } from '../client/types.ts';
 import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -35,7 +36,12 @@ export function followOutOfReach(
   let known: ReadonlySet<string> = new Set();
   const look = (): void => {
     const silent = placesOf(lost, readMembers(store), clusterAddresses());
-    const places = new Set([...silent, ...withoutTunnel(nodes.list(), nodeName)]);
+    // The Service `kubernetes` lists a node behind NAT by another address.
+    const behindNat = [...silent]
+      .flatMap((name) => nodes.get({ name }) ?? [])
+      .filter(isUndialable)
+      .flatMap(addressesInPodNetwork);
+    const places = new Set([...silent, ...behindNat, ...withoutTunnel(nodes.list(), nodeName)]);
     if (isDeepStrictEqual(places, known)) return;
     known = places;
     changed(places);

@@ -7,6 +7,7 @@ import { type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { isNodeReady, preferPodNetwork } from '../../common/host-state.ts';
 import type { EndpointSlice, Endpoints, Node, Service } from '../../common/kinds.ts';
 import { isWorker } from '../../common/node-role.ts';
+import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts';
 
 const NAME = 'kubernetes';
 const NAMESPACE = 'default';
@@ -22,12 +23,16 @@ export type ApiAddresses = {
 
 /**
  * Every replica serves the API: returns the ready ones, in a stable order. One without its pod network is
- * left out, since its address may be at fault.
+ * left out, since its address may be at fault. One behind NAT is reached through the pod network.
  */
 export function apiAddresses(nodes: readonly Node[], port: number, family: IpFamily): ApiAddresses {
   const serving = nodes.filter((node) => isNodeReady(node) && !isWorker(node));
   const addresses = preferPodNetwork(serving).flatMap(
-    (node) => ofFamily(internalAddresses(node), family) ?? [],
+    (node) =>
+      ofFamily(
+        isUndialable(node) ? addressesInPodNetwork(node) : internalAddresses(node),
+        family,
+      ) ?? [],
   );
   return { family, addresses: [...new Set(addresses)].sort(), port };
 }

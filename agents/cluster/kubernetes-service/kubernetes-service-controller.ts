@@ -12,6 +12,7 @@ import { lacksPodNetwork } from '../../common/host-state.ts';
 import { API_SERVER } from '../../common/identity.ts';
 import type { Node } from '../../common/kinds.ts';
 import { isWorker } from '../../common/node-role.ts';
+import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts';
 import { sameStatus } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
 import {
@@ -118,5 +119,6 @@ async function writeSlice(
 
 function endpointFields(node: Node): string {
   const ready = node.status?.conditions?.find((condition) => condition.type === 'Ready')?.status;
-  return JSON.stringify([ready, lacksPodNetwork(node), isWorker(node), node.status?.addresses]);
+  const addresses = isUndialable(node) ? addressesInPodNetwork(node) : node.status?.addresses;
+  return JSON.stringify([ready, lacksPodNetwork(node), isWorker(node), addresses]);
 }

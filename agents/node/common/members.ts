@@ -17,6 +17,20 @@ export type MemberIdentity = {
   verify(peer: string, text: string, signature: string): Promise<boolean>;
 };
 
+/** A link of the mesh, and what it shows of NAT. */
+export type MeshLink = {
+  /** Undefined for a witness. */
+  readonly node: string | undefined;
+  readonly isRelayed: boolean;
+  /** True if our address is translated on the way, be it one to one. */
+  readonly behindNat: boolean;
+  readonly peerBehindNat: boolean;
+  /** Our address as the peer sees it. Release 0.3.0 does not say. */
+  readonly seenAs?: string;
+  /** Absent if the peer has not tried. */
+  readonly canDialUs?: boolean;
+};
+
 /** `--api-address` with its port: the address of the API that moves between the nodes. */
 export type ApiAddress = { readonly address: string; readonly port: number };
 
@@ -47,6 +61,10 @@ export interface Members {
   ): () => void;
   /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. */
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
+  /** The links in use: of a worker, that with its home. */
+  links(): readonly MeshLink[];
+  /** Calls `changed` after changes of `links()`. */
+  followLinks(changed: () => void): () => void;
   /** True while this node knows a leader. */
   hasLeader(): boolean;
   /** Undefined on a worker. */

@@ -17,6 +17,10 @@ export type NetworkView = {
   readonly synced: boolean;
   readonly interfaces: readonly Interface[];
   readonly uplink: Uplink;
+  /** The names of the nodes that others cannot dial, this one included. */
+  readonly undialable: ReadonlySet<string>;
+  /** This node's address as members beyond its router see it. */
+  readonly outerAddress?: string | undefined;
 };
 
 export interface Encryption {
@@ -28,10 +32,14 @@ export interface Encryption {
   apply(view: NetworkView, plaintext: NetworkPlan): Promise<void>;
   /** The paths that differ from those of `plaintext`, as of the last `apply`. */
   paths(): readonly PodPath[];
+  /** Ends the search for paths. Devices, routes and rules stay. */
+  stop(): void;
 }
 
 /** UDP ports of `skein.wg0` and `skein.wg1`: above the ephemeral range, and not a VPN's 51820. */
 export const WIREGUARD_PORTS = [61820, 61821] as const;
+/** The local UDP port of the pings that find paths through NAT. On the network they use the above. */
+export const PING_PORT = 61822;
 /** On a Node: its signed public keys. */
 export const KEYS_ANNOTATION = 'skein.io/wireguard-keys';
 /** On any Node: a new value rotates the keys of all nodes. */

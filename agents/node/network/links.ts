@@ -177,23 +177,31 @@ async function applyFdb({ peers }: VxlanPlan, keepUnknown: boolean): Promise<voi
 }
 
 /** The line for `ip -batch` that adds a route of ours. */
-export function routeLine({ dst, gateway, dev, type }: RoutePlan): string {
+export function routeLine({ dst, gateway, dev, type, prefsrc, mtu }: RoutePlan): string {
   const onlink = gateway && dev && familyOf(dst) === 'IPv4';
   const words = [type, dst, gateway && `via ${gateway}`, dev && `dev ${dev}`, onlink && 'onlink'];
-  return `route replace ${words.filter(Boolean).join(' ')} proto ${ROUTE_PROTOCOL}`;
+  const options = [prefsrc && `src ${prefsrc}`, mtu && `mtu ${mtu}`];
+  return `route replace ${[...words, ...options].filter(Boolean).join(' ')} proto ${ROUTE_PROTOCOL}`;
 }
 
 const isInPlace = (wanted: RoutePlan, route: RoutePlan | undefined): boolean =>
   route !== undefined &&
   route.type === wanted.type &&
   route.gateway === wanted.gateway &&
+  route.prefsrc === wanted.prefsrc &&
+  route.mtu === wanted.mtu &&
   (wanted.dev ? route.dev === wanted.dev : !route.dev?.startsWith(DEVICE_PREFIX));
 
 /** The main table. Only `table all` lists both families at once. */
 async function readRoutes(filter: readonly string[]): Promise<readonly RoutePlan[]> {
-  type Route = RoutePlan & { readonly table?: string };
+  type Route = RoutePlan & {
+    readonly table?: string;
+    readonly metrics?: readonly { readonly mtu?: number }[];
+  };
   const routes = await show<Route>('ip', ['route', 'show', 'table', 'all', ...filter]);
-  return routes.filter(({ table = 'main' }) => table === 'main');
+  return routes
+    .filter(({ table = 'main' }) => table === 'main')
+    .map((route) => ({ ...route, ...route.metrics?.[0] }));
 }
 
 /** Runs a listing command, and returns its JSON. Rejects with command-failed. */

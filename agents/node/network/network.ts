@@ -17,6 +17,7 @@ import { startRulesCondition } from '../common/rules-condition.ts';
 import { startAttachmentRepair } from './attachment-repair.ts';
 import { hasOwnCni } from './cni.ts';
 import { createCniRunner } from './cni-runner.ts';
+import { followDialability } from './dialability.ts';
 import { monitorLinks } from './link-monitor.ts';
 import { hostLinks } from './links.ts';
 import { createPodNetwork, type PodNetworkAgent, type PodNetworkDeps } from './pod-network.ts';
@@ -27,13 +28,13 @@ import { builtInReservations } from './reservations.ts';
 import { NodeRoutes, type RoutesOptions } from './routes.ts';
 import { followSite, type SiteDeps } from './site.ts';
 import { enableForwarding } from './sysctls.ts';
-import { type EncryptionOptions, openEncryption } from './wireguard/open.ts';
+import { type EncryptionOptions, loadEncryption, openEncryption } from './wireguard/open.ts';
 
 export type NetworkDeps = NodeAgentDeps &
   SiteDeps & {
     readonly members: Pick<
       Members,
-      'get' | 'isMetered' | 'follow' | 'serve' | 'request' | 'identity'
+      'get' | 'isMetered' | 'follow' | 'serve' | 'request' | 'identity' | 'links' | 'followLinks'
     >;
     readonly ruleHealth: RuleHealth;
     /** Called when the host may have lost a link, an address or a route. */
@@ -72,7 +73,8 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
   const agent = nodeAgent(deps, AGENT, async (context) => {
     const running = { ...deps, ...context };
     await enableForwarding(options.clusterCidrs.map(familyOf));
-    const routes = new NodeRoutes(context, options, await openEncryption(running, options));
+    const routes = await startRoutes(running, options);
+    followDialability(running);
     context.defer(deps.members.follow(() => routes.requeue()));
     const repairLinks = await startAttachmentRepair(
       {
@@ -103,6 +105,16 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     problem: () => agent.failure ?? agent.current?.prober.problem,
     podPaths: async () => (await agent.current?.routes.paths()) ?? [],
   };
+}
+
+async function startRoutes(running: Running, options: NetworkOptions): Promise<NodeRoutes> {
+  const deps = { ...running, pathsChanged: () => routes.requeue() };
+  const encryption = await openEncryption(deps, options);
+  const routes: NodeRoutes = new NodeRoutes(
+    { ...running, encryption, loadEncryption: () => loadEncryption(deps, options) },
+    options,
+  );
+  return routes;
 }
 
 /** Starts probing, and answering other nodes. */

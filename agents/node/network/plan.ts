@@ -51,6 +51,10 @@ export type RoutePlan = {
   readonly gateway?: string;
   readonly dev?: string;
   readonly type?: 'unreachable';
+  /** The source of the host's own packets. Default: the kernel's choice. */
+  readonly prefsrc?: string;
+  /** Default: that of the device. */
+  readonly mtu?: number;
 };
 
 export type NetworkPlan = { readonly vxlan?: VxlanPlan; readonly routes: readonly RoutePlan[] };

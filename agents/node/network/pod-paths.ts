@@ -7,7 +7,7 @@ import { type NetworkPlan, remoteNodes, underlayOf, VXLAN_DEVICE } from './plan.
 
 /** The paths of the plan `plaintext`, except where `overWireguard` has one. */
 export function describePaths(
-  { self, nodes }: NetworkView,
+  { self, nodes, undialable }: NetworkView,
   plaintext: NetworkPlan,
   overWireguard: readonly PodPath[],
 ): PodPath[] {
@@ -17,6 +17,11 @@ export function describePaths(
   return remoteNodes(self, nodes).map(({ name: node, addresses, podCidrs: [cidr = ''] }) => {
     const [tunnel, route] = [tunnels.get(node), routes.get(cidr)];
     if (tunnel) return tunnel;
+    const hidden = [self.name, node].find((name) => undialable.has(name));
+    if (hidden !== undefined) {
+      const reason = `${hidden} cannot be dialled, and no WireGuard keys were exchanged; see the events of both Nodes`;
+      return { node, transport: 'none', reason };
+    }
     const isRouted = route?.dev !== VXLAN_DEVICE;
     const endpoint = isRouted ? route?.gateway : ofFamily(addresses, family);
     if (endpoint) return { node, transport: isRouted ? 'routed' : 'vxlan', endpoint };

@@ -9,8 +9,10 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { Pacer } from '../../../src/lib/pacer.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { isWorker } from '../../common/node-role.ts';
 import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
-import { restAfterNodesMs } from '../common/members.ts';
+import { isUndialable } from '../../common/undialable.ts';
+import { type Members, restAfterNodesMs } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
@@ -64,25 +66,35 @@ export type RoutesOptions = {
   readonly stateDir: string;
 };
 
+export type RoutesDeps = NodeAgentContext & {
+  readonly members: Pick<Members, 'links' | 'followLinks'>;
+  /** Undefined if this node has not needed WireGuard so far. */
+  readonly encryption: Encryption | undefined;
+  readonly loadEncryption: () => Promise<Encryption>;
+};
+
 /** Reconciles until the agent ends. */
 export class NodeRoutes {
+  readonly #agent: RoutesDeps;
   readonly #nodeName: string;
   readonly #options: RoutesOptions;
   readonly #families: readonly IpFamily[];
   readonly #nodes: Informer<Node>;
   readonly #podRanges: () => readonly string[];
-  readonly #encryption: Encryption | undefined;
   readonly #queue: SyncQueue;
+  #encryption: Encryption | undefined;
+  /** The last one that the mesh has told. */
+  #outerAddress: string | undefined;
   /** The MTU for new pods; undefined until they may send. */
   #mtu: number | undefined;
 
-  constructor(agent: NodeAgentContext, options: RoutesOptions, encryption?: Encryption) {
+  constructor(agent: RoutesDeps, options: RoutesOptions) {
+    this.#agent = agent;
     this.#nodeName = agent.nodeName;
     this.#options = options;
     this.#families = options.clusterCidrs.map(familyOf);
     this.#nodes = agent.client.informer('Node');
     this.#podRanges = () => currentPodCidrs(agent.client, options.clusterCidrs);
-    this.#encryption = encryption;
     this.#queue = syncQueue(agent, {
       name: 'pod-routes',
       backoff: RETRY,
@@ -99,7 +111,7 @@ export class NodeRoutes {
     });
     agent.defer(() => ofOthers.cancel());
     agent.defer(unsubscribe);
-    if (encryption) agent.defer(followPodRanges(agent.client, () => this.requeue()));
+    if (agent.encryption) this.#adopt(agent.encryption);
     agent.background(this.#nodes.whenSynced(agent.signal).then(() => this.requeue()));
   }
 
@@ -141,6 +153,9 @@ export class NodeRoutes {
     const self = this.#self();
     if (self.podCidrs.length === 0) return;
     const view = await this.#observe(self);
+    if (!this.#encryption && view.undialable.size > 0) {
+      this.#adopt(await this.#agent.loadEncryption());
+    }
     await this.#prepareForPods(view);
     const { interfaces, synced } = view;
     const plan = this.#plan(view);
@@ -151,6 +166,21 @@ export class NodeRoutes {
     } finally {
       await applyServiceRoutes(this.#options.serviceCidrs);
     }
+  }
+
+  #adopt(encryption: Encryption): void {
+    const { client, members, defer } = this.#agent;
+    this.#encryption = encryption;
+    const readOuterAddress = (): void => {
+      const outer = members.links().flatMap(({ behindNat, seenAs }) => (behindNat && seenAs) || []);
+      if (outer.length === 0 || outer.includes(this.#outerAddress ?? '')) return;
+      this.#outerAddress = outer[0];
+      this.requeue();
+    };
+    readOuterAddress();
+    defer(members.followLinks(readOuterAddress));
+    defer(followPodRanges(client, () => this.requeue()));
+    defer(() => encryption.stop());
   }
 
   #plan({ self, nodes, interfaces, uplink: { local, mtu } }: NetworkView): NetworkPlan {
@@ -175,15 +205,26 @@ export class NodeRoutes {
   async #observe(self: NodeNetwork): Promise<NetworkView> {
     const interfaces = await readInterfaces();
     const uplink = await findUplink(interfaces, self.addresses[0] ?? '');
-    const nodes = this.#nodes.list().map((node) => nodeNetwork(node, this.#families));
-    const podRanges = this.#podRanges();
-    return { self, nodes, podRanges, synced: this.#nodes.synced, interfaces, uplink };
+    const all = this.#nodes.list();
+    const nodes = all.map((node) => nodeNetwork(node, this.#families));
+    const undialable = new Set(all.filter(isUndialable).map(({ metadata }) => metadata.name));
+    const [podRanges, synced, outerAddress] = [
+      this.#podRanges(),
+      this.#nodes.synced,
+      this.#outerAddress,
+    ];
+    return { self, nodes, podRanges, synced, interfaces, uplink, undialable, outerAddress };
   }
 
   /** The fields that a reconcile reads: Nodes report their status often. */
   #inputOf(node: Node): string {
     const { annotations = {} } = node.metadata;
     const keys = [annotations[KEYS_ANNOTATION], annotations[ROTATE_ANNOTATION]];
-    return JSON.stringify([nodeNetwork(node, this.#families), keys]);
+    return JSON.stringify([
+      nodeNetwork(node, this.#families),
+      keys,
+      isUndialable(node),
+      isWorker(node),
+    ]);
   }
 }

@@ -70,7 +70,10 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/node/dns/': SERVICES,
   'agents/node/ingress/': labs('ingress'),
   'agents/node/manifests/': labs('site'),
-  'agents/node/network/': [...SERVICES, ...labs('encryption', 'docker-rules', 'mesh', 'soak')],
+  'agents/node/network/': [
+    ...SERVICES,
+    ...labs('encryption', 'nat', 'docker-rules', 'mesh', 'soak'),
+  ],
   'agents/node/pods/': [...PODS, ...VOLUMES, ...labs('kubectl', 'failover', 'upgrade')],
   'agents/node/pods/images/': [...PODS, ...labs('image-stores', 'mesh')],
   'agents/node/pods/volumes/': [...VOLUMES, ...labs('soak')],

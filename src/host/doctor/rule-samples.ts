@@ -86,7 +86,7 @@ export function ruleSamples(options: SampleOptions): RuleSample[] {
       ...sampleOf(DNS_TABLE, [redirectRules(resolverAddresses(clusterCidrs), [])]),
     },
     {
-      feature: '--pod-network-encryption',
+      feature: '--pod-network-encryption and nodes behind NAT',
       isNeeded: options.podNetworkEncryption !== 'off',
       ...sampleOf(wireguard.GUARD_TABLE, [encryptionFragment(clusterCidrs)]),
     },
@@ -182,6 +182,7 @@ function encryptionFragment(clusterCidrs: readonly string[]): Fragment {
     synced: true,
     interfaces: [],
     uplink: { local: '', mtu: 1500 },
+    undialable: new Set([self.name]),
   };
   return wireguard.guardRules(view, 'required');
 }

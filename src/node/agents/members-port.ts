@@ -12,6 +12,7 @@ import {
   followMembers,
   memberOfNode,
   memberOfPeer,
+  readAllNodes,
   readMembers,
 } from '../../membership/members.ts';
 import { followOutOfReach } from '../../membership/out-of-reach.ts';
@@ -94,6 +95,15 @@ export function membersPort(
         config.nodeName,
         changed,
       ),
+    links() {
+      const nodes = new Map(readAllNodes(store).map(({ peer, node }) => [peer, node]));
+      return mesh.paths().map((path) => ({
+        ...path,
+        node: nodes.get(path.peer),
+        isRelayed: path.via !== undefined,
+      }));
+    },
+    followLinks: (changed) => mesh.onPath(() => changed()),
     followApiAddress: (changed) =>
       followApiNames(store, () => changed(readApiNames(store).endpoint)),
     hasLeader,

@@ -114,10 +114,10 @@ function reachesTunnel(deps: CheckDeps, { name, tunnel }: Peer, limits: Limits):
 /** Virtual machines behind NAT all have the same address, at which each would reach itself. */
 async function reachesAddress(
   deps: CheckDeps,
-  { name, address }: Peer,
+  { name, address, isUndialable }: Peer,
   limits: Limits,
 ): Promise<boolean> {
-  if (deps.network.isLocal(address)) return false;
+  if (isUndialable || deps.network.isLocal(address)) return false;
   const port = deps.apiPortOf(name) ?? RESOLVER_PORT;
   return untilAnswered(deps.clock, () => deps.network.answers(address, port), limits);
 }

@@ -4,6 +4,7 @@ import { cidrAddress, type IpFamily } from '../../../../src/lib/ip.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../common/host-state.ts';
 import { byName } from '../../../common/owners.ts';
+import { isUndialable } from '../../../common/undialable.ts';
 import { nodeNetwork } from '../plan.ts';
 
 /** One end of a tunnel. */
@@ -15,6 +16,8 @@ export type Peer = {
   readonly tunnel: string;
   /** Neither cordoned nor tainted, except for its pod network. */
   readonly takesPods: boolean;
+  /** Its address is not expected to answer. Default false. */
+  readonly isUndialable?: boolean;
 };
 
 /** The peers of one round, whatever the cluster's size. */
@@ -30,7 +33,14 @@ export function peerOf(node: Node, families: readonly IpFamily[]): Peer | undefi
   const repels = taints.some(
     ({ key, effect }) => key !== OWN_TAINT && effect !== 'PreferNoSchedule',
   );
-  return { name, address, tunnel: cidrAddress(podCidr), takesPods: !unschedulable && !repels };
+  const takesPods = !unschedulable && !repels;
+  return {
+    name,
+    address,
+    tunnel: cidrAddress(podCidr),
+    takesPods,
+    isUndialable: isUndialable(node),
+  };
 }
 
 /** The other nodes that should answer, by name, beginning after `self`. */

@@ -47,6 +47,7 @@ export const OWN_REASONS = [
 /** One more than for an isolated node, so that this has reported itself before its peers do. */
 const BROKEN_PAIR_ROUNDS = 3;
 const NAMES_SHOWN_MAX = 3;
+const NAT_REMEDY = `install wireguard-tools on all nodes, let UDP ${WIREGUARD_PORTS.join(', ')} out of each site and into one node that can be dialled, and see "skein status --paths"`;
 
 export class Verdicts {
   readonly #settings: TunnelSettings;
@@ -90,7 +91,7 @@ export class Verdicts {
         if (kind !== 'silent' && !pairs.some((one) => one.peer === peer))
           this.#broken.delete(peer.name);
       }
-      this.#evaluatePairs(pairs);
+      this.#evaluatePairs(self, pairs);
     } else if (!failures.every(hasWrongAddress)) {
       const found = isolation(self, failures, this.#settings);
       // The first wording stays: the suggested address may differ from peer to peer.
@@ -98,21 +99,24 @@ export class Verdicts {
       this.#suspicion = isConfirmed ? previous : found;
       if (isConfirmed) this.#verdict = previous;
     } else if (failures.length > 0) {
-      this.#evaluatePairs(failures);
+      this.#evaluatePairs(self, failures);
     }
   }
 
-  #evaluatePairs(failures: readonly Failure[]): void {
+  #evaluatePairs(self: Peer, failures: readonly Failure[]): void {
     for (const { peer } of failures) {
       this.#broken.set(peer.name, { peer, rounds: (this.#broken.get(peer.name)?.rounds ?? 0) + 1 });
     }
-    const lasting = [...this.#broken.values()]
+    const peers = [...this.#broken.values()]
       .filter(({ rounds }) => rounds >= BROKEN_PAIR_ROUNDS)
-      .map(({ peer }) => `${peer.name} (${peer.address})`)
-      .sort();
+      .map(({ peer }) => peer);
+    const lasting = peers.map(({ name, address }) => `${name} (${address})`).sort();
     const more = lasting.length > NAMES_SHOWN_MAX ? ' and others' : '';
     const names = `${lasting.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
-    const message = `pods of this node do not reach those of ${names}; check the --advertise-address there, and ${tunnelRemedy(this.#settings)}`;
+    const remedy = [self, ...peers].some(({ isUndialable }) => isUndialable)
+      ? NAT_REMEDY
+      : `check the --advertise-address there, and ${tunnelRemedy(this.#settings)}`;
+    const message = `pods of this node do not reach those of ${names}; ${remedy}`;
     this.#verdict =
       lasting.length === 0 ? WORKS : { status: 'False', reason: 'SomeNodesUnreachable', message };
   }
@@ -149,6 +153,10 @@ function isolation(
     .some((one) => reachesOthers(one) || (isAddressWrong && sendsFromAnother(one)));
   const status = hasWitness ? 'True' : 'Unknown';
   const cause = "pods of this node reach no other node's pods";
+  if (self.isUndialable || failures.every(({ peer }) => peer.isUndialable)) {
+    const message = `${cause}, because WireGuard finds no path through NAT; ${NAT_REMEDY}`;
+    return { status, reason: 'TunnelBlocked', message };
+  }
   if (!isAddressWrong) {
     const message = `${cause}, because the tunnel from ${self.address} carries nothing; ${tunnelRemedy(settings)}`;
     return { status, reason: 'TunnelBlocked', message };

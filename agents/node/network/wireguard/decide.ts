@@ -12,11 +12,35 @@ export type Peer = {
   readonly address: string;
   readonly podCidrs: readonly string[];
   readonly record: KeyRecord;
+  readonly isUndialable: boolean;
+  readonly isWorker: boolean;
 };
+
+/** The path to a peer's device, where one end is behind NAT. */
+export type Way = {
+  readonly endpoint: string | undefined;
+  /** True once an endpoint has answered, and while it was the last ping that it answered. */
+  readonly isFound: boolean;
+  readonly isConfirmed: boolean;
+  /** True a few seconds after it was found. */
+  readonly isSettled: boolean;
+  /** Default: that of the device. */
+  readonly mtu?: number;
+};
+
+/** What `nat/` knows. */
+export interface Detours {
+  /** Undefined if the two nodes can dial each other. */
+  wayTo(peer: Peer, generation: number): Way | undefined;
+  /** The blocks of other nodes' addresses whose packets pass through this peer. */
+  relayedBy(peer: Peer): readonly string[];
+}
 
 export type PeerPlan = {
   readonly publicKey: string;
-  readonly endpoint: string;
+  readonly endpoint: string | undefined;
+  /** An endpoint that the device has learned stays. Default false. */
+  readonly roams?: boolean;
   readonly allowedIps: readonly string[];
   /** Turning it on starts the handshake, also after a reboot that the peer has not noticed. */
   readonly keepalive: boolean;
@@ -45,6 +69,14 @@ export type RotationPolicy = {
 };
 
 export const WIREGUARD_PREFIX = 'skein.wg';
+
+/** Outer IP and UDP headers, and WireGuard's header and authentication tag. */
+export const OVERHEAD_BYTES = { IPv4: 60, IPv6: 80 } as const;
+
+const NO_DETOURS: Detours = { wayTo: () => undefined, relayedBy: () => [] };
+
+/** The port of the device that holds the key of a generation. */
+export const portOf = (generation: number): number => WIREGUARD_PORTS[generation % 2 === 0 ? 0 : 1];
 
 /** The device that holds the key of a generation. */
 export const deviceOf = (generation: number): string => `${WIREGUARD_PREFIX}${generation % 2}`;
@@ -88,39 +120,65 @@ export function decideKeys(
   return previous && laggingPeers(current, peers).length > 0 ? [current, previous] : [current];
 }
 
-/** Routes to each peer over the newest key that it accepts. */
-export function planTunnels(keys: readonly OwnKey[], peers: readonly Peer[]): TunnelPlan {
-  const devices = keys.map((key) => planDevice(key, peers));
-  const used = peers.flatMap(({ record, podCidrs }) => {
-    const key = keys.find((one) => accepts(record, one));
-    return key ? podCidrs.map((dst) => ({ dst, generation: key.generation })) : [];
+/** Routes to each peer over the newest key that it accepts; behind NAT, once that has a path. */
+export function planTunnels(
+  keys: readonly OwnKey[],
+  peers: readonly Peer[],
+  detours: Detours = NO_DETOURS,
+): TunnelPlan {
+  const used = peers.flatMap((peer) => {
+    const ways = keys
+      .filter((key) => accepts(peer.record, key))
+      .map(({ generation }) => ({ generation, way: detours.wayTo(peer, generation) }));
+    const best = ways.find(({ way }) => way?.isFound ?? true) ?? ways[0];
+    return best ? peer.podCidrs.map((dst) => ({ dst, ...best })) : [];
   });
-  const published = keys.map(({ generation, publicKey }, index) => ({
-    generation,
-    publicKey,
-    accepts: (devices[index]?.peers ?? [])
-      .filter((peer) => peer.keepalive || peer.publicKey < publicKey)
-      .map((peer) => fingerprintOf(peer.publicKey)),
+  const published = keys.map((key) => ({
+    generation: key.generation,
+    publicKey: key.publicKey,
+    accepts: peers.flatMap(({ record }) =>
+      keysOf(record, key)
+        .filter((publicKey) => accepts(record, key) || publicKey < key.publicKey)
+        .map(fingerprintOf),
+    ),
   }));
   const sending = Math.min(keys[0]?.generation ?? 0, ...used.map(({ generation }) => generation));
-  const routes = used.map(({ dst, generation }) => ({ dst, dev: deviceOf(generation) }));
+  const routes = used.map(({ dst, generation, way }) => ({
+    ...{ dst, dev: deviceOf(generation) },
+    ...(way?.mtu !== undefined && { mtu: way.mtu }),
+  }));
+  const devices = keys.map((key) => planDevice(key, peers, detours));
   return { devices, routes, record: { keys: published, sending } };
 }
 
-function planDevice(key: OwnKey, all: readonly Peer[]): DevicePlan {
-  const port = WIREGUARD_PORTS[key.generation % 2 === 0 ? 0 : 1];
-  const peers = all.flatMap(({ record, address, podCidrs }) =>
-    record.keys
-      .filter(({ generation }) => generation === key.generation)
-      .map(({ publicKey }) => ({
+function planDevice(key: OwnKey, all: readonly Peer[], detours: Detours): DevicePlan {
+  const port = portOf(key.generation);
+  const peers = all.flatMap((peer) =>
+    keysOf(peer.record, key).map((publicKey): PeerPlan => {
+      const way = detours.wayTo(peer, key.generation);
+      const allowedIps = [...peer.podCidrs, ...detours.relayedBy(peer)];
+      const keepalive = accepts(peer.record, key);
+      if (way === undefined) {
+        return { publicKey, endpoint: joinHostPort(peer.address, port), allowedIps, keepalive };
+      }
+      // Both ends find a path at the same moment, and their handshakes must not cross.
+      const isTurn = way.isSettled || (way.isFound && key.publicKey < publicKey);
+      const { endpoint, isConfirmed } = way;
+      return {
         publicKey,
-        endpoint: joinHostPort(address, port),
-        allowedIps: podCidrs,
-        keepalive: accepts(record, key),
-      })),
+        endpoint,
+        roams: !isConfirmed,
+        allowedIps,
+        keepalive: keepalive && isTurn,
+      };
+    }),
   );
   return { name: deviceOf(key.generation), port, key, peers };
 }
+
+/** The public key that a record has for the device of `own`, if any. */
+const keysOf = ({ keys }: KeyRecord, own: OwnKey): readonly string[] =>
+  keys.filter(({ generation }) => generation === own.generation).map(({ publicKey }) => publicKey);
 
 /** True if the record's node is ready to receive from `key`. */
 export function accepts(record: KeyRecord, key: OwnKey): boolean {

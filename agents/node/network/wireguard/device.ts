@@ -6,8 +6,10 @@
 import { sleep } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
+import { hostCidr } from '../../../../src/lib/ip.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { Daemon, findProgram } from '../../common/daemon.ts';
+import { addressesOn, addressLine } from '../host-side.ts';
 import { deviceLines, hostLinks, type Interface, readInterfaces, routeLine } from '../links.ts';
 import type { RoutePlan } from '../plan.ts';
 import type { DevicePlan, PeerPlan } from './decide.ts';
@@ -16,6 +18,8 @@ import { writeSecretFile } from './keys.ts';
 export type LinkPlan = {
   readonly mtu: number;
   readonly addresses: readonly string[];
+  /** One more address, which only routes that name it use as a source. Default: none. */
+  readonly transitAddress?: string | undefined;
   /** Only stored for a restart of wireguard-go; the caller adds them. */
   readonly routes: readonly RoutePlan[];
 };
@@ -67,12 +71,12 @@ export class WireguardDevice {
     const wanted = new Set(plan.peers.map(({ publicKey }) => publicKey));
     this.#stalePeers = state.peers.map((peer) => peer.publicKey).filter((key) => !wanted.has(key));
     const { directory } = this.#daemon;
-    const restore = [...deviceLines(name, link, undefined), ...link.routes.map(routeLine)];
+    const restore = [...linkLines(name, link, undefined), ...link.routes.map(routeLine)];
     await writeSecretFile(this.#keyFile, plan.key.privateKey);
     await writeSecretFile(`${directory}/wg-set`, this.#changes(plan, UNCONFIGURED).join(' '));
     await writeSecretFile(`${directory}/ip-batch`, `${restore.join('\n')}\n`);
     // Up first: wireguard-go reports a port that is taken only while the device is up.
-    await hostLinks.change(deviceLines(name, link, present));
+    await hostLinks.change(linkLines(name, link, present));
     await this.#set(this.#changes(plan, state));
   }
 
@@ -121,7 +125,7 @@ export class WireguardDevice {
       .map((line) => line.split('\t'));
     const peers = rows.map(([key = '', , endpoint = '', allowedIps = '', ...rest]) => ({
       publicKey: key,
-      endpoint,
+      endpoint: endpoint === '(none)' ? undefined : endpoint,
       allowedIps: allowedIps.split(','),
       keepalive: rest.at(-1) !== 'off',
     }));
@@ -130,13 +134,20 @@ export class WireguardDevice {
 
   /** The arguments of `wg set` that add the plan to `state`. */
   #changes({ key, port, peers }: DevicePlan, state: DeviceState): readonly string[] {
-    const present = new Map(state.peers.map((peer) => [peer.publicKey, settingsOf(peer)]));
+    const present = new Map(state.peers.map((peer) => [peer.publicKey, peer]));
     return [
       ...(state.publicKey === key.publicKey ? [] : ['private-key', this.#keyFile]),
       ...(state.port === port ? [] : ['listen-port', String(port)]),
       ...peers.flatMap((peer) => {
-        const changed = Object.entries(settingsOf(peer)).filter(
-          ([name, value]) => present.get(peer.publicKey)?.[name] !== value,
+        const has = present.get(peer.publicKey);
+        // A new process knows no path yet, and must not stop what keeps the old one open.
+        const wanted =
+          peer.roams && has?.endpoint
+            ? { ...peer, endpoint: has.endpoint, keepalive: peer.keepalive || has.keepalive }
+            : peer;
+        const before = has && settingsOf(has);
+        const changed = Object.entries(settingsOf(wanted)).filter(
+          ([name, value]) => before?.[name] !== value,
         );
         return changed.length === 0 ? [] : ['peer', peer.publicKey, ...changed.flat()];
       }),
@@ -148,8 +159,16 @@ export class WireguardDevice {
   }
 }
 
+function linkLines(name: string, link: LinkPlan, present: Interface | undefined): string[] {
+  const transit = link.transitAddress && hostCidr(link.transitAddress);
+  const isMissing = transit && !(present && addressesOn(present).includes(transit));
+  // IPv6 picks no deprecated address as a source, and IPv4 picks the first.
+  const lines = isMissing ? [`${addressLine(transit, name)} preferred_lft 0`] : [];
+  return [...deviceLines(name, link, present), ...lines];
+}
+
 const settingsOf = (peer: PeerPlan): Readonly<Record<string, string>> => ({
-  endpoint: peer.endpoint,
+  ...(peer.endpoint !== undefined && { endpoint: peer.endpoint }),
   'allowed-ips': peer.allowedIps.toSorted().join(','),
   'persistent-keepalive': peer.keepalive ? KEEPALIVE_SECONDS : 'off',
 });

@@ -1,16 +1,26 @@
 /** The nftables rules of an encrypted pod network. Pure. */
 
 import { cidrAddress, cidrContains, familyOf, ofFamily } from '../../../../src/lib/ip.ts';
-import type { Fragment, NftTable } from '../../common/nftables/table.ts';
-import type { EncryptionMode, NetworkView } from '../encryption.ts';
+import { anyOf, type Fragment, type NftChain, type NftTable } from '../../common/nftables/table.ts';
+import { type EncryptionMode, type NetworkView, WIREGUARD_PORTS } from '../encryption.ts';
 import { DEVICE_PREFIX, uplinkOf } from '../links.ts';
 import { WIREGUARD_PREFIX } from './decide.ts';
+import { PING_CHAINS } from './nat/ping-socket.ts';
 
 export const GUARD_TABLE: NftTable = { family: 'inet', name: 'skein-wireguard' };
 
 /** The service proxy sets it on packets that need source NAT, as kube-proxy does. */
 const MASQUERADE_MARK = '0x4000';
 const ENCRYPTED = `"${WIREGUARD_PREFIX}*"`;
+
+const PORTS = anyOf(WIREGUARD_PORTS.map(String));
+
+/** A relayed path has a smaller MTU than the pods, and clients outside may not hear ICMP. */
+const SEGMENT_SIZE: NftChain = {
+  name: 'segment-size',
+  hook: 'type filter hook forward priority mangle',
+  rules: [`oifname ${ENCRYPTED} tcp flags syn tcp option maxseg size set rt mtu`],
+};
 
 const headerOf = (cidr: string): string => (familyOf(cidr) === 'IPv4' ? 'ip' : 'ip6');
 
@@ -30,9 +40,9 @@ export function whyCutOff(
   return undefined;
 }
 
-/** Source NAT into the tunnels and, in mode `required`, the rules that drop plaintext. */
+/** Source NAT into the tunnels, the rules for NAT, and in mode `required` those that drop plaintext. */
 export function guardRules(
-  { self, interfaces, uplink, podRanges }: NetworkView,
+  { self, interfaces, uplink, podRanges, undialable }: NetworkView,
   mode: EncryptionMode,
 ): Fragment {
   const isRemotePod = (cidr: string, side: 'saddr' | 'daddr'): string => {
@@ -61,12 +71,22 @@ export function guardRules(
       (cidr) => `${isRemotePod(cidr, 'daddr')} oifname != ${ENCRYPTED} counter drop`,
     ),
   };
+  const hasNat = undialable.size > 0;
+  // What this node relays keeps its source: the receiver's device answers to it.
+  const relayed = (hasNat ? podRanges : []).map(
+    (cidr) =>
+      `${isRemotePod(cidr, 'saddr')} ${isRemotePod(cidr, 'daddr')} udp sport ${PORTS} udp dport ${PORTS} accept`,
+  );
   const nat = {
     name: 'tunnel-source',
     hook: 'type nat hook postrouting priority srcnat - 1',
-    rules: self.podCidrs.flatMap(sourceNatRules),
+    rules: [...relayed, ...self.podCidrs.flatMap(sourceNatRules)],
   };
-  const chains = mode === 'required' ? [nat, incoming, outgoing] : [nat];
+  const chains = [
+    nat,
+    ...(hasNat ? [...PING_CHAINS, SEGMENT_SIZE] : []),
+    ...(mode === 'required' ? [incoming, outgoing] : []),
+  ];
   return { sets: [], elements: [], chains };
 }
 

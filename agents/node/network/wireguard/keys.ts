@@ -1,6 +1,13 @@
 /** A node's WireGuard keys, and the file that holds them. */
 
-import { createPrivateKey, createPublicKey, hkdfSync, randomBytes } from 'node:crypto';
+import {
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  hkdfSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
@@ -29,11 +36,26 @@ export function isKey(value: unknown): value is string {
 export function deriveKeyPair(identity: Uint8Array): KeyPair {
   const salt = randomBytes(KEY_BYTES);
   const secret = Buffer.from(hkdfSync('sha256', identity, salt, 'skein wireguard', KEY_BYTES));
-  const der = Buffer.concat([PKCS8_PREFIX, secret]);
-  const key = createPublicKey(createPrivateKey({ key: der, format: 'der', type: 'pkcs8' }));
+  const key = createPublicKey(privateKeyOf(secret));
   const publicKey = key.export({ format: 'der', type: 'spki' }).subarray(-KEY_BYTES);
   return { privateKey: secret.toString('base64'), publicKey: publicKey.toString('base64') };
 }
+
+/** The X25519 secret that only the owners of the two keys know; undefined for a key of low order. */
+export function sharedSecretOf(own: KeyPair, publicKey: string): Buffer | undefined {
+  const x = Buffer.from(publicKey, 'base64').toString('base64url');
+  try {
+    return diffieHellman({
+      privateKey: privateKeyOf(Buffer.from(own.privateKey, 'base64')),
+      publicKey: createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x }, format: 'jwk' }),
+    });
+  } catch {
+    return undefined;
+  }
+}
+
+const privateKeyOf = (secret: Buffer): KeyObject =>
+  createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, secret]), format: 'der', type: 'pkcs8' });
 
 /** The stored keys, newest first; none if the file is missing or corrupt. */
 export async function readKeys(path: string): Promise<readonly OwnKey[]> {

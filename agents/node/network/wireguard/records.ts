@@ -7,7 +7,15 @@ import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { KEYS_ANNOTATION } from '../encryption.ts';
 import { isKey } from './keys.ts';
 
-export type KeyRecord = {
+/** Of a node that cannot be dialled. */
+export type NatRecord = {
+  /** Nodes that can be dialled, and that it reaches directly. */
+  readonly relays?: readonly string[];
+  /** While there are none: its address as the mesh's peers see it. */
+  readonly outerAddress?: string;
+};
+
+export type KeyRecord = NatRecord & {
   /** Newest first; two during a rotation. */
   readonly keys: readonly {
     readonly generation: number;
@@ -17,6 +25,8 @@ export type KeyRecord = {
   }[];
   /** The oldest generation that the node's routes use. */
   readonly sending: number;
+  /** The node has encryption off: it has tunnels only where one end cannot be dialled. */
+  readonly natOnly?: true;
 };
 
 /** The identities of the cluster's members. */
@@ -81,7 +91,9 @@ export class KeyRecords {
 const signedText = (nodeName: string, record: KeyRecord): string =>
   `${KEYS_ANNOTATION}\n${nodeName}\n${JSON.stringify(record)}`;
 
-const isWellFormed = ({ keys, sending }: KeyRecord): boolean =>
+const isWellFormed = ({ keys, sending, relays = [], outerAddress = '' }: KeyRecord): boolean =>
+  Array.isArray(relays) &&
+  typeof outerAddress === 'string' &&
   Number.isSafeInteger(sending) &&
   keys.every(
     ({ generation, publicKey, accepts }) =>

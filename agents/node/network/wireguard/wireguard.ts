@@ -3,11 +3,11 @@
 import { rm } from 'node:fs/promises';
 import type { Client } from '../../../../src/client/types.ts';
 import type { PodPath } from '../../../../src/contracts/pod-paths.ts';
-import { abortableWait } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
-import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
-import { formatRange, ofFamily, parseRange } from '../../../../src/lib/ip.ts';
+import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { formatRange, joinHostPort, ofFamily, parseRange } from '../../../../src/lib/ip.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
+import { isWorker } from '../../../common/node-role.ts';
 import type { Nftables } from '../../common/nftables/port.ts';
 import type { RuleHealth } from '../../common/nftables/rule-health.ts';
 import { deleteTableScript } from '../../common/nftables/script.ts';
@@ -15,7 +15,6 @@ import { TableSyncer } from '../../common/nftables/table-syncer.ts';
 import {
   type Encryption,
   type EncryptionMode,
-  KEYS_ANNOTATION,
   keyFileOf,
   type NetworkView,
   ROTATE_ANNOTATION,
@@ -35,23 +34,26 @@ import {
   deviceOf,
   isDue,
   laggingPeers,
+  OVERHEAD_BYTES,
   type Peer,
   planTunnels,
+  portOf,
   type TunnelPlan,
 } from './decide.ts';
 import { WireguardDevice } from './device.ts';
 import { GUARD_TABLE, guardRules, whyCutOff } from './guard.ts';
 import { deriveKeyPair, type OwnKey, readKeys, writeSecretFile } from './keys.ts';
+import { NatTraversal, type Situation, type TraversalDeps } from './nat/traversal.ts';
+import { RecordPublisher } from './publisher.ts';
 import { type Identities, KeyRecords } from './records.ts';
 
-export type WireguardDeps = {
+export type WireguardDeps = TraversalDeps & {
   /** May patch this node's Node. */
   readonly client: Pick<Client, 'informer' | 'patch'>;
   readonly identities: Identities;
   readonly nftables: Nftables;
   /** Learns whether the kernel takes the rules. Default: a refusal is only logged. */
   readonly ruleHealth?: RuleHealth;
-  readonly clock: Clock;
   readonly log: Logger;
   /** Ends the wait for a write, which may lack a quorum. */
   readonly signal: AbortSignal;
@@ -61,14 +63,12 @@ export type WireguardDeps = {
 
 export type WireguardOptions = {
   readonly nodeName: string;
-  /** With `off`, the devices and keys of an earlier process are withdrawn and removed. */
+  /** With `off`, devices and keys exist only while some node cannot be dialled. */
   readonly mode: EncryptionMode;
   readonly keyAgeMsMax: number;
   readonly stateDir: string;
 };
 
-/** Outer IP and UDP headers, and WireGuard's header and authentication tag. */
-const OVERHEAD_BYTES = { IPv4: 60, IPv6: 80 } as const;
 /** Joins and rotations pass through states that are reported only if they last this long. */
 const WARN_AFTER_MS = 30_000;
 const WARN_INTERVAL_MS = 600_000;
@@ -98,12 +98,15 @@ class Wireguard implements Encryption {
   readonly #deps: WireguardDeps;
   readonly #options: WireguardOptions;
   readonly #records: KeyRecords;
+  readonly #publisher: RecordPublisher;
   readonly #table: TableSyncer;
   readonly #devices: readonly WireguardDevice[];
   /** By reason: when a lasting problem is reported next. */
   readonly #warnAtMs = new Map<string, number>();
   #keys: readonly OwnKey[];
-  #paths: readonly PodPath[] = [];
+  /** Of the last `apply` that wanted tunnels: the peers that have routes, and what NAT needs. */
+  #routed: { readonly view: NetworkView; readonly peers: readonly Peer[] } | undefined;
+  #nat: NatTraversal | undefined;
   #guarding: Promise<unknown> = Promise.resolve();
   /** `inherited` until this process changes the devices. */
   #phase: 'inherited' | 'managed' | 'removed' = 'inherited';
@@ -113,43 +116,78 @@ class Wireguard implements Encryption {
     this.#options = options;
     this.#keys = keys;
     this.#records = new KeyRecords(deps.identities);
+    this.#publisher = new RecordPublisher(deps, options.nodeName);
     this.#table = new TableSyncer(deps, GUARD_TABLE);
     this.#devices = bothDevices(deps.clock);
   }
 
-  mtu({ self, uplink }: NetworkView): number {
-    if (this.#options.mode === 'off') return vxlanMtu(self, uplink.mtu);
+  mtu(view: NetworkView): number {
+    const { self, uplink } = view;
+    if (!this.#isWanted(view)) return vxlanMtu(self, uplink.mtu);
     return uplink.mtu - OVERHEAD_BYTES[underlayOf(self)];
   }
 
   paths(): readonly PodPath[] {
-    return this.#paths;
+    if (this.#routed === undefined) return [];
+    const { view, peers } = this.#routed;
+    const routed = new Map(peers.map((peer) => [peer.name, peer]));
+    return remoteNodes(view.self, view.nodes).flatMap(({ name: node }): PodPath | [] => {
+      const peer = routed.get(node);
+      if (peer === undefined) {
+        const reason = 'encryption is required, and no WireGuard keys were exchanged';
+        return this.#options.mode === 'required' ? { node, transport: 'none', reason } : [];
+      }
+      const endpoint = joinHostPort(peer.address, portOf(this.#keys[0]?.generation ?? 0));
+      return this.#nat?.describe(peer) ?? { node, transport: 'wireguard', endpoint };
+    });
+  }
+
+  stop(): void {
+    this.#nat?.stop();
+    this.#nat = undefined;
   }
 
   async guard(view: NetworkView): Promise<void> {
-    if (this.#phase === 'removed') return;
-    const { mode } = this.#options;
+    const { mode, stateDir } = this.#options;
+    if (this.#phase === 'removed') {
+      if (!this.#isWanted(view)) return;
+      this.#phase = 'managed';
+      await writeSecretFile(keyFileOf(stateDir), '[]');
+    }
     const cutOff = mode === 'required' && whyCutOff(view.self.addresses, view.podRanges);
     if (cutOff) throw new SkeinError('network-failed', cutOff);
-    const applied = this.#guarding.then(async () => {
+    const applied = this.#inTurn(async () => {
       await this.#table.verify();
       return this.#table.apply(new Map([['guard', guardRules(view, mode)]]));
     });
-    this.#guarding = applied.catch(() => {});
-    if (await applied) return;
+    // Another node's NAT must not keep this one's pods from starting. The Node shows the refusal.
+    if ((await applied) || mode === 'off') return;
     const text = `nftables refused table ${GUARD_TABLE.name}; the node's log has the cause`;
     throw new SkeinError('network-failed', text, { retryable: true });
   }
 
   async apply(view: NetworkView, plaintext: NetworkPlan): Promise<void> {
+    if (view.undialable.size === 0) this.stop();
     try {
-      if (this.#options.mode === 'off') await this.#withdraw(view, plaintext);
-      else await this.#encrypt(view, plaintext);
+      if (this.#isWanted(view)) await this.#encrypt(view, plaintext);
+      else await this.#withdraw(view, plaintext);
       this.#report('WireGuardFailed', false);
     } catch (error) {
       if (!this.#deps.signal.aborted) this.#report('WireGuardFailed', messageOf(error), 0);
-      throw error;
+      // Nobody has asked for WireGuard here, so the program may be missing for long: repairs look again.
+      if (this.#options.mode !== 'off' || !hasCode(error, 'prerequisite-missing')) throw error;
     }
+  }
+
+  /** Changes of the table must not overlap. */
+  #inTurn(change: () => Promise<boolean>): Promise<boolean> {
+    const applied = this.#guarding.then(change);
+    this.#guarding = applied.catch(() => {});
+    return applied;
+  }
+
+  #isWanted({ undialable }: NetworkView): boolean {
+    return this.#options.mode !== 'off' || undialable.size > 0;
   }
 
   async #encrypt(view: NetworkView, plaintext: NetworkPlan): Promise<void> {
@@ -157,53 +195,83 @@ class Wireguard implements Encryption {
     const isRunning = this.#devices.some(({ name }) => linkOf(view, name));
     if (this.#phase === 'inherited' && isRunning && !view.synced) return;
     this.#phase = 'managed';
-    const peers = await this.#peers(view);
+    const known = await this.#readRecords(view);
+    const { peers } = known;
     const failures: unknown[] = [];
     const failed = (error: unknown): void => void failures.push(error);
     // Each step runs whatever failed before it: a removed node must lose its access.
     if (view.synced) await this.#updateKeys(peers).catch(failed);
-    const plan = planTunnels(this.#keys, peers);
+    await this.#traverse({ ...known, view, keys: this.#keys, mtu: this.mtu(view) }).catch(failed);
+    const plan = planTunnels(this.#keys, peers, this.#nat);
     let { routes } = plan;
+    const network = (): NetworkPlan => {
+      const merged = this.#withRoutes(view, plaintext, routes);
+      return this.#nat?.withTransit(merged) ?? merged;
+    };
+    const loops = new Map([['loops', this.#nat?.rulesFor(network())]]);
+    await this.#inTurn(() => this.#table.apply(loops)).catch(failed);
     for (const device of this.#devices) {
-      await this.#configure(device, plan, view).catch((error: unknown) => {
+      await this.#configure(device, { ...plan, ...network() }, view).catch((error: unknown) => {
         failed(error);
         if (!linkOf(view, device.name)) routes = routes.filter(({ dev }) => dev !== device.name);
       });
     }
-    await applyRoutes(view, this.#withRoutes(view, plaintext, routes)).catch(failed);
+    await applyRoutes(view, network()).catch(failed);
     for (const device of this.#devices) {
       if (plan.devices.some(({ name }) => name === device.name)) {
         await device.removeStalePeers().catch(failed);
       } else if (linkOf(view, device.name)) await device.remove().catch(failed);
     }
-    this.#paths = peers
-      .filter(({ podCidrs }) => routes.some(({ dst }) => dst === podCidrs[0]))
-      .map(({ name, address }) => ({ node: name, transport: 'wireguard', endpoint: address }));
+    const moved = new Set(routes.map(({ dst }) => dst));
+    this.#routed = { view, peers: peers.filter(({ podCidrs: [cidr = ''] }) => moved.has(cidr)) };
     if (failures.length > 0) throw failures[0];
     if (!view.synced) return;
-    this.#reportUnencrypted(view, routes);
-    await this.#publish(await this.#records.encode(this.#options.nodeName, plan.record));
+    this.#report('WireGuardPeerMissing', whyPeersMissing(view, moved, this.#options.mode));
+    const natOnly = this.#options.mode === 'off' && ({ natOnly: true } as const);
+    const record = { ...plan.record, ...natOnly, ...this.#nat?.record() };
+    await this.#publisher.publish(await this.#records.encode(this.#options.nodeName, record));
+  }
+
+  async #traverse(situation: Situation): Promise<void> {
+    if (situation.view.undialable.size === 0) return;
+    const pathsChanged = (): void => {
+      this.#publisher.stopWaiting();
+      this.#deps.pathsChanged();
+    };
+    this.#nat ??= new NatTraversal({ ...this.#deps, pathsChanged }, situation);
+    await this.#nat.update(situation);
   }
 
   /** Stops sending, then withdraws the keys, and receives until every peer has noticed. */
   async #withdraw(view: NetworkView, plaintext: NetworkPlan): Promise<void> {
+    this.#routed = undefined;
     await applyRoutes(view, plaintext);
     if (!view.synced) return;
-    await this.#publish(undefined);
+    await this.#publisher.publish(undefined);
     if (this.#phase === 'removed') return;
-    const peers = await this.#peers(view);
-    if (peers.some(({ record }) => this.#keys.some((key) => accepts(record, key)))) return;
+    const { others } = await this.#readRecords(view);
+    if (others.some(({ record }) => this.#keys.some((key) => accepts(record, key)))) return;
     await removeWireguard(this.#deps, this.#options.stateDir);
+    this.#keys = [];
     this.#phase = 'removed';
   }
 
-  async #peers({ self, nodes }: NetworkView): Promise<readonly Peer[]> {
-    const records = await this.#records.read(this.#deps.client.informer('Node').list());
-    return remoteNodes(self, nodes).flatMap(({ name, addresses, podCidrs }) => {
+  async #readRecords({ self, nodes, undialable }: NetworkView) {
+    const all = this.#deps.client.informer('Node').list();
+    const records = await this.#records.read(all);
+    const workers = new Set(all.filter(isWorker).map(({ metadata }) => metadata.name));
+    const others = remoteNodes(self, nodes).flatMap(({ name, addresses, podCidrs }): Peer | [] => {
       const record = records.get(name);
       const address = ofFamily(addresses, underlayOf(self));
-      return record && address ? [{ name, address, podCidrs, record }] : [];
+      const marks = { isUndialable: undialable.has(name), isWorker: workers.has(name) };
+      return record && address ? { name, address, podCidrs, record, ...marks } : [];
     });
+    const encrypts = this.#options.mode !== 'off';
+    const peers = others.filter(
+      ({ isUndialable, record }) =>
+        isUndialable || undialable.has(self.name) || (encrypts && !record.natOnly),
+    );
+    return { others, peers, published: records.get(self.name) };
   }
 
   async #updateKeys(peers: readonly Peer[]): Promise<void> {
@@ -233,7 +301,12 @@ class Wireguard implements Encryption {
     const wanted = plan.devices.find(({ name }) => name === device.name);
     if (!wanted) return;
     const routes = plan.routes.filter(({ dev }) => dev === device.name);
-    const link = { mtu: this.mtu(view), addresses: tunnelAddresses(view.self), routes };
+    const link = {
+      mtu: this.mtu(view),
+      addresses: tunnelAddresses(view.self),
+      transitAddress: this.#nat?.address,
+      routes,
+    };
     await device.configure(wanted, link, linkOf(view, device.name));
   }
 
@@ -259,24 +332,6 @@ class Wireguard implements Encryption {
     return node?.metadata.annotations?.[key];
   }
 
-  async #publish(text: string | undefined): Promise<void> {
-    if (this.#annotation(KEYS_ANNOTATION) === text) return;
-    const body = { metadata: { annotations: { [KEYS_ANNOTATION]: text ?? null } } };
-    const { client, signal } = this.#deps;
-    const key = { name: this.#options.nodeName };
-    await abortableWait(client.patch('Node', key, { type: 'merge', body }), signal);
-  }
-
-  #reportUnencrypted({ self, nodes }: NetworkView, routes: readonly RoutePlan[]): void {
-    const encrypted = new Set(routes.map(({ dst }) => dst));
-    const others = remoteNodes(self, nodes).filter(
-      ({ podCidrs: [cidr = ''] }) => !encrypted.has(cidr),
-    );
-    const result = this.#options.mode === 'required' ? 'is dropped' : 'is not encrypted';
-    const text = `pod traffic with ${namesOf(others)} ${result}: no keys were exchanged; run them with --pod-network-encryption`;
-    this.#report('WireGuardPeerMissing', others.length > 0 && text);
-  }
-
   #report(reason: string, problem: string | false, afterMs: number = WARN_AFTER_MS): void {
     if (problem === false) {
       this.#warnAtMs.delete(reason);
@@ -300,3 +355,19 @@ const applyRoutes = ({ interfaces, synced }: NetworkView, plan: NetworkPlan): Pr
 
 const namesOf = (nodes: readonly { readonly name: string }[]): string =>
   nodes.map(({ name }) => name).join(', ');
+
+/** Names the nodes that should have a tunnel, and whose podCIDRs are not `moved` to one. */
+function whyPeersMissing(
+  { self, nodes, undialable }: NetworkView,
+  moved: ReadonlySet<string>,
+  mode: EncryptionMode,
+): string | false {
+  const missing = remoteNodes(self, nodes).filter(({ podCidrs: [cidr = ''] }) => !moved.has(cidr));
+  const acrossNat = missing.filter(({ name }) => undialable.has(name) || undialable.has(self.name));
+  if (acrossNat.length > 0) {
+    return `pod traffic with ${namesOf(acrossNat)} cannot pass NAT: no WireGuard keys were exchanged; start or upgrade Skein there, and install wireguard-tools`;
+  }
+  if (mode === 'off' || missing.length === 0) return false;
+  const result = mode === 'required' ? 'is dropped' : 'is not encrypted';
+  return `pod traffic with ${namesOf(missing)} ${result}: no keys were exchanged; run them with --pod-network-encryption`;
+}

@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import { decideSlices } from '../../../../agents/cluster/endpoint-slices/decide-endpoint-slices.ts';
 import { decideEndpoints } from '../../../../agents/cluster/endpoints/decide-endpoints.ts';
 import type { EndpointSlice, Pod, Service } from '../../../../agents/common/kinds.ts';
+import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { deployment, service } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
@@ -256,3 +257,21 @@ t.test('kubernetes Service: a node without its pod network is no endpoint', asyn
   await cluster.pass(200);
   t.equal(count(), names.length - 1);
 });
+
+t.test(
+  'kubernetes Service: a node behind NAT serves at its address in the pod network',
+  async (t) => {
+    const { cluster } = await start(t);
+    const name = cluster.list('Node')[0]?.metadata.name ?? '';
+    const metadata = { annotations: { [UNDIALABLE_ANNOTATION]: 'other' } };
+    const body = { metadata, spec: { podCIDR: '10.244.7.0/24', podCIDRs: ['10.244.7.0/24'] } };
+    await cluster.client.patch('Node', { name }, { type: 'merge', body });
+    await cluster.pass(200);
+    const [subset] =
+      cluster.client.informer('Endpoints').get({ ...KEY, name: 'kubernetes' })?.subsets ?? [];
+    const ips = subset?.addresses?.map(({ ip }) => ip) ?? [];
+    const { status } = cluster.client.informer('Node').get({ name }) ?? {};
+    t.ok(ips.includes('10.244.7.0'), `${ips}`);
+    t.notOk(ips.includes(status?.addresses?.[0]?.address ?? ''));
+  },
+);

@@ -105,7 +105,10 @@ function startUpkeep(): Promise<void> {
     );
     await enableForwarding(podCidrs.map(familyOf));
     const ranges = { clusterCidrs: podCidrs, serviceCidrs };
-    const routes = new NodeRoutes(agent, {
+    const members = { links: () => [], followLinks: () => () => {} };
+    const loadEncryption = () => Promise.reject(new Error('no node is behind NAT'));
+    const deps = { ...agent, members, encryption: undefined, loadEncryption };
+    const routes = new NodeRoutes(deps, {
       ...ranges,
       nodeAddresses: [],
       mode: 'vxlan',

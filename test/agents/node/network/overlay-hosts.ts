@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Readable } from 'node:stream';
+import type { PodPath } from '../../../../src/contracts/pod-paths.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { familyOf, type IpFamily } from '../../../../src/lib/ip.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
@@ -19,7 +20,7 @@ import type { ProcessOptions, Report, Request } from './overlay-process.ts';
 type Host = {
   /** The arguments of nsenter. */
   readonly enter: readonly string[];
-  readonly addresses: readonly string[];
+  addresses: readonly string[];
   readonly annotations: Record<string, string>;
   podCidrs: readonly string[];
   agent?: ChildProcess | undefined;
@@ -139,6 +140,16 @@ export class OverlayHosts {
 
   restarts(name: string): Promise<unknown> {
     return this.#call(name, { do: 'count restarts' });
+  }
+
+  paths(name: string): Promise<readonly PodPath[]> {
+    return this.#call(name, { do: 'list paths' }) as Promise<readonly PodPath[]>;
+  }
+
+  /** Sets the addresses of a host's Node, and of its agent from its next start. */
+  advertise(name: string, addresses: readonly string[]): void {
+    this.#host(name).addresses = addresses;
+    this.#broadcast();
   }
 
   assignPodCidrs(name: string, families: readonly IpFamily[]): void {

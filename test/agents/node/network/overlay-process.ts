@@ -29,7 +29,7 @@ export type Request =
   | { readonly do: 'observe'; readonly nodes: Node[]; readonly members: Record<string, string> }
   | { readonly do: 'add range'; readonly cidr: string }
   | { readonly do: 'attach' | 'detach'; readonly target: NetworkTarget }
-  | { readonly do: 'start' | 'die' | 'crash' | 'count restarts' };
+  | { readonly do: 'start' | 'die' | 'crash' | 'count restarts' | 'list paths' };
 
 export type Report = {
   readonly annotations?: Record<string, string | null>;
@@ -53,6 +53,8 @@ const members: NetworkDeps['members'] = {
     return () => {};
   },
   isMetered: () => false,
+  links: () => [],
+  followLinks: () => () => {},
   serve() {},
   request: () => Promise.reject(new Error('there is no mesh')),
   async identity() {
@@ -101,6 +103,7 @@ async function perform(request: Request): Promise<unknown> {
   if ('target' in request) return agent.pods[request.do](request.target, signal);
   if (request.do === 'crash') return crash();
   if (request.do === 'count restarts') return restartsOf(deps);
+  if (request.do === 'list paths') return agent.podPaths();
   await startBystander(deps);
   return agent.start();
 }

@@ -23,7 +23,14 @@ function cluster(seed: number) {
     const records = new Map(log.slice(0, seen).map(({ name, record }) => [name, record]));
     records.delete(node.name);
     const peers = [...records].map(
-      ([name, record]): Peer => ({ name, address: name, podCidrs: [name], record }),
+      ([name, record]): Peer => ({
+        name,
+        address: name,
+        podCidrs: [name],
+        record,
+        isUndialable: false,
+        isWorker: false,
+      }),
     );
     node.keys = decideKeys(node.keys, peers, {
       nowMs,

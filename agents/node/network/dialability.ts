@@ -1,0 +1,97 @@
+/** Marks this node's Node while the mesh shows that other nodes cannot dial it. */
+
+import type { ReconcileResult } from '../../../src/client/types.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { isWorker } from '../../common/node-role.ts';
+import { isUndialable, UNDIALABLE_ANNOTATION } from '../../common/undialable.ts';
+import type { Members, MeshLink } from '../common/members.ts';
+import type { NodeAgentContext } from '../common/node-agent.ts';
+
+export type Evidence = {
+  readonly links: readonly MeshLink[];
+  /** The nodes that have long been reached through a relay, and never directly. */
+  readonly onlyRelayed: readonly string[];
+  readonly nodeOf: (name: string) => Node | undefined;
+};
+
+const KEY = 'self';
+/** Changes of links within this time are read together. */
+const BATCH_MS = 200;
+/** A relay may connect two nodes before the one that can has dialled the other. */
+const RELAYED_FOR_MS = 10_000;
+
+/**
+ * The value of UNDIALABLE_ANNOTATION for `self`. It stays until a link proves it wrong, so neither a
+ * cut nor a restart moves pod traffic. Witnesses run no pods, and prove nothing. Pure.
+ */
+export function decideUndialable(self: Node, evidence: Evidence): string | undefined {
+  const { links, onlyRelayed, nodeOf } = evidence;
+  const direct = links.flatMap(({ node, ...link }) =>
+    node === undefined || link.isRelayed ? [] : { node, ...link },
+  );
+  const refusing = direct.find(({ canDialUs }) => canDialUs === false)?.node;
+  const open = direct
+    .filter(({ canDialUs, behindNat, seenAs }) => canDialUs ?? (!behindNat && seenAs !== undefined))
+    .map(({ node }) => node);
+  const present = self.metadata.annotations?.[UNDIALABLE_ANNOTATION];
+  if (isWorker(self)) {
+    // It has a link with its home only. One on the same network is behind the same router.
+    const inherited = direct
+      .filter(({ behindNat, peerBehindNat }) => !behindNat && !peerBehindNat)
+      .flatMap(({ node }) => nodeOf(node) ?? [])
+      .find((home) => isUndialable(home) && !isWorker(home))?.metadata.annotations?.[
+      UNDIALABLE_ANNOTATION
+    ];
+    const found = refusing ?? inherited ?? onlyRelayed[0];
+    if (found !== undefined) return present ?? found;
+    return open.length > 0 ? undefined : present;
+  }
+  if (present !== undefined && nodeOf(present) && !open.includes(present)) return present;
+  // A node that is dialled from another site is not the cause of a relayed link.
+  const isDialledFromOutside = links.some((link) => link.peerBehindNat && link.canDialUs);
+  return refusing ?? (isDialledFromOutside ? undefined : onlyRelayed[0]);
+}
+
+/** Keeps the annotation up to date until the agent ends. Without NAT it writes nothing. */
+export function followDialability(
+  agent: NodeAgentContext & { readonly members: Pick<Members, 'links' | 'followLinks'> },
+): void {
+  const { client, clock, log, members, nodeName } = agent;
+  const nodes = client.informer('Node');
+  const nodeOf = (name: string) => nodes.get({ name });
+  /** A cable that is cut between two nodes does not put them behind NAT. */
+  const onceDirect = new Set<string>();
+  let relayedSinceMs = new Map<string, number>();
+
+  async function reconcile(): Promise<ReconcileResult> {
+    const [self, links, nowMs] = [nodeOf(nodeName), members.links(), clock.monotonicMs()];
+    for (const { node, isRelayed } of links) if (node && !isRelayed) onceDirect.add(node);
+    const relayed = links.flatMap(({ node }) => (node && !onceDirect.has(node) ? node : []));
+    relayedSinceMs = new Map(relayed.map((node) => [node, relayedSinceMs.get(node) ?? nowMs]));
+    if (self === undefined || !nodes.synced) return { kind: 'done' };
+    const onlyRelayed = [...relayedSinceMs]
+      .filter(([node, sinceMs]) => nowMs - sinceMs >= RELAYED_FOR_MS && nodeOf(node))
+      .map(([node]) => node);
+    const from = decideUndialable(self, { links, onlyRelayed, nodeOf });
+    if (from !== self.metadata.annotations?.[UNDIALABLE_ANNOTATION]) {
+      const body = { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: from ?? null } } };
+      await client.patch('Node', { name: nodeName }, { type: 'merge', body });
+      const text = from ? 'cannot be dialled: its pods use WireGuard' : 'can be dialled again';
+      log.info({ from }, `this node ${text}`);
+    }
+    const isWaiting = onlyRelayed.length < relayed.length;
+    return isWaiting ? { kind: 'again', afterMs: RELAYED_FOR_MS / 4 } : { kind: 'done' };
+  }
+
+  const checks = agent.reconcile({ name: 'dialability', watches: [], reconcile });
+  const check = (): void => checks.addAfter(KEY, BATCH_MS);
+  agent.defer(members.followLinks(check));
+  agent.defer(
+    nodes.subscribe((event) => {
+      if (event.type !== 'modified' || marksOf(event.object) !== marksOf(event.previous)) check();
+    }),
+  );
+  agent.background(nodes.whenSynced(agent.signal).then(check));
+}
+
+const marksOf = (node: Node): string => `${isUndialable(node)} ${isWorker(node)}`;

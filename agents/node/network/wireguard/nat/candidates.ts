@@ -1,0 +1,194 @@
+/**
+ * The endpoints at which one peer's device may be reached: which to probe when, and which to use.
+ * Pure: monotonic time is passed with each call.
+ */
+
+/** The best first. */
+const KINDS = ['advertised', 'observed', 'relayed'] as const;
+
+export type CandidateKind = (typeof KINDS)[number];
+export type Offer = { readonly endpoint: string; readonly kind: CandidateKind };
+export type Ping = { readonly endpoint: string; readonly nonce: string };
+
+/** The endpoint in use. It stays while none answers: the peer's process may be down. */
+export type Choice = Offer & {
+  /** `confirmed`: its last ping was answered. `silent`: nor were the repetitions. */
+  readonly state: 'confirmed' | 'asked' | 'silent' | 'lost';
+  /** False in the first seconds after it was chosen. */
+  readonly isSettled: boolean;
+  readonly roundTripMs: number;
+};
+
+type Candidate = Offer & {
+  works: boolean;
+  /** The pings since its last answer. */
+  unanswered: number;
+  /** By nonce, when the last of them were sent. */
+  readonly sent: Map<string, number>;
+  sentMs: number;
+  dueMs: number;
+  roundTripMs: number;
+};
+
+/** Between the pings of a working endpoint, and of all while none works. */
+const INTERVAL_MS = 5000;
+/** Between the pings of a better one. A router keeps an unanswered mapping for 30 s. */
+const SEARCH_INTERVAL_MS = 20_000;
+/** With a node that pays for its traffic, both are this many times as long. */
+const METERED_FACTOR = 12;
+const RETRY_MS = 400;
+/** With 2 % loss each way, seven pings in a row fail once in 6 billion. */
+const RETRIES = 6;
+/** Packets on their way over the former path can make WireGuard return to it. */
+const CONFIRMATIONS = 3;
+const CONFIRMATION_MS = 700;
+const HEARD_MAX = 2;
+const NONCES_MAX = 8;
+
+export class Candidates {
+  isMetered = false;
+  #all = new Map<string, Candidate>();
+  /** From Nodes and key records, from the peer's pings, and the sources of those pings. */
+  readonly #offers: Record<'known' | 'told' | 'heard', readonly Offer[]> = {
+    known: [],
+    told: [],
+    heard: [],
+  };
+  #chosen: Candidate | undefined;
+  #confirmations = 0;
+  #lastHeard: string | undefined;
+  /** Until then all are probed, whatever works. */
+  #searchUntilMs = 0;
+
+  /** Undefined until an endpoint has answered. */
+  get choice(): Choice | undefined {
+    if (this.#chosen === undefined) return undefined;
+    const { endpoint, kind, works, unanswered, roundTripMs } = this.#chosen;
+    const failure = unanswered > RETRIES + 1 ? 'lost' : 'silent';
+    const state = works ? (unanswered === 0 ? 'confirmed' : 'asked') : failure;
+    return { endpoint, kind, state, roundTripMs, isSettled: this.#confirmations >= CONFIRMATIONS };
+  }
+
+  /** The endpoints that bypass the relay. */
+  get direct(): readonly string[] {
+    return [...this.#all.values()].flatMap((one) => (one.kind === 'relayed' ? [] : one.endpoint));
+  }
+
+  /** Replaces the offers of one source. */
+  offer(source: 'known' | 'told' | 'heard', offers: readonly Offer[]): void {
+    this.#offers[source] = offers;
+    const { known, told, heard } = this.#offers;
+    const all = new Map<string, Candidate>();
+    for (const offer of [...known, ...told, ...heard, ...(this.#chosen ? [this.#chosen] : [])]) {
+      if (all.has(offer.endpoint)) continue;
+      all.set(offer.endpoint, this.#all.get(offer.endpoint) ?? untried(offer));
+    }
+    this.#all = all;
+  }
+
+  /** A ping of the peer has come from `endpoint`, which is therefore worth one of ours. */
+  hear(endpoint: string): void {
+    if (!this.#all.has(endpoint)) {
+      const offer = { endpoint, kind: 'observed' } as const;
+      this.offer('heard', [offer, ...this.#offers.heard].slice(0, HEARD_MAX));
+    }
+    const candidate = this.#all.get(endpoint);
+    if (candidate && !candidate.works) hurry(candidate);
+    // The peer has moved, or it doubts the path in use.
+    if (this.#chosen && endpoint !== this.#lastHeard) hurry(this.#chosen);
+    this.#lastHeard = endpoint;
+  }
+
+  /** Our own outer address has changed: all are tried anew, which tells the peer of it. */
+  search(nowMs: number): void {
+    this.#searchUntilMs = nowMs + 2 * RETRY_MS;
+    for (const candidate of this.#all.values()) {
+      if (!candidate.works) candidate.unanswered = Math.min(candidate.unanswered, 1);
+      hurry(candidate);
+    }
+  }
+
+  /** The pings to send now, and when to ask again; never if there is no candidate. */
+  takePings(nowMs: number, newNonce: () => string): { pings: Ping[]; nextMs: number } {
+    const pings: Ping[] = [];
+    let nextMs = Number.POSITIVE_INFINITY;
+    // The chosen one first: its silence makes the others wanted.
+    for (const candidate of new Set([this.#chosen ?? [], [...this.#all.values()]].flat())) {
+      if (!this.#isWanted(candidate, nowMs)) {
+        Object.assign(candidate, { works: false, unanswered: 0, dueMs: 0 });
+        continue;
+      }
+      if (candidate.dueMs <= nowMs) pings.push(this.#ping(candidate, newNonce(), nowMs));
+      nextMs = Math.min(nextMs, candidate.dueMs);
+    }
+    if (this.#chosen?.works === false) {
+      const working = [...this.#all.values()].filter(({ works }) => works);
+      const [best] = working.sort((a, b) => rankOf(a) - rankOf(b));
+      if (best) nextMs = Math.min(nextMs, this.#choose(best, nowMs));
+    }
+    return { pings, nextMs };
+  }
+
+  /** Takes an answer. Returns the endpoint that was asked; undefined if no open ping has that nonce. */
+  takePong(nonce: string, nowMs: number): Offer | undefined {
+    const candidate = [...this.#all.values()].find(({ sent }) => sent.has(nonce));
+    if (candidate === undefined) return undefined;
+    const chosen = this.#chosen;
+    const isBetter = !chosen?.works || rankOf(candidate) < rankOf(chosen);
+    const roundTripMs = nowMs - (candidate.sent.get(nonce) ?? nowMs);
+    const dueMs = nowMs + this.#paced(INTERVAL_MS);
+    Object.assign(candidate, { works: true, unanswered: 0, roundTripMs, dueMs });
+    candidate.sent.clear();
+    if (isBetter) this.#choose(candidate, nowMs);
+    else if (candidate === chosen && ++this.#confirmations < CONFIRMATIONS) {
+      candidate.dueMs = nowMs + CONFIRMATION_MS;
+    }
+    return candidate;
+  }
+
+  /** Changes whenever the device should be configured again. */
+  get version(): string {
+    const { endpoint, state } = this.choice ?? {};
+    const health = state === 'asked' ? 'confirmed' : state;
+    return `${endpoint} ${health} ${Math.min(this.#confirmations, CONFIRMATIONS)}`;
+  }
+
+  #choose(candidate: Candidate, nowMs: number): number {
+    this.#chosen = candidate;
+    this.#confirmations = 0;
+    candidate.dueMs = Math.min(candidate.dueMs, nowMs + CONFIRMATION_MS);
+    return candidate.dueMs;
+  }
+
+  #isWanted(candidate: Candidate, nowMs: number): boolean {
+    const chosen = this.#chosen;
+    if (!chosen?.works || chosen.unanswered > 1 || nowMs < this.#searchUntilMs) return true;
+    return candidate === chosen || rankOf(candidate) < rankOf(chosen);
+  }
+
+  #ping(candidate: Candidate, nonce: string, nowMs: number): Ping {
+    const { sent, endpoint } = candidate;
+    sent.set(nonce, nowMs);
+    for (const old of [...sent.keys()].slice(0, -NONCES_MAX)) sent.delete(old);
+    if (++candidate.unanswered > RETRIES) candidate.works = false;
+    const restMs = this.#paced(this.#chosen?.works ? SEARCH_INTERVAL_MS : INTERVAL_MS);
+    candidate.sentMs = nowMs;
+    candidate.dueMs = nowMs + (candidate.unanswered > RETRIES ? restMs : RETRY_MS);
+    return { endpoint, nonce };
+  }
+
+  #paced(intervalMs: number): number {
+    return this.isMetered ? METERED_FACTOR * intervalMs : intervalMs;
+  }
+}
+
+const rankOf = ({ kind }: Offer): number => KINDS.indexOf(kind);
+
+const untried = ({ endpoint, kind }: Offer): Candidate => ({
+  ...{ endpoint, kind, works: false, unanswered: 0, sent: new Map() },
+  ...{ sentMs: Number.NEGATIVE_INFINITY, dueMs: 0, roundTripMs: 0 },
+});
+
+function hurry(candidate: Candidate): void {
+  candidate.dueMs = Math.min(candidate.dueMs, candidate.sentMs + RETRY_MS);
+}

@@ -1,0 +1,169 @@
+/** Pings the candidates of each peer and device, and answers the peers' pings. */
+
+import { randomBytes } from 'node:crypto';
+import type { Clock, Timer } from '../../../../../src/lib/clock.ts';
+import type { OwnKey } from '../keys.ts';
+import { Candidates, type Offer } from './candidates.ts';
+import {
+  decodePing,
+  encodePing,
+  type PingKeys,
+  type PingMessage,
+  pingKeysOf,
+  senderOf,
+  tagOf,
+} from './ping-format.ts';
+
+/** One device of a peer. */
+export type Target = {
+  readonly name: string;
+  readonly own: OwnKey;
+  readonly publicKey: string;
+  readonly known: readonly Offer[];
+  /** True if it can be dialled, so that it sees this node from outside. */
+  readonly isOutside: boolean;
+  readonly isMetered: boolean;
+};
+
+export type PathFinderDeps = {
+  readonly clock: Clock;
+  readonly send: (datagram: Buffer, endpoint: string) => void;
+  /** True for an endpoint that may lead to another machine without a tunnel. */
+  readonly isUsable: (endpoint: string) => boolean;
+  /** Called when a device should be configured again. */
+  readonly changed: () => void;
+};
+
+type Session = {
+  target: Target;
+  readonly keys: PingKeys;
+  readonly candidates: Candidates;
+  /** Our endpoint as this peer last saw it, if it is outside. */
+  seenAs?: string;
+  version: string;
+  timer?: Timer | undefined;
+};
+
+const OUTER_ENDPOINTS_MAX = 2;
+const NONCE_BYTES = 9;
+
+const idOf = (name: string, generation: number): string => `${name} ${generation}`;
+const newNonce = (): string => randomBytes(NONCE_BYTES).toString('base64');
+
+export class PathFinder {
+  readonly #deps: PathFinderDeps;
+  #sessions = new Map<string, Session>();
+  #byTag = new Map<string, Session>();
+  /** By generation: our endpoints as peers outside see them, the latest first. */
+  readonly #outer = new Map<number, readonly string[]>();
+
+  constructor(deps: PathFinderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Replaces the targets. Without any, no timer is left. */
+  setTargets(targets: readonly Target[]): void {
+    const before = this.#sessions;
+    for (const { timer } of before.values()) timer?.cancel();
+    this.#sessions = new Map();
+    for (const target of targets) {
+      const id = idOf(target.name, target.own.generation);
+      const session = renewed(before.get(id), target);
+      if (session) this.#sessions.set(id, session);
+    }
+    const sessions = [...this.#sessions.values()];
+    this.#byTag = new Map(sessions.map((session) => [tagOf(session.keys), session]));
+    for (const generation of this.#outer.keys()) {
+      if (!targets.some(({ own }) => own.generation === generation)) this.#outer.delete(generation);
+    }
+    for (const session of sessions) this.#advance(session);
+  }
+
+  /** Undefined if that device of the node is no target. */
+  candidatesOf(
+    name: string,
+    generation: number,
+  ): Pick<Candidates, 'choice' | 'direct'> | undefined {
+    return this.#sessions.get(idOf(name, generation))?.candidates;
+  }
+
+  /** Tries all candidates anew, because this node's outer address has changed. */
+  search(): void {
+    for (const session of this.#sessions.values()) {
+      session.candidates.search(this.#deps.clock.monotonicMs());
+      this.#advance(session);
+    }
+  }
+
+  /** Ignores all that no target has sent. */
+  receive(datagram: Buffer, from: string): void {
+    const session = this.#byTag.get(senderOf(datagram));
+    const message = session && decodePing(session.keys, datagram);
+    if (session === undefined || message === undefined) return;
+    const { clock, isUsable } = this.#deps;
+    const { candidates, target } = session;
+    if ('ping' in message) {
+      if (!isUsable(from) && !target.known.some(({ endpoint }) => endpoint === from)) return;
+      this.#send(session, { pong: message.ping, seenAs: from }, from);
+      const told = message.outer.slice(0, OUTER_ENDPOINTS_MAX).filter(isUsable);
+      candidates.offer(
+        'told',
+        told.map((endpoint) => ({ endpoint, kind: 'observed' })),
+      );
+      candidates.hear(from);
+    } else {
+      const asked = candidates.takePong(message.pong, clock.monotonicMs());
+      if (asked && asked.kind !== 'relayed') this.#noteSeenAs(session, message.seenAs);
+    }
+    this.#advance(session);
+  }
+
+  #noteSeenAs(session: Session, seenAs: string): void {
+    const { target, seenAs: before } = session;
+    // A peer on our own network sees our own address, which is not usable.
+    if (!target.isOutside || seenAs === before || !this.#deps.isUsable(seenAs)) return;
+    session.seenAs = seenAs;
+    const { generation } = target.own;
+    const known = this.#outer.get(generation) ?? [];
+    if (known.includes(seenAs)) return;
+    const others = known.filter((one) => one !== before);
+    this.#outer.set(generation, [seenAs, ...others].slice(0, OUTER_ENDPOINTS_MAX));
+    // Behind symmetric NAT each further peer sees another port, which is no news.
+    if (before !== undefined || known.length === 0) this.search();
+  }
+
+  #advance(session: Session): void {
+    const { clock, changed } = this.#deps;
+    const { candidates, target } = session;
+    const nowMs = clock.monotonicMs();
+    const { pings, nextMs } = candidates.takePings(nowMs, newNonce);
+    const outer = this.#outer.get(target.own.generation) ?? [];
+    for (const { endpoint, nonce } of pings) this.#send(session, { ping: nonce, outer }, endpoint);
+    session.timer?.cancel();
+    session.timer = Number.isFinite(nextMs)
+      ? clock.after(Math.max(1, nextMs - nowMs), () => this.#advance(session))
+      : undefined;
+    if (session.version === candidates.version) return;
+    session.version = candidates.version;
+    changed();
+  }
+
+  #send({ keys, target }: Session, message: PingMessage, endpoint: string): void {
+    this.#deps.send(encodePing(keys, target.own.generation % 2, message), endpoint);
+  }
+}
+
+/** A session lasts as long as both keys. Undefined if they are unusable. */
+function renewed(former: Session | undefined, target: Target): Session | undefined {
+  const isSame =
+    former?.target.publicKey === target.publicKey &&
+    former.target.own.publicKey === target.own.publicKey;
+  const keys = isSame ? former.keys : pingKeysOf(target.own, target.publicKey);
+  if (keys === undefined) return undefined;
+  const candidates = isSame ? former.candidates : new Candidates();
+  candidates.isMetered = target.isMetered;
+  candidates.offer('known', target.known);
+  return isSame
+    ? Object.assign(former, { target })
+    : { target, keys, candidates, version: candidates.version };
+}

@@ -1,0 +1,92 @@
+/** Chooses the node that relays between two others, and routes their packets to it. Pure. */
+
+import { familyOf, formatIp, parseRange } from '../../../../../src/lib/ip.ts';
+import { anyOf, type Fragment } from '../../../common/nftables/table.ts';
+import type { NodeNetwork, RoutePlan } from '../../plan.ts';
+import type { Peer } from '../decide.ts';
+import type { Choice } from './candidates.ts';
+
+/** One end of a pair. */
+export type End = Pick<Peer, 'name' | 'isUndialable'> & {
+  /** As it has published them. */
+  readonly relays: readonly string[] | undefined;
+};
+
+const RELAYS_MAX = 3;
+
+/**
+ * Where a node sends and receives relayed WireGuard packets: the last address of its first podCIDR,
+ * which no pod gets.
+ */
+export function transitAddress({ podCidrs: [cidr = ''] }: Pick<NodeNetwork, 'podCidrs'>): string {
+  const range = parseRange(cidr);
+  return range ? formatIp(range.family, range.first + range.size - 1n) : '';
+}
+
+/** The nodes that can relay, in the same order on every node: replicas first, then by name. */
+export function rankRelays(others: readonly Peer[]): readonly Peer[] {
+  return others
+    .filter(({ isUndialable }) => !isUndialable)
+    .sort((a, b) => Number(a.isWorker) - Number(b.isWorker) || (a.name < b.name ? -1 : 1));
+}
+
+/**
+ * The relays for this node's record: the best that it reaches directly. One stays until it is lost,
+ * and all stay while the node is cut off, so that neither a restart nor a cut is written.
+ */
+export function decideRelays(
+  ranked: readonly Peer[],
+  published: readonly string[],
+  choiceOf: (relay: Peer) => Choice | undefined,
+): readonly string[] {
+  const isReached = (relay: Peer): boolean => {
+    const choice = choiceOf(relay);
+    return choice !== undefined && choice.kind !== 'relayed' && choice.state !== 'lost';
+  };
+  const reached = ranked.filter(isReached);
+  const isStarting = !reached.some((relay) => choiceOf(relay)?.isSettled);
+  const stays = (relay: Peer): boolean =>
+    published.includes(relay.name) &&
+    (reached.length === 0 || (isStarting && choiceOf(relay) === undefined));
+  const listed = ranked.filter((relay) => reached.includes(relay) || stays(relay));
+  return listed.slice(0, RELAYS_MAX).map(({ name }) => name);
+}
+
+/**
+ * The relay of a pair. Both ends have to name the same, since each accepts the other's packets from
+ * that node only. If they reach none in common it is the first: its process may merely be down.
+ * There is none where one end is a relay of the other: it has to pass that node's transit packets on.
+ */
+export function relayBetween(ranked: readonly Peer[], ends: readonly End[]): Peer | undefined {
+  if (ends.some(({ relays }) => ends.some(({ name }) => relays?.includes(name)))) return undefined;
+  const third = ranked.filter(({ name }) => ends.every((end) => end.name !== name));
+  const reaches = ({ isUndialable, relays }: End, name: string) =>
+    !isUndialable || relays?.includes(name);
+  return third.find(({ name }) => ends.every((end) => reaches(end, name))) ?? third[0];
+}
+
+/** The route to a peer's transit address: that of the relay's pods, if there is one. */
+export function transitRoute(
+  { from, to }: { readonly from: string; readonly to: string },
+  relay: Peer | undefined,
+  routes: ReadonlyMap<string, RoutePlan>,
+): RoutePlan | undefined {
+  const cidr = relay?.podCidrs.find((one) => familyOf(one) === familyOf(to));
+  const route = cidr === undefined ? undefined : routes.get(cidr);
+  // A tunnel that is relayed itself has an MTU of its own, and could lead back here.
+  if (route === undefined || route.mtu !== undefined) return undefined;
+  return { ...route, dst: to, prefsrc: from };
+}
+
+/**
+ * Drops the host's own packets to these transit addresses, which have no relay. A device that still
+ * has one as an endpoint would send its packets into that same tunnel, again and again.
+ */
+export function loopRules(addresses: readonly string[]): Fragment {
+  const rules = Object.entries({ ip: 'IPv4', ip6: 'IPv6' }).flatMap(([header, family]) => {
+    const some = addresses.filter((address) => familyOf(address) === family);
+    return some.length === 0 ? [] : `${header} daddr ${anyOf(some)} drop`;
+  });
+  const chain = { name: 'no-loops', hook: 'type filter hook output priority filter', rules };
+  return { sets: [], elements: [], chains: [chain] };
+}

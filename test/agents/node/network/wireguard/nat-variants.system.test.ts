@@ -1,0 +1,68 @@
+/** NAT with other settings: IPv6 and required encryption, and an address that is on no interface. */
+
+import t from 'tap';
+import { hasPath, putBehindNat, setRouterKind } from '../nat-sites.ts';
+import { OverlayHosts } from '../overlay-hosts.ts';
+
+t.setTimeout(0);
+const SLOW = { timeout: 120_000 };
+
+await t.test('nat: required encryption is relayed over IPv6', SLOW, async (t) => {
+  const hosts = new OverlayHosts(['IPv6']);
+  t.teardown(() => hosts.end());
+  const sites = ['n2', 'n3'] as const;
+  await hosts.create(['n1', ...sites]);
+  for (const name of sites) await putBehindNat(hosts, [name], 'IPv6');
+  await setRouterKind(hosts, 'n3', 'symmetric');
+  for (const name of ['n1', ...sites]) await hosts.start(name, { encryption: 'required' });
+  const ips = await hosts.addPod('n3', 'pod');
+  await hasPath(hosts, sites, 'n1');
+  t.ok(await hosts.reaches('n2', ips, 1340));
+  const route = () => hosts.ip('n2', `route get ${ips[0]}`);
+  await hosts.until('the MTU', async () => /mtu 1340/.test(await route()));
+  t.match(await route(), 'src fd00:0:0:2:: ', 'policies know the node by this address');
+});
+
+await t.test(
+  'nat: a node behind 1:1 NAT keeps VXLAN, with the MTU of its link',
+  SLOW,
+  async (t) => {
+    const hosts = new OverlayHosts(['IPv4']);
+    t.teardown(() => hosts.end());
+    await hosts.create(['n1', 'n2']);
+    const translation = `table ip cloud {
+    chain out { type nat hook output priority -150; ip daddr 10.78.0.102 dnat to 10.78.0.2; }
+  }`;
+    await hosts.namespaces.run('n1', ['nft', '-f', '-'], translation);
+    await hosts.ip('n2', 'link set eth0 mtu 1460');
+    hosts.advertise('n2', ['10.78.0.102']);
+    for (const name of ['n1', 'n2']) await hosts.start(name);
+    t.ok(await hosts.reaches('n1', await hosts.addPod('n2', 'pod'), 1410));
+    t.match(await hosts.ip('pod', 'link show eth0'), 'mtu 1410 ');
+    t.strictSame(await hosts.paths('n1'), [
+      { node: 'n2', transport: 'vxlan', endpoint: '10.78.0.102' },
+    ]);
+    t.notMatch(await hosts.shell('n1', 'ip link; nft list tables; ss -uln'), /wg|wireguard|6182/);
+  },
+);
+
+await t.test('nat: a node without wg says so, and keeps its other pod traffic', SLOW, async (t) => {
+  const hosts = new OverlayHosts(['IPv4']);
+  t.teardown(() => hosts.end());
+  await hosts.create(['n1', 'n2', 'n3']);
+  await putBehindNat(hosts, ['n3']);
+  // A whiteout hides the program in this host's mount namespace alone.
+  await hosts.shell(
+    'n1',
+    `mkdir /run/hidden && mknod /run/hidden/wg c 0 0
+    mount -t overlay overlay -o lowerdir=/run/hidden:/usr/bin /usr/bin`,
+  );
+  for (const name of ['n1', 'n2', 'n3']) await hosts.start(name);
+  await hosts.addPod('n1', 'pod1');
+  t.ok(await hosts.reaches('pod1', await hosts.addPod('n2', 'pod2')));
+  t.match(hosts.warnings[0], /^WireGuardFailed: .*apt-get install wireguard-tools/);
+  t.match(await hosts.paths('n1'), [
+    { node: 'n2', transport: 'vxlan' },
+    { node: 'n3', transport: 'none', reason: /^n3 cannot be dialled/ },
+  ]);
+});
