@@ -57,10 +57,7 @@ async function measureThroughput(
   const [client, server] = [`${label}-client`, `${label}-server`];
   const [from = ''] = await hosts.addPod('n1', client);
   const [to = ''] = await hosts.addPod('n2', server);
-  const listener = hosts.namespaces.start(server, ['iperf3', '--server', '-1', '--forceflush']);
-  await once(listener.stdout as Readable, 'data');
-  const output = await hosts.namespaces.run(client, ['iperf3', '-Jc', to, '-t', `${seconds}`]);
-  const mbits = Math.round(JSON.parse(output).end.sum_received.bits_per_second / 1e6);
+  const mbits = await streamMbits(hosts, { client, server, to, seconds });
   return {
     mbits,
     paths: [
@@ -68,4 +65,24 @@ async function measureThroughput(
       [server, from],
     ],
   };
+}
+
+type Stream = {
+  /** Namespaces. */
+  readonly client: string;
+  readonly server: string;
+  /** The server's address. */
+  readonly to: string;
+  readonly seconds: number;
+};
+
+/** The throughput of one TCP stream of iperf3, in Mbit/s. */
+export async function streamMbits(
+  hosts: OverlayHosts,
+  { client, server, to, seconds }: Stream,
+): Promise<number> {
+  const listener = hosts.namespaces.start(server, ['iperf3', '--server', '-1', '--forceflush']);
+  await once(listener.stdout as Readable, 'data');
+  const output = await hosts.namespaces.run(client, ['iperf3', '-Jc', to, '-t', `${seconds}`]);
+  return Math.round(JSON.parse(output).end.sum_received.bits_per_second / 1e6);
 }

@@ -4,6 +4,7 @@ import { benchAddressMove } from './address-move.ts';
 import { benchBackendDeath } from './backend-death.ts';
 import { benchDns } from './dns.ts';
 import { benchEncryption } from './encryption.ts';
+import { benchNat } from './nat.ts';
 import type { NetworkBenchPart } from './part.ts';
 import { benchPolicies } from './policies.ts';
 import { benchServiceScale } from './service-scale.ts';
@@ -15,6 +16,7 @@ export const NETWORK_PARTS: Readonly<Record<string, NetworkBenchPart>> = {
   'backend-death': benchBackendDeath,
   'address-move': benchAddressMove,
   encryption: benchEncryption,
+  nat: benchNat,
   policies: benchPolicies,
   'service-scale': benchServiceScale,
   'service-traffic': benchServiceTraffic,
