@@ -27,6 +27,8 @@ type Fault = {
   readonly says: (scene: Pick<FaultScene, 'other' | 'amount'>) => string;
   /** Default: the host that was drawn. */
   readonly victim?: 'leader';
+  /** The other host must not be the witness. Default: it may be. */
+  readonly other?: 'node';
   /** The hosts it affects. Default: the victim. */
   readonly harms?: 'all';
   /** Shortest and longest duration in ms. */
@@ -53,6 +55,8 @@ const slowLinkMs = (amount: number): number => between(5, 150, amount);
 const lostPercent = (amount: number): number => between(1, 15, amount);
 const clockMs = (amount: number): number => (amount < 0.5 ? -HOUR_MS : HOUR_MS);
 
+const others = ({ machines }: LabCluster, victim: string): string[] =>
+  machines.filter((host) => host !== victim);
 const kill = ({ cluster, victim }: FaultScene) => cluster.kill(victim).then(() => {});
 const isolate = ({ cluster, victim }: FaultScene) => cluster.isolate(victim);
 const freeze = ({ cluster, victim }: FaultScene) => cluster.pause(victim, true);
@@ -88,6 +92,7 @@ async function removeAndJoin({ cluster, affected, victim, other }: FaultScene): 
     },
     { deadlineMs: REMOVAL_DEADLINE_MS },
   );
+  if (victim === cluster.witness) return forgetSite(cluster, victim);
   await waitUntil(`skein on ${victim} to end`, async () => !(await cluster.status(victim)));
   await waitUntil(`${victim} to be reset`, async () => {
     const { code, stderr } = await cluster.tryOnHost(victim, [SKEIN, 'reset', '--yes']);
@@ -97,8 +102,18 @@ async function removeAndJoin({ cluster, affected, victim, other }: FaultScene): 
   affected.loseContainers(victim);
 }
 
+/** A witness without a site joins at its next start. */
+async function forgetSite(cluster: LabCluster, host: string): Promise<void> {
+  const site = await waitUntil('the witness to end its site', async () => {
+    const status = await cluster.witnessStatus();
+    return status?.state === 'ended' && status.id;
+  });
+  await cluster.onHost(host, [SKEIN, 'witness', 'leave', site, '--data-dir=/var/lib/skein']);
+  await cluster.stopHost(host);
+}
+
 const all = (scene: FaultScene, one: (scene: FaultScene) => Promise<void>): Promise<void> =>
-  Promise.all(scene.cluster.hosts.map((victim) => one({ ...scene, victim }))).then(() => {});
+  Promise.all(scene.cluster.machines.map((victim) => one({ ...scene, victim }))).then(() => {});
 
 /** By name, as in `--only`. */
 export const FAULTS = {
@@ -159,7 +174,7 @@ export const FAULTS = {
     says: () => 'it hears nobody, but is heard',
     lastMs: SHORT,
     begin: async ({ cluster, victim }) => {
-      for (const host of cluster.hosts) if (host !== victim) await cluster.cutOneWay(host, victim);
+      for (const host of others(cluster, victim)) await cluster.cutOneWay(host, victim);
     },
   },
   'mute-leader': {
@@ -167,7 +182,7 @@ export const FAULTS = {
     victim: 'leader',
     lastMs: SHORT,
     begin: async ({ cluster, victim }) => {
-      for (const host of cluster.hosts) if (host !== victim) await cluster.cutOneWay(victim, host);
+      for (const host of others(cluster, victim)) await cluster.cutOneWay(victim, host);
     },
   },
   'deafen-leader': {
@@ -175,7 +190,7 @@ export const FAULTS = {
     victim: 'leader',
     lastMs: SHORT,
     begin: async ({ cluster, victim }) => {
-      for (const host of cluster.hosts) if (host !== victim) await cluster.cutOneWay(host, victim);
+      for (const host of others(cluster, victim)) await cluster.cutOneWay(host, victim);
     },
   },
   flap: {
@@ -251,6 +266,7 @@ export const FAULTS = {
   },
   rejoin: {
     says: ({ other }) => `${other} removes it for good; it joins again as a new node`,
+    other: 'node',
     alone: true,
     lastMs: [0, 500],
     begin: removeAndJoin,

@@ -23,7 +23,7 @@ import { Clients } from './clients.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import type { History } from './history.ts';
 import { Availability, Containers, Leaders } from './observers.ts';
-import { planSteps } from './schedule.ts';
+import { planSteps, type Step } from './schedule.ts';
 import { Stepper } from './stepper.ts';
 import { passed, type Verdict } from './verdict.ts';
 
@@ -32,8 +32,12 @@ export type ChaosOptions = {
   readonly minutes: number;
   /** Ends the faults after so many steps, if there is time left. Default: no limit. */
   readonly steps?: number;
-  /** 3 or 5. */
+  /** 3 or 5; with a witness 2 or 4. */
   readonly nodes: number;
+  /** A further host runs a witness, and is hit like the others. Default false. */
+  readonly witness?: boolean;
+  /** The steps to take. Default: those of the seed. */
+  readonly schedule?: readonly Step[];
   /** Names the lab, and so its hosts' namespaces. An existing lab of that name is removed first. */
   readonly name: string;
   /** Default: every kind of fault. */
@@ -79,11 +83,13 @@ const PATHS = ['skein.log', 'dockerd.log', 'root/var/lib/skein'];
  * Runs chaos to its verdict; the lab is removed afterwards. Rejects when the lab cannot be started.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
-  const { name, nodes, program, report, seed } = options;
+  const { name, nodes, witness = false, program, report, seed } = options;
   await labDown(name, quiet);
-  report(`starting a lab of ${nodes} hosts (${name}); seed ${seed}`);
+  report(
+    `starting a lab of ${nodes} hosts${witness ? ' and a witness' : ''} (${name}); seed ${seed}`,
+  );
   try {
-    await labUp({ name, nodes, faults: true, program, report: quiet });
+    await labUp({ name, nodes, witness, faults: true, program, report: quiet });
     const cluster = await LabCluster.open(name);
     await loadImage(name);
     const client = await ApiClient.fromKubeconfig(cluster.kubeconfig);
@@ -153,9 +159,9 @@ class ChaosRun {
       this.#watchContainers(peace.signal),
     ]);
     const churning = this.#churn.run(end);
-    const hosts = this.#cluster.hosts.length;
+    const hosts = this.#cluster.machines.length;
     const schedule = planSteps({ seed, hosts, ...(kinds ? { kinds } : {}) });
-    await this.#stepper.run(schedule.take(steps), end);
+    await this.#stepper.run(this.#options.schedule ?? schedule.take(steps), end);
     time.abort();
     await churning;
     await pause(CALM_MS);
@@ -292,8 +298,9 @@ async function keepEvidence(
   const stamp = new Date().toISOString().replaceAll(':', '-');
   const directory = `${below}/seed-${verdict.seed}-${stamp}`;
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  for (const host of cluster.hosts) {
+  for (const host of cluster.machines) {
     for (const path of PATHS) {
+      if (host === cluster.witness && path === 'dockerd.log') continue;
       await cp(`${cluster.directory(host)}/${path}`, `${directory}/${host}/${path}`, {
         recursive: true,
         filter: (source) => !source.endsWith('.sock'),

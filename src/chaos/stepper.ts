@@ -84,13 +84,13 @@ export class Stepper {
   /** Starts a fault; resolves with the function to call when it has ended. */
   async #begin(step: Step, planned: PlannedFault, signal: AbortSignal): Promise<() => void> {
     const { cluster, affected, report } = this.#components;
-    const { hosts } = cluster;
+    const { machines: hosts } = cluster;
     const { amount, kind } = planned;
     const fault = faultOf(kind);
     const drawn = hosts[planned.victim] ?? '';
     const leader = await cluster.leader(LEADER_DEADLINE_MS).catch(() => drawn);
     const victim = fault.victim === 'leader' ? leader : drawn;
-    const rest = hosts.filter((host) => host !== victim);
+    const rest = (fault.other === 'node' ? cluster.hosts : hosts).filter((host) => host !== victim);
     const other = rest[planned.other % rest.length] ?? '';
     const leads = victim === leader ? ', which leads' : '';
     const what = fault.says({ other, amount });
@@ -105,11 +105,11 @@ export class Stepper {
   async #heal(): Promise<void> {
     const { cluster, report } = this.#components;
     await cluster.heal();
-    for (const host of cluster.hosts) {
+    for (const host of cluster.machines) {
       await waitUntil(
         `${host} to be up`,
         async () => {
-          if (await cluster.status(host)) return true;
+          if (await this.#isUp(host)) return true;
           await cluster.startHost(host).catch((error: unknown) => {
             report(`    ${host} did not start: ${messageOf(error)}`);
             throw error;
@@ -124,13 +124,25 @@ export class Stepper {
     });
   }
 
+  async #isUp(host: string): Promise<boolean> {
+    const { cluster } = this.#components;
+    if (host !== cluster.witness) return (await cluster.status(host)) !== undefined;
+    return (await cluster.witnessStatus())?.state === 'running';
+  }
+
   async #isWell(): Promise<boolean> {
     const { cluster } = this.#components;
     const all = await Promise.all(cluster.hosts.map((host) => cluster.status(host)));
     const views = all.map((status) =>
       status?.quorum ? `${status.leader?.node} in term ${status.term}` : 'nobody',
     );
-    const voters = all[0]?.members.filter(({ role }) => role === 'voter').length ?? 0;
+    // The two nodes have a quorum before the witness is back, and would lose it in the next step.
+    const witnesses = Math.min(
+      ...all.map(
+        (status) => status?.witnesses?.filter((one) => one.voter && one.connected).length ?? 0,
+      ),
+    );
+    const voters = (all[0]?.members.filter(({ role }) => role === 'voter').length ?? 0) + witnesses;
     const wanted = all[0]?.votersWanted ?? 0;
     if (new Set(views).size === 1 && !views.includes('nobody') && voters === wanted) return true;
     throw new Error(`they follow ${views.join(', ')}; ${voters} of ${wanted} vote`);

@@ -6,13 +6,14 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { FaultKind } from '../chaos/fault-kinds.ts';
 import type { Step } from '../chaos/schedule.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { oneOf, wholeNumber } from './arguments.ts';
+import { wholeNumber } from './arguments.ts';
 import { say } from './output.ts';
 
 type Options = {
   minutes: number;
   seed?: number;
-  nodes: '3' | '5';
+  nodes?: string;
+  witness?: boolean;
   hosts: string;
   only?: string[];
   keep: string;
@@ -39,6 +40,7 @@ Ctrl-C ends the faults early and runs the checks; a second Ctrl-C only takes the
 Examples:
   skein lab chaos --minutes 30                      half an hour, from a random seed
   skein lab chaos --seed 42 --nodes 5               the faults of seed 42, on five hosts
+  skein lab chaos --nodes 2 --witness               two nodes and a witness
   skein lab chaos --only hang-disk-leader,clock     only these faults
   skein lab chaos --plan --seed 42 --minutes 2      show what would be done, and do nothing
 
@@ -57,7 +59,11 @@ export function addChaosCommand(lab: Command): void {
       'repeat the faults of an earlier run (default: random, and printed)',
       wholeNumber,
     )
-    .option('--nodes <n>', 'number of hosts, 3 or 5', oneOf('3', '5'), '3')
+    .option(
+      '--nodes <n>',
+      'number of nodes: 3 (the default) or 5; with --witness 2 (the default) or 4',
+    )
+    .option('--witness', 'add a host with a witness, which is hit like the others')
     .option('--hosts <prefix>', 'names the lab, and thereby its hosts', 'chaos')
     .option('--only <faults>', 'only these kinds of faults, separated by commas', (text) =>
       text.split(','),
@@ -82,9 +88,10 @@ async function run(options: Options): Promise<void> {
   const { FAULTS } = await import('../chaos/fault-kinds.ts');
   const kinds = options.only && checkKinds(options.only, Object.keys(FAULTS) as FaultKind[]);
   const seed = options.seed ?? Math.floor(Math.random() * SEEDS);
-  const nodes = Number(options.nodes);
+  const { witness = false } = options;
+  const nodes = countNodes(options);
   if (options.plan) {
-    await showPlan({ seed, hosts: nodes, ...(kinds ? { kinds } : {}) }, options.minutes);
+    await showPlan({ seed, hosts: nodes + Number(witness), ...(kinds ? { kinds } : {}) }, options);
     return;
   }
   const { runChaos } = await import('../chaos/run.ts');
@@ -101,6 +108,7 @@ async function run(options: Options): Promise<void> {
   const { verdict, kept } = await runChaos({
     seed,
     nodes,
+    witness,
     minutes: options.minutes,
     name: options.hosts,
     keepBelow: options.keep,
@@ -111,12 +119,20 @@ async function run(options: Options): Promise<void> {
   for (const line of describeVerdict(verdict)) say(line);
   if (kept !== undefined) say(`\nlogs, data, history and journal of this run are in ${kept}`);
   const only = options.only ? ` --only ${options.only.join(',')}` : '';
+  const size = `--nodes ${nodes}${witness ? ' --witness' : ''}`;
   say(
     passed(verdict)
-      ? `\nPASSED; again with: skein lab chaos --seed ${seed} --nodes ${nodes} --minutes ${options.minutes}${only}`
-      : `\nFAILED; again with: skein lab chaos --seed ${seed} --nodes ${nodes} --minutes ${options.minutes}${only}`,
+      ? `\nPASSED; again with: skein lab chaos --seed ${seed} ${size} --minutes ${options.minutes}${only}`
+      : `\nFAILED; again with: skein lab chaos --seed ${seed} ${size} --minutes ${options.minutes}${only}`,
   );
   process.exitCode = passed(verdict) ? 0 : 1;
+}
+
+/** Every host must vote, or the loss of one would prove nothing. */
+function countNodes({ witness, nodes = witness ? '2' : '3' }: Options): number {
+  if ((witness ? ['2', '4'] : ['3', '5']).includes(nodes)) return Number(nodes);
+  const text = `--nodes: expected 3 or 5, or with --witness 2 or 4, got ${nodes}`;
+  throw new SkeinError('config-invalid', text);
 }
 
 function checkKinds(given: readonly string[], known: readonly FaultKind[]): FaultKind[] {
@@ -132,25 +148,30 @@ function checkKinds(given: readonly string[], known: readonly FaultKind[]): Faul
 
 async function showPlan(
   schedule: { seed: number; hosts: number; kinds?: readonly FaultKind[] },
-  length: number,
+  { minutes: length, witness }: Options,
 ): Promise<void> {
   const { planSteps } = await import('../chaos/schedule.ts');
   say(
     `seed ${schedule.seed}, ${schedule.hosts} hosts; about this much happens in ${length} minutes`,
   );
+  const nameOf = (at: number) =>
+    witness && at === schedule.hosts - 1 ? 'witness' : `node${at + 1}`;
   let left = Math.ceil((length * 60) / STEP_SECONDS);
   for (const step of planSteps(schedule)) {
     if (left-- <= 0) return;
-    say(await describeStep(step));
+    say(await describeStep(step, nameOf));
   }
 }
 
-async function describeStep({ number, faults, lastMs }: Step): Promise<string> {
+async function describeStep(
+  { number, faults, lastMs }: Step,
+  nameOf: (at: number) => string,
+): Promise<string> {
   const { faultOf } = await import('../chaos/fault-kinds.ts');
   const parts = faults.map(({ kind, victim, other, amount }) => {
     const { victim: role, says } = faultOf(kind);
-    const who = role === 'leader' ? 'the leader' : `node${victim + 1}`;
-    const whom = role === 'leader' ? 'another host' : `node${other + 1}`;
+    const who = role === 'leader' ? 'the leader' : nameOf(victim);
+    const whom = role === 'leader' ? 'another host' : nameOf(other);
     return `${who}: ${says({ other: whom, amount })} [${kind}]`;
   });
   return `${String(number).padStart(4)}. ${(lastMs / 1000).toFixed(1).padStart(4)} s  ${parts.join('; ')}`;

@@ -60,6 +60,11 @@ export class LabCluster {
     return this.#plan.hosts.find(({ isWitness }) => isWitness)?.name;
   }
 
+  /** The names of all hosts, with the witness'. */
+  get machines(): readonly string[] {
+    return this.#plan.hosts.map(({ name }) => name);
+  }
+
   /** Returns the witness' own report, or undefined when it does not answer. */
   witnessStatus(): Promise<SiteReport | undefined> {
     return siteOf(this.#host('witness'));

@@ -2,6 +2,8 @@
 
 import { readdir, writeFile } from 'node:fs/promises';
 import { callControl, DEFAULT_DATA_DIR } from '../control/client.ts';
+import type { SiteReport } from '../control/witness-types.ts';
+import { joinHostPort } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { shimEnvironment } from './host-faults.ts';
@@ -54,15 +56,14 @@ export async function ensureWitness(
   await lab.saveHost(host, { skein });
   const logFile = `${host.dir}/skein.log`;
   const waiting = { what: 'the witness', logFile, process: skein, deadlineMs: START_DEADLINE_MS };
+  let isInvited = false;
   await waitFor(waiting, async () => {
-    const { state, peer, port } = (await siteOf(host)) ?? {};
-    if (state === 'waiting')
-      await invite(
-        lab,
-        `/ip${host.address.includes(':') ? 6 : 4}/${host.address}/tcp/${port}`,
-        peer,
-      );
-    return state === 'running' || state === 'ended';
+    const site = await siteOf(host);
+    if (site?.state === 'waiting' && !isInvited) {
+      isInvited = true;
+      await invite(lab, host, site);
+    }
+    return site?.state === 'running' || site?.state === 'ended';
   });
 }
 
@@ -78,12 +79,16 @@ async function giveFiles(host: HostPlan, hasShim: boolean): Promise<void> {
 }
 
 /** `skein witness add` on the first node, for nodes behind NAT. */
-async function invite(lab: LabSession, address: string, peer: string | undefined): Promise<void> {
+async function invite(
+  lab: LabSession,
+  host: HostPlan,
+  { peer, port = 0 }: SiteReport,
+): Promise<void> {
   const [first] = nodesOf(lab.plan) as [HostPlan];
   await callControl(controlSocketOf(first), {
     method: 'POST',
     path: '/witnesses',
-    body: { address, peer },
+    body: { address: joinHostPort(host.address, port), peer },
     deadlineMs: START_DEADLINE_MS,
   });
 }

@@ -309,7 +309,7 @@ t.test('cli: an invalid chaos run is refused with the valid choices', async (t) 
     (await skein(['lab', 'chaos', '--plan', '--only', 'x'])).err,
     /no fault "x"; there are kill,/,
   );
-  t.match((await skein(['lab', 'chaos', '--plan', '--nodes', '4'])).err, /Expected 3 or 5/);
+  t.match((await skein(['lab', 'chaos', '--plan', '--nodes', '4'])).err, /expected 3 or 5/);
   t.match((await skein(['lab', 'chaos', '--plan', '--minutes', '0'])).err, /minutes above 0/);
   t.match((await skein(['lab', 'disk', 'node1', 'broken'])).err, /use healthy, slow:<ms>/);
 });
