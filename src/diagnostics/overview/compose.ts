@@ -10,7 +10,7 @@ import type {
 import { twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { ReadAccess } from '../types.ts';
-import { kubectl } from '../why/common/commands.ts';
+import { kubectl, shell } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
 import { lostVoter } from './last-known.ts';
 import type { Survey } from './surveys.ts';
@@ -41,6 +41,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     [
       ...leadershipProblems(state, access),
       ...lostVoters(node, members, survey),
+      ...(access.mayRead(nodeRef('')) ? lostWitnesses(state.status) : []),
       ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
     ],
     survey.problems,
@@ -97,6 +98,24 @@ function lostVoters(self: string, members: readonly Member[], survey: Survey): P
     .map(({ node }) => ({
       subject: nodeRef(node),
       ...lostVoter(self, node),
+      affected: [],
+      affectedCount: 0,
+    }));
+}
+
+/** A witness has no Node, so the subject is the node that misses it. */
+function lostWitnesses({ node, witnesses = [] }: ClusterState['status']): Problem[] {
+  return witnesses
+    .filter(({ connected }) => !connected)
+    .map(({ node: name, voter }) => ({
+      subject: nodeRef(node),
+      severity: voter ? 'error' : 'warning',
+      reason: 'WitnessUnreachable',
+      cause: `${node} cannot reach the witness ${name}${voter ? ', which is a voter' : ''}`,
+      remedies: [
+        { text: `Check that it runs, on ${name}`, command: 'skein witness list' },
+        { text: 'If it is gone for good, remove it', command: shell('skein', 'remove', name) },
+      ],
       affected: [],
       affectedCount: 0,
     }));

@@ -108,7 +108,13 @@ async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
   }
 }
 
-function evaluateNode({ node, role, health, members }: NodeStatusReport): Finding[] {
+function evaluateNode({
+  node,
+  role,
+  health,
+  members,
+  witnesses = [],
+}: NodeStatusReport): Finding[] {
   const own = health.flatMap(({ check, ok, detail }) =>
     detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
   );
@@ -124,7 +130,15 @@ function evaluateNode({ node, role, health, members }: NodeStatusReport): Findin
           : `run skein doctor there; if it is gone for good: skein remove ${member.node}`,
       ),
     );
-  return orElse([...own, ...others], `${node} is healthy, and all members are Ready`);
+  const lost = witnesses
+    .filter(({ connected }) => !connected)
+    .map((witness) =>
+      warning(
+        `witness ${witness.node} is not connected`,
+        `run skein witness list there; if it is gone for good: skein remove ${witness.node}`,
+      ),
+    );
+  return orElse([...own, ...others, ...lost], `${node} is healthy, and all members are Ready`);
 }
 
 function evaluateManifests(manifests: readonly ManifestStatus[]): Finding[] {
