@@ -6,7 +6,12 @@ import { cp, mkdir, readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { createProgram } from '../../../src/cli/program.ts';
-import { PACKAGED_PROGRAM, serviceUnit } from '../../../src/cli/service-unit.ts';
+import {
+  PACKAGED_PROGRAM,
+  serviceUnit,
+  WITNESS_UNIT,
+  witnessUnit,
+} from '../../../src/cli/service-unit.ts';
 import { SCOPE_DROP_IN } from '../../../src/host/node-process.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { bundle } from './bundle.ts';
@@ -42,6 +47,7 @@ export function buildDeb(root: string, out: string, architecture: Architecture):
     await addDocuments(root, stage, { licenses, date: new Date(Number(epoch) * 1000) });
     await writeFiles(stage, {
       'usr/lib/systemd/system/skein.service': serviceUnit(PACKAGED_PROGRAM),
+      [`usr/lib/systemd/system/${WITNESS_UNIT}`]: witnessUnit(PACKAGED_PROGRAM),
       [`usr/lib/systemd/system/${SCOPE_DROP_IN.path}`]: SCOPE_DROP_IN.text,
     });
     await mkdir(join(stage, 'usr/bin'));
