@@ -5,7 +5,7 @@ const labs = (...names: string[]): string[] => names.map((name) => `e2e/${name}`
 const EVERY_LAB = ['e2e/', 'test/machine/'];
 const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'autonomy');
 const STORED = labs('data-directory', 'keys', 'upgrade', 'two-machines');
-const MEMBERS = labs('membership', 'mesh', 'workers');
+const MEMBERS = labs('membership', 'mesh', 'workers', 'witness');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
@@ -50,6 +50,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/encryption/': [...STORED, 'test/cli/'],
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
+  'src/witness/': [...labs('witness'), ...INSTALLED],
   'src/workers/': labs('workers'),
 
   'agents/common/': EVERY_LAB,

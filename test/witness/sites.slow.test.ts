@@ -1,0 +1,232 @@
+/** The witness process on real files and sockets. Its clusters are one replica each, without Raft. */
+
+import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import t, { type Test } from 'tap';
+import { callControl, controlSocketPath } from '../../src/control/client.ts';
+import type { SiteReport, WitnessReport } from '../../src/control/witness-types.ts';
+import { waitUntil } from '../../src/lab/wait.ts';
+import { systemClock as clock } from '../../src/lib/clock.ts';
+import { silentLogger as log } from '../../src/lib/logger.ts';
+import { entropyRandom } from '../../src/lib/random.ts';
+import { acceptJoin } from '../../src/membership/joining/accept-join.ts';
+import { inviteWitness } from '../../src/membership/joining/accept-witness.ts';
+import { issueToken, tokenSecret } from '../../src/membership/joining/join-tokens.ts';
+import { admitMembers, followMembers, putMember } from '../../src/membership/members.ts';
+import { removeWitness } from '../../src/membership/removal.ts';
+import { readWitnesses, witnessOfPeer } from '../../src/membership/witness-records.ts';
+import { serveWitnesses } from '../../src/membership/witnesses.ts';
+import { createIdentity } from '../../src/mesh/identity.ts';
+import { checkClaim, UNINTRODUCED } from '../../src/mesh/introduction.ts';
+import { serveJoin } from '../../src/mesh/join.ts';
+import { encodeToken } from '../../src/mesh/join-token.ts';
+import { createMesh } from '../../src/mesh/mesh.ts';
+import { startWitnessProcess } from '../../src/witness/process.ts';
+import { freePort } from '../support/free-port.ts';
+import { createLocalStore } from '../support/local-store.ts';
+
+const LOOPBACK = '/ip4/127.0.0.1/tcp';
+t.setTimeout(0);
+
+async function startMesh(t: Test) {
+  const options = { identity: (await createIdentity()).bytes, listen: [`${LOOPBACK}/0`] };
+  const mesh = await createMesh({ logger: log, clock, random: entropyRandom() }, options);
+  t.teardown(() => mesh.stop());
+  return mesh;
+}
+
+async function startCluster(t: Test, clusterId: string) {
+  const mesh = await startMesh(t);
+  const store = createLocalStore();
+  const api = '127.0.0.1:1';
+  await putMember(store, { peer: mesh.self, node: 'first', api, addresses: mesh.addresses() });
+  const group = new Map<string, string | undefined>();
+  const consensus = {
+    addMember: async (peer: string, kind?: string) => void group.set(peer, kind),
+    removeMember: async (peer: string) => void group.delete(peer),
+    levels: () => ({ level: 4, members: new Map() }),
+  };
+  const cluster = { clusterId, clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' };
+  const parts = { mesh, store, consensus, cluster, clusterId, clock, log };
+  mesh.introduce({
+    ...UNINTRODUCED,
+    check: (peer, claim) => checkClaim(claim, witnessOfPeer(store, peer)),
+  });
+  const unfollow = followMembers(store, (list) => admitMembers(mesh, list, []));
+  const unserve = serveWitnesses({ ...parts, remove: (one) => removeWitness(parts, one) });
+  const accept = (request: unknown, peer: string, tokenId: string) =>
+    acceptJoin({ ...parts, replicasMax: 9 } as never, { peer, tokenId }, request);
+  serveJoin(mesh, { verify: (id) => tokenSecret(store, clock, id), accept });
+  t.teardown(() => [unfollow(), unserve()]);
+  const token = async (role?: 'witness', addresses = mesh.addresses()) =>
+    encodeToken({
+      ...(await issueToken(store, clock, 600, role)),
+      caHash: Buffer.alloc(32),
+      addresses,
+    });
+  return { ...parts, group, accept, token, records: () => readWitnesses(store) };
+}
+
+async function startWitness(t: Test) {
+  const root = await mkdtemp(`${tmpdir()}/skein-witness-`);
+  let running = await startWitnessProcess(root, { log });
+  t.teardown(() => running.stop().then(() => rm(root, { recursive: true })));
+  const post = (path: string, body: object) =>
+    callControl<SiteReport>(controlSocketPath(root), {
+      method: 'POST',
+      path,
+      body,
+      deadlineMs: 60_000,
+    });
+  const list = async () => {
+    const request = { method: 'GET', path: '/sites' } as const;
+    return (await callControl<WitnessReport>(controlSocketPath(root), request)).sites;
+  };
+  return {
+    ...{ root, post, list },
+    async join(token: string, more: object = {}) {
+      const place = { advertiseAddress: '127.0.0.1', bindAddress: '127.0.0.1' };
+      const settings = { ...place, nodeName: 'w', meshPort: await freePort(), ...more };
+      return post('/sites', { token, settings });
+    },
+    async restart(meanwhile: () => Promise<unknown> = async () => {}) {
+      await running.stop();
+      await meanwhile();
+      running = await startWitnessProcess(root, { log });
+    },
+    until: (what: string, is: (site: SiteReport) => boolean) =>
+      waitUntil(what, async () => (await list()).find(is)),
+  };
+}
+
+t.test(
+  'witness: one process serves two clusters, and the loss of one log ends only that',
+  async (t) => {
+    const [a, b] = [await startCluster(t, 'a'), await startCluster(t, 'b')];
+    const witness = await startWitness(t);
+    const inA = await witness.join(await a.token('witness'));
+    const inB = await witness.join(await b.token('witness'), { link: 'metered' });
+    t.not(inA.peer, inB.peer, 'a key for each');
+    t.strictSame([...a.group], [[inA.peer, 'witness']]);
+    await witness.restart(() =>
+      rm(`${witness.root}/sites/${inA.id}/consensus`, { recursive: true }),
+    );
+    const failing = await witness.until('a to fail', ({ state }) => state === 'failing');
+    t.match(failing, { clusterId: 'a', problem: /the log .* is gone; run `skein remove`/ });
+    const well = await witness.until('b to connect', ({ connected }) => connected === 1);
+    t.match(well, { clusterId: 'b', metered: true, port: inB.port });
+    await waitUntil('its second start to be recorded', async () => b.records()[0]?.start === 2);
+  },
+);
+
+t.test('witness: a refused join leaves nothing, and no token crosses roles', async (t) => {
+  const cluster = await startCluster(t, 'a');
+  const witness = await startWitness(t);
+  await t.rejects(witness.join(await cluster.token()), { message: /--role witness/ });
+  const token = await cluster.token('witness');
+  await t.rejects(witness.join(token, { nodeName: 'first' }), { message: /has a node "first"/ });
+  t.strictSame([await readdir(`${witness.root}/sites`), cluster.records()], [[], []]);
+  const { port } = await witness.join(token);
+  const second = await cluster.token('witness');
+  await t.rejects(witness.join(second), { message: /has a witness "w" already/ });
+  await t.rejects(witness.join(second, { meshPort: port }), { message: /^--mesh-port: site/ });
+  const node = {
+    node: 'w',
+    peer: 'p',
+    api: '10.0.0.2:1',
+    addresses: [],
+    levels: { min: 1, max: 4 },
+  };
+  const forWitness = (await issueToken(cluster.store, clock, 60, 'witness')).id;
+  await t.rejects(cluster.accept(node, 'p', forWitness), { message: /admits only witnesses/ });
+  const forNode = (await issueToken(cluster.store, clock, 60)).id;
+  await t.rejects(cluster.accept(node, 'p', forNode), { message: /has a witness "w"/ });
+  t.equal(cluster.group.size, 1);
+});
+
+t.test('witness: it admits a new replica, also after a restart without the first', async (t) => {
+  const cluster = await startCluster(t, 'a');
+  const witness = await startWitness(t);
+  const { peer = '' } = await witness.join(await cluster.token('witness'));
+  const second = await startMesh(t);
+  second.admit(new Map([[peer, []]]), new Set([peer]));
+  const record = { peer: second.self, node: 'second', api: '127.0.0.1:2' };
+  await putMember(cluster.store, { ...record, addresses: second.addresses() });
+  await witness.until('both links', ({ connected }) => connected === 2);
+  await witness.restart(() => cluster.mesh.stop());
+  t.match(await witness.until('one link', ({ connected }) => connected === 1), { replicas: 2 });
+});
+
+t.test('witness: the same token does not undo a removal', async (t) => {
+  const cluster = await startCluster(t, 'a');
+  const witness = await startWitness(t);
+  const token = await cluster.token('witness');
+  const { id } = await witness.join(token);
+  const record = await waitUntil('its start', async () =>
+    cluster.records().find((one) => one.start),
+  );
+  t.match(await removeWitness(cluster, record), { untold: undefined, wasWitness: true });
+  await witness.restart();
+  t.match(await witness.join(token), { id, state: 'ended', known: true });
+  t.strictSame([cluster.records(), [...cluster.group]], [[], []]);
+  const again = await witness.join(await cluster.token('witness'));
+  t.match(await witness.list(), { length: 1, 0: { id: again.id, state: 'running' } });
+});
+
+t.test('witness: an older copy of its files is refused', async (t) => {
+  const cluster = await startCluster(t, 'a');
+  const witness = await startWitness(t);
+  await witness.join(await cluster.token('witness'));
+  const [sites, copy] = [`${witness.root}/sites`, `${witness.root}/copy`];
+  await witness.restart(() => cp(sites, copy, { recursive: true }));
+  await waitUntil('its second start', async () => cluster.records()[0]?.start === 2);
+  await witness.restart(() => cp(copy, sites, { recursive: true }));
+  const ended = await witness.until('its end', ({ state }) => state === 'ended');
+  t.match(ended.problem, /refused its files as a copy/);
+});
+
+t.test('witness: it ends the site of a cluster that was recovered without it', async (t) => {
+  const cluster = await startCluster(t, 'a');
+  const witness = await startWitness(t);
+  await witness.join(await cluster.token('witness'));
+  await witness.restart(async () => {
+    const refusal = { kind: 'superseded', detail: 'b' } as const;
+    cluster.mesh.introduce({ ...UNINTRODUCED, nonMemberRefusal: () => refusal });
+    cluster.mesh.admit(new Map());
+  });
+  const ended = await witness.until('its end', ({ state }) => state === 'ended');
+  t.match(ended.problem, /recovered without it, as cluster b/);
+});
+
+t.test('witness: a cluster that it cannot dial invites it, and no other can', async (t) => {
+  const [cluster, other] = [await startCluster(t, 'a'), await startCluster(t, 'b')];
+  const witness = await startWitness(t);
+  const closed = `${LOOPBACK}/${await freePort()}/p2p/${cluster.mesh.self}`;
+  const {
+    id,
+    state,
+    peer = '',
+    port,
+  } = await witness.join(await cluster.token('witness', [closed]));
+  t.equal(state, 'waiting');
+  const at = { peer, address: `${LOOPBACK}/${port}` };
+  await t.rejects(inviteWitness(other, at), { message: /is of another cluster/ });
+  t.equal(await inviteWitness(cluster, at), 'w');
+  t.match(await witness.post('/sites/await', { id }), { clusterId: 'a' });
+  t.match(cluster.records(), [{ invitedAt: at.address }]);
+  await witness.until('the link', ({ connected }) => connected === 1);
+});
+
+t.test('witness: leaving needs the cluster, unless it is forced', async (t) => {
+  const [a, b] = [await startCluster(t, 'a'), await startCluster(t, 'b')];
+  const witness = await startWitness(t);
+  await witness.join(await a.token('witness'));
+  const { id } = await witness.join(await b.token('witness'));
+  await witness.restart(() => writeFile(`${witness.root}/sites/${id}/site.json`, '{'));
+  await witness.until('the link', ({ connected }) => connected === 1);
+  await witness.post('/sites/leave', { site: 'a' });
+  await waitUntil('its record to go', async () => a.records().length === 0);
+  await t.rejects(witness.post('/sites/leave', { site: id }), { message: /add --force/ });
+  await witness.post('/sites/leave', { site: id, force: true });
+  t.strictSame(await readdir(`${witness.root}/sites`), []);
+});
