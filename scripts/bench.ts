@@ -37,7 +37,7 @@ import { benchPods } from './benchmarks/pods/startup.ts';
 import { parseSizes } from './benchmarks/scale/figures.ts';
 import { benchScale } from './benchmarks/scale/index.ts';
 
-const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [scale] [api] [pods] [start] [failover] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
+const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [scale] [api] [pods] [start] [failover] [witness] [consensus] [memory] [fairness] [pressure] [stalls] [kubernetes] [network] [ingress]
   all parts without a name; exits with 1 if a figure misses its limit
   failover [${Object.keys(FAILOVER_PARTS).join('] [')}]
   console  the web console in chromium; takes --quick, too
@@ -53,7 +53,7 @@ const HELP = `scripts/bench [--save] [--quick] [idle] [everyday] [scale] [api] [
   --traefik=PATH
            ingress: the program to compare with, or TRAEFIK; else that of the search path
   --save   writes the tables, without the goals, to docs/reference/benchmarks.md
-  --quick  idle, everyday, scale, consensus, pods, start, failover, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
+  --quick  idle, everyday, scale, consensus, pods, start, failover, witness, fairness, pressure, network, ingress: a short run that shows that it works; never saved`;
 
 const PARTS = [
   'idle',
@@ -63,6 +63,7 @@ const PARTS = [
   'pods',
   'start',
   'failover',
+  'witness',
   'consensus',
   'console',
   'memory',
@@ -110,6 +111,10 @@ if (wants('start')) {
   await benchAlone('Start', 'start', () => benchStart(quick));
 }
 if (wants('failover')) await benchFaults();
+if (wants('witness')) {
+  const { benchWitness } = await import('./benchmarks/witness/index.ts');
+  await benchAlone('Witness', 'witness', () => benchWitness(quick));
+}
 if (wants('consensus')) {
   const figures = await measureConsensus({ quick, report: (line) => console.log(line) });
   await show('Consensus and store beside etcd', 'consensus', consensusSection(figures));

@@ -1,0 +1,149 @@
+/** `scripts/bench witness`: what a far witness costs two machines, and what it costs its own. */
+
+import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiClient } from '../../../src/chaos/api-client.ts';
+import { callControl } from '../../../src/control/client.ts';
+import { LabCluster } from '../../../src/lab/cluster.ts';
+import { controlSocketOf, labDown, labUp } from '../../../src/lab/index.ts';
+import { hostOf } from '../../../src/lab/plan.ts';
+import { loadLab } from '../../../src/lab/state.ts';
+import { waitUntil } from '../../../src/lab/wait.ts';
+import { resident } from '../api/memory.ts';
+import { buildProgram } from '../common/built-program.ts';
+import { limitRow, timeOf } from '../common/limits.ts';
+import type { Row } from '../common/report.ts';
+import { longestGap, mend, rolesOf, type Scene, writeProbe } from '../failover/scene.ts';
+
+const NAME = 'benchwitness';
+const WITNESS = 'witness';
+/** Each way. */
+const FAR_MS = 100;
+const FURTHER_SITES = 2;
+const DAY_MS = 86_400_000;
+
+/** Builds dist/ and measures it. */
+export async function benchWitness(quick: boolean): Promise<Row[]> {
+  const program = await buildProgram();
+  const report = () => {};
+  await labDown(NAME, report);
+  try {
+    const witnessFlags = ['--link=metered'];
+    await labUp({ name: NAME, nodes: 2, witness: true, witnessFlags, program, report });
+    const cluster = await LabCluster.open(NAME);
+    const client = await ApiClient.fromKubeconfig(cluster.kubeconfig);
+    const scene = { cluster, client, quick };
+    try {
+      const idle = await measureIdle(scene);
+      const sites = await measureSites(scene);
+      const latency = await measureLatency(scene);
+      const near = await measurePowerCuts(scene, 0, 1500);
+      return [latency, near, await measurePowerCuts(scene, FAR_MS, 3000), ...idle, sites];
+    } finally {
+      client.close();
+    }
+  } finally {
+    await labDown(NAME, report);
+  }
+}
+
+/** The process has released the memory of its start after 45 s. */
+const settle = (quick: boolean) => sleep(quick ? 10_000 : 45_000);
+
+const residentMib = async (cluster: LabCluster) =>
+  (await resident(await cluster.pid(WITNESS))).nowMib;
+
+async function measureIdle({ cluster, quick }: Scene): Promise<Row[]> {
+  await settle(quick);
+  const windowMs = quick ? 35_000 : 300_000;
+  const pid = await cluster.pid(WITNESS);
+  const before = await linkBytes(pid);
+  await sleep(windowMs);
+  const mbPerDay = ((((await linkBytes(pid)) - before) / windowMs) * DAY_MS) / 1e6;
+  return [
+    atMost('traffic of an idle site with `--link metered`, both ways', mbPerDay, 20, 'MB a day'),
+    atMost('resident memory, one site', await residentMib(cluster), 90, 'MiB'),
+  ];
+}
+
+/** Received and sent, with the headers of all layers. */
+async function linkBytes(pid: number): Promise<number> {
+  const lines = (await readFile(`/proc/${pid}/net/dev`, 'utf8')).split('\n');
+  const cells = lines.map((line) => line.trim().split(/[:\s]+/)).find(([name]) => name === 'eth0');
+  return Number(cells?.[1]) + Number(cells?.[9]);
+}
+
+/** The process joins the same cluster again: each site has its own key, links and log. */
+async function measureSites({ cluster, quick }: Scene): Promise<Row> {
+  const { plan } = await loadLab(NAME);
+  const post = <T>(host: string, path: string, body: object) =>
+    callControl<T>(controlSocketOf(hostOf(plan, host)), { method: 'POST', path, body });
+  const before = await residentMib(cluster);
+  const ids: string[] = [];
+  while (ids.length < FURTHER_SITES) {
+    const { token } = await post<{ token: string }>('node1', '/worker-tokens', { role: 'witness' });
+    const settings = { nodeName: `further-${ids.length}`, link: 'metered' };
+    ids.push((await post<{ id: string }>(WITNESS, '/sites', { token, settings })).id);
+  }
+  await settle(quick);
+  const eachMib = ((await residentMib(cluster)) - before) / FURTHER_SITES;
+  for (const site of ids) await post(WITNESS, '/sites/leave', { site });
+  return atMost('resident memory, each further site', eachMib, 10, 'MiB');
+}
+
+/** In turns, so that a change of the machine's load hits both alike. */
+async function measureLatency({ cluster, client, quick }: Scene): Promise<Row> {
+  const write = writeProbe(client, (await rolesOf(cluster)).leader);
+  const [near, far]: [number[], number[]] = [[], []];
+  for (let turn = 0; turn < (quick ? 4 : 12); turn++) {
+    const isFar = turn % 2 === 1;
+    await setDistance(cluster, isFar ? FAR_MS : 0);
+    for (let count = 0; count < 300; count++) {
+      const timeMs = await timeOf(async () => {
+        if (!(await write())) throw new Error('a write failed while both machines were alive');
+      });
+      // The first warm the code up.
+      if (count >= 100) (isFar ? far : near).push(timeMs);
+    }
+  }
+  const [nearMs, farMs] = [median(near), median(far)];
+  return {
+    what: `median write with both machines alive, the witness ${2 * FAR_MS} ms away`,
+    measured: `${farMs.toFixed(2)} ms (${(farMs / nearMs).toFixed(2)} x)`,
+    peer: `on the same link: ${nearMs.toFixed(2)} ms`,
+    goal: 'limit: 1.1 x',
+    isMissed: !(farMs <= 1.1 * nearMs),
+  };
+}
+
+/** The survivor leads in the next round, so the two machines take turns. */
+async function measurePowerCuts(scene: Scene, delayMs: number, worstMs: number): Promise<Row> {
+  const { cluster, client, quick } = scene;
+  const times: number[] = [];
+  while (times.length < (quick ? 2 : 8)) {
+    await setDistance(cluster, delayMs);
+    const { leader, followers } = await rolesOf(cluster);
+    await waitUntil('the witness to vote, with both links', async () => {
+      const { voter, connected } = (await cluster.witnessStatus()) ?? {};
+      return voter && connected === 2;
+    });
+    const write = writeProbe(client, followers[0]);
+    times.push(await longestGap(write, () => cluster.kill(leader, true)));
+    await mend(cluster);
+  }
+  const where = delayMs === 0 ? 'on the same link' : `${2 * delayMs} ms away`;
+  const what = `pause of writes: power cut of the leader, the witness ${where}`;
+  return limitRow(what, times, { worstMs });
+}
+
+async function setDistance(cluster: LabCluster, delayMs: number): Promise<void> {
+  for (const host of cluster.hosts) await cluster.delay(host, WITNESS, delayMs);
+}
+
+function atMost(what: string, value: number, limit: number, unit: string): Row {
+  const measured = `${value.toFixed(1)} ${unit}`;
+  return { what, measured, goal: `limit: ${limit} ${unit}`, isMissed: !(value <= limit) };
+}
+
+const median = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
