@@ -7,12 +7,14 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { labLoadImage, labStatus, labUp } from '../src/lab/index.ts';
+import type { LabUpOptions } from '../src/lab/lifecycle.ts';
 import { messageOf } from '../src/lib/errors.ts';
 import { runCommand } from '../src/lib/linux/command.ts';
 import { buildImages } from './lib/images.ts';
 
-const HELP = `scripts/up [--nodes N] [--name LAB]
-  starts a lab of N hosts (default 3) with a demo application; run it again at any time`;
+const HELP = `scripts/up [--nodes N] [--name LAB] [--witness] [--nat HOST]...
+  starts a lab of N hosts (default 3) with a demo application; run it again at any time
+  --witness adds a host that runs a witness; --nat puts a host behind a NAT router of its own`;
 
 const NODE_PORT = 30080;
 const READY_SECONDS = 120;
@@ -70,14 +72,17 @@ function readArguments() {
     options: {
       name: { type: 'string', default: 'lab' },
       nodes: { type: 'string', default: '3' },
+      witness: { type: 'boolean', default: false },
+      nat: { type: 'string', multiple: true },
       help: { type: 'boolean', default: false },
     },
   }).values;
 }
 
-async function up(name: string, nodes: number): Promise<void> {
+async function up(options: Omit<LabUpOptions, 'report'>): Promise<void> {
+  const { name, nodes } = options;
   say(`starting a lab of ${nodes} hosts`);
-  const kubeconfig = await labUp({ name, nodes, report: (line) => say(`  ${line}`) });
+  const kubeconfig = await labUp({ ...options, report: (line) => say(`  ${line}`) });
   say('loading images (there is no registry in a lab)');
   await loadImages(name);
   say('applying the demo application');
@@ -101,9 +106,10 @@ async function up(name: string, nodes: number): Promise<void> {
 }
 
 try {
-  const { help, name, nodes } = readArguments();
+  const { help, name, nodes, witness, nat } = readArguments();
+  const nats = nat?.map((hosts) => ({ hosts: hosts.split(',') }));
   if (help) say(HELP);
-  else await up(name, Number(nodes));
+  else await up({ name, nodes: Number(nodes), witness, nats });
 } catch (error) {
   console.error(`scripts/up: ${messageOf(error)}`);
   process.exitCode = 1;

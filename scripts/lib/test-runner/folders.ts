@@ -6,6 +6,7 @@ const EVERY_LAB = ['e2e/', 'test/machine/'];
 const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'autonomy');
 const STORED = labs('data-directory', 'keys', 'upgrade', 'two-machines');
 const MEMBERS = labs('membership', 'mesh', 'workers', 'witness');
+const SPLITS = labs('edge-site', 'relayed-split');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
@@ -42,6 +43,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/lib/': EVERY_LAB,
   'src/membership/': [...MEMBERS, ...labs('failover', 'dual-stack')],
   'src/membership/joining/': [...MEMBERS, ...STORED, ...COMMANDS],
+  'src/membership/split/': SPLITS,
   'src/mesh/': [...MEMBERS, ...labs('failover', 'replication', 'upgrade', 'ipv6-only')],
   'src/node/': [...EVERY_LAB, 'test/cli/'],
   'src/recovery/': [...STORED, 'test/cli/'],
@@ -50,7 +52,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/encryption/': [...STORED, 'test/cli/'],
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
-  'src/witness/': [...labs('witness'), ...INSTALLED],
+  'src/witness/': [...labs('witness'), ...SPLITS, ...INSTALLED],
   'src/workers/': labs('workers'),
 
   'agents/common/': EVERY_LAB,
@@ -66,7 +68,10 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/cluster/persistent-volumes/': VOLUMES,
 
   'agents/node/': EVERY_LAB,
-  'agents/node/announcer/': labs('network', 'ingress-continuity', 'site', 'dual-stack'),
+  'agents/node/announcer/': [
+    ...labs('network', 'ingress-continuity', 'site', 'dual-stack'),
+    ...SPLITS,
+  ],
   'agents/node/common/': [...SERVICES, ...labs('ingress')],
   'agents/node/dns/': SERVICES,
   'agents/node/ingress/': labs('ingress'),
