@@ -3,6 +3,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { DISCARD_METHOD } from '../../src/consensus/types.ts';
 import { WitnessKeyring } from '../../src/consensus/witness-boundary/cipher.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
@@ -69,8 +70,10 @@ t.test('witness: its log and its snapshot hold no plaintext', async (t) => {
 t.test('witness: after a rotation it holds nothing under the former key', async (t) => {
   const world = await worldOf(t, { witness: true });
   const former = keyIdOf(world);
-  t.ok(await holds(world, 'w', former));
-  await world.node('a').rotation.start(0);
+  await world.node('a').rotation.start(86_400_000);
+  await until(async () => (await world.node('a').secrets.status()).complete);
+  t.ok(await holds(world, 'w', former), 'it stays in use during the rotation');
+  await world.node('a').rotation.finish();
   await world.reach(1, 'drop');
   await until(async () => !(await holds(world, 'w', former)));
   t.ok(await holds(world, 'w', keyIdOf(world)));
@@ -116,8 +119,17 @@ t.test('witness: a new data key deletes its older log, also if it was away', asy
   // Nobody asks for the status, which would tell the witness as well.
   await world.node('a').secrets.change({ action: 'rotate' });
   await until(isPurged);
+  await write(world, 'a', 'older');
+  await until(async () => (await cluster.witness().oldestStored()).entry !== undefined);
   await world.killWitness();
+  let orders = 0;
+  cluster.network.start('w').serve(DISCARD_METHOD, async () => {
+    orders++;
+    throw new Error('it is starting');
+  });
   await world.node('a').secrets.change({ action: 'rotate' });
+  await until(() => orders > 0);
+  cluster.network.kill('w');
   await until(async () => (await secretsStates(world)) === 'a done, b done, w unreachable');
   await world.startWitness();
   await until(isPurged);

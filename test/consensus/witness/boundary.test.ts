@@ -172,13 +172,10 @@ t.test('boundary: an impossible message of a witness ends no replica', async (t)
 t.test('boundary: the level that a witness claims ends no replica', async (t) => {
   const site = await WitnessSite.start(t);
   let asked = 0;
-  const { network } = site.cluster;
   standIn(site).serve('consensus.levels', async () => {
     asked++;
     return { min: 1, max: 99, level: 99 };
   });
-  network.cut(['w'], ['a', 'b'], { notice: true });
-  network.heal();
   await site.until(() => asked >= 2);
   await site.write(site.cluster.member('b'));
   t.strictSame(site.fatal, []);
@@ -200,10 +197,17 @@ t.test('boundary: a leader without a key sends a witness nothing', async (t) => 
   const { keys } = site;
   const leader = await site.leader();
   const stored = entriesOn(site, 'w').length;
+  const received: string[] = [];
   site.keys = [];
-  await site.write(leader);
+  standIn(site).handle(RAFT_PROTOCOL, async ({ frames }) => {
+    for await (const frame of frames) received.push(Buffer.from(frame).toString('latin1'));
+  });
+  const { key } = await site.write(leader);
   await site.pass(1_000);
-  t.equal(entriesOn(site, 'w').length, stored);
+  t.ok(received.length > 0, 'heartbeats');
+  t.notOk(received.join().includes(key));
+  site.cluster.network.kill('w');
+  await site.startWitness('w');
   site.keys = keys;
   await site.until(() => entriesOn(site, 'w').length > stored);
 });
