@@ -24,8 +24,8 @@ import { type Ends, type Hello, isTranslated, parseHello, relayOf } from './hell
 import { parseRefusal, type Refusal, refusalFrame } from './introduction.ts';
 import type { MeshLimits } from './limits.ts';
 import { type LinkPace, LinkWatch } from './link-watch.ts';
+import { RequestStream } from './request-stream.ts';
 import { RoundTrip } from './round-trip.ts';
-import { RpcClient } from './rpc-client.ts';
 import type { PeerId, RequestOptions } from './types.ts';
 
 /** Carries hello messages and probes; opened by the dialling side. */
@@ -86,12 +86,6 @@ type Phase =
   /** `remote` outlives the link: the peer table compares it with the successor's incarnation. */
   | { readonly kind: 'down'; readonly remote: Hello | undefined };
 
-/** Our request stream, which the first request opens. */
-type Rpc =
-  | { readonly kind: 'none' }
-  | { readonly kind: 'opening'; readonly opened: Promise<RpcClient> }
-  | { readonly kind: 'open'; readonly client: RpcClient };
-
 /** Answered with ALIVE. Release 0.3.0 does not answer it, but sends one twice a second. */
 const HEARTBEAT = new Uint8Array(0);
 const LEAVE = encode('leave');
@@ -122,8 +116,8 @@ export class Link {
 
   readonly #options: LinkOptions;
   readonly #reopening = new Set<FramedStream>();
+  readonly #requests: RequestStream;
   #phase: Phase;
-  #rpc: Rpc = { kind: 'none' };
   #used = true;
 
   constructor(connection: Connection, options: LinkOptions) {
@@ -134,6 +128,7 @@ export class Link {
     this.isViaWitness = this.via !== undefined && options.isWitness(this.via);
     this.ends = options.hello.ends;
     this.#options = options;
+    this.#requests = new RequestStream(options, (...limits) => this.open(RPC_PROTOCOL, ...limits));
     const ready = Promise.withResolvers<void>();
     ready.promise.catch(() => {});
     this.ready = ready.promise;
@@ -192,8 +187,7 @@ export class Link {
 
   /** Our pending requests on this link. */
   get outstanding(): number {
-    if (this.#rpc.kind === 'open') return this.#rpc.client.outstanding;
-    return this.#rpc.kind === 'opening' ? 1 : 0;
+    return this.#requests.outstanding;
   }
 
   /** Handles the control stream that the peer opened: answers its hello message. */
@@ -255,9 +249,7 @@ export class Link {
 
   /** Sends a request over this link's request stream, which the first request opens. */
   request(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
-    const rpc = this.#rpc;
-    if (rpc.kind === 'open' && !rpc.client.closed) return rpc.client.request(method, body, options);
-    return this.#openRpc().then((client) => client.request(method, body, options));
+    return this.#requests.request(method, body, options);
   }
 
   /** Applies a change of the result of `pace`. */
@@ -426,24 +418,6 @@ export class Link {
     this.#options.onRefused(refusal);
   }
 
-  async #openRpc(): Promise<RpcClient> {
-    if (this.#rpc.kind === 'opening') return this.#rpc.opened;
-    const { clock, limits } = this.#options;
-    const signal = AbortSignal.timeout(limits.handshakeMs);
-    const opened = this.open(RPC_PROTOCOL, limits.rpcFrameBytesMax, signal).then((stream) => {
-      return new RpcClient(stream, { clock, outstandingMax: limits.requestsOutstandingMax });
-    });
-    this.#rpc = { kind: 'opening', opened };
-    try {
-      const client = await opened;
-      this.#rpc = { kind: 'open', client };
-      return client;
-    } catch (error) {
-      this.#rpc = { kind: 'none' };
-      throw error;
-    }
-  }
-
   #down(reason: string): void {
     const phase = this.#phase;
     if (phase.kind === 'down') return;
@@ -464,9 +438,7 @@ export class Link {
       this.roundTrip?.stop();
       for (const resolve of phase.probes) resolve(false);
     }
-    if (this.#rpc.kind === 'open') {
-      this.#rpc.client.stop(new SkeinError('stream-closed', error.message, { retryable: true }));
-    }
+    this.#requests.stop(new SkeinError('stream-closed', error.message, { retryable: true }));
     this.#options.onDown(this, reason);
   }
 }

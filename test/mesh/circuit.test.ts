@@ -70,7 +70,7 @@ t.test('circuit: two nodes that nobody can dial talk through a third', async (t)
   );
 });
 
-t.test('circuit: a reader that is slow stops the sender, not the relay', async (t) => {
+t.test('circuit: a slow reader stops the sender of its stream, and no other', async (t) => {
   const { hub, a, b } = await startRelayed(t);
   b.node.handle('/skein/unread/1', () => {});
   const stream = await a.node.openStream(b.node.self, '/skein/unread/1', within);
