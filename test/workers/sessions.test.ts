@@ -180,6 +180,23 @@ t.test(
   },
 );
 
+t.test('sessions: a worker behind NAT tries its home again before the next replica', async (t) => {
+  const world = new World(t);
+  for (const name of ['a', 'b']) await world.startReplica(name);
+  const workers = [
+    await world.startWorker('v'),
+    await world.startWorker('w', { isBehindNat: true }),
+  ];
+  const homes = () => workers.map(({ uplink }) => uplink.home).join();
+  await world.until(() => homes() === 'a,a');
+  world.network.cut(['v', 'w'], ['a'], { notice: true });
+  world.network.heal();
+  await world.pass(3000);
+  t.equal(homes(), 'b,a');
+  world.network.kill('a');
+  await world.until(() => homes() === 'b,b');
+});
+
 t.test('sessions: a worker learns of a new key of tokens', async (t) => {
   const world = new World(t);
   const gateway = await world.startReplica('a');

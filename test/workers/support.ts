@@ -91,13 +91,14 @@ export class World {
   }
 
   /** It tries the replicas in the order of their start. */
-  async startWorker(name: string): Promise<TestWorker> {
+  async startWorker(name: string, { isBehindNat = false } = {}): Promise<TestWorker> {
     const mesh = await this.admit(name);
     const copy = createCopy(log, (options) => uplink.readBarrier(options));
     const own = { report: { kind: 'running' } as Report };
     const uplink: Uplink = new Uplink({
       ...{ ...this.#parts, mesh, copy, record: recordOf(name) },
       homes: () => [...this.replicas.keys()],
+      isBehindNat: () => isBehindNat,
       report: () => own.report,
       onPromoted: async () => {},
       onRemoved: () => {},

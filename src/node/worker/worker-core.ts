@@ -74,6 +74,7 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
       ...(config.link === 'metered' && { metered: true }),
     },
     homes: () => membership.homes(),
+    isBehindNat: (home) => mesh.paths().some(({ peer, behindNat }) => peer === home && behindNat),
     onPromoted: (by) => membership.promoted(by),
     onRemoved: () => membership.removed(),
   });

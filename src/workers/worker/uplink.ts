@@ -23,6 +23,8 @@ export type UplinkComponents = {
   readonly log: Logger;
   /** The replicas, in the order in which they are tried. */
   readonly homes: () => readonly PeerId[];
+  /** True if the present link with `replica` passes through this node's NAT router. Default: never. */
+  readonly isBehindNat?: (replica: PeerId) => boolean;
   readonly record: OwnRecord;
   /** Call `reportChanged` when its result may have changed. */
   readonly report: () => Report;
@@ -164,21 +166,29 @@ export class Uplink {
   }
 
   async #run(): Promise<void> {
-    const { homes, clock, random, log } = this.#components;
+    const { homes, isBehindNat, clock, random, log } = this.#components;
     const { signal } = this.#stopping;
     let last: PeerId | undefined;
     for (let failures = 0; !signal.aborted; failures++) {
       const order = homes();
       last = this.#wanted ?? order[(order.indexOf(last ?? '') + 1) % order.length];
       this.#wanted = undefined;
+      const home = last;
+      let wasBehindNat = false;
+      const onCurrent = () => {
+        failures = 0;
+        wasBehindNat = home !== undefined && isBehindNat?.(home) === true;
+      };
       try {
-        if (last !== undefined) await this.#attach(last, () => (failures = 0));
+        if (home !== undefined) await this.#attach(home, onCurrent);
       } catch (error) {
         this.#problem = messageOf(error);
         const isLost = this.#session !== undefined && this.#wanted === undefined && !signal.aborted;
         const level = isLost ? 'warn' : 'debug';
         log[level]({ replica: last, reason: this.#problem }, 'this worker has no session');
       }
+      // The router may have a new address, and each replica that cannot be dialled would cost seconds.
+      if (wasBehindNat) this.#wanted ??= home;
       if (this.#session !== undefined) this.#whenCurrent = Promise.withResolvers();
       this.#session = undefined;
       this.#pause = new AbortController();
