@@ -6,6 +6,7 @@ import type {
   Presence,
 } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
 import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { Timer } from '../../../../src/lib/clock.ts';
 import {
@@ -178,6 +179,20 @@ t.test('node lifecycle: pods stay ready while only the process is dead', async (
   await cluster.pass(3000);
   t.same([isUp(), isReady()], [false, false], 'a host that returns may have rebooted');
 });
+
+t.test(
+  'node lifecycle: an answer at the address of a node behind NAT proves nothing',
+  async (t) => {
+    const { cluster, nodes, hearts, answering } = await start(t);
+    const body = { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: 'n1' } } };
+    await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
+    answering.add('n2');
+    hearts.silent.add('n2');
+    nodes.kill('n2');
+    await cluster.pass(10_000);
+    t.same([readiness(cluster, 'n2'), cluster.list('Node').every(isHostUp)], ['Unknown', false]);
+  },
+);
 
 t.test('node lifecycle: the readiness in heartbeats becomes the Ready condition', async (t) => {
   const { cluster, hearts } = await start(t);
