@@ -5,7 +5,7 @@ const labs = (...names: string[]): string[] => names.map((name) => `e2e/${name}`
 const EVERY_LAB = ['e2e/', 'test/machine/'];
 const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'autonomy');
 const STORED = labs('data-directory', 'keys', 'upgrade', 'two-machines');
-const MEMBERS = labs('membership', 'mesh', 'workers', 'witness');
+const MEMBERS = labs('membership', 'mesh', 'nat-mesh', 'workers', 'witness');
 const SPLITS = labs('edge-site', 'relayed-split');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
