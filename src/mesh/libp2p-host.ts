@@ -1,5 +1,5 @@
 /**
- * Configures the libp2p node: TCP, noise, yamux and nothing else. No peer discovery, relay,
+ * Configures the libp2p node: TCP, noise, yamux; circuit/ adds the relay. No peer discovery,
  * identify or ping: members and addresses come from the replicated state, the hello message on each
  * connection replaces identify, and our own heartbeat detects a dead peer sooner.
  */
