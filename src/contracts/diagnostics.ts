@@ -69,6 +69,9 @@ export type Member = {
   readonly version?: string;
 };
 
+/** It has no Node. */
+export type Witness = Pick<Member, 'node' | 'connected' | 'version'> & { readonly voter: boolean };
+
 export type WorkloadCount = {
   readonly kind: string;
   readonly total: number;
@@ -100,6 +103,8 @@ export type Overview = {
   readonly leader?: string;
   readonly term: number;
   readonly members: readonly Member[];
+  /** Omitted without any. */
+  readonly witnesses?: readonly Witness[];
   readonly workloads: readonly WorkloadCount[];
   /** The most urgent first. */
   readonly problems: readonly Problem[];

@@ -62,6 +62,17 @@ await t.test('overview: two machines are advised to add a witness', async (t) =>
   await region('Advice').waitFor({ state: 'detached' });
 });
 
+await t.test('overview: a witness has a row, and its loss is a problem', async (t) => {
+  member.witnesses = [{ node: 'nas', peer: 'w', voter: true, connected: false, addresses: [] }];
+  await region('Problems').getByText('a cannot reach the witness nas').waitFor();
+  t.match(
+    await region('Nodes').getByRole('row').last().textContent(),
+    /^naswitnessUnreachable/,
+  );
+  member.witnesses = undefined;
+  await region('Problems').getByText('No problems').waitFor();
+});
+
 await t.test('why: a remedy is applied after its diff; a ConfigMap has no banner', async (t) => {
   const JOB = '/apis/batch/v1/namespaces/default/jobs';
   const pod = { restartPolicy: 'Never', containers: [{ name: 'main', image: 'job' }] };

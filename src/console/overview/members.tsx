@@ -1,7 +1,7 @@
 /** The nodes with their part in consensus, and on request why the leader leads and how they reach each other. */
 
 import { useState } from 'preact/hooks';
-import type { Explanation, Member } from '../../contracts/diagnostics.ts';
+import type { Explanation, Member, Witness } from '../../contracts/diagnostics.ts';
 import { useRequest } from '../api/live.ts';
 import { Badge } from '../ui/badge.tsx';
 import { Button } from '../ui/button.tsx';
@@ -10,9 +10,13 @@ import { Loaded } from '../ui/states.tsx';
 import { Paths } from './paths.tsx';
 import { Explained, REFRESH_MS } from './why-panel.tsx';
 
-type MembersProps = { readonly members: readonly Member[]; readonly leader: string | undefined };
+type MembersProps = {
+  readonly members: readonly Member[];
+  readonly witnesses: readonly Witness[] | undefined;
+  readonly leader: string | undefined;
+};
 
-export function Members({ members, leader }: MembersProps) {
+export function Members({ members, witnesses = [], leader }: MembersProps) {
   const [asksWhy, setAsksWhy] = useState(false);
   const [showsPaths, setShowsPaths] = useState(false);
   const path = asksWhy ? '/skein/v1/leader/why' : undefined;
@@ -53,6 +57,20 @@ export function Members({ members, leader }: MembersProps) {
               <td>{member.lag?.toLocaleString() ?? '–'}</td>
               {hasZones && <td>{member.zone ?? '–'}</td>}
               <td class="muted">{member.version ?? '–'}</td>
+            </tr>
+          ))}
+          {witnesses.map(({ node, voter, connected, version }) => (
+            <tr key={node}>
+              <th scope="row">{node}</th>
+              <td>{voter ? 'witness' : 'witness (no vote)'}</td>
+              <td>
+                <Badge tone={connected ? 'ok' : 'error'}>
+                  {connected ? 'Connected' : 'Unreachable'}
+                </Badge>
+              </td>
+              <td>–</td>
+              {hasZones && <td>–</td>}
+              <td class="muted">{version ?? '–'}</td>
             </tr>
           ))}
         </tbody>

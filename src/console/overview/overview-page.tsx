@@ -26,7 +26,7 @@ export function OverviewPage() {
   return (
     <Page title="Overview" subtitle={live.data && <Consensus overview={live.data} />}>
       <Loaded of={live}>
-        {({ problems, problemCount, workloads, members, leader, timeline, advice }) => (
+        {({ problems, problemCount, workloads, members, witnesses, leader, timeline, advice }) => (
           <>
             <Problems problems={problems} count={problemCount} />
             {advice && (
@@ -37,7 +37,9 @@ export function OverviewPage() {
             )}
             {workloads.length > 0 && <Workloads counts={workloads} />}
             <div class="columns">
-              {members.length > 0 && <Members members={members} leader={leader} />}
+              {members.length > 0 && (
+                <Members members={members} witnesses={witnesses} leader={leader} />
+              )}
               <Timeline entries={timeline} />
             </div>
           </>

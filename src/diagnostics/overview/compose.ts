@@ -6,6 +6,7 @@ import type {
   Member,
   Overview,
   Problem,
+  Witness,
 } from '../../contracts/diagnostics.ts';
 import { twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
@@ -37,11 +38,12 @@ const nodeRef = (name: string) => refTo('Node', undefined, name);
 export function composeOverview(state: ClusterState, survey: Survey, access: ReadAccess): Overview {
   const { node, quorum, leader, term } = state.status;
   const members = state.members.filter((member) => access.mayRead(nodeRef(member.node)));
+  const witnesses = access.mayRead(nodeRef('')) ? witnessesOf(state.status) : [];
   const problems = orderProblems(
     [
       ...leadershipProblems(state, access),
       ...lostVoters(node, members, survey),
-      ...(access.mayRead(nodeRef('')) ? lostWitnesses(state.status) : []),
+      ...lostWitnesses(node, witnesses),
       ...(access.mayRead(nodeRef(node)) ? failedChecks(state.status) : []),
     ],
     survey.problems,
@@ -52,6 +54,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     ...{ node, quorum, term, members, workloads: survey.workloads, problems },
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,
+    ...(witnesses.length > 0 && { witnesses }),
     ...(advice && { advice }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };
@@ -103,8 +106,15 @@ function lostVoters(self: string, members: readonly Member[], survey: Survey): P
     }));
 }
 
+function witnessesOf({ witnesses = [] }: ClusterState['status']): Witness[] {
+  return witnesses.map(({ node, voter, connected, version }) => ({
+    ...{ node, voter, connected },
+    ...(version !== undefined && { version }),
+  }));
+}
+
 /** A witness has no Node, so the subject is the node that misses it. */
-function lostWitnesses({ node, witnesses = [] }: ClusterState['status']): Problem[] {
+function lostWitnesses(node: string, witnesses: readonly Witness[]): Problem[] {
   return witnesses
     .filter(({ connected }) => !connected)
     .map(({ node: name, voter }) => ({

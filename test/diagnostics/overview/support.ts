@@ -20,6 +20,7 @@ export class FakeMember {
   lost: readonly string[] = [];
   /** Only a and b are members, and a is a learner. */
   isPair = false;
+  witnesses: NodeStatusReport['witnesses'];
   health: NodeStatusReport['health'] = [];
   streams: ContainerStreams | undefined;
   readonly #network = new MemoryNetwork();
@@ -65,8 +66,18 @@ export class FakeMember {
       connected: !this.lost.includes(node),
     }));
     const leader = quorum ? { node: 'b', peer: 'b' } : undefined;
-    const { health } = this;
-    return { node: 'a', peer: 'a', term: 4, quorum, leader, members, health, store: {} } as never;
+    const { health, witnesses } = this;
+    return {
+      node: 'a',
+      peer: 'a',
+      term: 4,
+      quorum,
+      leader,
+      members,
+      witnesses,
+      health,
+      store: {},
+    } as never;
   }
 }
 
