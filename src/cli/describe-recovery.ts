@@ -3,6 +3,10 @@
 import type { RecoveryPlan } from '../recovery/recover.ts';
 import type { DataDirReport } from '../recovery/verify.ts';
 
+/** One behind NAT never answers. */
+const WITNESS_CAUTION =
+  'If the witness still runs, start this node instead: it may have writes that this node lacks.';
+
 const line = (label: string, text: string): string => `${label.padEnd(10)}${text}`;
 const plural = (count: number, one: string, many = `${one}s`): string =>
   `${count} ${count === 1 ? one : many}`;
@@ -69,8 +73,12 @@ const describeUncertain = (count: number): string =>
 /** The plan of `skein recover`, shown before it is executed. */
 export function describePlan(plan: RecoveryPlan, answering: readonly string[]): string {
   const { standing, others } = plan;
-  const described = others.map(({ node, votes }) => {
-    const traits = [votes ? 'votes' : 'follows', ...(answering.includes(node) ? ['ANSWERS'] : [])];
+  const described = others.map(({ node, votes, witness }) => {
+    const traits = [
+      ...(witness ? ['witness'] : []),
+      votes ? 'votes' : 'follows',
+      ...(answering.includes(node) ? ['ANSWERS'] : []),
+    ];
     return `${node} (${traits.join(', ')})`;
   });
   return [
@@ -80,6 +88,7 @@ export function describePlan(plan: RecoveryPlan, answering: readonly string[]): 
     line('state', `revision ${plan.revision}, ${plural(plan.objects, 'object')}`),
     line('others', described.join(', ') || 'none'),
     '',
+    ...(others.some(({ witness, votes }) => witness && votes) ? [WITNESS_CAUTION] : []),
     plan.partner === undefined
       ? 'Compare the line "newest" of all survivors: the highest term wins, then the highest index.'
       : `Recover one of the two machines only: make sure that nobody does so on ${plan.partner}.`,

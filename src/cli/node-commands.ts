@@ -67,8 +67,10 @@ async function run(
 ): Promise<void> {
   const asService = service ?? (!foreground && isServiceDefault());
   if (witness) {
+    // Unlike a node it can run without root, and then there is no service.
+    const isDenied = !service && process.getuid?.() !== 0;
     const { runWitness } = await import('./run-witness.ts');
-    return runWitness({ flags, token, asService });
+    return runWitness({ flags, token, asService: asService && !isDenied });
   }
   const { config, given, warnings } = await loadConfig(flags);
   if (asService) {

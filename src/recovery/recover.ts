@@ -25,16 +25,18 @@ import {
   type MemberRecord,
   shareDataDir,
   takeDataDir,
+  type WitnessRecord,
   writeClusterFile,
 } from '../data-directory/data-dir.ts';
 import { Keyring } from '../encryption/keyring.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { joinHostPort } from '../lib/ip.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SupersededRecord, supersededKey } from '../membership/joining/superseded.ts';
 import { memberKey, memberNameKey, putRecord, readMembers } from '../membership/members.ts';
 import { offerReturn, readReturnTokens, withdrawOffer } from '../membership/return-offer.ts';
 import { currentCidrs } from '../membership/second-family.ts';
-import { readWitnesses, witnessKey } from '../membership/witness-records.ts';
+import { readWitnesses, witnessAddresses, witnessKey } from '../membership/witness-records.ts';
 import { splitHostPort } from '../settings/setting-readers.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Operation, Revision } from '../store/types.ts';
@@ -55,8 +57,8 @@ export type RecoveryPlan = {
   /** Revision of the state with all entries of the log. */
   readonly revision: number;
   readonly objects: number;
-  /** Members that the new cluster will not include. */
-  readonly others: readonly (MemberRecord & { readonly votes: boolean })[];
+  /** Members that the new cluster will not include. The `api` of a witness is its mesh's port. */
+  readonly others: readonly (MemberRecord & { readonly votes: boolean; readonly witness?: true })[];
   /** The node that may return by itself: the only other member, if there was no witness. */
   readonly partner?: string;
 };
@@ -197,12 +199,17 @@ function planOf(survivor: Survivor, state: StoreState): RecoveryPlan {
     standing,
     revision: state.revision(),
     objects: state.count('/'),
-    others: othersOf(state, cluster).map((member) => ({
+    others: [...othersOf(state, cluster), ...readWitnesses(state).map(asOther)].map((member) => ({
       ...member,
       votes: standing.voters.includes(member.peer),
     })),
     ...(partner && { partner }),
   };
+}
+
+function asOther(record: WitnessRecord): MemberRecord & { readonly witness: true } {
+  const [, , host = '', , port] = witnessAddresses(record)[0]?.split('/') ?? [];
+  return { ...record, api: port ? joinHostPort(host, Number(port)) : '', witness: true };
 }
 
 /** The other of exactly two. One whose removal has begun has its record still, but left the group. */

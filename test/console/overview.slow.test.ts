@@ -65,10 +65,7 @@ await t.test('overview: two machines are advised to add a witness', async (t) =>
 await t.test('overview: a witness has a row, and its loss is a problem', async (t) => {
   member.witnesses = [{ node: 'nas', peer: 'w', voter: true, connected: false, addresses: [] }];
   await region('Problems').getByText('a cannot reach the witness nas').waitFor();
-  t.match(
-    await region('Nodes').getByRole('row').last().textContent(),
-    /^naswitnessUnreachable/,
-  );
+  t.match(await region('Nodes').getByRole('row').last().textContent(), /^naswitnessUnreachable/);
   member.witnesses = undefined;
   await region('Problems').getByText('No problems').waitFor();
 });

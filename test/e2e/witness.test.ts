@@ -98,13 +98,18 @@ t.test('witness: it leaves, and joins again when a node dials it', async (t) => 
   await votes();
 });
 
-t.test('witness: skein recover goes on without it and the other machine', async (t) => {
-  await cluster.kill('node2', true);
-  await cluster.stopHost('witness');
-  await cluster.stopHost('node1');
-  const recovered = await skein('node1', 'recover', '--yes');
-  t.equal(recovered.code, 0, recovered.stderr);
-  await cluster.startHost('node1');
-  await write('node1', 'recovered');
-  t.notOk((await cluster.report('node1')).witnesses);
-});
+t.test(
+  'witness: skein recover is refused while it answers, and then goes on without it',
+  async (t) => {
+    await cluster.kill('node2', true);
+    await cluster.stopHost('node1');
+    const needless = await skein('node1', 'recover', '--yes');
+    t.match(needless, { code: 1, stderr: /cloud answered: with this node that is a majority/ });
+    await cluster.stopHost('witness');
+    const recovered = await skein('node1', 'recover', '--yes');
+    t.equal(recovered.code, 0, recovered.stderr);
+    await cluster.startHost('node1');
+    await write('node1', 'recovered');
+    t.notOk((await cluster.report('node1')).witnesses);
+  },
+);

@@ -10,7 +10,8 @@ import {
 } from '../../src/data-directory/data-dir.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
 import { supersededKey } from '../../src/membership/joining/superseded.ts';
-import { readMembers } from '../../src/membership/members.ts';
+import { putRecord, readMembers } from '../../src/membership/members.ts';
+import { readWitnesses, witnessKey } from '../../src/membership/witness-records.ts';
 import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
 import { rebuildState } from '../../src/recovery/offline-node.ts';
 import { planRecovery, type RecoveryStep, recoverNode } from '../../src/recovery/recover.ts';
@@ -133,6 +134,16 @@ for (const crashAt of STEPS) {
     t.equal(logs.length, 1, 'and the attempt is cleared away');
   });
 }
+
+t.test('recover: a witness is in the plan, and is superseded like a node', async (t) => {
+  const record = { peer: 'w', node: 'nas', addresses: ['/ip6/::1/tcp/1/p2p/w'] };
+  const { root } = await nodeFiles(t, { operations: [putRecord(witnessKey('nas'), record)] });
+  t.match((await planRecovery(root)).others.at(-1), { node: 'nas', api: '[::1]:1', witness: true });
+  await recoverNode(root, { nowMs: 0 });
+  const { state } = await stateOf(root);
+  t.strictSame(readWitnesses(state), []);
+  t.ok(state.get(supersededKey('w')));
+});
 
 t.test('recover: a second recovery works, and revisions keep increasing', async (t) => {
   const node = await nodeFiles(t);
