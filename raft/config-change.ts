@@ -119,6 +119,7 @@ export function brokenConfigLaw(confState: ConfState): string | undefined {
     return 'a learner to be is no voter of the incoming half';
   if (votersOutgoing.length === 0 && (learnersNext.length > 0 || autoLeave))
     return 'only a joint configuration has learners to be or leaves by itself';
+  if (areWitnessesMajority(confState, voters)) return 'witnesses are no majority of the voters';
   const members = membersOf(confState);
   if (confState.removed?.some((node) => members.has(node))) return 'who was removed is no member';
   return undefined;

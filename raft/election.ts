@@ -110,21 +110,23 @@ export function answerVoteRequest(core: Core, request: VoteRequest): void {
 
 /** A witness campaigns for a replica whose log is too short to win. */
 function assistReplica(core: Core, { from, lastIndex, lastTerm }: VoteRequest): void {
+  if (isWitness(core.confState, from)) return;
   const last = { index: lastIndex, term: lastTerm };
   if (isNeededAsLeader(core, from, last)) maybeCampaign(core, 'pre-vote');
 }
 
-/** True if a witness asks for a pre-vote although this replica could lead with the same log. */
+/**
+ * True if a witness asks for a pre-vote although this member has the same log, and is a replica that
+ * could lead, or a campaigning witness with a lower id. One request of a survivor starts the
+ * campaigns of all witnesses at once, and they would split their votes each time.
+ */
 function outranksWitness(core: Core, { type, from, lastIndex, lastTerm }: VoteRequest): boolean {
   const { confState, log } = core;
-  return (
-    type === 'pre-vote' &&
-    isWitness(confState, from) &&
-    !witnesses(core) &&
-    lastIndex === log.tail.lastIndex &&
-    lastTerm === log.tail.lastTerm &&
-    campaignObstacle(core, 'pre-vote') === undefined
-  );
+  if (type !== 'pre-vote' || !isWitness(confState, from)) return false;
+  if (lastIndex !== log.tail.lastIndex || lastTerm !== log.tail.lastTerm) return false;
+  return witnesses(core)
+    ? core.role === 'pre-candidate' && core.id < from
+    : campaignObstacle(core, 'pre-vote') === undefined;
 }
 
 /**

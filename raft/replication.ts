@@ -13,7 +13,7 @@ import { committedIndex } from './quorum.ts';
 import { releaseHeldReads } from './read-index.ts';
 import { isResting, maybeBeginRest } from './resting.ts';
 import type { Entry, LogIndex, Message, NodeId } from './types.ts';
-import { isExcused, maybeHandOver } from './witness.ts';
+import { isExcused, maybeHandOver, replicasSuffice } from './witness.ts';
 
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
 
@@ -211,6 +211,17 @@ export function reportUnreachable(core: Core, node: NodeId): void {
   if (progress?.state !== 'replicate') return;
   progress.becomeProbe();
   if (core.reads.rounds.length > 0) broadcastHeartbeat(core, core.reads.context);
+  else if (!progress.witness && !progress.learner) alertWitnesses(core);
+}
+
+/**
+ * The lost replica campaigns before our next heartbeat, and a witness that has rested would vote for
+ * it although we live.
+ */
+function alertWitnesses(core: Core): void {
+  const voting = [...core.peers.values()].filter(({ witness, learner }) => witness && !learner);
+  if (voting.length > 0 && !replicasSuffice(core))
+    broadcastHeartbeat(core, ++core.reads.context, voting);
 }
 
 /** Handles the end of a snapshot transfer. Nothing is sent before the peer's next message. */

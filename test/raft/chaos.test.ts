@@ -9,12 +9,14 @@ import t from 'tap';
 import type { ConfChangeStep, Entry, Message, NodeId } from '../../raft/types.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import type { Member } from './support/cluster.ts';
-import { bytes, Cluster } from './support/cluster.ts';
+import { bootstrapDisk, bytes, Cluster } from './support/cluster.ts';
 
 const argument = (name: string, fallback: number): number => {
   const found = process.argv.find((word) => word.startsWith(`--${name}=`));
   return found === undefined ? fallback : Number(found.slice(name.length + 3));
 };
+
+const isWitnessName = (id: NodeId): boolean => id.startsWith('w');
 
 /** One run: a group, its faults, and the facts that the checks compare with. */
 class Chaos {
@@ -29,16 +31,22 @@ class Chaos {
   #requests = 0;
   #cut = new Set<NodeId>();
   #joined = 0;
+  readonly #hasWitnesses: boolean;
 
-  constructor(seed: number) {
+  /** Members whose names begin with `w` are witnesses. */
+  constructor(seed: number, voters: readonly NodeId[]) {
     this.#random = seededRandom(seed);
-    this.#cluster = new Cluster(['a', 'b', 'c'], {
+    this.#cluster = new Cluster([], {
       seed,
       electionTicks: 6,
       appendBytesMax: 100,
       inflightMessagesMax: 3,
       committedBytesMax: 100,
     });
+    const witnesses = voters.filter(isWitnessName);
+    this.#hasWitnesses = witnesses.length > 0;
+    const extra = this.#hasWitnesses ? { witnesses } : {};
+    for (const id of voters) this.#cluster.add(id, bootstrapDisk(voters, extra));
   }
 
   run(steps: number): void {
@@ -166,7 +174,11 @@ class Chaos {
       steps.push({ kind: 'remove', node: this.#random.pick(voters) });
     const [learner] = learners;
     if (learner !== undefined) steps.push({ kind: 'add-voter', node: learner });
-    else if (this.#joined < 5) {
+    else if (this.#joined < 5 && this.#hasWitnesses && this.#random.chance(0.5)) {
+      const node = `w${++this.#joined}`;
+      this.#cluster.add(node);
+      steps.push({ kind: 'add-witness', node });
+    } else if (this.#joined < 5) {
       const node = `n${++this.#joined}`;
       this.#cluster.add(node);
       steps.push({ kind: this.#random.chance(0.5) ? 'add-learner' : 'add-voter', node });
@@ -234,10 +246,15 @@ t.test('chaos: no schedule breaks a law, and a healed group works', async (t) =>
   const first = argument('seed', 1);
   const runs = argument('runs', 60);
   for (let seed = first; seed < first + runs; seed++) {
-    try {
-      new Chaos(seed).run(4000);
-    } catch (error) {
-      t.fail(`seed ${seed}: ${error instanceof Error ? error.stack : error}`);
+    for (const voters of [
+      ['a', 'b', 'c'],
+      ['a', 'b', 'w'],
+    ]) {
+      try {
+        new Chaos(seed, voters).run(4000);
+      } catch (error) {
+        t.fail(`seed ${seed} of ${voters}: ${error instanceof Error ? error.stack : error}`);
+      }
     }
   }
   t.pass(`${runs} runs`);
