@@ -19,6 +19,7 @@ export type SeedDefaults = {
 export type Asked = {
   readonly seeds: number;
   readonly from: number;
+  readonly step: number;
   readonly seconds: number;
   readonly jobs: number;
   readonly events: number;
@@ -41,6 +42,7 @@ export function seedSettings({ seeds, seconds, events }: SeedDefaults) {
   return {
     seeds: { type: 'string', default: String(seeds) },
     from: { type: 'string', default: '1' },
+    step: { type: 'string', default: '1' },
     seconds: { type: 'string', default: String(seconds) },
     jobs: { type: 'string', default: '2' },
     events: { type: 'string', default: String(events) },
@@ -57,6 +59,7 @@ type Values = ReturnType<typeof parseArgs<{ options: ReturnType<typeof seedSetti
 export function seedHelp({ seeds, seconds, events }: SeedDefaults): string {
   return `  --seeds n      how many seeds to run; default ${seeds}
   --from seed    the first one; default 1
+  --step n       from one seed to the next; default 1
   --seconds n    longest faulty phase of a run, in simulated seconds; default ${seconds}
   --jobs n       threads; default 2
   --keep-going   go on after a failing seed
@@ -70,15 +73,15 @@ export function seedHelp({ seeds, seconds, events }: SeedDefaults): string {
  * set.
  */
 export function readAsked(values: Values, help: string): Asked | undefined {
-  const { seeds, from, seconds, jobs, events, trace, quiet } = values;
-  const numbers = { seeds, from, seconds, jobs, events };
+  const { seeds, from, step, seconds, jobs, events, trace, quiet } = values;
+  const numbers = { seeds, from, step, seconds, jobs, events };
   if (values.help || !Object.values(numbers).every((text) => Number(text) > 0)) {
     console.log(help);
     process.exitCode = values.help ? 0 : 2;
     return undefined;
   }
   return {
-    ...{ seeds: Number(seeds), from: Number(from), seconds: Number(seconds) },
+    ...{ seeds: Number(seeds), from: Number(from), step: Number(step), seconds: Number(seconds) },
     ...{ jobs: Number(jobs), events: Number(events) },
     ...{ trace, quiet, keepGoing: values['keep-going'] },
   };
@@ -86,7 +89,7 @@ export function readAsked(values: Values, help: string): Asked | undefined {
 
 /** Runs the seeds, and prints the results. Sets exit code 1 if a law was violated. */
 export async function runAsked(asked: Asked, { world, here, tell }: HowToRun): Promise<void> {
-  const { from, seeds, seconds, jobs } = asked;
+  const { from, seeds, step, seconds, jobs } = asked;
   const sum = new Sum();
   const failed: Outcome[] = [];
   const onOutcome = (outcome: Outcome): boolean => {
@@ -98,9 +101,9 @@ export async function runAsked(asked: Asked, { world, here, tell }: HowToRun): P
   };
   if (here === undefined) {
     const where = world === undefined ? {} : { world };
-    await runSeeds({ from, seeds }, { seconds, jobs, onOutcome, ...where });
+    await runSeeds({ from, seeds, step }, { seconds, jobs, onOutcome, ...where });
   } else {
-    for (let seed = from; seed < from + seeds; seed++) if (!onOutcome(await here(seed))) break;
+    for (let at = 0; at < seeds; at++) if (!onOutcome(await here(from + step * at))) break;
   }
   for (const outcome of failed) console.log(await tell(outcome));
   if (!asked.quiet) console.log(sum.tally());

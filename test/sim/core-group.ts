@@ -41,7 +41,7 @@ export function chooseCore(
 }
 
 /** Returns the member's current configuration, and later ones in its log. */
-function configsAhead(process: Process, world: World): ConfState[] {
+export function configsAhead(process: Process, world: World): ConfState[] {
   const configs = [process.status.confState];
   for (let index = process.applied + 1; index <= process.log.lastIndex; index++) {
     const entry = process.log.entryAt(index);

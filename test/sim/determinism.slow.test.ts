@@ -19,7 +19,7 @@ async function storyOf(seed: number): Promise<{ readonly lines: number; readonly
 }
 
 t.test('sim: runs are deterministic, with and without a trace', async (t) => {
-  for (const seed of [3, 14, 59]) {
+  for (const seed of [3, 14, 20, 59]) {
     const [first, second] = [await storyOf(seed), await storyOf(seed)];
     t.ok(first.lines > 100, 'the trace tells what happens');
     t.same(first, second, 'the same seed prints the same trace twice');

@@ -1,7 +1,7 @@
 /**
  * The second phase: a quorum is healed, the others have failed for good. Within bounded time there
  * must be a leader, new writes and reads must succeed, and all members of the quorum must have
- * equal states.
+ * equal states. With a witness that votes, the group must then survive the loss of its leader.
  */
 
 import type { NodeId } from '../../raft/types.ts';
@@ -9,12 +9,14 @@ import { stageOf } from '../../src/encryption/key-set.ts';
 import type { Random } from '../../src/lib/random.ts';
 import type { Checkers } from './checkers/checkers.ts';
 import { parseConfig } from './checkers/history.ts';
+import { isQuorum, votersOf } from './checkers/quorums.ts';
 import type { Client } from './clients/client.ts';
-import { chooseCore, whyNobodyIsElectable } from './core-group.ts';
+import { chooseCore, configsAhead, whyNobodyIsElectable } from './core-group.ts';
 import { leaderOf, UNNOTICED_MS } from './faults/nemesis.ts';
 import type { Host } from './machine/host.ts';
 import type { SimNetwork } from './machine/network.ts';
 import type { Process } from './machine/process.ts';
+import { idsOf, splitAtWitness } from './witness-split.ts';
 import type { SwarmOptions } from './world/swarm.ts';
 import { shuffled } from './world/swarm.ts';
 import type { World } from './world/world.ts';
@@ -40,6 +42,10 @@ const WAITS_MS = 20_000;
 const ROTATION_MS = 360_000;
 /** Longest start of a process. */
 const STAND_STILL_MS = 5_000;
+/** Time without requests after which a witness rests. */
+const IDLE_MS = 1_500;
+/** Longest time for which replicas are left behind: shorter than their replacement takes. */
+const BEHIND_MS = 1_500;
 
 /** Ends the run with a failure if the group does not recover. */
 export async function requireLiveness(components: LivenessComponents): Promise<void> {
@@ -63,6 +69,50 @@ export async function requireLiveness(components: LivenessComponents): Promise<v
   for (const node of core) hosts.get(node)?.crash({ power: true });
   for (const node of shuffled(components.random, [...core])) hosts.get(node)?.start();
   for (const client of components.clients) client.start();
+  await requireService(components, core);
+  await settle(components, core);
+  if (components.options.witnesses.enabled) await requireFailOver(components, core);
+}
+
+/**
+ * Heals all voters. Then the leader loses its power, while the witness rests or after the two have
+ * committed without the other replicas; those must go on with the witness.
+ */
+async function requireFailOver(components: LivenessComponents, core: Set<NodeId>): Promise<void> {
+  const { world, hosts, network, random, clients, checkers, runUntil } = components;
+  const voters = votersOf(new Set(), parseConfig(checkers.history.lastConfig.what));
+  for (const host of hosts.values())
+    if (voters.has(host.id) && !host.lost) heal(components, core, host);
+  const running = () => processesOf(components, core).length === core.size;
+  await runUntil(running, STAND_STILL_MS);
+  await converge(components, core);
+  await runUntil(() => false, IDLE_MS);
+  const split = splitAtWitness(leaderOf(hosts.values()), hosts, random);
+  if (split === undefined) return;
+  const { ahead, behind, witnesses } = split;
+  const survivors = idsOf(behind, witnesses);
+  const isBehind = random.chance(0.7);
+  if (isBehind) {
+    network.calmDown(idsOf(ahead, witnesses));
+    for (const client of clients) client.start();
+    await runUntil(() => false, random.float() * BEHIND_MS);
+  }
+  // The autopilot may have begun a change meanwhile.
+  const configs = processesOf(components, idsOf(ahead, behind, witnesses)).flatMap((process) =>
+    configsAhead(process, world),
+  );
+  if (configs.every((config) => isQuorum(config, survivors))) {
+    world.count(isBehind ? 'fail-over to a replica that is behind' : 'fail-over from rest');
+    world.trace('sim', 'fail-over', `survivors=${[...survivors].join()}`);
+    for (const host of hosts.values()) {
+      if (survivors.has(host.id)) continue;
+      host.crash({ power: true });
+      host.frozen = true;
+      core.delete(host.id);
+    }
+  }
+  network.calmDown(core);
+  if (!isBehind) for (const client of clients) client.start();
   await requireService(components, core);
   await settle(components, core);
 }
@@ -116,18 +166,26 @@ async function requireService(components: LivenessComponents, core: Set<NodeId>)
 
 /** Stops the clients, and requires equal states. */
 async function settle(components: LivenessComponents, core: Set<NodeId>): Promise<void> {
-  const { clients, checkers, runUntil } = components;
+  const { clients, runUntil } = components;
   for (const client of clients) client.stop();
   if (!(await runUntil(() => clients.every((client) => client.idle), limitOf(components)))) {
     fail(components, core, 'every request of a client is answered');
   }
   await requireRotated(components, core);
-  const alike = () => whatDiffers(components, core) === undefined;
+  await converge(components, core);
+}
+
+async function converge(components: LivenessComponents, core: Set<NodeId>): Promise<void> {
+  const { checkers, runUntil } = components;
+  const { lastIndex } = checkers.history;
+  const difference = () => whatDiffers(components, core, lastIndex);
+  const alike = () => difference() === undefined;
   if (!(await runUntil(alike, limitOf(components)))) {
-    fail(components, core, `members converge: ${whatDiffers(components, core)}`);
+    fail(components, core, `members converge: ${difference()}`);
   }
   for (const process of processesOf(components, core)) {
-    const { applied } = process;
+    const { applied, isWitness } = process;
+    if (isWitness) continue;
     const difference = checkers.history.difference(process.state, applied);
     if (difference === undefined) continue;
     const facts = { member: process.id, difference, applied };
@@ -152,9 +210,15 @@ async function requireRotated(components: LivenessComponents, core: Set<NodeId>)
   fail(components, core, `a rotation ends: ${unfinished()}`);
 }
 
-function whatDiffers(components: LivenessComponents, core: Set<NodeId>): string | undefined {
+/** A witness has to reach `witnessIndex` only: a distant one never catches up with a singleton. */
+function whatDiffers(
+  components: LivenessComponents,
+  core: Set<NodeId>,
+  witnessIndex: number,
+): string | undefined {
   const leader = leaderOf(components.hosts.values())?.process;
   if (leader === undefined) return 'there is no leader';
+  if (leader.isWitness) return 'a witness leads';
   const { confState, commit, lastIndex, term, transferTarget } = leader.status;
   if (confState.votersOutgoing.length > 0) return 'the group is in a joint configuration';
   if (transferTarget !== undefined) return 'a hand-over does not end';
@@ -164,7 +228,8 @@ function whatDiffers(components: LivenessComponents, core: Set<NodeId>): string 
   for (const process of processesOf(components, core)) {
     const { id, applied } = process;
     if (!confState.voters.includes(id) && !confState.learners.includes(id)) continue;
-    if (applied !== commit) return `${id} applied ${applied} of ${commit}`;
+    const lags = process.isWitness ? applied < witnessIndex : applied !== commit;
+    if (lags) return `${id} applied ${applied} of ${commit}`;
     if (process.status.term !== term) return `${id} is in term ${process.status.term} of ${term}`;
     if (process.status.leader !== leader.id) return `${id} does not follow ${leader.id}`;
   }
@@ -172,15 +237,19 @@ function whatDiffers(components: LivenessComponents, core: Set<NodeId>): string 
 }
 
 /** Heals one more member. False if there is none. */
-function widen({ hosts, network, random }: LivenessComponents, core: Set<NodeId>): boolean {
+function widen(components: LivenessComponents, core: Set<NodeId>): boolean {
+  const { hosts, random } = components;
   const left = [...hosts.values()].filter((host) => !core.has(host.id) && !host.lost);
   const [next] = shuffled(random, left);
-  if (next === undefined) return false;
-  core.add(next.id);
-  next.frozen = false;
-  next.start();
+  if (next !== undefined) heal(components, core, next);
+  return next !== undefined;
+}
+
+function heal({ network }: LivenessComponents, core: Set<NodeId>, host: Host): void {
+  core.add(host.id);
+  host.frozen = false;
+  host.start();
   network.calmDown(core);
-  return true;
 }
 
 function processesOf({ hosts }: LivenessComponents, core: ReadonlySet<NodeId>): Process[] {

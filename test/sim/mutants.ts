@@ -9,6 +9,7 @@ import type { ClusterOptions } from './agents/swarm.ts';
 import type { CheckerName } from './checkers/failing.ts';
 import { roleMutants } from './role-mutants.ts';
 import { rotationMutants } from './rotation-mutants.ts';
+import { witnessMutants } from './witness-mutants.ts';
 import type { Edit } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
 import { themeOfElections, themeOfSnapshots } from './world/swarm.ts';
@@ -18,7 +19,7 @@ export type Mutant = {
   readonly edits: readonly Edit[];
   /** The kind of simulation: a Raft group, or a cluster on top of one. Default: a group. */
   readonly world?: 'cluster';
-  /** Changes the options drawn from the seed so that the fault matters. Default: unchanged. */
+  /** Changes the drawn options, which have no witnesses, so that the fault matters. Default: not. */
   readonly adjust?: (drawn: SwarmOptions) => SwarmOptions;
   /** Likewise for a cluster. */
   readonly adjustCluster?: (drawn: ClusterOptions) => ClusterOptions;
@@ -477,5 +478,6 @@ export const mutants: readonly Mutant[] = [
   ),
   ...rotationMutants.map(amidKeys),
   ...roleMutants.map(amidKeys),
+  ...witnessMutants,
   ...clusterMutants,
 ];

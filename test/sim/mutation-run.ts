@@ -3,7 +3,9 @@
 import { runCluster } from './agents/agent-run.ts';
 import type { Mutant } from './mutants.ts';
 import { type Outcome, type RunOptions, runSeed } from './simulation.ts';
+import { switchOff } from './switches.ts';
 import { loadProduct } from './world/product.ts';
+import type { SwarmOptions } from './world/swarm.ts';
 
 export type Verdict = {
   readonly name: string;
@@ -20,6 +22,7 @@ export type Verdict = {
 /** Longest faulty phase, in simulated seconds. */
 const SECONDS = 8;
 const CLUSTER_SECONDS = 20;
+const withoutWitnesses = switchOff(['witnesses']);
 
 type Run = (seed: number, options: RunOptions) => Promise<Outcome>;
 
@@ -30,7 +33,7 @@ export async function tryMutant(
   mutant: Mutant,
   range: { readonly from: number; readonly seeds: number },
 ): Promise<Verdict> {
-  const { name, edits, skip = [], adjust, adjustCluster } = mutant;
+  const { name, edits, skip = [], adjust = (drawn) => drawn, adjustCluster } = mutant;
   const product = await loadProduct(edits);
   const run: Run = mutant.world === 'cluster' ? runCluster : runSeed;
   const startMs = performance.now();
@@ -41,7 +44,7 @@ export async function tryMutant(
       product,
       skip,
       seconds,
-      ...(adjust && { adjust }),
+      adjust: (drawn: SwarmOptions) => adjust(withoutWitnesses(drawn)),
       ...(adjustCluster && { adjustCluster }),
     };
     const { failure } = await run(seed, how);

@@ -38,6 +38,12 @@ const QUICK: Readonly<Record<string, number>> = {
   'an untrusted worker is promoted': 5,
   'two joins take the last place of a replica': 5,
   'a removed worker announces its addresses': 5,
+  'a witness keeps only the positions of entries': 2,
+  'a witness keeps only the tail of the log': 3,
+  'a witness never campaigns': 2,
+  'a witness does not hand over': 2,
+  'a resting witness counts in the commit': 1,
+  'a witness is sent snapshots in plaintext': 1,
 };
 /** Enough for the rarest of them. */
 const SEEDS = 60;

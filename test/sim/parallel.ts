@@ -6,7 +6,12 @@
 import { Worker } from 'node:worker_threads';
 import type { Outcome } from './simulation.ts';
 
-export type SeedRange = { readonly from: number; readonly seeds: number };
+export type SeedRange = {
+  readonly from: number;
+  readonly seeds: number;
+  /** From one seed to the next. Default 1. */
+  readonly step?: number;
+};
 
 export type ParallelOptions = {
   readonly seconds: number;
@@ -23,8 +28,9 @@ export type ParallelOptions = {
  * thread dies.
  */
 export async function runSeeds(range: SeedRange, options: ParallelOptions): Promise<void> {
-  let next = range.from;
-  const end = range.from + range.seeds;
+  const { from, step = 1 } = range;
+  let next = 0;
+  const end = range.seeds;
   const jobs = Math.min(options.jobs ?? 2, range.seeds);
   const workers = Array.from(
     { length: jobs },
@@ -37,7 +43,11 @@ export async function runSeeds(range: SeedRange, options: ParallelOptions): Prom
           new Promise<void>((resolve, reject) => {
             const go = () => {
               if (next >= end) return resolve();
-              worker.postMessage({ seed: next++, seconds: options.seconds, world: options.world });
+              worker.postMessage({
+                seed: from + step * next++,
+                seconds: options.seconds,
+                world: options.world,
+              });
             };
             worker.on('error', reject);
             worker.on('message', (outcome: Outcome) => {

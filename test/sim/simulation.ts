@@ -3,6 +3,7 @@
  */
 
 import type { NodeId, SnapshotMeta } from '../../raft/types.ts';
+import type { MemberKind } from '../../src/consensus/types.ts';
 import { OUR_LEVELS } from '../../src/consensus/versions.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { Checkers } from './checkers/checkers.ts';
@@ -14,7 +15,7 @@ import { Flood } from './clients/flood.ts';
 import { hostSingleton } from './clients/singleton.ts';
 import { Watcher } from './clients/watcher.ts';
 import { KeyOperator } from './faults/key-operator.ts';
-import { Nemesis } from './faults/nemesis.ts';
+import { leaderOf, Nemesis } from './faults/nemesis.ts';
 import { Operator } from './faults/operator.ts';
 import { found, foundingOf } from './founding.ts';
 import { checkLinearizable } from './linearizability/checker.ts';
@@ -29,6 +30,7 @@ import { realProduct } from './world/product.ts';
 import type { SwarmOptions } from './world/swarm.ts';
 import { drawSwarm, isEncrypted, withinBoundsOfLeases } from './world/swarm.ts';
 import { performIn, Turns } from './world/turns.ts';
+import { drawWitnesses, withWitnesses, witnessDelayMs } from './world/witness-swarm.ts';
 import type { TraceSink } from './world/world.ts';
 import { CheckFailure, World } from './world/world.ts';
 
@@ -67,6 +69,9 @@ export type Outcome = {
   readonly counts: ReadonlyMap<string, number>;
 };
 
+/** Longest time for witnesses to join a group without faults. */
+const SETTLE_MS = 30_000;
+
 /** Runs `seed`. Deterministic for the same seed, `options` and code. One run at a time. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Outcome> {
   unmountAll();
@@ -102,13 +107,17 @@ class Run {
     this.#turns = new Turns(world);
     this.#random = seededRandom(seed);
     const random = this.#random;
-    const drawn = drawSwarm(random.fork(), options.seconds ?? 15);
-    const swarm = withinBoundsOfLeases(options.adjust?.(drawn) ?? drawn);
+    const draws = random.fork();
+    const drawn = {
+      ...drawSwarm(draws, options.seconds ?? 15),
+      witnesses: drawWitnesses(draws, seed),
+    };
+    const swarm = withWitnesses(withinBoundsOfLeases(options.adjust?.(drawn) ?? drawn));
     this.#options = swarm;
     const { founders, foundedAlone } = swarm;
     const voters = Array.from({ length: foundedAlone ? 1 : founders }, (_, at) => `n${at + 1}`);
-    // Under faults the level rises late or never, and a rotation needs the newest.
-    const isNewest = isEncrypted(swarm) && swarm.releases.olds === 0;
+    // Under faults the level rises late or never, and rotations and witnesses need the newest.
+    const isNewest = (isEncrypted(swarm) || swarm.witnesses.enabled) && swarm.releases.olds === 0;
     this.#founding = { ...foundingOf(voters), ...(isNewest && { level: OUR_LEVELS.max }) };
     const hosts = this.#hosts;
     this.checkers = new Checkers({
@@ -121,11 +130,15 @@ class Run {
     this.#network = network;
     this.#connections = new Connections(world, random.fork(), network, swarm.network);
     const shared = { world, hosts, options: swarm, network };
-    this.#operator = new Operator({ ...shared, random: random.fork(), join: () => this.#join() });
+    this.#operator = new Operator({
+      ...shared,
+      random: random.fork(),
+      join: (kind) => this.#join(kind),
+    });
     this.#nemesis = new Nemesis({
       ...{ ...shared, random: random.fork(), spared: new Set(options.spare) },
       maySpare: (host) => this.#maySpare(host),
-      lost: () => this.#operator.lost(),
+      lost: (host) => this.#operator.lost(host),
     });
     world.trace('sim', 'seed', `${seed} ${JSON.stringify(swarm)}`);
   }
@@ -146,6 +159,7 @@ class Run {
     const { checkers } = this;
     await found(world, this.#founding, (node) => this.#host(node));
     for (const host of hosts.values()) host.start();
+    if (options.witnesses.enabled) await this.#addWitnesses();
     const log = new OperationLog();
     const shared = { world, hosts, checkers, log, options: options.clients };
     const clients = Array.from(
@@ -197,29 +211,54 @@ class Run {
     this.checkers.fail('linearizability', 'clients see one copy of the data', facts);
   }
 
-  #join(): NodeId {
-    const id = `n${this.#hosts.size + 1}`;
+  async #addWitnesses(): Promise<void> {
+    const { count, replicas, settled } = this.#options.witnesses;
+    for (let left = count; left > 0; left--) this.#join('witness');
+    this.#operator.admitWitnesses();
+    if (!settled) return;
+    const isSettled = () => {
+      const confState = leaderOf(this.#hosts.values())?.process?.status.confState;
+      if (confState?.witnesses?.length !== count || confState.votersOutgoing.length > 0)
+        return false;
+      // A witness makes an even number of replicas odd.
+      return confState.voters.length === replicas + 1 - (replicas % 2);
+    };
+    this.#world.calm = true;
+    if (!(await this.#turns.until(isSettled, SETTLE_MS))) {
+      const facts = { config: this.checkers.history.lastConfig.what };
+      this.checkers.fail('liveness', 'a witness joins, and votes if it is needed', facts);
+    }
+    this.#world.calm = false;
+  }
+
+  #join(kind: MemberKind = 'replica'): NodeId {
+    const id = `${kind === 'witness' ? 'x' : 'n'}${this.#hosts.size + 1}`;
     this.#world.count('join');
     const keyring = [...this.#hosts.values()].find(({ up }) => up)?.process?.keyring;
-    const host = this.#host(id);
+    const host = this.#host(id, kind === 'witness');
     // Every other one has a grant, which is newer than the log; the rest have to catch up.
     if (keyring && this.#hosts.size % 2 === 0) host.keyFile.keys = keyring.keys;
     host.start();
     return id;
   }
 
-  #host(id: NodeId): Host {
+  #host(id: NodeId, isWitness = false): Host {
     const random = this.#random.fork();
-    const host = new Host(id, {
+    const host: Host = new Host(id, {
+      isWitness,
       ...{ world: this.#world, network: this.#network, connections: this.#connections },
       ...{ checkers: this.checkers, options: this.#options, random: this.#random.fork() },
       started: (_, process) => {
         const options = this.#options.clients;
         hostSingleton(process, { world: this.#world, random, options });
       },
-      gaveUp: () => this.#operator.lost(),
+      gaveUp: () => this.#operator.lost(host),
     });
     this.#hosts.set(id, host);
+    if (isWitness) {
+      this.checkers.witnesses.ids.add(id);
+      this.#network.distantMs.set(id, witnessDelayMs(this.#options));
+    }
     return host;
   }
 

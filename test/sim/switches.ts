@@ -1,6 +1,7 @@
 /** Switches for every kind of fault, so that a failing run can be repeated without it. */
 
 import type { SwarmOptions } from './world/swarm.ts';
+import { NO_WITNESSES } from './world/witness-swarm.ts';
 
 type Off = (options: SwarmOptions) => SwarmOptions;
 
@@ -13,6 +14,9 @@ const clients = (change: Partial<SwarmOptions['clients']>): Off => {
 };
 const crash = (change: Partial<SwarmOptions['crash']>): Off => {
   return (options) => ({ ...options, crash: { ...options.crash, ...change } });
+};
+const witnesses = (change: Partial<SwarmOptions['witnesses']>): Off => {
+  return (options) => ({ ...options, witnesses: { ...options.witnesses, ...change } });
 };
 
 /** The options that each switch disables. */
@@ -54,6 +58,9 @@ export const switches: Readonly<Record<string, Off>> = {
   'thread-lag': (options) => ({ ...options, threadLagMs: 0 }),
   snapshots: (options) => ({ ...options, snapshotEntries: 1_000_000 }),
   releases: (options) => ({ ...options, releases: { ...options.releases, olds: 0 } }),
+  witnesses: witnesses({ enabled: false }),
+  'witness-distance': witnesses({ distance: 0 }),
+  'leave-behind': witnesses({ leaveBehind: NO_WITNESSES.leaveBehind }),
   limits: (options) => ({ ...options, raft: {} }),
 };
 

@@ -93,6 +93,14 @@ const EXPECTED = [
   'worker moved',
   'worker promoted',
   'node removed',
+  'add-witness',
+  'leave behind',
+  'witness elected',
+  'witness key changed',
+  'snapshot from a witness',
+  'snapshot installed by a witness',
+  'fail-over from rest',
+  'fail-over to a replica that is behind',
 ];
 
 t.test(`sim: the product violates no law and recovers under ${SEEDS} seeds`, async (t) => {

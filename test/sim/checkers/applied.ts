@@ -29,7 +29,7 @@ export class AppliedCheckers {
     this.#history = history;
   }
 
-  applies({ id }: { readonly id: NodeId }, step: AppliedStep): void {
+  applies({ id, isWitness }: Observed, step: AppliedStep): void {
     const { entry, applied, result } = step;
     const { index, term } = entry;
     if (index !== applied + 1) {
@@ -41,6 +41,7 @@ export class AppliedCheckers {
       const facts = { member: id, index, term, committedTerm: committed?.term };
       this.#fail('applied alike', 'every member applies the same entries', facts);
     }
+    if (isWitness) return;
     const expected = describeResult(this.#history.outcomeAt(index)?.result);
     const found = describeResult(result);
     if (found === expected) return;

@@ -25,6 +25,7 @@ import { ProposalCheckers } from './proposals.ts';
 import { RoleCheckers } from './roles.ts';
 import { RotationCheckers } from './rotation.ts';
 import { WatchCheckers } from './watches.ts';
+import { WitnessCheckers } from './witnesses.ts';
 
 export type CheckersComponents = {
   readonly world: World;
@@ -43,6 +44,7 @@ export class Checkers {
   readonly roles: RoleCheckers;
   readonly rotation: RotationCheckers;
   readonly watches: WatchCheckers;
+  readonly witnesses: WitnessCheckers;
   readonly #logs: LogCheckers;
 
   constructor({ world, founding, holds, skipped }: CheckersComponents) {
@@ -63,12 +65,14 @@ export class Checkers {
       this.rotation.committed(index, outcome);
     };
     this.#logs = new LogCheckers({ fail, history, elections: this.elections, committed, holds });
+    const writtenAt = (entry: Entry) => this.#logs.writtenAt(entry);
+    this.witnesses = new WitnessCheckers({ world, fail, writtenAt });
   }
 
   /** A new process read this from its disk. */
   started(process: Observed, hardState: HardState | undefined, snapshot: SnapshotMeta): void {
     this.#logs.started(process, hardState);
-    if (snapshot.index > 0) this.applied.snapshot(process.id, snapshot, process.state);
+    if (snapshot.index > 0) this.#hasSnapshot(process, snapshot);
   }
 
   /** An entry is about to be written to disk. */
@@ -82,6 +86,7 @@ export class Checkers {
   sends(process: Observed, message: Message): void {
     this.elections.sends(process, message);
     this.#logs.sends(process, message);
+    this.witnesses.sends(message);
   }
 
   /** Entries up to `index` are about to be applied: first records everything the core committed. */
@@ -108,7 +113,7 @@ export class Checkers {
 
   restored(process: Observed, meta: SnapshotMeta): void {
     this.#logs.restored(process, meta.index);
-    this.applied.snapshot(process.id, meta, process.state);
+    this.#hasSnapshot(process, meta);
   }
 
   /** A member takes a snapshot of its own state. */
@@ -120,5 +125,10 @@ export class Checkers {
   observed(process: Observed, status: RaftStatus): void {
     if (status.role === 'leader') this.elections.leads(process, status.term);
     if (!process.installing) this.#logs.observed(process, status);
+    this.witnesses.observed(status);
+  }
+
+  #hasSnapshot({ id, state, isWitness }: Observed, meta: SnapshotMeta): void {
+    this.applied.snapshot(id, meta, isWitness ? undefined : state);
   }
 }

@@ -23,6 +23,7 @@ export const checkerNames = [
   'fencing',
   'rotation',
   'roles',
+  'witness',
   'linearizability',
   'durability',
   'liveness',

@@ -174,15 +174,15 @@ export function describeResult(result: CommandResult | undefined): string {
 
 /** Formats a configuration; the texts are equal exactly if the configurations are. */
 export function describeConfig(confState: ConfState): string {
-  const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
-  const sets = [voters, votersOutgoing, learners, learnersNext];
+  const { voters, votersOutgoing, learners, learnersNext, autoLeave, witnesses = [] } = confState;
+  const sets = [voters, votersOutgoing, learners, learnersNext, witnesses];
   return JSON.stringify([...sets.map((set) => [...set].sort()), autoLeave]);
 }
 
 /** Parses a text of `describeConfig`. */
 export function parseConfig(text: string): ConfState {
-  const [voters, votersOutgoing, learners, learnersNext, autoLeave] = JSON.parse(text);
-  return { voters, votersOutgoing, learners, learnersNext, autoLeave };
+  const [voters, votersOutgoing, learners, learnersNext, witnesses, autoLeave] = JSON.parse(text);
+  return { voters, votersOutgoing, learners, learnersNext, witnesses, autoLeave };
 }
 
 function versions<T>(map: Map<string, Version<T>[]>, key: string): Version<T>[] {

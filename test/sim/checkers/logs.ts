@@ -80,6 +80,11 @@ export class LogCheckers {
     fail('log matching', 'entries of one index and term are equal, and so are those before', facts);
   }
 
+  /** Returns the data that was first written at the position of `entry`. */
+  writtenAt({ index, term }: Entry): Uint8Array | undefined {
+    return this.#written.get(term * INDEX_MAX + index)?.data;
+  }
+
   /** The configuration of `process` changed within a turn. */
   reconfigured(process: Observed, confState: ConfState): void {
     this.#seen.get(process.id)?.configs.push(confState);

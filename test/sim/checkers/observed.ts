@@ -19,5 +19,7 @@ export type Observed = {
    * True while a snapshot is being installed: the core's log is ahead of the entries handed out.
    */
   readonly installing: boolean;
+  /** Empty on a witness. */
   readonly state: Readable;
+  readonly isWitness: boolean;
 };

@@ -2,7 +2,8 @@
  * The operator of the cluster's keys: runs `skein rotate` in all its forms through any member, while
  * guests join and are removed. A guest has a member record and a grant, but no process. All
  * machines that may ever run have their records from the start, so one that begins late is like a
- * member that was offline.
+ * member that was offline. A closed site has neither, so that all members confirm a rotation, and
+ * the key for its witnesses changes.
  */
 
 import type { NodeId } from '../../../raft/types.ts';
@@ -13,9 +14,11 @@ import type { Random } from '../../../src/lib/random.ts';
 import { memberKey } from '../../../src/membership/members.ts';
 import { put } from '../../support/store-values.ts';
 import type { Checkers } from '../checkers/checkers.ts';
+import type { Services } from '../machine/boot.ts';
 import type { Host } from '../machine/host.ts';
-import type { Process, Services } from '../machine/process.ts';
+import type { Process } from '../machine/process.ts';
 import { exponential, type SwarmOptions } from '../world/swarm.ts';
+import { isClosedSite } from '../world/witness-swarm.ts';
 import type { World } from '../world/world.ts';
 import { CLUSTER, RoleChanges } from './role-changes.ts';
 
@@ -52,6 +55,7 @@ export class KeyOperator {
     const { keyChangeEveryMs } = options;
     world.after(0, () => this.#enrol());
     this.#every(keyChangeEveryMs, (_, services) => this.#rotate(services));
+    if (isClosedSite(options)) return;
     this.#every(keyChangeEveryMs / 2, (process, services) => this.#changeGuests(process, services));
     const roles = new RoleChanges(this.#components);
     const act: Command = (process, services) => roles.act(process, services);
@@ -103,7 +107,9 @@ export class KeyOperator {
   #enrol(): void {
     if (this.#ended || this.#isEnrolled()) return;
     const { world, options } = this.#components;
-    const length = Math.max(options.founders, options.membersMax) + 2;
+    const length = isClosedSite(options)
+      ? options.founders
+      : Math.max(options.founders, options.membersMax) + 2;
     const peers = Array.from({ length }, (_, at) => `n${at + 1}`);
     const operations = peers.map((peer) => put(memberKey(peer), recordOf(peer)));
     this.#run(async (_, { store }) => void (await store.transact({ checks: [], operations })));

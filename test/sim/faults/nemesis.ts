@@ -1,13 +1,14 @@
 /**
  * Injects faults: partitions, held links, disks that stall, fail, are corrupted or lost, crashes,
- * pauses, slow event loops, clock jumps. Every fault has a number, so that a failing run can be
- * repeated without it.
+ * pauses, slow event loops, clock jumps, leaders that die ahead of the other replicas. Every fault
+ * has a number, so that a failing run can be repeated without it.
  */
 
 import type { NodeId } from '../../../raft/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Host } from '../machine/host.ts';
 import type { SimNetwork } from '../machine/network.ts';
+import { splitAtWitness } from '../witness-split.ts';
 import type { Moment } from '../world/moments.ts';
 import type { PartitionMode, Spell, SwarmOptions } from '../world/swarm.ts';
 import { exponential, shuffled } from '../world/swarm.ts';
@@ -63,6 +64,8 @@ export class Nemesis {
     this.#alternate(options.slowLoop, (random) => this.#slowLoop(random));
     this.#alternate(options.clockJump, (random) => this.#clockJump(random));
     this.#alternate(options.damageDisk, (random) => this.#damageDisk(random));
+    const { enabled, leaveBehind } = options.witnesses;
+    if (enabled) this.#alternate(leaveBehind, (random) => this.#leaveBehind(random));
   }
 
   /** Starts no more faults; the liveness phase ends lasting ones. */
@@ -281,6 +284,25 @@ export class Nemesis {
     }
     return () => {
       for (const host of shuffled(random, victims)) host.start({ moved });
+    };
+  }
+
+  /** The leader and a witness commit without the others, which return when the leader has died. */
+  #leaveBehind(random: Random): (() => void) | undefined {
+    const { world, hosts, options } = this.#components;
+    const split = splitAtWitness(this.#leader(), hosts, random);
+    if (split === undefined) return undefined;
+    const { ahead, behind } = split;
+    world.count('leave behind');
+    this.#tell('sim', 'leave-behind', behind.map(({ id }) => id).join());
+    for (const { id } of behind) this.#isolate(id, true);
+    world.after((random.float() * options.witnesses.leaveBehind.leastMs) / 2, () => {
+      if (this.#ended) return;
+      for (const host of ahead) host.crash({ power: true });
+      for (const { id } of behind) this.#isolate(id, false);
+    });
+    return () => {
+      for (const host of ahead) host.start();
     };
   }
 

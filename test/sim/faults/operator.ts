@@ -5,25 +5,29 @@
  */
 
 import type { ConfChangeStep, ConfState, NodeId } from '../../../raft/types.ts';
+import type { MemberKind } from '../../../src/consensus/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Host } from '../machine/host.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
 import { exponential, shuffled } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';
+import { leaderOf } from './nemesis.ts';
 
 export type OperatorComponents = {
   readonly world: World;
   readonly random: Random;
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly options: SwarmOptions;
-  /** Starts a new member without state. */
-  readonly join: () => NodeId;
+  /** Starts a new member without state; by default a replica. */
+  readonly join: (kind?: MemberKind) => NodeId;
 };
 
 /** Most voters; more would only slow the run. */
 const VOTERS_MAX = 7;
 /** Interval of the commands to remove a lost machine. */
 const REPLACE_MS = 500;
+/** Share of witnesses among the newcomers of a run that has some. */
+const WITNESS_SHARE = 0.4;
 
 export class Operator {
   readonly #components: OperatorComponents;
@@ -49,11 +53,24 @@ export class Operator {
     this.#ended = true;
   }
 
-  /** A machine is lost: a new one replaces it. */
-  lost(): void {
+  /** Adds the witnesses that are no members yet, until the end of the faults. */
+  admitWitnesses(): void {
+    const { world, hosts } = this.#components;
+    const leader = leaderOf(hosts.values());
+    const known = leader?.process?.status.confState.witnesses ?? [];
+    const next = [...hosts.values()].find(
+      ({ id, isWitness, lost }) => isWitness && !lost && !known.includes(id),
+    );
+    if (this.#ended || next === undefined) return;
+    if (leader !== undefined) this.#give(leader, 'add', next.id);
+    world.after(REPLACE_MS, () => this.admitWitnesses());
+  }
+
+  /** A machine is lost: a new one of its kind replaces it. */
+  lost({ isWitness }: Host): void {
     const { hosts, options, join } = this.#components;
     if (this.#ended) return;
-    if (hosts.size < options.membersMax + 2) join();
+    if (hosts.size < options.membersMax + 2) join(isWitness ? 'witness' : 'replica');
   }
 
   #every(meanMs: number, act: (leader: Host) => void): void {
@@ -100,7 +117,7 @@ export class Operator {
     if (!grow && !random.chance(0.3)) return false;
     const asked = random.pick([...hosts.values()].filter((host) => host.up));
     if (hosts.size < (grow ? options.founders : options.membersMax)) {
-      const node = join();
+      const node = join(this.#drawKind());
       this.#grown = hosts.size >= options.founders;
       this.#give(asked, 'add', node);
       world.count('order add');
@@ -116,18 +133,25 @@ export class Operator {
   }
 
   #give(asked: Host, order: 'add' | 'remove', node: NodeId): void {
-    const { world } = this.#components;
+    const { world, hosts } = this.#components;
     const { services } = asked;
     if (services === undefined) return;
     world.trace(asked.id, 'order', `${order} ${node}`);
     const { consensus } = services;
+    const kind = hosts.get(node)?.isWitness ? 'witness' : 'replica';
     asked.process?.turn(() => {
-      const given = order === 'add' ? consensus.addMember(node) : consensus.removeMember(node);
+      const given =
+        order === 'add' ? consensus.addMember(node, kind) : consensus.removeMember(node);
       given.then(
         () => world.trace(asked.id, 'order-done', `${order} ${node}`),
         (error: unknown) => world.trace(asked.id, 'order-failed', `${order} ${node} ${error}`),
       );
     });
+  }
+
+  #drawKind(): MemberKind {
+    const { random, options } = this.#components;
+    return options.witnesses.enabled && random.chance(WITNESS_SHARE) ? 'witness' : 'replica';
   }
 
   #someLost(): boolean {
@@ -162,7 +186,9 @@ export class Operator {
     for (let step = 0; step < count; step++) {
       const node = free.pop();
       const newcomer = hosts.size < options.membersMax && (grow || random.chance(0.4));
-      if (newcomer) {
+      if (newcomer && this.#drawKind() === 'witness') {
+        steps.push({ kind: 'add-witness', node: this.#components.join('witness') });
+      } else if (newcomer) {
         const kind = random.chance(0.6) ? 'add-learner' : 'add-voter';
         if (kind === 'add-voter') voting++;
         steps.push({ kind, node: this.#components.join() });

@@ -11,7 +11,8 @@ import type { JoinGrant } from '../../../src/membership/joining/join-grant.ts';
 import { workerOfNode } from '../../../src/membership/worker-records.ts';
 import type { Checkers } from '../checkers/checkers.ts';
 import { EDGE } from '../checkers/roles.ts';
-import type { Process, Services } from '../machine/process.ts';
+import type { Services } from '../machine/boot.ts';
+import type { Process } from '../machine/process.ts';
 import type { World } from '../world/world.ts';
 
 type Components = { readonly world: World; readonly random: Random; readonly checkers: Checkers };

@@ -12,10 +12,11 @@ import { FIRST_KEYS } from '../world/identities.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
 import { exponential } from '../world/swarm.ts';
 import type { World } from '../world/world.ts';
+import type { Services } from './boot.ts';
 import type { Connections } from './connections.ts';
 import { SimDisk } from './disk.ts';
 import type { SimNetwork } from './network.ts';
-import { Process, type Services } from './process.ts';
+import { Process } from './process.ts';
 import type { KeyFile } from './secrets.ts';
 
 export type HostComponents = {
@@ -25,6 +26,8 @@ export type HostComponents = {
   readonly connections: Connections;
   readonly checkers: Checkers;
   readonly options: SwarmOptions;
+  /** Default false. */
+  readonly isWitness?: boolean;
   /** Called when a process of this machine has started. */
   readonly started: (host: Host, process: Process) => void;
   /** Called when the machine lost its power. Default: not reported. */
@@ -45,6 +48,7 @@ const RESTART_MS = 100;
 
 export class Host {
   readonly id: NodeId;
+  readonly isWitness: boolean;
   readonly disk: SimDisk;
   readonly keyFile: KeyFile = { keys: FIRST_KEYS };
   readonly #components: HostComponents;
@@ -66,6 +70,7 @@ export class Host {
   constructor(id: NodeId, components: HostComponents) {
     const { world, random, options } = components;
     this.id = id;
+    this.isWitness = components.isWitness === true;
     this.#components = components;
     this.disk = new SimDisk(world, random.fork(), id, options.disk);
     this.#rate = 1 + (random.float() * 2 - 1) * options.drift;
@@ -77,7 +82,7 @@ export class Host {
     return this.#process?.running === true ? this.#process : undefined;
   }
 
-  /** The services for clients. */
+  /** The services for clients; a witness has none. */
   get services(): Services | undefined {
     return this.#process?.services;
   }
@@ -104,6 +109,7 @@ export class Host {
     const process = new Process(this.id, this.#incarnation++, {
       ...{ world, random, network, connections, checkers, options: swarm, disk: this.disk },
       keyFile: this.keyFile,
+      isWitness: this.isWitness,
       clock: {
         rate: this.#rate,
         wallErrorMs: () => this.#wallErrorMs,
@@ -133,8 +139,8 @@ export class Host {
   /** Stops the process in order; it is killed after a deadline. */
   stop(): void {
     const process = this.#process;
-    const consensus = this.services?.consensus;
-    if (process === undefined || consensus === undefined) {
+    const member = process?.member;
+    if (process === undefined || member === undefined) {
       this.crash();
       return;
     }
@@ -143,7 +149,7 @@ export class Host {
     const end = () => {
       if (process === this.#process) this.crash();
     };
-    process.turn(() => void consensus.stop().then(end, end));
+    process.turn(() => void member.stop().then(end, end));
     world.after(1_000, end);
   }
 

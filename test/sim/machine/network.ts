@@ -35,6 +35,8 @@ export class SimNetwork {
   #cuts: (from: NodeId, to: NodeId) => boolean = () => false;
   /** Partitioned from all others, whatever else is cut. */
   readonly isolated = new Set<NodeId>();
+  /** The delay that the links of a distant machine add, in every phase. */
+  readonly distantMs = new Map<NodeId, number>();
 
   constructor(world: World, random: Random, options: SwarmOptions['network']) {
     this.#world = world;
@@ -108,6 +110,7 @@ export class SimNetwork {
     const meanMs = calm ? Math.min(2, delayMeanMs) : delayMeanMs;
     link.freeMs = Math.max(nowMs, link.freeMs) + (calm ? 0 : parcel.bytes / bytesPerMs);
     let atMs = link.freeMs + delayFloorMs + exponential(this.#random, meanMs) + extraMs;
+    atMs += this.distantMs.get(parcel.from) ?? this.distantMs.get(parcel.to) ?? 0;
     if (parcel.datagram && this.#random.chance(reorder)) {
       if (atMs < link.lastMs) this.#world.count('reorder');
     } else {

@@ -18,16 +18,14 @@ import type {
 } from '../../../raft/types.ts';
 import { decodeMessages } from '../../../src/consensus/message-codec.ts';
 import type { Consensus, StateMachine } from '../../../src/consensus/types.ts';
-import type { LevelRange } from '../../../src/consensus/versions.ts';
 import type { Keyring } from '../../../src/encryption/keyring.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { crc32c } from '../../../src/lib/crc32c.ts';
-import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MeshStream } from '../../../src/mesh/types.ts';
 import type { CommandResult } from '../../../src/store/commands.ts';
 import type { StoreState } from '../../../src/store/state.ts';
-import type { Store } from '../../../src/store/types.ts';
 import type { Checkers } from '../checkers/checkers.ts';
 import { isCommand } from '../checkers/history.ts';
 import type { Observed } from '../checkers/observed.ts';
@@ -36,21 +34,16 @@ import { momentOf } from '../world/moments.ts';
 import type { SwarmOptions } from '../world/swarm.ts';
 import { exponential, isEncrypted } from '../world/swarm.ts';
 import type { TurnTaker, World } from '../world/world.ts';
+import { type BootComponents, bootReplica, bootWitness, type Services } from './boot.ts';
 import { type ClockComponents, processClock } from './clock.ts';
 import type { Connections } from './connections.ts';
 import type { SimDisk } from './disk.ts';
 import { SimMesh } from './mesh.ts';
 import type { SimNetwork } from './network.ts';
 import { observedCore } from './observed-core.ts';
-import {
-  encryptedObjects,
-  type Keepers,
-  type KeyFile,
-  keepSecrets,
-  openKeyring,
-} from './secrets.ts';
+import { describeMessage, traceLogger, traceOf } from './process-trace.ts';
+import { encryptedObjects, type KeyFile, openKeyring } from './secrets.ts';
 import type { StreamOwner } from './stream.ts';
-import { threadPorts } from './thread-ports.ts';
 
 export type ProcessComponents = {
   readonly world: World;
@@ -61,17 +54,14 @@ export type ProcessComponents = {
   readonly options: SwarmOptions;
   readonly disk: SimDisk;
   readonly keyFile: KeyFile;
+  readonly isWitness: boolean;
   readonly clock: Pick<ClockComponents, 'rate' | 'wallErrorMs' | 'sleptMs'>;
-  /** The feature levels that this release supports. */
-  readonly levels: { readonly understood: LevelRange; readonly product: string };
+  readonly levels: BootComponents['levels'];
   /** Called when the process ends by itself, with the `error`. */
   readonly ends: (process: Process, error: unknown) => void;
   /** Called when consensus and store have started. */
   readonly ready: (process: Process) => void;
 };
-
-/** The services of a started process; the keepers only with encryption at rest. */
-export type Services = Partial<Keepers> & { readonly consensus: Consensus; readonly store: Store };
 
 /** A checksum of the whole state is computed at every multiple of this index. */
 const DIGEST_EVERY = 8;
@@ -81,8 +71,9 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   readonly id: NodeId;
   readonly self: NodeId;
   readonly incarnation: number;
+  readonly isWitness: boolean;
   readonly state: StoreState;
-  /** Undefined without encryption at rest. */
+  /** Undefined without encryption at rest, and on a witness. */
   readonly keyring: Keyring | undefined;
   readonly mesh: SimMesh;
   readonly clock: Clock;
@@ -96,6 +87,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   readonly #endListeners = new Set<() => void>();
   #core: RaftNode | undefined;
   #services: Services | undefined;
+  #member: Pick<Consensus, 'stop'> | undefined;
   #alive = true;
   #paused = false;
   #inbox: (() => void)[] = [];
@@ -114,13 +106,15 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     this.id = id;
     this.self = id;
     this.incarnation = incarnation;
+    this.isWitness = components.isWitness;
     this.#components = components;
     const { product } = world;
     const clock = this.#processClock();
     this.clock = clock;
-    this.keyring = isEncrypted(options)
-      ? openKeyring(id, { product, checkers, clock, file: components.keyFile })
-      : undefined;
+    this.keyring =
+      isEncrypted(options) && !this.isWitness
+        ? openKeyring(id, { product, checkers, clock, file: components.keyFile })
+        : undefined;
     this.state = new product.StoreState({
       historyEventsMax: options.historyEvents,
       ...(this.keyring && { clusterKey: this.keyring }),
@@ -150,6 +144,11 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   }
 
   /** Undefined during the start. */
+  get member(): Pick<Consensus, 'stop'> | undefined {
+    return this.#member;
+  }
+
+  /** Undefined during the start, and on a witness. */
   get services(): Services | undefined {
     return this.#services;
   }
@@ -218,7 +217,9 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     }
   }
 
-  receives(): void {}
+  receives({ protocol }: MeshStream, frame: Uint8Array): void {
+    if (this.isWitness) this.#components.checkers.witnesses.receives(this.id, protocol, frame);
+  }
 
   endTurn(): void {
     const core = this.#core;
@@ -226,11 +227,20 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     const { world, checkers } = this.#components;
     const status = core.status();
     const leads = status.role === 'leader';
-    if (!this.#led && leads) world.moment(this.id, 'elected');
+    if (!this.#led && leads) this.#elected();
     if (leads && status.commit > this.#committed) world.moment(this.id, 'commit');
     this.#committed = status.commit;
     this.#led = leads;
     checkers.observed(this, status);
+  }
+
+  #elected(): void {
+    const { world } = this.#components;
+    world.moment(this.id, 'elected');
+    if (!this.isWitness) return;
+    world.count('witness elected');
+    // No client reaches a witness, so its core's own refusal would stay untested.
+    this.deeds.push((core) => core.status().role === 'leader' && core.propose([Uint8Array.of(0)]));
   }
 
   #take(action: () => void): void {
@@ -269,73 +279,24 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   async #boot(clock: Clock, random: Random): Promise<void> {
     const { world, disk, options, checkers, ends, levels } = this.#components;
     const { product } = world;
-    const logger = world.tracing ? traceLogger(world, this.id) : silentLogger;
+    const boot: BootComponents = {
+      ...{ world, options, levels, checkers, clock, random, mesh: this.mesh },
+      logger: world.tracing ? traceLogger(world, this.id) : silentLogger,
+      turn: (action) => this.turn(action),
+      openStorage: () => disk.open((action) => this.turn(action), clock),
+      createCore: (settings, initial) =>
+        this.#watched(product.createRaftNode(this.#settings(settings), initial), initial),
+      fail: (error) => ends(this, error),
+    };
     try {
-      const fail = (error: unknown) => ends(this, error);
-      const [near, far] = threadPorts({
-        ...{ world, product, clock, random: random.fork(), lagMs: options.threadLagMs },
-        turn: (action) => this.turn(action),
-      });
-      const beyond = new product.ThreadCalls(far, fail);
-      const start = async () => {
-        const member = await product.createConsensus(
-          {
-            mesh: this.mesh,
-            storage: disk.open((action) => this.turn(action), clock),
-            stateMachine: new product.MachineRelay(beyond, clock),
-            clock,
-            random,
-            logger,
-            createCore: (settings, initial) =>
-              this.#watched(product.createRaftNode(this.#settings(settings), initial), initial),
-          },
-          {
-            tickMs: options.tickMs,
-            electionTicks: options.electionTicks,
-            heartbeatTicks: options.heartbeatTicks,
-            reads: options.reads,
-            diskStallMs: 1_000,
-            levels: { ...levels, raiseAfterMs: options.releases.raiseAfterMs },
-            membership: options.autopilot,
-            snapshots: {
-              snapshotEntries: options.snapshotEntries,
-              trailingEntries: options.trailingEntries,
-            },
-            snapshotTransfer: { stallMs: 2_000 },
-            onFatal: fail,
-          },
-        );
-        product.relayConsensus(member, beyond);
-      };
-      const consensus = await product.startRelayedConsensus(
-        {
-          ...{ clock, nodeId: this.id, stateMachine: this.#machine(), onError: fail },
-          calls: new product.ThreadCalls(near, fail),
-        },
-        start,
-      );
-      const store = product.createReplicatedStore(
-        {
-          state: this.state,
-          consensus: {
-            propose: async (data, how) => {
-              const name = checkers.proposals.proposed(data);
-              const outcome = await consensus.propose(data, how);
-              if (outcome.kind === 'dropped') checkers.proposals.dropped(name);
-              return outcome;
-            },
-            readBarrier: (how) => consensus.readBarrier(how),
-            diskSilence: () => consensus.diskSilence(),
-          },
-          clock,
-          random,
-        },
-        { clientId: `${this.id}.${this.incarnation}` },
-      );
-      const { keyring, mesh, state } = this;
-      const parts = { ...{ product, checkers, consensus, store, clock, random }, log: logger };
-      const keepers = keyring && keepSecrets({ ...parts, keyring, mesh, state });
-      this.#services = { consensus, store, ...keepers };
+      if (this.isWitness) this.#member = await bootWitness(boot);
+      else {
+        const { state, keyring } = this;
+        const clientId = `${this.id}.${this.incarnation}`;
+        const replica = { state, keyring, clientId, machine: this.#machine() };
+        this.#services = await bootReplica(boot, replica);
+        this.#member = this.#services.consensus;
+      }
       this.#components.ready(this);
     } catch (error) {
       ends(this, error);
@@ -402,9 +363,9 @@ export class Process implements StreamOwner, TurnTaker, Observed {
 
   #watched(core: RaftNode, initial: InitialState): RaftNode {
     const { world, checkers } = this.#components;
-    const { snapshot, entries } = initial;
+    const { snapshot } = initial;
     this.#core = core;
-    this.log = LogView.of(snapshot, entries);
+    this.log = LogView.of(snapshot, this.#originals(initial.entries));
     this.#applied = snapshot.index;
     this.#appliedEntry = snapshot.index;
     this.begunAt = snapshot.index;
@@ -414,6 +375,9 @@ export class Process implements StreamOwner, TurnTaker, Observed {
         for (const deed of this.deeds.splice(0)) deed(core);
       },
       steps: (message) => {
+        if (message.type === 'snapshot' && checkers.witnesses.ids.has(message.from)) {
+          world.count('snapshot from a witness');
+        }
         if (world.tracing) world.trace(this.id, 'receive', describeMessage(message));
       },
       took: (ready) => this.#took(ready),
@@ -441,7 +405,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
       this.#installing = ready.snapshot;
       world.moment(this.id, 'snapshot installing');
     }
-    for (const entry of ready.entries) {
+    for (const entry of this.#originals(ready.entries)) {
       checkers.writes(this, entry);
       if (entry.kind === 'config') world.moment(this.id, 'config written');
       if (this.log.write(entry)) continue;
@@ -449,7 +413,13 @@ export class Process implements StreamOwner, TurnTaker, Observed {
       checkers.fail('log matching', 'entries are handed out without a gap', facts);
     }
     if (ready.mustSync && ready.entries.length === 0) world.moment(this.id, 'term');
-    this.#pending.push(...ready.committed);
+    this.#pending.push(...this.#originals(ready.committed));
+  }
+
+  /** The checkers compare entries as the replicas have them. */
+  #originals(entries: readonly Entry[]): readonly Entry[] {
+    const { witnesses } = this.#components.checkers;
+    return this.isWitness ? entries.map((entry) => witnesses.original(this.id, entry)) : entries;
   }
 
   #appliedUpTo(index: number): void {
@@ -459,7 +429,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
       this.#installing = undefined;
       this.#applied = index;
       this.#appliedEntry = index;
-      world.count('snapshot installed');
+      world.count(this.isWitness ? 'snapshot installed by a witness' : 'snapshot installed');
       checkers.restored(this, installing);
       return;
     }
@@ -467,12 +437,13 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     this.#applied = index;
   }
 
-  /** Handles entries up to `index` that are not the store's and so not seen by it. */
+  /** Handles entries up to `index` that no store sees: those of the group, and all on a witness. */
   #appliesOthers(index: number): void {
     for (let entry = this.#pending[0]; entry !== undefined; entry = this.#pending[0]) {
-      if (entry.index > index || isCommand(entry)) break;
+      const isForStore = isCommand(entry);
+      if (entry.index > index || (isForStore && !this.isWitness)) break;
       this.#components.checkers.aboutToApply(this, entry.index);
-      if (entry.kind === 'data') this.#components.world.count('level reached');
+      if (entry.kind === 'data' && !isForStore) this.#components.world.count('level reached');
       this.#applies(entry, undefined);
     }
   }
@@ -486,40 +457,4 @@ function messagesIn(frame: Uint8Array, from: NodeId, to: NodeId): readonly Messa
   const messages = decodeMessages(frame, from, to);
   if (typeof messages === 'string') throw new Error(`a frame of our own: ${messages}`);
   return messages;
-}
-
-function traceOf(world: World, id: NodeId) {
-  return (event: string, facts: Readonly<Record<string, unknown>>) => {
-    world.trace(id, event, describeFacts(facts));
-  };
-}
-
-/** Returns a logger that writes to the trace. */
-export function traceLogger(world: World, id: NodeId): Logger {
-  const say = (facts: object, message: string) => {
-    world.trace(id, 'log', `${message} ${describeFacts(facts)}`);
-  };
-  const logger: Logger = { debug: say, info: say, warn: say, error: say, child: () => logger };
-  return logger;
-}
-
-function describeFacts(facts: object): string {
-  return Object.entries(facts)
-    .map(([key, value]) => `${key}=${show(value)}`)
-    .join(' ');
-}
-
-function show(value: unknown): string {
-  if (value instanceof Error) return value.message;
-  return typeof value === 'string' ? value : (JSON.stringify(value) ?? 'none');
-}
-
-/** Formats a message as `type from->to term=..` and the relevant fields. */
-function describeMessage(message: Message): string {
-  const { type, from, to, term, ...rest } = message;
-  const fields = Object.entries(rest).map(([name, value]) => {
-    if (name === 'entries') return `entries=${(value as readonly unknown[]).length}`;
-    return `${name}=${typeof value === 'object' ? JSON.stringify(value) : String(value)}`;
-  });
-  return `${type} ${from}->${to} term=${term} ${fields.join(' ')}`;
 }

@@ -12,6 +12,7 @@ import type * as fileStorage from '../../../src/consensus/file-storage.ts';
 import type * as consensusRelay from '../../../src/consensus/relay/consensus-relay.ts';
 import type * as machineRelay from '../../../src/consensus/relay/machine-relay.ts';
 import type * as relayedConsensus from '../../../src/consensus/relay/relayed-consensus.ts';
+import type * as witness from '../../../src/consensus/witness/witness.ts';
 import type * as keyring from '../../../src/encryption/keyring.ts';
 import type * as codec from '../../../src/lib/codec.ts';
 import type * as errors from '../../../src/lib/errors.ts';
@@ -25,6 +26,7 @@ import type * as workers from '../../../src/membership/workers.ts';
 import type * as keyRotation from '../../../src/rotation/key-rotation.ts';
 import type * as rotationRecord from '../../../src/rotation/record.ts';
 import type * as secrets from '../../../src/rotation/secrets-at-rest.ts';
+import type * as witnessKeys from '../../../src/rotation/witness-keys.ts';
 import type * as replicatedStore from '../../../src/store/replicated-store.ts';
 import type * as state from '../../../src/store/state.ts';
 
@@ -34,6 +36,8 @@ import type * as state from '../../../src/store/state.ts';
  */
 export type Product = Pick<typeof core, 'createRaftNode' | 'decodeConfChange'> &
   Pick<typeof consensus, 'createConsensus'> &
+  Pick<typeof witness, 'createWitness'> &
+  Pick<typeof witnessKeys, 'followWitnessKeys'> &
   Pick<typeof consensusRelay, 'relayConsensus'> &
   Pick<typeof machineRelay, 'MachineRelay'> &
   Pick<typeof relayedConsensus, 'startRelayedConsensus'> &
@@ -79,12 +83,14 @@ const DOORS = [
   'src/consensus/relay/consensus-relay.ts',
   'src/consensus/relay/machine-relay.ts',
   'src/consensus/relay/relayed-consensus.ts',
+  'src/consensus/witness/witness.ts',
   'src/lib/codec.ts',
   'src/lib/event-loop/thread-calls.ts',
   'src/lib/errors.ts',
   'src/rotation/secrets-at-rest.ts',
   'src/rotation/key-rotation.ts',
   'src/rotation/record.ts',
+  'src/rotation/witness-keys.ts',
   'src/encryption/keyring.ts',
   'src/membership/joining/accept-join.ts',
   'src/membership/joining/join-tokens.ts',

@@ -7,6 +7,7 @@ import type { RaftOptions } from '../../../raft/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Moment } from './moments.ts';
 import { moments } from './moments.ts';
+import { NO_WITNESSES, type WitnessOptions } from './witness-swarm.ts';
 
 export type PartitionMode = 'size' | 'coin' | 'single' | 'leader';
 
@@ -146,6 +147,7 @@ export type SwarmOptions = {
   /** Between changes of the data key, and between rotations. Infinity: nothing is encrypted. */
   readonly keyChangeEveryMs: number;
   readonly faultyMs: number;
+  readonly witnesses: WitnessOptions;
 };
 
 /** A lease promise is no longer than the minimum election timeout. */
@@ -322,6 +324,7 @@ function drawFreely(random: Random, seconds: number): SwarmOptions {
     faultyMs: 1000 * random.int(Math.ceil(seconds / 3), seconds),
     damageDisk: drawSpell(random, [2_500, Infinity, Infinity, Infinity], [1, 100]),
     keyChangeEveryMs: random.pick([300, 1_500, Infinity, Infinity, Infinity]),
+    witnesses: NO_WITNESSES,
   };
 }
 
