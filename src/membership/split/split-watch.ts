@@ -7,8 +7,9 @@ import type { Split, SplitState } from '../../contracts/split.ts';
 import type { ValueCipher } from '../../encryption/value-cipher.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { cidrContains } from '../../lib/ip.ts';
+import { cidrContains, familyOf } from '../../lib/ip.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { PathMesh } from '../../mesh/paths.ts';
 import type { Mesh, PeerId, PeerInfo } from '../../mesh/types.ts';
 import {
   ADDRESSES_METHOD,
@@ -20,7 +21,7 @@ import {
 } from './protocol.ts';
 
 export type SplitWatchComponents = {
-  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve' | 'request'> & Pick<PathMesh, 'onPath'>;
   /** True while this node leads with a quorum. */
   readonly leads: () => boolean;
   /** One that all replicas share. */
@@ -43,7 +44,7 @@ const CUT_OFF =
 /** Runs from its creation until `stop`. */
 export class SplitWatch implements Split {
   readonly #components: SplitWatchComponents;
-  readonly #unfollow: () => void;
+  readonly #unfollow: readonly (() => void)[];
   #state: SplitState = WHOLE;
   #confirmedMs = 0;
   #follower: Follower | undefined;
@@ -55,7 +56,13 @@ export class SplitWatch implements Split {
     const { mesh } = components;
     this.#components = components;
     mesh.serve(ADDRESSES_METHOD, async (body) => this.#answer(parseQuestion(body)));
-    this.#unfollow = mesh.onPeer(() => this.#schedule());
+    this.#unfollow = [
+      mesh.onPeer(() => this.#schedule()),
+      // If the other machine notices a cut first, its relayed link replaces ours without a peer event.
+      mesh.onPath((_peer, path) => {
+        if (path?.via !== undefined) this.#schedule();
+      }),
+    ];
     this.#schedule();
   }
 
@@ -78,7 +85,7 @@ export class SplitWatch implements Split {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#unfollow();
+    for (const unfollow of this.#unfollow) unfollow();
   }
 
   /** The other of two replicas if there is no direct link to it, and the witnesses to ask. */
@@ -134,7 +141,10 @@ export class SplitWatch implements Split {
 
   #isOneSite({ followerAt, leaderAt }: Answer): boolean {
     const { isOnLink = isOnHostLink } = this.#components;
-    return typeof leaderAt === 'string' && (leaderAt === followerAt || isOnLink(leaderAt));
+    if (typeof leaderAt !== 'string' || typeof followerAt !== 'string') return false;
+    if (leaderAt === followerAt) return true;
+    // A witness at the leader's site sees its private IPv4 address, whose range our site may use too.
+    return isOnLink(leaderAt) && (familyOf(leaderAt) === 'IPv6' || isOnLink(followerAt));
   }
 
   #answer({ nonce, isCutOff }: Question): Uint8Array {

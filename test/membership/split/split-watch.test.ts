@@ -11,19 +11,22 @@ import {
   forwardSplitQuestions,
 } from '../../../src/membership/split/protocol.ts';
 import { SplitWatch } from '../../../src/membership/split/split-watch.ts';
-import type { PeerPath } from '../../../src/mesh/paths.ts';
+import type { PathListener, PeerPath } from '../../../src/mesh/paths.ts';
 import type { PeerEvent, PeerInfo, RequestHandler } from '../../../src/mesh/types.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const ADDRESSES = { a: ['192.0.2.10'], b: ['192.0.2.10', '192.0.2.11'] };
 const CUT_OFF = { kind: 'cut-off', addresses: ADDRESSES.a };
 
-function site({ replicas = 'ab', leaderAt = '198.51.100.1', hasWitness = true } = {}) {
+const ROUTER = '198.51.100.1';
+
+function site({ replicas = 'ab', leaderAt = ROUTER, followerAt = ROUTER, hasWitness = true } = {}) {
   const clock = new VirtualClock();
   const cipher = new ValueCipher(randomBytes(32), 'test');
   const world = { leader: 'a', link: 'direct', answers: [] as unknown[] };
   const handlers = new Map<string, RequestHandler>();
   const listeners: ((event: PeerEvent) => void)[] = [];
+  const pathListeners: PathListener[] = [];
   const meshOf = (self: string) => ({
     peers: (): PeerInfo[] => [
       ...[...replicas.replace(self, '')].map((peer) => ({
@@ -35,11 +38,15 @@ function site({ replicas = 'ab', leaderAt = '198.51.100.1', hasWitness = true } 
         : []),
     ],
     paths: () =>
-      Object.entries({ a: leaderAt, b: '198.51.100.1' }).map(
+      Object.entries({ a: leaderAt, b: followerAt }).map(
         ([peer, address]) => ({ peer, address }) as PeerPath,
       ),
     onPeer(listener: (event: PeerEvent) => void) {
       listeners.push(listener);
+      return () => {};
+    },
+    onPath(listener: PathListener) {
+      pathListeners.push(listener);
       return () => {};
     },
     serve: (method: string, handler: RequestHandler) => handlers.set(`${self} ${method}`, handler),
@@ -52,7 +59,7 @@ function site({ replicas = 'ab', leaderAt = '198.51.100.1', hasWitness = true } 
   forwardSplitQuestions(meshOf('w'));
   const [a, b] = (['a', 'b'] as const).map((self) => {
     const leads = () => world.leader === self;
-    const isOnLink = (address: string) => address.startsWith('192.0.2.');
+    const isOnLink = (address: string) => /^(192\.0\.2\.|2001:db8:)/.test(address);
     const watch = new SplitWatch({ mesh: meshOf(self), leads, cipher, clock, log, isOnLink });
     watch.follow({ addresses: () => ADDRESSES[self], changed() {} });
     return watch;
@@ -60,8 +67,13 @@ function site({ replicas = 'ab', leaderAt = '198.51.100.1', hasWitness = true } 
   /** Returns the states of a and b afterwards. */
   const pass = async (seconds: number, link = world.link) => {
     if (link !== world.link) {
+      // As in the mesh, a link that replaces another causes no peer event.
+      const isReplaced = link !== 'cut' && world.link !== 'cut';
       world.link = link;
-      for (const listener of listeners) listener({ kind: 'disconnected', peer: '' });
+      const path = { peer: '', ...(link === 'relayed' && { via: 'w' }) } as PeerPath;
+      for (const listener of pathListeners) listener('', link === 'cut' ? undefined : path);
+      const kind = link === 'cut' ? 'disconnected' : 'connected';
+      if (!isReplaced) for (const listener of listeners) listener({ kind, peer: '' });
     }
     for (let step = 0; step < seconds * 10; step++) {
       clock.advance(100);
@@ -96,8 +108,14 @@ t.test('split: the sides change with the leader, and nobody gives way without on
 });
 
 t.test('split: a relayed link between two sites is no cut', async (t) => {
-  t.strictSame(await site({ leaderAt: '203.0.113.7' }).pass(5, 'relayed'), ['whole', 'whole']);
-  t.strictSame(await site({ leaderAt: '192.0.2.1' }).pass(5, 'relayed'), ['leading', 'cut-off']);
+  for (const [leaderAt, followerAt, state, what] of [
+    ['203.0.113.7', ROUTER, 'whole', 'two routers'],
+    ['192.0.2.1', ROUTER, 'whole', "the same range at the witness' site and at the follower's"],
+    ['192.0.2.1', '192.0.2.2', 'cut-off', 'one link'],
+    ['2001:db8::1', ROUTER, 'cut-off', 'one link, and NAT for IPv4 only'],
+  ] as const) {
+    t.equal((await site({ leaderAt, followerAt }).pass(5, 'relayed'))[1], state, what);
+  }
 });
 
 t.test('split: nobody asks without a witness, or with a third replica', async (t) => {
