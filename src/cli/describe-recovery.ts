@@ -7,6 +7,9 @@ import type { DataDirReport } from '../recovery/verify.ts';
 const WITNESS_CAUTION =
   'If the witness still runs, start this node instead: it may have writes that this node lacks.';
 
+const CUT_OFF_CAUTION =
+  'Switch off voters that may only be cut off: their pods, fenced ones too, would run twice.';
+
 const line = (label: string, text: string): string => `${label.padEnd(10)}${text}`;
 const plural = (count: number, one: string, many = `${one}s`): string =>
   `${count} ${count === 1 ? one : many}`;
@@ -89,6 +92,7 @@ export function describePlan(plan: RecoveryPlan, answering: readonly string[]): 
     line('others', described.join(', ') || 'none'),
     '',
     ...(others.some(({ witness, votes }) => witness && votes) ? [WITNESS_CAUTION] : []),
+    ...(others.some(({ witness, votes }) => !witness && votes) ? [CUT_OFF_CAUTION] : []),
     plan.partner === undefined
       ? 'Compare the line "newest" of all survivors: the highest term wins, then the highest index.'
       : `Recover one of the two machines only: make sure that nobody does so on ${plan.partner}.`,

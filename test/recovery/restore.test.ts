@@ -4,7 +4,8 @@ import { dataPaths, logDirectory, readClusterFile } from '../../src/data-directo
 import { ClusterKey } from '../../src/encryption/cluster-key.ts';
 import { resetNode } from '../../src/host/reset.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
-import { readMembers } from '../../src/membership/members.ts';
+import { putRecord, readMembers } from '../../src/membership/members.ts';
+import { readWitnesses, witnessKey } from '../../src/membership/witness-records.ts';
 import { openBackup } from '../../src/recovery/backup-file.ts';
 import { BACKUP_VERSION, encodeBackup } from '../../src/recovery/backup-format.ts';
 import { REVISION_JUMP } from '../../src/recovery/group-files.ts';
@@ -59,6 +60,7 @@ t.test(
   'restore: nodes that do not exist here are left out, with their pods and tokens',
   async (t) => {
     const from = source();
+    from.apply([putRecord(witnessKey('nas'), { peer: 'w', node: 'nas', addresses: [] })]);
     const path = await backup(t, from);
     const root = `${await scratch(t)}/data`;
     const secretsKey = from.clusterKey.toText();
@@ -69,6 +71,7 @@ t.test(
     t.strictSame(state.list('/core/nodes/'), { ...state.list('/core/nodes/'), items: [] });
     t.match(textsOf(state, '/core/pods/'), [/^\/core\/pods\/default\/unbound/]);
     t.strictSame(textsOf(state, '/skein/join-tokens/'), []);
+    t.strictSame(readWitnesses(state), []);
     t.strictSame(
       readMembers(state).map(({ node }) => node),
       ['fresh'],

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
+import { describePlan } from '../../src/cli/describe-recovery.ts';
 import { type ClusterFile, dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { readMachineRecord, writeMachineRecord } from '../../src/data-directory/machine-record.ts';
 import { writeReturnFile } from '../../src/data-directory/return-file.ts';
@@ -21,7 +22,7 @@ import {
 import { loadIdentity } from '../../src/mesh/identity.ts';
 import { maybeResumeReturn } from '../../src/node/returns.ts';
 import { readOfflineNode, rebuildState } from '../../src/recovery/offline-node.ts';
-import { recoverNode } from '../../src/recovery/recover.ts';
+import { planRecovery, recoverNode } from '../../src/recovery/recover.ts';
 import { checkAwaited } from '../../src/recovery/returning/awaited-member.ts';
 import { dismissLostWrites, returnFindings } from '../../src/recovery/returning/findings.ts';
 import { keepLostWrites } from '../../src/recovery/returning/keep-lost-writes.ts';
@@ -86,6 +87,14 @@ t.test('return: only the other of two machines gets an offer, and not a final on
   t.strictSame(await offersAfter(pair.root, true), [], 'an earlier offer is withdrawn');
   t.strictSame(await offersAfter((await nodeFiles(t, { members: 2 })).root, true), []);
   t.strictSame(await offersAfter((await nodeFiles(t)).root), []);
+});
+
+t.test('return: the plan warns of a voter that may only be cut off', async (t) => {
+  const plan = await planRecovery((await nodeFiles(t, { members: 2 })).root);
+  const shown = (votes: boolean) =>
+    describePlan({ ...plan, others: plan.others.map((other) => ({ ...other, votes })) }, []);
+  t.match(shown(true), 'would run twice');
+  t.notMatch(shown(false), 'would run twice');
 });
 
 for (const step of [undefined, 'join', 'keep', 'commit', 'finish'] as const) {
