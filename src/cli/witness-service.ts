@@ -1,9 +1,8 @@
 /** `--witness` with `--service`: systemd runs the witness, without privileges. */
 
 import { writeFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { hasSystemd } from '../host/node-process.ts';
-import { sleep } from '../lib/async.ts';
-import { systemClock as clock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { PROGRAM, WITNESS_UNIT, witnessUnit } from './service-unit.ts';
@@ -37,14 +36,14 @@ export async function startWitnessService(answers: () => Promise<boolean>): Prom
   }
   await systemctl('start', WITNESS_UNIT);
   const pid = await property('MainPID');
-  const endMs = clock.monotonicMs() + START_DEADLINE_MS;
+  const endMs = performance.now() + START_DEADLINE_MS;
   while (!(await answers())) {
-    if (pid === '0' || pid !== (await property('MainPID')) || clock.monotonicMs() > endMs) {
+    if (pid === '0' || pid !== (await property('MainPID')) || performance.now() > endMs) {
       await systemctl('stop', WITNESS_UNIT);
       const text = `the witness did not start; see: journalctl -u skein-witness. It runs as a user of its own, who must be able to read ${PROGRAM}`;
       throw new SkeinError('command-failed', text);
     }
-    await sleep(POLL_MS, clock);
+    await sleep(POLL_MS);
   }
   await systemctl('enable', WITNESS_UNIT);
 }
