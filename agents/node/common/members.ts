@@ -22,6 +22,7 @@ export type MeshLink = {
   /** Undefined for a witness. */
   readonly node: string | undefined;
   readonly isRelayed: boolean;
+  readonly dialledBy: 'self' | 'peer';
   /** True if our address is translated on the way, be it one to one. */
   readonly behindNat: boolean;
   readonly peerBehindNat: boolean;
@@ -61,7 +62,7 @@ export interface Members {
   ): () => void;
   /** Calls `changed` now if the cluster has such an address, and whenever it may have changed. */
   followApiAddress(changed: (address: ApiAddress | null) => void): () => void;
-  /** The links in use: of a worker, that with its home. */
+  /** The links in use: of a worker, that with its home and those on demand. */
   links(): readonly MeshLink[];
   /** Calls `changed` after changes of `links()`. */
   followLinks(changed: () => void): () => void;

@@ -9,7 +9,7 @@ import type { NodeAgentContext } from '../common/node-agent.ts';
 
 export type Evidence = {
   readonly links: readonly MeshLink[];
-  /** The nodes that have long been reached through a relay, and never directly. */
+  /** The nodes that have long reached us through a relay, and never directly. */
   readonly onlyRelayed: readonly string[];
   readonly nodeOf: (name: string) => Node | undefined;
 };
@@ -22,34 +22,34 @@ const RELAYED_FOR_MS = 10_000;
 
 /**
  * The value of UNDIALABLE_ANNOTATION for `self`. It stays until a link proves it wrong, so neither a
- * cut nor a restart moves pod traffic. Witnesses run no pods, and prove nothing. Pure.
+ * cut nor a restart moves pod traffic. Only replicas cause it: witnesses run no pods, and a worker must
+ * not be able to move the traffic of other nodes. Pure.
  */
 export function decideUndialable(self: Node, evidence: Evidence): string | undefined {
   const { links, onlyRelayed, nodeOf } = evidence;
   const direct = links.flatMap(({ node, ...link }) =>
     node === undefined || link.isRelayed ? [] : { node, ...link },
   );
-  const refusing = direct.find(({ canDialUs }) => canDialUs === false)?.node;
+  const isReplica = (name: string): boolean => {
+    const node = nodeOf(name);
+    return node !== undefined && !isWorker(node);
+  };
+  const refusing = direct.find(
+    ({ node, canDialUs }) => canDialUs === false && isReplica(node),
+  )?.node;
   const open = direct
     .filter(({ canDialUs, behindNat, seenAs }) => canDialUs ?? (!behindNat && seenAs !== undefined))
     .map(({ node }) => node);
-  const present = self.metadata.annotations?.[UNDIALABLE_ANNOTATION];
-  if (isWorker(self)) {
-    // It has a link with its home only. One on the same network is behind the same router.
-    const inherited = direct
-      .filter(({ behindNat, peerBehindNat }) => !behindNat && !peerBehindNat)
-      .flatMap(({ node }) => nodeOf(node) ?? [])
-      .find((home) => isUndialable(home) && !isWorker(home))?.metadata.annotations?.[
-      UNDIALABLE_ANNOTATION
-    ];
-    const found = refusing ?? inherited ?? onlyRelayed[0];
-    if (found !== undefined) return present ?? found;
-    return open.length > 0 ? undefined : present;
-  }
+  const present = markOf(self);
   if (present !== undefined && nodeOf(present) && !open.includes(present)) return present;
+  // A worker has a lasting link with its home only. One on the same network is behind the same router.
+  const inherited = (isWorker(self) ? direct : [])
+    .filter(({ behindNat, peerBehindNat }) => !behindNat && !peerBehindNat)
+    .map(({ node }) => markOf(nodeOf(node)))
+    .find((mark) => mark !== undefined);
   // A node that is dialled from another site is not the cause of a relayed link.
   const isDialledFromOutside = links.some((link) => link.peerBehindNat && link.canDialUs);
-  return refusing ?? (isDialledFromOutside ? undefined : onlyRelayed[0]);
+  return refusing ?? inherited ?? (isDialledFromOutside ? undefined : onlyRelayed.find(isReplica));
 }
 
 /** Keeps the annotation up to date until the agent ends. Without NAT it writes nothing. */
@@ -66,14 +66,17 @@ export function followDialability(
   async function reconcile(): Promise<ReconcileResult> {
     const [self, links, nowMs] = [nodeOf(nodeName), members.links(), clock.monotonicMs()];
     for (const { node, isRelayed } of links) if (node && !isRelayed) onceDirect.add(node);
-    const relayed = links.flatMap(({ node }) => (node && !onceDirect.has(node) ? node : []));
+    // Replicas dial each other. A worker's link has been tried only from the end that wanted it.
+    const relayed = links
+      .filter(({ dialledBy }) => dialledBy === 'peer' || (self && !isWorker(self)))
+      .flatMap(({ node }) => (node && !onceDirect.has(node) ? node : []));
     relayedSinceMs = new Map(relayed.map((node) => [node, relayedSinceMs.get(node) ?? nowMs]));
     if (self === undefined || !nodes.synced) return { kind: 'done' };
     const onlyRelayed = [...relayedSinceMs]
       .filter(([node, sinceMs]) => nowMs - sinceMs >= RELAYED_FOR_MS && nodeOf(node))
       .map(([node]) => node);
     const from = decideUndialable(self, { links, onlyRelayed, nodeOf });
-    if (from !== self.metadata.annotations?.[UNDIALABLE_ANNOTATION]) {
+    if (from !== markOf(self)) {
       const body = { metadata: { annotations: { [UNDIALABLE_ANNOTATION]: from ?? null } } };
       await client.patch('Node', { name: nodeName }, { type: 'merge', body });
       const text = from ? 'cannot be dialled: its pods use WireGuard' : 'can be dialled again';
@@ -88,10 +91,13 @@ export function followDialability(
   agent.defer(members.followLinks(check));
   agent.defer(
     nodes.subscribe((event) => {
-      if (event.type !== 'modified' || marksOf(event.object) !== marksOf(event.previous)) check();
+      if (event.type !== 'modified' || inputOf(event.object) !== inputOf(event.previous)) check();
     }),
   );
   agent.background(nodes.whenSynced(agent.signal).then(check));
 }
 
-const marksOf = (node: Node): string => `${isUndialable(node)} ${isWorker(node)}`;
+const markOf = (node: Node | undefined): string | undefined =>
+  node?.metadata.annotations?.[UNDIALABLE_ANNOTATION];
+
+const inputOf = (node: Node): string => `${isUndialable(node)} ${isWorker(node)}`;
