@@ -79,13 +79,14 @@ export function transitRoute(
 }
 
 /**
- * Drops the host's own packets to these transit addresses, which have no relay. A device that still
- * has one as an endpoint would send its packets into that same tunnel, again and again.
+ * Drops the host's own datagrams to these transit addresses, which have no relay. A device that still
+ * has one as an endpoint would send its packets into that same tunnel, again and again. ICMP
+ * passes: a relay whose link has a smaller MTU has to tell the sender.
  */
 export function loopRules(addresses: readonly string[]): Fragment {
   const rules = Object.entries({ ip: 'IPv4', ip6: 'IPv6' }).flatMap(([header, family]) => {
     const some = addresses.filter((address) => familyOf(address) === family);
-    return some.length === 0 ? [] : `${header} daddr ${anyOf(some)} drop`;
+    return some.length === 0 ? [] : `${header} daddr ${anyOf(some)} meta l4proto udp drop`;
   });
   const chain = { name: 'no-loops', hook: 'type filter hook output priority filter', rules };
   return { sets: [], elements: [], chains: [chain] };

@@ -3,6 +3,7 @@ import type { Peer } from '../../../../../../agents/node/network/wireguard/decid
 import type { Choice } from '../../../../../../agents/node/network/wireguard/nat/candidates.ts';
 import {
   decideRelays,
+  loopRules,
   rankRelays,
   relayBetween,
   transitAddress,
@@ -47,4 +48,11 @@ t.test('relays: the record changes when one is lost, not at a restart or a cut',
 t.test('relays: the transit address is the last of the first podCIDR', async (t) => {
   t.equal(transitAddress({ podCidrs: ['10.244.3.0/25', 'fd00::/64'] }), '10.244.3.127');
   t.equal(transitAddress({ podCidrs: ['fd00:0:0:3::/64'] }), 'fd00::3:ffff:ffff:ffff:ffff');
+});
+
+t.test('relays: a relay with a small MTU can tell a transit address so by ICMP', async (t) => {
+  t.strictSame(loopRules(['10.244.3.255', 'fd00::ffff']).chains[0]?.rules, [
+    'ip daddr 10.244.3.255 meta l4proto udp drop',
+    'ip6 daddr fd00::ffff meta l4proto udp drop',
+  ]);
 });
