@@ -7,6 +7,8 @@ import { KEYS_ANNOTATION } from '../encryption.ts';
 export type PublisherDeps = {
   readonly client: Pick<Client, 'informer' | 'patch'>;
   readonly signal: AbortSignal;
+  /** Asks for a reconcile. */
+  readonly pathsChanged: () => void;
 };
 
 export class RecordPublisher {
@@ -22,7 +24,7 @@ export class RecordPublisher {
 
   /** Sets or removes the annotation. Rejects with the write's error, or with aborted. */
   async publish(text: string | undefined): Promise<void> {
-    const { client, signal } = this.#deps;
+    const { client, signal, pathsChanged } = this.#deps;
     const present = client.informer('Node').get(this.#key)?.metadata.annotations?.[KEYS_ANNOTATION];
     try {
       if (present === text) return;
@@ -33,7 +35,9 @@ export class RecordPublisher {
         });
         this.#write = { text, done };
       }
-      await abortableWait(Promise.race([this.#write.done, this.#interruption.promise]), signal);
+      const { done } = this.#write;
+      await abortableWait(Promise.race([done, this.#interruption.promise]), signal);
+      done.catch(() => pathsChanged());
     } finally {
       this.#interruption = Promise.withResolvers();
     }
@@ -41,7 +45,7 @@ export class RecordPublisher {
 
   /**
    * Lets the current or next `publish` resolve while its write goes on: a new path must not wait for
-   * a quorum. The caller publishes again.
+   * a quorum. If that write fails, a reconcile is asked for.
    */
   stopWaiting(): void {
     this.#interruption.resolve();
