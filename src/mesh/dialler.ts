@@ -64,7 +64,9 @@ export class Dialler {
 
   /** The link in use with the peer has changed from `previous`. */
   linkChanged(entry: Entry, previous: Link | undefined): void {
-    if (entry.active !== undefined) for (const wake of entry.waiting) wake();
+    // What broke the link may also have failed the dial back.
+    if (entry.active === undefined) entry.dialBack = undefined;
+    else for (const wake of entry.waiting) wake();
     if (isDirect(entry) || previous !== undefined) {
       entry.attempt = 0;
       entry.redial?.cancel();
@@ -89,15 +91,10 @@ export class Dialler {
 
   /** Resolves with true if we can dial a peer that has a direct link. */
   canDial(entry: Entry): Promise<boolean> {
-    if (entry.active?.dialledByUs) return Promise.resolve(true);
+    if (isDirect(entry) && entry.active?.dialledByUs) return Promise.resolve(true);
     const nowMs = this.#options.clock.monotonicMs();
     if (entry.dialBack === undefined || nowMs - entry.dialBack.atMs > DIAL_BACK_AGE_MS_MAX) {
-      // The peer table closes the connection of a check as soon as it has been authenticated.
-      const verdict = this.#dialExtra(entry, 'check').then(
-        () => true,
-        (cause: Error) => (cause.cause as Error | undefined)?.name === 'ConnectionClosedError',
-      );
-      entry.dialBack = { atMs: nowMs, verdict };
+      entry.dialBack = { atMs: nowMs, verdict: this.#dialBack(entry) };
     }
     return entry.dialBack.verdict;
   }
@@ -184,6 +181,16 @@ export class Dialler {
       log.debug({ peer: entry.peer, attempt: entry.attempt, reason }, 'a dial failed');
       throw entry.lastFailure;
     }
+  }
+
+  async #dialBack(entry: Entry): Promise<boolean> {
+    // libp2p would join a dial in progress, which may have begun while the peer was cut off.
+    await entry.dialling?.catch(() => {});
+    // The peer table closes the connection of a check as soon as it has been authenticated.
+    return this.#dialExtra(entry, 'check').then(
+      () => true,
+      (cause: Error) => (cause.cause as Error | undefined)?.name === 'ConnectionClosedError',
+    );
   }
 
   async #dialExtra(entry: Entry, purpose: Entry['extraDial']): Promise<void> {

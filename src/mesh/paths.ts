@@ -34,9 +34,3 @@ export interface PathMesh {
   /** Calls `listener` with every change of `paths()`. Returns the function that stops it. */
   onPath(listener: PathListener): () => void;
 }
-
-/** False if one of these peers cannot dial this node; undefined if none has tried. */
-export function isDialable(paths: readonly PeerPath[]): boolean | undefined {
-  const verdicts = paths.flatMap(({ canDialUs }) => canDialUs ?? []);
-  return verdicts.length === 0 ? undefined : verdicts.every(Boolean);
-}

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import t, { type Test } from 'tap';
 import type { MeshLimits } from '../../src/mesh/limits.ts';
-import { isDialable } from '../../src/mesh/paths.ts';
 import type { MeshStream } from '../../src/mesh/types.ts';
 import { until } from '../support/until.ts';
 import {
@@ -62,7 +61,7 @@ t.test('circuit: two nodes that nobody can dial talk through a third', async (t)
   t.match(pathOf(a, b), { reason: new RegExp(`^TCP ${b.address}:\\d+: the connection is`) });
   t.match(pathOf(a, hub), { behindNat: true, seenAs: a.router?.outer, dialledBy: 'self' });
   t.match(pathOf(hub, a), { behindNat: false, peerBehindNat: true, address: a.router?.outer });
-  t.strictSame([isDialable(a.node.paths()), isDialable(hub.node.paths())], [false, true]);
+  t.strictSame([pathOf(a, hub)?.canDialUs, pathOf(hub, a)?.canDialUs], [false, true]);
   const measured = await a.node.measurePaths();
   t.strictSame(
     measured.map(({ roundTripMs }) => typeof roundTripMs),
@@ -159,11 +158,21 @@ t.test('circuit: the circuits of a member end when the relay no longer admits it
 });
 
 t.test('circuit: a cut cable in one network is not hidden by a relay', async (t) => {
-  const { network, start, hub } = await startSites(t);
+  const { network, start } = await startSites(t);
+  const hub = await network.host(undefined, { limits, isMultiHomed: true });
   const [left, right] = [await start(false), await start(false)];
   network.cut(left, right);
-  admit([hub, left, right]);
+  // Each end sees the hub at another address, as with two IP families: one dials it, one is dialled.
+  hub.node.admit(
+    new Map([
+      [left.node.self, []],
+      [right.node.self, right.node.addresses()],
+    ]),
+  );
+  left.node.admit(new Map([[hub.node.self, hub.node.addresses()]]));
+  right.node.admit(new Map([[hub.node.self, []]]));
   await Promise.all([untilLinked(left, hub), untilLinked(right, hub)]);
+  admit([hub, left, right]);
   await pass(1500);
   t.strictSame([pathOf(left, right), pathOf(right, left)], [undefined, undefined]);
 });

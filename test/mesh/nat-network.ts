@@ -31,6 +31,11 @@ export type Host = {
   readonly events: PeerEvent[];
 };
 
+type HostOptions = NodeOptions & {
+  /** True if it dials from another address than the one that it announces. */
+  readonly isMultiHomed?: boolean;
+};
+
 type Flow = {
   readonly ends: readonly Host[];
   isLost: boolean;
@@ -56,8 +61,9 @@ export class NatNetwork {
   }
 
   /** Starts a host behind `router`, or without one on the public network. */
-  async host(router?: Router, options: NodeOptions = {}): Promise<Host> {
+  async host(router?: Router, { isMultiHomed, ...options }: HostOptions = {}): Promise<Host> {
     const address = this.#newAddress();
+    const dialFrom = isMultiHomed ? this.#newAddress() : address;
     const port = await freePort(address);
     const front = createServer({ noDelay: true }, (socket) => this.#pass(socket, address, port));
     await once(front.listen(0, address), 'listening');
@@ -66,11 +72,11 @@ export class NatNetwork {
     const node = await startNode(this.#t, {
       listen: [`/ip4/${address}/tcp/${port}`],
       announce: [`/ip4/${address}/tcp/${(front.address() as AddressInfo).port}`],
-      ...{ dialFrom: address, metrics, ...options },
+      ...{ dialFrom, metrics, ...options },
     });
     const host: Host = { node, address, router, metrics, events: [] };
     node.onPeer((event) => host.events.push(event));
-    this.#hosts.set(address, host);
+    this.#hosts.set(address, host).set(dialFrom, host);
     return host;
   }
 
@@ -112,7 +118,7 @@ export class NatNetwork {
     if (source === undefined || target === undefined) return void near.destroy();
     const routers = source.router === target.router ? [] : [source.router, target.router];
     if (routers[1]?.forwards === false) return void near.resetAndDestroy();
-    const localAddress = routers[0]?.outer ?? source.address;
+    const localAddress = routers[0]?.outer ?? near.remoteAddress;
     const far = connect({ host: address, port, localAddress, noDelay: true });
     const ends = [source, target];
     const isLost = [...this.#cuts].some((cut) => cut.every((host) => ends.includes(host)));

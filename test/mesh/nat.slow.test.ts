@@ -1,5 +1,4 @@
 import t from 'tap';
-import { isDialable } from '../../src/mesh/paths.ts';
 import { until } from '../support/until.ts';
 import { admit, lossesOf, NatNetwork, pass, pathOf, untilLinked } from './nat-network.ts';
 
@@ -25,9 +24,38 @@ t.test('nat: a host behind one-to-one NAT learns that it can be dialled', async 
   // The hub does not know where to dial, so that the verdict comes from its dial back.
   hub.node.admit(new Map([[host.node.self, []]]));
   host.node.admit(new Map([[hub.node.self, hub.node.addresses()]]));
-  await until(() => isDialable(host.node.paths()) !== undefined);
+  await until(() => pathOf(host, hub)?.canDialUs !== undefined);
   t.match(pathOf(host, hub), { behindNat: true, canDialUs: true, dialledBy: 'self' });
   t.strictSame(lossesOf(hub, host), []);
+});
+
+t.test('nat: a dial that began during a cut is not taken for the dial back', async (t) => {
+  const network = new NatNetwork(t);
+  const [hub, host] = [
+    await network.host(),
+    await network.host(network.router({ forwards: true })),
+  ];
+  const mend = network.cut(host);
+  hub.node.admit(new Map([[host.node.self, host.node.addresses()]]));
+  await until(() => network.dials > 0);
+  mend();
+  host.node.admit(new Map([[hub.node.self, hub.node.addresses()]]));
+  await until(() => pathOf(host, hub)?.canDialUs !== undefined);
+  t.equal(pathOf(host, hub)?.canDialUs, true);
+});
+
+t.test('nat: a dial through a relay does not show that a host can be dialled', async (t) => {
+  const network = new NatNetwork(t);
+  const [hub, other] = [await network.host(), await network.host()];
+  // It leaves the search for a relay to the other end.
+  const limits = { relayAfterMs: 60_000, relayHeadStartMs: 60_000, relayRetryMaxMs: 300 };
+  const host = await network.host(network.router(), { limits });
+  const mend = network.cut(host, other);
+  admit([hub, other, host]);
+  await untilLinked(host, other, hub);
+  mend();
+  await until(() => pathOf(host, other)?.canDialUs !== undefined);
+  t.match(pathOf(host, other), { behindNat: true, canDialUs: false });
 });
 
 t.test('nat: a new outer address does not disconnect a host from a reachable one', async (t) => {

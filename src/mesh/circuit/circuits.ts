@@ -95,8 +95,7 @@ export class Circuits {
    */
   async #isOneNetwork(source: Link, target: Link): Promise<boolean> {
     const legs = [source, target];
-    if (legs.some((leg) => leg.isTranslated) || source.ends.local !== target.ends.local)
-      return false;
+    if (legs.some((leg) => leg.isTranslated)) return false;
     const verdicts = await Promise.all(legs.map(({ peer }) => this.#components.canDial(peer)));
     return verdicts.every(Boolean);
   }
