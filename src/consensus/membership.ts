@@ -2,7 +2,8 @@
  * Decides which members vote: a pure function of the leader's observations, one small step at a
  * time. Members join as learners; the leader promotes those that keep up, in pairs where one alone
  * would leave an even number of voters; it replaces voters that are gone, and spreads the voters
- * over zones; where zones leave a choice, it prefers voters that reach each other directly. A witness is no replica: it votes only where it makes an even number of them odd.
+ * over zones; where zones leave a choice, it prefers voters that reach each other directly. A witness
+ * is no replica: it votes only where it makes an even number of them odd.
  *
  * Three rules hold in every round. A promotion is never combined with a demotion: only one machine
  * of uncertain state changes at a time. The reachable voters must be a majority after every step.
@@ -13,7 +14,7 @@
 
 import { areWitnessesMajority, isWitness } from '../../raft/quorum.ts';
 import type { ConfChangeStep, ConfState, NodeId } from '../../raft/types.ts';
-import { type LinkReport, linkCost } from './placement.ts';
+import { type LinkReport, linkCost, REPORTED_MS } from './placement.ts';
 
 export type MembershipOptions = {
   /** Most voters: 1, 3 or 5. Default 5. */
@@ -275,6 +276,7 @@ class MembershipRules {
    * links. So each exchange lowers the cost of all links between voters, and exchanges come to an end.
    */
   #hasBetterLinks(learner: MemberView, replicas: readonly MemberView[]): boolean {
+    if (learner.healthyMs < REPORTED_MS) return false;
     const all = [...replicas, learner].sort((a, b) => (a.node < b.node ? -1 : 1));
     const others = all.filter(({ node }) => node !== this.#self);
     const worst = others.sort(byPlace(all)).at(-1) ?? learner;

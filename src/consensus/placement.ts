@@ -13,6 +13,8 @@ export type LinkReport = {
 
 export type Placed = { readonly node: NodeId; readonly links?: LinkReport | undefined };
 
+/** A member that has been up this long has reported its links. Before, it only seems to be free of NAT. */
+export const REPORTED_MS = 30_000;
 /** A relayed link depends on a third machine, and on the routers of both ends. */
 const RELAYED_COST = 3;
 

@@ -17,7 +17,7 @@ function membersAt(sites: string, zones = '') {
       nodes.filter((_, other) => sites[other] !== sites[at] && (sites[other] === '-') === isOpen);
     const links =
       sites[at] === '-' ? undefined : { relayed: elsewhere(false), hiddenFrom: elsewhere(true) };
-    return { node, links, zone: zones[at], stale: false, healthyMs: 5000, silentMs: 0 };
+    return { node, links, zone: zones[at], stale: false, healthyMs: 60_000, silentMs: 0 };
   });
 }
 
@@ -46,6 +46,16 @@ t.test('placement: voters are those that reach each other directly', async (t) =
   t.equal(settle(membersAt('-xyz'), 'abd'), 'abd', 'no exchange without a gain');
   t.equal(settle(membersAt('-xyy', 'pqrr'), 'abc'), 'abc', 'zones come first');
 });
+
+t.test(
+  'placement: a newcomer that has not reported its links yet displaces no voter',
+  async (t) => {
+    const newcomer = { node: 'd', links: undefined, zone: undefined, stale: false, silentMs: 0 };
+    const votersAfter = (healthyMs: number) =>
+      settle([...membersAt('-xx'), { ...newcomer, healthyMs }], 'abc');
+    t.strictSame([votersAfter(12_000), votersAfter(60_000)], ['abc', 'abd']);
+  },
+);
 
 t.test('placement: exchanges of voters come to an end on any network', async () => {
   const text = (letters: string, minLength: number) =>
