@@ -6,16 +6,16 @@ import { addressesInPodNetwork, isUndialable } from '../../agents/common/undiala
 import type { Client } from '../client/types.ts';
 import type { ClusterAddresses } from '../contracts/cluster-addresses.ts';
 import type { Clock } from '../lib/clock.ts';
-import type { Mesh, PeerId } from '../mesh/types.ts';
+import type { PeerId } from '../mesh/types.ts';
 import type { Node } from '../resources/generated/kinds.ts';
 import type { StoreReader } from '../store/types.ts';
-import { readMembers } from './members.ts';
-import { followReach, placesOf } from './reach.ts';
+import { memberOfPeer, readMembers } from './members.ts';
+import { followReach, type PodRelays, placesOf, type ReachComponents } from './reach.ts';
 
 export type OutOfReachComponents = {
   readonly client: Pick<Client, 'informer'>;
   readonly store: StoreReader;
-  readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>;
+  readonly mesh: ReachComponents['mesh'];
   readonly clock: Clock;
   /** Default: nodes are given by name only. */
   readonly clusterAddresses?: () => ClusterAddresses;
@@ -50,13 +50,31 @@ export function followOutOfReach(
     const before = event.type === 'modified' && lacksPodNetwork(event.previous);
     if (lacksPodNetwork(event.object) !== before) look();
   });
-  const unfollow = followReach(components, (peers) => {
+  const podRelays = podRelaysOf(components, nodeName);
+  const unfollow = followReach({ ...components, podRelays }, (peers) => {
     lost = peers;
     look();
   });
   return () => {
     unsubscribe();
     unfollow();
+  };
+}
+
+/** Between two nodes that can be dialled, as with 1:1 NAT, pods have the direct tunnel only. */
+function podRelaysOf({ client, store }: OutOfReachComponents, self: string): PodRelays {
+  const nodes = client.informer('Node');
+  const isHidden = (name: string | undefined): boolean => {
+    const node = name === undefined ? undefined : nodes.get({ name });
+    return node !== undefined && isUndialable(node);
+  };
+  return {
+    includes: (peer) => isHidden(self) || isHidden(memberOfPeer(store, peer)?.node),
+    follow: (listener) =>
+      nodes.subscribe((event) => {
+        const before = event.type === 'modified' && isUndialable(event.previous);
+        if (isUndialable(event.object) !== before) listener();
+      }),
   };
 }
 

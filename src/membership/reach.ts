@@ -28,6 +28,20 @@ export type ReachLimits = {
 /** Without `onPath` a change of the relay is noticed at the next peer event. */
 type ReachMesh = Pick<Mesh, 'peers' | 'onPeer'> & Partial<Pick<PathMesh, 'onPath'>>;
 
+/** Tells with which members pod traffic takes a relay when the direct way fails. */
+export type PodRelays = {
+  readonly includes: (peer: PeerId) => boolean;
+  /** Calls `listener` when an answer may have changed. Returns the function that stops it. */
+  readonly follow: (listener: () => void) => () => void;
+};
+
+export type ReachComponents = {
+  readonly mesh: ReachMesh;
+  readonly clock: Clock;
+  /** Default: with all. */
+  readonly podRelays?: PodRelays;
+};
+
 const DEFAULTS = { lostMs: 2500, trialMs: 2000, trialMsMax: 60_000 } as const;
 /** A link that has held this many times as long starts again with `trialMs`. */
 const TRIALS_TO_FORGET = 5;
@@ -117,11 +131,11 @@ export class ReachTracker {
 }
 
 /**
- * Calls `changed` with the unreachable members whenever the set changes. A link that a witness relays
- * counts as none, because a witness passes on no pod traffic. Returns the function that stops it.
+ * Calls `changed` with the unreachable members whenever the set changes. A relayed link counts only if
+ * pod traffic is relayed too, which a witness never does. Returns the function that stops it.
  */
 export function followReach(
-  { mesh, clock }: { readonly mesh: ReachMesh; readonly clock: Clock },
+  { mesh, clock, podRelays }: ReachComponents,
   changed: (lost: readonly PeerId[]) => void,
 ): () => void {
   const tracker = new ReachTracker();
@@ -132,8 +146,10 @@ export function followReach(
     const peers = mesh.peers();
     tracker.keep(new Set(peers.map(({ peer }) => peer)));
     const witnesses = peers.flatMap(({ peer, witness }) => (witness ? peer : []));
-    for (const { peer, connected, via = '' } of peers) {
-      tracker.see(peer, connected && !witnesses.includes(via), nowMs);
+    for (const { peer, connected, via } of peers) {
+      const isMeshOnly =
+        via !== undefined && (witnesses.includes(via) || podRelays?.includes(peer) === false);
+      tracker.see(peer, connected && !isMeshOnly, nowMs);
     }
     const lost = tracker.lost(nowMs);
     const dueMs = tracker.nextMs(nowMs);
@@ -153,9 +169,11 @@ export function followReach(
     if (path?.via !== undefined) relayed.add(peer);
     if (path !== undefined && (wasRelayed || relayed.has(peer))) look();
   });
+  const unfollowRelays = podRelays?.follow(look);
   look();
   for (const { peer, via } of mesh.peers()) if (via !== undefined) relayed.add(peer);
   return () => {
+    unfollowRelays?.();
     unfollowPaths?.();
     unfollow();
     timer?.cancel();
