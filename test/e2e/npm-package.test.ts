@@ -39,7 +39,7 @@ await t.test(
 
 await t.test('tarball: a stack names file and line of the source', { timeout: 0 }, async (t) => {
   const source = await readFile(new URL('../../src/cli/node-commands.ts', import.meta.url), 'utf8');
-  const line = source.split('\n').findIndex((text) => text.includes('write(serviceUnit(')) + 1;
+  const line = source.split('\n').findIndex((text) => text.includes('serviceUnit)(PROGRAM)')) + 1;
   const faults = {
     caught: 'throw(Error())',
     uncaught: 'Promise.reject(Error())',
