@@ -159,7 +159,7 @@ const amidLeases = (of: Mutant): Mutant => ({
 const amidKeys = (of: Mutant): Mutant => ({
   ...of,
   adjust: (drawn) => ({
-    ...drawn,
+    ...(of.adjust?.(drawn) ?? drawn),
     keyChangeEveryMs: 300,
     releases: { olds: 0, changeOdds: 0, raiseAfterMs: 100 },
   }),

@@ -37,7 +37,7 @@ const QUICK: Readonly<Record<string, number>> = {
   'an old log brings an earlier phase back': 4,
   'an untrusted worker is promoted': 5,
   'two joins take the last place of a replica': 5,
-  'a removed worker announces its addresses': 5,
+  'a removed worker announces its addresses': 1,
   'a witness keeps only the positions of entries': 2,
   'a witness keeps only the tail of the log': 3,
   'a witness never campaigns': 2,
