@@ -20,6 +20,8 @@ const WITNESS = 'witness';
 /** Each way. */
 const FAR_MS = 100;
 const FURTHER_SITES = 2;
+/** By then a new cluster has made its last writes, and the witness has released its start's memory. */
+const SETTLE_MS = 45_000;
 const DAY_MS = 86_400_000;
 
 /** Builds dist/ and measures it. */
@@ -47,14 +49,11 @@ export async function benchWitness(quick: boolean): Promise<Row[]> {
   }
 }
 
-/** The process has released the memory of its start after 45 s. */
-const settle = (quick: boolean) => sleep(quick ? 10_000 : 45_000);
-
 const residentMib = async (cluster: LabCluster) =>
   (await resident(await cluster.pid(WITNESS))).nowMib;
 
 async function measureIdle({ cluster, quick }: Scene): Promise<Row[]> {
-  await settle(quick);
+  await sleep(SETTLE_MS);
   const windowMs = quick ? 35_000 : 300_000;
   const pid = await cluster.pid(WITNESS);
   const before = await linkBytes(pid);
@@ -85,7 +84,7 @@ async function measureSites({ cluster, quick }: Scene): Promise<Row> {
     const settings = { nodeName: `further-${ids.length}`, link: 'metered' };
     ids.push((await post<{ id: string }>(WITNESS, '/sites', { token, settings })).id);
   }
-  await settle(quick);
+  await sleep(quick ? 10_000 : SETTLE_MS);
   const eachMib = ((await residentMib(cluster)) - before) / FURTHER_SITES;
   for (const site of ids) await post(WITNESS, '/sites/leave', { site });
   return atMost('resident memory, each further site', eachMib, 10, 'MiB');
