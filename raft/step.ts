@@ -221,6 +221,8 @@ function tickElection(core: Core): void {
   const timeout = witnessTimeout(core) ?? electionTimeout(core);
   if (core.electionElapsed < timeout && !(alone && core.role === 'follower')) return;
   core.electionElapsed = 0;
+  // Also if we may not campaign: the restarted timer would renew the silent leader's lease.
+  core.leader = undefined;
   // Our vote and our requests wait for the disk: a new campaign would restart that wait.
   if (core.role === 'candidate' && !core.votes.has(core.id)) return;
   // A witness does not insist: a replica that needs it asks again.

@@ -68,6 +68,16 @@ t.test('witness: a replica with the same log refuses it, unless it may not lead'
   }
 });
 
+t.test('witness: a survivor that may not campaign does not hold on to a dead leader', async (t) => {
+  for (const seed of SEEDS) {
+    const site = new Site(undefined, { seed });
+    site.kill('a');
+    site.get('b').node.forbidCampaign('stalled');
+    site.get('w').node.forgetLeader();
+    t.ok(site.ticksUntilLeads('w') <= 6 * TIMEOUT, `seed ${seed}`);
+  }
+});
+
 t.test('witness: of four replicas, one that is up to date gets its turn first', async (t) => {
   const site = new Site(['a', 'b', 'c', 'd', 'w']);
   site.leaveBehind('x', 'c', 'd');
@@ -139,7 +149,7 @@ t.test(
     site.kill('a', 'c');
     site.get('b').node.forbidCampaign('stalled');
     site.get('w').node.forgetLeader();
-    site.ticksUntilLeads('w');
+    t.ok(site.ticksUntilLeads('w') <= 6 * TIMEOUT);
     site.tick(2);
     t.same(site.get('w').node.status().confState.votersOutgoing, ['a', 'b', 'w']);
     site.get('b').node.forbidCampaign(undefined);
