@@ -50,7 +50,7 @@ export interface NetworkAgent extends NodeAgent {
   readonly pods: PodNetworkAgent;
   /** Why pods of this node do not reach those of others, with the remedy. */
   problem(): string | undefined;
-  /** The path of pod traffic to each other node; none while the agent does not run. */
+  /** The path of pod traffic to each other node; none with another CNI plugin, or while it is down. */
   podPaths(): Promise<readonly PodPath[]>;
 }
 
@@ -103,7 +103,8 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
     },
     stop: () => agent.stop(),
     problem: () => agent.failure ?? agent.current?.prober.problem,
-    podPaths: async () => (await agent.current?.routes.paths()) ?? [],
+    podPaths: async () =>
+      (await hasOwnCni(options.confDir)) ? [] : ((await agent.current?.routes.paths()) ?? []),
   };
 }
 
