@@ -78,7 +78,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/node/manifests/': labs('site'),
   'agents/node/network/': [
     ...SERVICES,
-    ...labs('encryption', 'nat', 'docker-rules', 'mesh', 'soak'),
+    ...labs('encryption', 'nat', 'nat-sites', 'docker-rules', 'mesh', 'soak'),
   ],
   'agents/node/pods/': [...PODS, ...VOLUMES, ...labs('kubectl', 'failover', 'upgrade')],
   'agents/node/pods/images/': [...PODS, ...labs('image-stores', 'mesh')],

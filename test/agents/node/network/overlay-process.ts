@@ -21,6 +21,8 @@ export type ProcessOptions = RoutesOptions & {
   readonly nodeName: string;
   /** Default off. */
   readonly encryption?: NetworkOptions['encryption'];
+  /** The address at which a witness sees the host. Default: there is none. */
+  readonly seenAs?: string;
   /** Default true. */
   readonly synced?: boolean;
 };
@@ -53,7 +55,11 @@ const members: NetworkDeps['members'] = {
     return () => {};
   },
   isMetered: () => false,
-  links: () => [],
+  links() {
+    const { seenAs } = options;
+    const link = { node: undefined, isRelayed: false, behindNat: true, peerBehindNat: false };
+    return seenAs ? [{ ...link, dialledBy: 'self', seenAs }] : [];
+  },
   followLinks: () => () => {},
   serve() {},
   request: () => Promise.reject(new Error('there is no mesh')),

@@ -1,7 +1,7 @@
 /** NAT with other settings: IPv6 and required encryption, and an address that is on no interface. */
 
 import t from 'tap';
-import { hasPath, putBehindNat, setRouterKind } from '../nat-sites.ts';
+import { hasPath, putBehindNat, readdressRouter, setRouterKind } from '../nat-sites.ts';
 import { OverlayHosts } from '../overlay-hosts.ts';
 
 t.setTimeout(0);
@@ -65,4 +65,34 @@ await t.test('nat: a node without wg says so, and keeps its other pod traffic', 
     { node: 'n2', transport: 'vxlan' },
     { node: 'n3', transport: 'none', reason: /^n3 cannot be dialled/ },
   ]);
+});
+
+await t.test('nat: two sites without a relay meet at what a witness sees', SLOW, async (t) => {
+  const hosts = new OverlayHosts(['IPv4']);
+  t.teardown(() => hosts.end());
+  const sites = ['n1', 'n2'] as const;
+  await hosts.create(sites);
+  for (const name of sites) await putBehindNat(hosts, [name]);
+  for (const name of sites) await hosts.start(name, { seenAs: `10.78.0.${name.slice(1)}` });
+  const ips = await hosts.addPod('n2', 'pod');
+  t.ok(await hosts.reaches('n1', ips));
+  await readdressRouter(hosts, 'n2', '10.78.0.22');
+  await hosts.start('n2', { seenAs: '10.78.0.22' });
+  t.ok(await hosts.reaches('n1', ips), 'after a change of address');
+});
+
+await t.test('nat: a relay with a smaller MTU is no black hole', SLOW, async (t) => {
+  const hosts = new OverlayHosts(['IPv4']);
+  t.teardown(() => hosts.end());
+  const sites = ['n2', 'n3'] as const;
+  await hosts.create(['n1', ...sites]);
+  for (const name of sites) await putBehindNat(hosts, [name]);
+  await setRouterKind(hosts, 'n3', 'symmetric');
+  for (const name of ['n1', 'router-n2', 'router-n3'])
+    await hosts.ip(name, 'link set eth0 mtu 1460');
+  for (const name of ['n1', ...sites]) await hosts.start(name);
+  await hosts.addPod('n2', 'client');
+  const ips = await hosts.addPod('n3', 'server');
+  await hasPath(hosts, sites, 'n1');
+  t.ok(await hosts.reaches('client', ips, 1380));
 });
