@@ -3,7 +3,7 @@
 import { INGRESS_PORTS } from '../../agents/common/routing/gateway/shared-ports.ts';
 import { PROXY_PORTS } from '../../agents/common/routing/ingress-services.ts';
 import { RESOLVER_PORT } from '../../agents/node/common/resolver-address.ts';
-import { WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
+import { PING_PORT, WIREGUARD_PORTS } from '../../agents/node/network/encryption.ts';
 import { VXLAN_PORT } from '../../agents/node/network/links.ts';
 import { NODE_PORTS } from '../../src/api/objects/context.ts';
 import { BEACON_PORT } from '../../src/mesh/beacon-socket.ts';
@@ -25,8 +25,13 @@ const BETWEEN_NODES = [
   [`UDP ${VXLAN_PORT}`, 'traffic between pods (VXLAN)', 'no'],
   [
     `UDP ${WIREGUARD_PORTS.join(', ')}`,
-    `traffic between pods, with ${code(flagOf('podNetworkEncryption'))}`,
+    `traffic between pods through NAT, or with ${code(flagOf('podNetworkEncryption'))}`,
     'yes (WireGuard)',
+  ],
+  [
+    `UDP ${PING_PORT}`,
+    'finding paths through NAT; local only, so do not open it',
+    'no, but signed',
   ],
   [`UDP ${BEACON_PORT}`, 'finding members on the local network, by multicast', 'no, but signed'],
   ['IP protocol 112', 'VRRP, with an AddressPool or an API address', 'no'],
