@@ -15,7 +15,9 @@ const DEFAULTS: SampleOptions = {
 };
 const SAMPLES = ruleSamples({ ...DEFAULTS, families: ['IPv4', 'IPv6'] });
 /** The expressions of nf_tables itself. Any other is taken for a module of its own. */
-const CORE = 'bitwise byteorder cmp dynset exthdr immediate lookup meta payload range'.split(' ');
+const CORE = 'bitwise byteorder cmp dynset exthdr immediate lookup meta payload range rt'.split(
+  ' ',
+);
 const FAMILIES: Record<string, string> = { ip: 'ipv4', ip6: 'ipv6' };
 
 const compiled = new Map<string, Promise<string>>();
