@@ -2,6 +2,7 @@
  * Starts everything of a node above the store: API, actors, agents, joining, the control socket.
  */
 
+import { isUndialable } from '../../agents/common/undialable.ts';
 import type { AnnouncedAddresses } from '../../agents/node/announcer/announcer-agent.ts';
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents, type NodeAgents } from '../../agents/node/index.ts';
@@ -26,6 +27,7 @@ import { remoteContainerStreams } from '../mesh/container-client.ts';
 import { serveJoin } from '../mesh/join.ts';
 import { dismissLostWrites } from '../recovery/returning/findings.ts';
 import { SecretsAtRest } from '../rotation/secrets-at-rest.ts';
+import { bindProblem } from '../settings/own-addresses.ts';
 import type { Gateway } from '../workers/replica/gateway.ts';
 import { startAfterRecovery } from './after-recovery.ts';
 import { agentOptions } from './agents/agent-options.ts';
@@ -175,7 +177,15 @@ async function createAgents(
     },
     agentOptions(core, config),
   );
-  const problems = { ...created.problems, priority: () => shared.priorityProblem };
+  const isBehindNat = () => {
+    const node = client.informer('Node').get({ name: config.nodeName });
+    return node !== undefined && isUndialable(node);
+  };
+  const problems = {
+    ...created.problems,
+    priority: () => shared.priorityProblem,
+    settings: () => bindProblem(config, isBehindNat),
+  };
   const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems, cutOff });
   return { ...created, health };
 }

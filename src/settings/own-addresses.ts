@@ -12,7 +12,7 @@ export type OwnAddresses = {
   readonly detectedAddresses: readonly string[];
 };
 
-const EVERY_ADDRESS = { IPv4: '0.0.0.0', IPv6: '::' } as const;
+const EVERY_ADDRESS: Readonly<Record<IpFamily, string>> = { IPv4: '0.0.0.0', IPv6: '::' };
 
 /** Completes the advertised addresses with the machine's own in the families of `clusterCidrs`. */
 export function completeAddresses(
@@ -68,6 +68,16 @@ export function listenAddress(
   addresses: readonly string[],
 ): string {
   return bindAddress ?? EVERY_ADDRESS[ofFamily(addresses, 'IPv6') ? 'IPv6' : 'IPv4'];
+}
+
+/** A warning for a replica behind NAT, whose API pods reach at its address in the pod network. */
+export function bindProblem(
+  { bindAddress }: Pick<NodeConfig, 'bindAddress'>,
+  isBehindNat: () => boolean,
+): string | undefined {
+  const isOnAll = [undefined, EVERY_ADDRESS.IPv4, EVERY_ADDRESS.IPv6].includes(bindAddress);
+  if (isOnAll || !isBehindNat()) return undefined;
+  return `this node is behind NAT and listens only on ${bindAddress}, so some connections of pods to the Service "kubernetes" fail: remove --bind-address`;
 }
 
 /** The multiaddrs for the mesh to listen on; libp2p's IPv6 sockets take no IPv4. */

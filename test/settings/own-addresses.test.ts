@@ -4,6 +4,7 @@ import { resolveConfig } from '../../src/settings/config.ts';
 import { NO_ADDRESS } from '../../src/settings/default-address.ts';
 import {
   apiEndpoint,
+  bindProblem,
   completeAddresses,
   keepFamily,
   meshAddresses,
@@ -74,4 +75,13 @@ t.test('own addresses: an IPv4 node does not move to IPv6 that comes up first', 
   t.equal(keepFamily('10.0.0.6', '10.0.0.5:6443'), '10.0.0.6');
   t.equal(keepFamily('2001:db8::6', '[2001:db8::5]:6443'), '2001:db8::6');
   t.equal(keepFamily('2001:db8::5', undefined), '2001:db8::5');
+});
+
+t.test('own addresses: --bind-address is warned of behind NAT only', async (t) => {
+  const problem = (flags: Record<string, string>, isBehindNat: boolean) =>
+    bindProblem(configOf(flags), () => isBehindNat);
+  t.match(problem({ bindAddress: '10.0.0.5' }, true), /only on 10\.0\.0\.5.*remove --bind-address/);
+  t.equal(problem({ bindAddress: '10.0.0.5' }, false), undefined);
+  t.equal(problem({}, true), undefined);
+  for (const bindAddress of ['0.0.0.0', '::']) t.equal(problem({ bindAddress }, true), undefined);
 });
