@@ -113,7 +113,9 @@ function answers(dataDir: string): Promise<boolean> {
 async function join(dataDir: string, token: string, settings: GivenSettings): Promise<void> {
   const post = (path: string, body: object) =>
     askWitness<SiteReport & { readonly known?: true }>(dataDir, {
-      ...{ method: 'POST', path, body },
+      method: 'POST',
+      path,
+      body,
       deadlineMs: JOIN_DEADLINE_MS,
     });
   let site = await post('/sites', { token, settings });

@@ -59,7 +59,10 @@ function pathOf({ peer, obstacle, canDialUs }: Entry, link: Link): PeerPath {
   const [address, seenAs] = [link.ends.remote, link.remote?.ends?.remote];
   const roundTripMs = link.roundTrip?.estimateMs;
   return {
-    ...{ peer, dialledBy: link.dialledByUs ? 'self' : 'peer', behindNat, peerBehindNat },
+    peer,
+    dialledBy: link.dialledByUs ? 'self' : 'peer',
+    behindNat,
+    peerBehindNat,
     ...(via !== undefined && { via, ...(obstacle !== undefined && { reason: obstacle }) }),
     ...(address !== undefined && { address }),
     ...(seenAs !== undefined && { seenAs }),

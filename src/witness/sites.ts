@@ -164,7 +164,10 @@ export class Sites {
     const cancel = new AbortController();
     const waiting = Promise.withResolvers<void>();
     const joining = joinSite(this.#components, {
-      ...{ directory: this.#pathOf(id), token, settings, signal: cancel.signal },
+      directory: this.#pathOf(id),
+      token,
+      settings,
+      signal: cancel.signal,
       onListening: (own) => {
         join.report = { ...join.report, ...own };
       },
@@ -174,7 +177,9 @@ export class Sites {
       },
     });
     const join: Join = {
-      ...{ tokenId: token.id, cancel, waiting: waiting.promise },
+      tokenId: token.id,
+      cancel,
+      waiting: waiting.promise,
       report: { id, state: 'joining', node: settings.nodeName, port: settings.meshPort },
       done: joining.finally(() => this.#joins.delete(id)).then((saved) => this.#adopt(id, saved)),
     };

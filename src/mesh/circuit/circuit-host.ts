@@ -76,7 +76,10 @@ export async function createCircuitHost(components: CircuitHostComponents): Prom
   };
   const shared = { peerId, logger, connectionManager, connectionGater };
   const transport = circuitRelayTransport()({
-    ...{ ...shared, upgrader, addressManager, events },
+    ...shared,
+    upgrader,
+    addressManager,
+    events,
     // The mesh registers the protocols itself, behind its check of roles.
     registrar: { handle: async () => {}, register: async () => '' },
     transportManager: { listen: async () => {} },
