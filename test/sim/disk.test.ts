@@ -109,6 +109,29 @@ t.test('disk: a snapshot that was renamed by a killed process keeps its name', a
   t.equal(third.found.snapshot?.index, 5);
 });
 
+t.test('disk: a crash before the first write to a new segment loses no vote', async (t) => {
+  for (const writes of [false, true]) {
+    const { disk, world, settle, start } = await machine();
+    const voted = { term: asTerm(7), vote: 'n2', commit: asIndex(2) };
+    const first = await start();
+    await settle(first.storage.append({ entries: [entryAt(2)], hardState: voted }));
+    void first.storage.roll(asIndex(2));
+    const segments = () => disk.files.list('/sim/n1/wal').filter((name) => /^\d/.test(name)).length;
+    while (segments() < 2) {
+      world.queue.runNext(world.nowMs + 1_000);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    disk.crash({ power: false });
+    const { storage } = await start();
+    await settle(snapshotOf(storage, 2));
+    if (writes) await settle(storage.append({ entries: [entryAt(3)] }));
+    await settle(storage.compact(asIndex(2)));
+    t.equal(segments(), writes ? 1 : 2, 'the old segment stays until a write repeats the vote');
+    disk.crash({ power: true });
+    t.same((await start()).found.hardState, voted);
+  }
+});
+
 t.test('disk: releasing a snapshot never deletes a newer one', async (t) => {
   for (let turns = 0; turns < 60; turns++) {
     const { disk, world, settle, start } = await machine();

@@ -75,6 +75,8 @@ export class WriteAheadLog {
   #spare: Spare | undefined;
   #sequence = 1;
   #hardState: HardState | undefined;
+  /** The segment with the newest durable hard state. */
+  #hardStateSegment: number | undefined;
   #phase: Phase = { kind: 'idle' };
   /** The next write begins a new segment if the current one holds an entry up to this index. */
   #rollUpTo = 0;
@@ -129,10 +131,14 @@ export class WriteAheadLog {
     return indexes.length === 0 ? undefined : Math.min(...indexes);
   }
 
-  /** Deletes segments without live entries after `upTo`, oldest first, never the current one. */
+  /**
+   * Deletes segments without live entries after `upTo`, oldest first; never the current one, nor the
+   * one with the hard state, which a crash before the first write to its successor leaves behind.
+   */
   async compact(upTo: LogIndex): Promise<void> {
     let deleted = 0;
     for (let oldest = this.#closed[0]; oldest !== undefined && oldest.lastIndex <= upTo; ) {
+      if (oldest.segment === this.#hardStateSegment) break;
       this.#stored?.retire(oldest.segment);
       await unlink(join(this.#options.directory, segmentName(oldest.segment)));
       this.#closed.shift();
@@ -167,7 +173,7 @@ export class WriteAheadLog {
       const bytes = await readFile(path);
       const scanned = scanSegment(path, bytes, this.#options);
       refuseGap(path, scanned, former);
-      for (const record of scanned.records) this.#replay(record, replay);
+      for (const record of scanned.records) this.#replay(record, segment, replay);
       const last = position === numbers.length - 1;
       const { firstIndex, lastIndex = 0, cutAt } = indexesOf(scanned.records);
       this.#cutClosed(cutAt);
@@ -192,9 +198,11 @@ export class WriteAheadLog {
     this.#prepareSpare();
   }
 
-  #replay(record: WalRecord, replay: LogReplay): void {
-    if (record.type === 'hard-state') this.#hardState = record.hardState;
+  #replay(record: WalRecord, segment: number, replay: LogReplay): void {
     replay.add(record);
+    if (record.type !== 'hard-state') return;
+    this.#hardState = record.hardState;
+    this.#hardStateSegment = segment;
   }
 
   async #flush(queue: Waiting[]): Promise<void> {
@@ -228,7 +236,8 @@ export class WriteAheadLog {
     const bytes = group.reduce((sum, waiting) => sum + waiting.bytes, 0);
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
-    const { segment, carried } = await this.#segmentFor(bytes);
+    const segment = await this.#segmentFor(bytes);
+    const carried = this.#carriedInto(segment);
     const records = [...carried, ...group.flatMap((waiting) => waiting.records)];
     const buffer = Buffer.alloc(carried.reduce((sum, record) => sum + recordBytes(record), bytes));
     const batchStart = segment.position;
@@ -242,6 +251,7 @@ export class WriteAheadLog {
     segment.firstIndex = smaller(segment.firstIndex, firstIndex);
     segment.lastIndex = lastIndex ?? segment.lastIndex;
     await segment.write(buffer);
+    if (this.#hardState !== undefined) this.#hardStateSegment = segment.header.segment;
     this.#cutClosed(cutAt);
     if (this.#stored !== undefined) this.#locate(records, segment.header, batchStart);
     this.#onCommit?.({ batches: group.length, bytes, ms: clock.monotonicMs() - startMs });
@@ -265,16 +275,20 @@ export class WriteAheadLog {
     }
   }
 
-  /** A new segment repeats the hard state: the segment that held it may be deleted. */
-  async #segmentFor(bytes: number): Promise<{ segment: SegmentFile; carried: WalRecord[] }> {
+  /** Every segment repeats the hard state, so that the one that held it can be deleted. */
+  #carriedInto({ header }: SegmentFile): WalRecord[] {
+    const hardState = this.#hardState;
+    if (hardState === undefined || header.segment === this.#hardStateSegment) return [];
+    return [{ type: 'hard-state', hardState }];
+  }
+
+  async #segmentFor(bytes: number): Promise<SegmentFile> {
     const { directory, segmentBytes, nodeId, clusterId } = this.#options;
     const current = this.#current;
     const rolling = (current?.firstIndex ?? Number.POSITIVE_INFINITY) <= this.#rollUpTo;
     this.#rollUpTo = 0;
     const fits = !rolling && current !== undefined && current.position + bytes <= segmentBytes;
-    if (fits || current?.position === SEGMENT_HEADER_BYTES) {
-      return { segment: current as SegmentFile, carried: [] };
-    }
+    if (fits || current?.position === SEGMENT_HEADER_BYTES) return current as SegmentFile;
     const spare = this.#spare ?? this.#prepareSpare();
     spare.hurry.abort();
     const prepared = await spare.file;
@@ -292,8 +306,7 @@ export class WriteAheadLog {
     }
     this.#current = segment;
     this.#prepareSpare();
-    const hardState = this.#hardState;
-    return { segment, carried: hardState ? [{ type: 'hard-state', hardState }] : [] };
+    return segment;
   }
 
   /** Runs in parallel with writes; a failure shows when the spare is needed. */
