@@ -12,4 +12,6 @@ export type PodPath = {
   /** Why the path is relayed, or why there is none. */
   readonly reason?: string;
   readonly roundTripMs?: number;
+  /** The largest packet of a pod that a path through NAT carries unfragmented. */
+  readonly mtu?: number;
 };

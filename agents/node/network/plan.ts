@@ -69,6 +69,8 @@ export type PlanOptions = {
 };
 
 export const VXLAN_DEVICE = 'skein.vxlan';
+/** IPv6 is off on a link with a smaller MTU, and hosts ignore a smaller path MTU (RFC 8200). */
+export const IPV6_MTU_MIN = 1280;
 /** Outer IP and UDP headers, the VXLAN header and the inner Ethernet header. */
 const VXLAN_OVERHEAD_BYTES = { IPv4: 50, IPv6: 70 } as const;
 

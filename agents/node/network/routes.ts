@@ -32,6 +32,7 @@ import {
   readInterfaces,
 } from './links.ts';
 import {
+  IPV6_MTU_MIN,
   type NetworkPlan,
   type NodeNetwork,
   nodeNetwork,
@@ -48,8 +49,6 @@ const OURS_LOST = new RegExp(
   `proto ${ROUTE_PROTOCOL}|${DEVICE_PREFIX}|state DOWN|forwarding|rp_filter`,
 );
 
-/** The kernel turns IPv6 off on a link with a smaller MTU (RFC 8200). */
-const IPV6_MTU_MIN = 1280;
 /** The wait after a failure, and between repairs of a healthy network. */
 const RETRY = { initialMs: 1000, maxMs: 1000 };
 const REPAIR_MS = 60_000;

@@ -89,11 +89,13 @@ function podPathOf({
   endpoint,
   reason,
   roundTripMs,
+  mtu,
 }: Fields): Omit<PodPath, 'node'> {
   return {
     transport: POD_TRANSPORTS.find((known) => known === transport) ?? 'none',
     ...textsOf({ via, endpoint, reason }),
     ...timeOf(roundTripMs),
+    ...(Number.isInteger(mtu) && { mtu: Number(mtu) }),
   };
 }
 

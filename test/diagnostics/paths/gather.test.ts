@@ -21,7 +21,9 @@ t.test('paths: each node reports its relays, their reasons and its round trips',
   const network = new NatNetwork(t);
   const hub = await network.host();
   const [a, b] = [await network.host(network.router()), await network.host(network.router())];
-  const pods = [{ node: 'b', transport: 'wireguard', via: 'hub', reason: 'no handshake' }] as const;
+  const pods = [
+    { node: 'b', transport: 'wireguard', via: 'hub', reason: 'no handshake', mtu: 1376 },
+  ] as const;
   for (const { node } of [hub, a, b]) {
     serveOwnPaths({ mesh: node, podPaths: async () => (node === a.node ? pods : []) });
   }
@@ -41,6 +43,7 @@ t.test('paths: each node reports its relays, their reasons and its round trips',
     { text: /^path to b: mesh via hub, [\d.]+ ms; pods wireguard via hub \(mesh: TCP / },
     { text: /^path to hub: mesh direct/ },
   ]);
+  t.match((await gatherPaths(sources, 'a')).paths[0], { to: 'b', pods: { mtu: 1376 } });
   await a.node.stop();
   await until(() => pathOf(b, a) === undefined);
   t.match((await gatherPaths(sources, 'b')).paths[0], { to: 'a', mesh: { transport: 'none' } });

@@ -1,8 +1,8 @@
 /** Decides a node's keys, peers, routes and record from its peers' records (README). Pure. */
 
-import { joinHostPort } from '../../../../src/lib/ip.ts';
+import { familyOf, joinHostPort } from '../../../../src/lib/ip.ts';
 import { WIREGUARD_PORTS } from '../encryption.ts';
-import type { RoutePlan } from '../plan.ts';
+import { IPV6_MTU_MIN, type RoutePlan } from '../plan.ts';
 import type { KeyPair, OwnKey } from './keys.ts';
 import { fingerprintOf, type KeyRecord } from './records.ts';
 
@@ -145,7 +145,9 @@ export function planTunnels(
   const sending = Math.min(keys[0]?.generation ?? 0, ...used.map(({ generation }) => generation));
   const routes = used.map(({ dst, generation, way }) => ({
     ...{ dst, dev: deviceOf(generation) },
-    ...(way?.mtu !== undefined && { mtu: way.mtu }),
+    ...(way?.mtu !== undefined && {
+      mtu: familyOf(dst) === 'IPv6' ? Math.max(way.mtu, IPV6_MTU_MIN) : way.mtu,
+    }),
   }));
   const devices = keys.map((key) => planDevice(key, peers, detours));
   return { devices, routes, record: { keys: published, sending } };

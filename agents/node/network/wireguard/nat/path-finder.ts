@@ -1,9 +1,10 @@
-/** Pings the candidates of each peer and device, and answers the peers' pings. */
+/** Pings the candidates of each peer and device, measures the MTU of the one in use, and answers. */
 
 import { randomBytes } from 'node:crypto';
 import type { Clock, Timer } from '../../../../../src/lib/clock.ts';
 import type { OwnKey } from '../keys.ts';
 import { Candidates, type Offer } from './candidates.ts';
+import { type Path, PathMtu } from './path-mtu.ts';
 import {
   decodePing,
   encodePing,
@@ -23,6 +24,10 @@ export type Target = {
   /** True if it can be dialled, so that it sees this node from outside. */
   readonly isOutside: boolean;
   readonly isMetered: boolean;
+  /** The name of the node that a relayed endpoint leads through. */
+  readonly via: string | undefined;
+  /** What this node's own link allows. */
+  readonly mtuMax: { readonly direct: number; readonly relayed: number };
 };
 
 export type PathFinderDeps = {
@@ -38,6 +43,7 @@ type Session = {
   target: Target;
   readonly keys: PingKeys;
   readonly candidates: Candidates;
+  readonly pathMtu: PathMtu;
   /** Our endpoint as this peer last saw it, if it is outside. */
   seenAs?: string;
   version: string;
@@ -87,10 +93,18 @@ export class PathFinder {
     return this.#sessions.get(idOf(name, generation))?.candidates;
   }
 
+  /** Of the endpoint in use; until that is measured, an estimate. Undefined without an endpoint. */
+  mtuOf(name: string, generation: number): number | undefined {
+    const session = this.#sessions.get(idOf(name, generation));
+    const path = session && pathOf(session);
+    return path && Math.min(path.mtuMax, session.pathMtu.mtu ?? path.mtuMax);
+  }
+
   /** Tries all candidates anew, because this node's outer address has changed. */
   search(): void {
     for (const session of this.#sessions.values()) {
       session.candidates.search(this.#deps.clock.monotonicMs());
+      session.pathMtu.restart();
       this.#advance(session);
     }
   }
@@ -102,8 +116,13 @@ export class PathFinder {
     if (session === undefined || message === undefined) return;
     const { clock, isUsable } = this.#deps;
     const { candidates, target } = session;
-    if ('ping' in message) {
-      if (!isUsable(from) && !target.known.some(({ endpoint }) => endpoint === from)) return;
+    const mayAnswer = isUsable(from) || target.known.some(({ endpoint }) => endpoint === from);
+    if ('probe' in message) {
+      if (mayAnswer) this.#send(session, { echo: message.probe, mtu: message.mtu }, from);
+    } else if ('echo' in message) {
+      session.pathMtu.takeEcho({ nonce: message.echo, mtu: message.mtu }, clock.monotonicMs());
+    } else if ('ping' in message) {
+      if (!mayAnswer) return;
       this.#send(session, { pong: message.ping, seenAs: from }, from);
       const told = message.outer.slice(0, OUTER_ENDPOINTS_MAX).filter(isUsable);
       candidates.offer(
@@ -136,21 +155,43 @@ export class PathFinder {
     const { clock, changed } = this.#deps;
     const { candidates, target } = session;
     const nowMs = clock.monotonicMs();
-    const { pings, nextMs } = candidates.takePings(nowMs, newNonce);
+    const { pings, nextMs: nextPingMs } = candidates.takePings(nowMs, newNonce);
     const outer = this.#outer.get(target.own.generation) ?? [];
     for (const { endpoint, nonce } of pings) this.#send(session, { ping: nonce, outer }, endpoint);
+    const nextMs = Math.min(nextPingMs, this.#probe(session, nowMs));
     session.timer?.cancel();
     session.timer = Number.isFinite(nextMs)
       ? clock.after(Math.max(1, nextMs - nowMs), () => this.#advance(session))
       : undefined;
-    if (session.version === candidates.version) return;
-    session.version = candidates.version;
+    const version = versionOf(session);
+    if (session.version === version) return;
+    session.version = version;
     changed();
+  }
+
+  /** Sends the probes that are due, and returns when the next are. */
+  #probe(session: Session, nowMs: number): number {
+    const { state, endpoint = '' } = session.candidates.choice ?? {};
+    const path = state === 'confirmed' || state === 'asked' ? pathOf(session) : undefined;
+    const { probes, nextMs } = session.pathMtu.takeProbes(path, nowMs, newNonce);
+    for (const { nonce, mtu } of probes) this.#send(session, { probe: nonce, mtu }, endpoint);
+    return nextMs;
   }
 
   #send({ keys, target }: Session, message: PingMessage, endpoint: string): void {
     this.#deps.send(encodePing(keys, target.own.generation % 2, message), endpoint);
   }
+}
+
+const versionOf = ({ candidates, pathMtu }: Pick<Session, 'candidates' | 'pathMtu'>): string =>
+  `${candidates.version} ${pathMtu.mtu}`;
+
+function pathOf({ candidates: { choice }, target }: Session): Path | undefined {
+  if (choice === undefined) return undefined;
+  const { via, mtuMax, isMetered } = target;
+  return choice.kind === 'relayed'
+    ? { id: `via ${via}`, mtuMax: mtuMax.relayed, isMetered }
+    : { id: choice.endpoint, mtuMax: mtuMax.direct, isMetered };
 }
 
 /** A session lasts as long as both keys. Undefined if they are unusable. */
@@ -163,7 +204,7 @@ function renewed(former: Session | undefined, target: Target): Session | undefin
   const candidates = isSame ? former.candidates : new Candidates();
   candidates.isMetered = target.isMetered;
   candidates.offer('known', target.known);
-  return isSame
-    ? Object.assign(former, { target })
-    : { target, keys, candidates, version: candidates.version };
+  if (isSame) return Object.assign(former, { target });
+  const pathMtu = new PathMtu();
+  return { target, keys, candidates, pathMtu, version: versionOf({ candidates, pathMtu }) };
 }

@@ -1,6 +1,7 @@
 /**
  * The pings with which two nodes try endpoints. A datagram is `skn`, the number of the device, 8 bytes
- * that name the sender to the receiver alone, a JSON message, and 16 bytes of HMAC-SHA256.
+ * that name the sender to the receiver alone, a JSON message, and 16 bytes of HMAC-SHA256. Spaces after
+ * the message make a probe as large as WireGuard's datagram for a packet of `mtu` bytes.
  */
 
 import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
@@ -10,7 +11,10 @@ export type PingMessage =
   /** `outer`: the sender's endpoints as other nodes see them. */
   | { readonly ping: string; readonly outer: readonly string[] }
   /** `seenAs`: the source of the ping. */
-  | { readonly pong: string; readonly seenAs: string };
+  | { readonly pong: string; readonly seenAs: string }
+  /** An echo answers a probe, and is as large. */
+  | { readonly probe: string; readonly mtu: number }
+  | { readonly echo: string; readonly mtu: number };
 
 /** Of one direction between two keys. */
 type Direction = { readonly tag: Buffer; readonly key: Buffer };
@@ -22,6 +26,8 @@ const TAG_AT = PING_MAGIC.length + 1;
 const TAG_BYTES = 8;
 const KEY_BYTES = 32;
 const MAC_BYTES = 16;
+/** WireGuard's header and authentication tag. */
+const WIREGUARD_BYTES = 32;
 
 /** Undefined for a public key of low order, with which WireGuard makes no session either. */
 export function pingKeysOf(own: KeyPair, publicKey: string): PingKeys | undefined {
@@ -38,7 +44,8 @@ export function pingKeysOf(own: KeyPair, publicKey: string): PingKeys | undefine
 
 /** The datagram for the port of `device`, which is 0 or 1. */
 export function encodePing({ sending }: PingKeys, device: number, message: PingMessage): Buffer {
-  const body = Buffer.from(JSON.stringify(message));
+  const bytes = 'mtu' in message ? message.mtu + WIREGUARD_BYTES : 0;
+  const body = Buffer.from(JSON.stringify(message).padEnd(bytes - TAG_AT - TAG_BYTES - MAC_BYTES));
   const signed = Buffer.concat([PING_MAGIC, Buffer.of(device), sending.tag, body]);
   return Buffer.concat([signed, macOf(sending, signed)]);
 }
@@ -56,7 +63,12 @@ export function decodePing({ receiving }: PingKeys, datagram: Buffer): PingMessa
   if (!timingSafeEqual(mac, macOf(receiving, signed))) return undefined;
   try {
     const text = signed.toString('utf8', TAG_AT + TAG_BYTES);
-    const { ping, outer, pong, seenAs } = JSON.parse(text) as Record<string, unknown>;
+    const fields = JSON.parse(text) as Record<string, unknown>;
+    const { ping, outer, pong, seenAs, probe, echo, mtu } = fields;
+    if (mtu === 0 || mtu === datagram.length - WIREGUARD_BYTES) {
+      if (isText(probe)) return { probe, mtu };
+      if (isText(echo)) return { echo, mtu };
+    }
     if (isText(ping) && Array.isArray(outer) && outer.every(isText)) return { ping, outer };
     return isText(pong) && isText(seenAs) ? { pong, seenAs } : undefined;
   } catch {

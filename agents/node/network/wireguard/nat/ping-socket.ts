@@ -14,6 +14,7 @@ import { PING_MAGIC } from './ping-format.ts';
 export type Receiver = (datagram: Buffer, from: string) => void;
 
 const MAGIC = `0x${PING_MAGIC.toString('hex')}`;
+const IS_PING = `udp dport ${anyOf(WIREGUARD_PORTS.map(String))} @th,64,24 ${MAGIC}`;
 
 /** Connection tracking and the host's firewall see WireGuard's port in both directions. */
 export const PING_CHAINS: readonly NftChain[] = [
@@ -27,9 +28,16 @@ export const PING_CHAINS: readonly NftChain[] = [
   {
     name: 'pings-in',
     hook: 'type filter hook input priority 200',
-    rules: [
-      `udp dport ${anyOf(WIREGUARD_PORTS.map(String))} @th,64,24 ${MAGIC} udp dport set ${PING_PORT}`,
-    ],
+    rules: [`${IS_PING} udp dport set ${PING_PORT}`],
+  },
+  {
+    // A kernel that has learned the path's MTU fragments a larger probe, and Node.js cannot forbid it.
+    name: 'fragmented-probes',
+    // Before reassembly, which has priority -400.
+    hook: 'type filter hook prerouting priority -450',
+    rules: ['ip frag-off & 0x2000 != 0', 'frag more-fragments 1'].map(
+      (isFragment) => `${isFragment} ${IS_PING} drop`,
+    ),
   },
 ];
 

@@ -73,9 +73,7 @@ export function transitRoute(
 ): RoutePlan | undefined {
   const cidr = relay?.podCidrs.find((one) => familyOf(one) === familyOf(to));
   const route = cidr === undefined ? undefined : routes.get(cidr);
-  // A tunnel that is relayed itself has an MTU of its own, and could lead back here.
-  if (route === undefined || route.mtu !== undefined) return undefined;
-  return { ...route, dst: to, prefsrc: from };
+  return route && { ...route, dst: to, prefsrc: from };
 }
 
 /**

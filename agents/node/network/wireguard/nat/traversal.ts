@@ -13,11 +13,12 @@ import {
 import type { Fragment } from '../../../common/nftables/table.ts';
 import { type NetworkView, WIREGUARD_PORTS } from '../../encryption.ts';
 import { type NetworkPlan, underlayOf } from '../../plan.ts';
-import { type Detours, OVERHEAD_BYTES, type Peer, portOf, type Way } from '../decide.ts';
+import { type Detours, deviceOf, OVERHEAD_BYTES, type Peer, portOf, type Way } from '../decide.ts';
 import type { OwnKey } from '../keys.ts';
 import type { KeyRecord, NatRecord } from '../records.ts';
 import type { Choice, Offer } from './candidates.ts';
 import { PathFinder, type Target } from './path-finder.ts';
+import { unpadded } from './path-mtu.ts';
 import { PingSocket, splitEndpoint } from './ping-socket.ts';
 import {
   decideRelays,
@@ -51,6 +52,12 @@ export type Situation = {
 
 /** A peer with NAT at either end. */
 type Pair = { readonly peer: Peer; readonly relay: Peer | undefined };
+
+type Found = {
+  readonly choice: Choice | undefined;
+  readonly direct: readonly string[];
+  readonly mtu?: number | undefined;
+};
 
 const PORT_MAX = 65_535;
 const ENDPOINTS_SHOWN_MAX = 3;
@@ -118,13 +125,13 @@ export class NatTraversal implements Detours {
     if (!this.#pairs.has(name)) return undefined;
     const choice = this.#finder.candidatesOf(name, generation)?.choice;
     const advertised = isUndialable ? undefined : joinHostPort(address, portOf(generation));
-    const relayedMtu = this.#situation.mtu - OVERHEAD_BYTES[familyOf(this.address)];
+    const mtu = this.#finder.mtuOf(name, generation);
     return {
       endpoint: choice?.endpoint ?? advertised,
       isFound: choice !== undefined,
       isConfirmed: choice?.state === 'confirmed',
       isSettled: choice?.isSettled ?? false,
-      ...(choice?.kind === 'relayed' && { mtu: relayedMtu }),
+      ...(mtu !== undefined && mtu < this.#situation.mtu && { mtu }),
     };
   }
 
@@ -135,6 +142,15 @@ export class NatTraversal implements Detours {
   /** Adds the routes to the peers' transit addresses, ahead of those that need them. */
   withTransit(plan: NetworkPlan): NetworkPlan {
     const routes = new Map(plan.routes.map((route) => [route.dst, route]));
+    // A tunnel that is relayed itself carries no other: it could lead back here.
+    for (const { peer } of this.#pairs.values()) {
+      for (const { generation } of this.#situation.keys) {
+        if (this.#finder.candidatesOf(peer.name, generation)?.choice?.kind !== 'relayed') continue;
+        for (const cidr of peer.podCidrs) {
+          if (routes.get(cidr)?.dev === deviceOf(generation)) routes.delete(cidr);
+        }
+      }
+    }
     const from = this.address;
     const transit = [...this.#pairs.values()].flatMap(
       ({ peer, relay }) => transitRoute({ from, to: transitAddress(peer) }, relay, routes) ?? [],
@@ -166,7 +182,7 @@ export class NatTraversal implements Detours {
     const { name: node } = peer;
     const pair = this.#pairs.get(node);
     if (pair === undefined) return undefined;
-    const { choice, direct } = this.#pathOf(peer);
+    const { choice, direct, mtu } = this.#pathOf(peer);
     const tried = direct.slice(0, ENDPOINTS_SHOWN_MAX).join(', ');
     const reason = tried
       ? `no UDP answer from ${tried}`
@@ -178,21 +194,25 @@ export class NatTraversal implements Detours {
     }
     const { kind, endpoint, roundTripMs } = choice;
     const where = kind === 'relayed' && via ? { via, reason } : { endpoint };
-    return { node, transport: 'wireguard', ...where, roundTripMs };
+    return { node, transport: 'wireguard', ...where, roundTripMs, ...(mtu && { mtu }) };
   }
 
   /** Of the newest device that has found a path. */
-  #pathOf({ name }: Peer): { choice: Choice | undefined; direct: readonly string[] } {
-    const all = this.#situation.keys.flatMap(
-      ({ generation }) => this.#finder.candidatesOf(name, generation) ?? [],
-    );
+  #pathOf({ name }: Peer): Found {
+    const all = this.#situation.keys.flatMap(({ generation }): Found | [] => {
+      const found = this.#finder.candidatesOf(name, generation);
+      const mtu = this.#finder.mtuOf(name, generation);
+      return found ? { choice: found.choice, direct: found.direct, mtu } : [];
+    });
     return all.find(({ choice }) => choice) ?? all[0] ?? { choice: undefined, direct: [] };
   }
 
   #targetsOf({ peer, relay }: Pair): Target[] {
-    const { view, keys } = this.#situation;
+    const { view, keys, mtu } = this.#situation;
     const { name, address, isUndialable, record } = peer;
     const isMetered = [name, view.self.name].some(this.#deps.isMetered);
+    const mtuMax = { direct: mtu, relayed: unpadded(mtu - OVERHEAD_BYTES[familyOf(this.address)]) };
+    const common = { name, isOutside: !isUndialable, isMetered, via: relay?.name, mtuMax };
     return keys.flatMap((own) => {
       const theirs = record.keys.find(({ generation }) => generation === own.generation);
       if (theirs === undefined) return [];
@@ -206,7 +226,7 @@ export class NatTraversal implements Detours {
       if (record.outerAddress) direct.push({ endpoint: at(record.outerAddress), kind: 'observed' });
       const known = direct.filter(({ endpoint }) => isUsable(endpoint, view));
       if (relay) known.push({ endpoint: at(transitAddress(peer)), kind: 'relayed' });
-      return { name, own, publicKey: theirs.publicKey, known, isOutside: !isUndialable, isMetered };
+      return { ...common, own, publicKey: theirs.publicKey, known };
     });
   }
 }

@@ -78,13 +78,13 @@ await t.test('nat: symmetric NAT is relayed, and the relay reads nothing', SLOW,
   });
   await hosts.until('the capture', async () => text.includes('listening on'));
   t.ok(await echoes());
-  t.ok(await hosts.reaches('pod-n5', near, 1380), 'both families');
+  t.ok(await hosts.reaches('pod-n5', near, 1376), 'both families');
   await hosts.until('relayed data', async () =>
     /10\.244\.3\.255\.61820 > 10\.244\.5\.255\.61820: UDP, length 1\d{3}/.test(text),
   );
   capture.kill();
   t.notMatch(text, 'Z'.repeat(20));
-  t.match(await hosts.ip('n3', `route get ${far[0]}`), /src 10\.244\.3\.0 .*mtu 1380/s);
+  t.match(await hosts.ip('n3', `route get ${far[0]}`), /src 10\.244\.3\.0 .*mtu 1376/s);
   t.match(await pathOf('n3', 'n5'), { reason: /^no UDP answer from .*10\.78\.0\.55:/ });
 });
 

@@ -21,6 +21,10 @@ const newKey = () => ({
 function pair({ isMetered = false } = {}) {
   const [clock, random, keys] = [new VirtualClock(), seededRandom(1), { a: newKey(), b: newKey() }];
   const link = { delayMs: 1, lossPercent: 0, open: ['direct', 'relay'], datagrams: 0 };
+  /** By endpoint, the largest UDP payload; and the bytes of all that were sent. */
+  const sizes = { max: { direct: 1472, relay: 1412 } as Record<string, number>, sent: 0 };
+  /** Each MTU that `a` has had. */
+  const mtus: (number | undefined)[] = [];
   /** Each endpoint that a finder has moved to. */
   const moves = { a: [] as string[], b: [] as string[] };
   const start = (self: 'a' | 'b', other: 'a' | 'b'): PathFinder => {
@@ -28,13 +32,17 @@ function pair({ isMetered = false } = {}) {
       clock,
       isUsable: () => true,
       send(datagram, endpoint) {
-        link.datagrams++;
+        if (!/"(probe|echo)"/.test(datagram.toString())) link.datagrams++;
+        else sizes.sent += datagram.length;
+        if (datagram.length > (sizes.max[endpoint] ?? 0)) return;
         if (!link.open.includes(endpoint) || random.int(0, 100) < link.lossPercent) return;
         clock.after(link.delayMs, () => finders[other].receive(datagram, endpoint));
       },
       changed() {
         const endpoint = finder.candidatesOf(other, 0)?.choice?.endpoint ?? '';
         if (moves[self].at(-1) !== endpoint) moves[self].push(endpoint);
+        const mtu = finder.mtuOf(other, 0);
+        if (self === 'a' && mtus.at(-1) !== mtu) mtus.push(mtu);
       },
     });
     const known = [
@@ -42,14 +50,13 @@ function pair({ isMetered = false } = {}) {
       { endpoint: 'relay', kind: 'relayed' },
     ] as const;
     const { publicKey } = keys[other];
-    finder.setTargets([
-      { name: other, own: keys[self], publicKey, known, isOutside: false, isMetered },
-    ]);
+    const path = { isOutside: false, isMetered, via: 'c', mtuMax: { direct: 1440, relayed: 1376 } };
+    finder.setTargets([{ name: other, own: keys[self], publicKey, known, ...path }]);
     return finder;
   };
   const finders = { a: start('a', 'b'), b: start('b', 'a') };
   const stateOf = () => finders.a.candidatesOf('b', 0)?.choice?.state;
-  return { clock, link, moves, finders, keys, stateOf };
+  return { clock, link, moves, finders, keys, stateOf, sizes, mtus };
 }
 
 t.test('paths: a day at 150 ms each way with 2 % loss moves nothing', async (t) => {
@@ -96,6 +103,60 @@ t.test('paths: an idle pair sends four datagrams in 5 s, and if metered in a min
     clock.advance(HOUR_MS);
     t.ok(Math.abs(link.datagrams - 4 * intervals) <= 4, `${link.datagrams} in an hour`);
   }
+});
+
+t.test('mtu: it is the largest size that fits after padding, on any path', async (t) => {
+  const found = [1500, 1499, 1492, 1404, 1403, 1400, 1280, 700, 500].map((pathMtu) => {
+    const { clock, sizes, mtus } = pair();
+    sizes.max['direct'] = pathMtu - 28;
+    clock.advance(8000);
+    return mtus.at(-1);
+  });
+  t.strictSame(found, [1440, 1424, 1424, 1344, 1328, 1328, 1216, 640, 576]);
+});
+
+t.test('mtu: neither six hours with 2 % loss nor cuts of any length change it', async (t) => {
+  const { clock, link, sizes, mtus, finders } = pair();
+  sizes.max['direct'] = 1372;
+  Object.assign(link, { delayMs: 150, lossPercent: 2, open: ['direct'] });
+  clock.advance(6 * HOUR_MS);
+  for (const cutMs of [500, 2000, 5000, HOUR_MS]) {
+    link.open = [];
+    finders.a.search();
+    clock.advance(cutMs);
+    link.open = ['direct'];
+    clock.advance(60_000);
+  }
+  t.strictSame(mtus, [1440, 1328]);
+});
+
+t.test('mtu: it follows a new path at once, and the same path in ten minutes', async (t) => {
+  const { clock, link, sizes, mtus } = pair();
+  const after = (ms: number) => {
+    clock.advance(ms);
+    return mtus.at(-1);
+  };
+  sizes.max['relay'] = 1300;
+  t.equal(after(60_000), 1440);
+  link.open = ['relay'];
+  t.equal(after(15_000), 1264);
+  link.open = ['direct', 'relay'];
+  t.equal(after(60_000), 1440);
+  sizes.max['direct'] = 1372;
+  t.equal(after(610_000), 1328);
+  clock.advance(60_000);
+  sizes.max['direct'] = 1464;
+  t.equal(after(610_000), 1424);
+});
+
+t.test('mtu: a narrow metered path costs less than 400 kB of probes a day', async (t) => {
+  const { clock, sizes, mtus } = pair({ isMetered: true });
+  sizes.max['direct'] = 1372;
+  clock.advance(HOUR_MS);
+  sizes.sent = 0;
+  clock.advance(24 * HOUR_MS);
+  t.equal(mtus.at(-1), 1328);
+  t.ok(sizes.sent > 0 && sizes.sent < 400_000, `${sizes.sent} bytes`);
 });
 
 t.test('paths: without targets no timer is left', async (t) => {
