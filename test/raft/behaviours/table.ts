@@ -767,7 +767,8 @@ export const behaviours: readonly Behaviour[] = [
         'reads: the leader asks the peers that answered last; a silent one costs one heartbeat',
         core(
           'replication.ts',
-          '  if (core.reads.rounds.length > 0) broadcastHeartbeat(core, core.reads.context);\n',
+          'if (core.reads.rounds.length > 0) broadcastHeartbeat(core, core.reads.context);',
+          'if (core.reads.rounds.length > 0) return;',
         ),
       ),
       guard(
