@@ -36,7 +36,9 @@ const INTERVAL_MS = 5000;
 const SEARCH_INTERVAL_MS = 20_000;
 /** With a node that pays for its traffic, both are this many times as long. */
 const METERED_FACTOR = 12;
-const RETRY_MS = 400;
+/** A ping is repeated after two round trips of the endpoint in use, within these bounds. */
+const RETRY_MS_MIN = 400;
+const RETRY_MS_MAX = 4000;
 /** With 2 % loss each way, seven pings in a row fail once in 6 billion. */
 const RETRIES = 6;
 /** Packets on their way over the former path can make WireGuard return to it. */
@@ -93,18 +95,18 @@ export class Candidates {
       this.offer('heard', [offer, ...this.#offers.heard].slice(0, HEARD_MAX));
     }
     const candidate = this.#all.get(endpoint);
-    if (candidate && !candidate.works) hurry(candidate);
+    if (candidate && !candidate.works) this.#hurry(candidate);
     // The peer has moved, or it doubts the path in use.
-    if (this.#chosen && endpoint !== this.#lastHeard) hurry(this.#chosen);
+    if (this.#chosen && endpoint !== this.#lastHeard) this.#hurry(this.#chosen);
     this.#lastHeard = endpoint;
   }
 
   /** Our own outer address has changed: all are tried anew, which tells the peer of it. */
   search(nowMs: number): void {
-    this.#searchUntilMs = nowMs + 2 * RETRY_MS;
+    this.#searchUntilMs = nowMs + 2 * this.#retryMs;
     for (const candidate of this.#all.values()) {
       if (!candidate.works) candidate.unanswered = Math.min(candidate.unanswered, 1);
-      hurry(candidate);
+      this.#hurry(candidate);
     }
   }
 
@@ -173,8 +175,17 @@ export class Candidates {
     if (++candidate.unanswered > RETRIES) candidate.works = false;
     const restMs = this.#paced(this.#chosen?.works ? SEARCH_INTERVAL_MS : INTERVAL_MS);
     candidate.sentMs = nowMs;
-    candidate.dueMs = nowMs + (candidate.unanswered > RETRIES ? restMs : RETRY_MS);
+    candidate.dueMs = nowMs + (candidate.unanswered > RETRIES ? restMs : this.#retryMs);
     return { endpoint, nonce };
+  }
+
+  #hurry(candidate: Candidate): void {
+    candidate.dueMs = Math.min(candidate.dueMs, candidate.sentMs + this.#retryMs);
+  }
+
+  /** A repetition makes the peer ping too: if all pings were repeated, neither would ever rest. */
+  get #retryMs(): number {
+    return Math.min(Math.max(2 * (this.#chosen?.roundTripMs ?? 0), RETRY_MS_MIN), RETRY_MS_MAX);
   }
 
   #paced(intervalMs: number): number {
@@ -188,7 +199,3 @@ const untried = ({ endpoint, kind }: Offer): Candidate => ({
   ...{ endpoint, kind, works: false, unanswered: 0, sent: new Map() },
   ...{ sentMs: Number.NEGATIVE_INFINITY, dueMs: 0, roundTripMs: 0 },
 });
-
-function hurry(candidate: Candidate): void {
-  candidate.dueMs = Math.min(candidate.dueMs, candidate.sentMs + RETRY_MS);
-}

@@ -105,6 +105,21 @@ t.test('paths: an idle pair sends four datagrams in 5 s, and if metered in a min
   }
 });
 
+t.test('paths: a slow link comes to rest, also after a change of path', async (t) => {
+  for (const delayMs of [210, 300, 600, 1200]) {
+    const { clock, link, moves, finders } = pair();
+    Object.assign(link, { delayMs, open: ['relay'] });
+    clock.advance(60_000);
+    link.open = ['direct', 'relay'];
+    clock.advance(60_000);
+    link.datagrams = 0;
+    clock.advance(600_000);
+    t.ok(link.datagrams <= 4 * 120, `${link.datagrams} datagrams at ${delayMs} ms each way`);
+    t.strictSame(moves, { a: ['relay', 'direct'], b: ['relay', 'direct'] });
+    t.equal(finders.a.mtuOf('b', 0), 1440);
+  }
+});
+
 t.test('mtu: it is the largest size that fits after padding, on any path', async (t) => {
   const found = [1500, 1499, 1492, 1404, 1403, 1400, 1280, 700, 500].map((pathMtu) => {
     const { clock, sizes, mtus } = pair();
