@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { runTool } from '../../../scripts/lib/package/stage.ts';
 
 export type Release = {
+  /** What it calls itself, which for 0.4.0 is not its name. */
   readonly version: string;
   /** The path of its `skein`. */
   readonly program: string;
@@ -13,23 +14,30 @@ export type Release = {
   readonly level: number;
 };
 
+type Source = Omit<Release, 'program'> & {
+  readonly commit: string;
+  /** Whether it runs as its bundle, which starts faster, or from its source tree. */
+  readonly isBuilt: boolean;
+};
+
 const ROOT = join(import.meta.dirname, '../../..');
 const CACHE = '/var/cache/skein-test';
 const RELEASES = {
-  '0.2.0': { commit: 'cdc7e8d', level: 2 },
-  '0.3.0': { commit: '616bb44', level: 3 },
-} as const;
+  '0.2.0': { commit: 'cdc7e8d', version: '0.2.0', level: 2, isBuilt: false },
+  '0.3.0': { commit: '616bb44', version: '0.3.0', level: 3, isBuilt: false },
+  '0.4.0': { commit: 'e2fafadb', version: '0.3.0', level: 4, isBuilt: true },
+} as const satisfies Record<string, Source>;
 
-/** Resolves with a release that runs from its source tree. A shallow clone lacks the commits. */
-export async function installRelease(version: keyof typeof RELEASES): Promise<Release> {
-  const { commit, level } = RELEASES[version];
+/** Resolves with the release of this name. A shallow clone lacks the commits. */
+export async function installRelease(name: keyof typeof RELEASES): Promise<Release> {
+  const { commit, version, level, isBuilt } = RELEASES[name];
   const prefix = join(CACHE, `release-${commit}`);
-  if (!existsSync(prefix)) await install(commit, prefix);
-  return { version, level, program: join(prefix, 'scripts/skein') };
+  if (!existsSync(prefix)) await install(RELEASES[name], prefix);
+  return { version, level, program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein') };
 }
 
 /** The prefix appears whole or not at all, also if two files install at once. */
-async function install(commit: string, prefix: string): Promise<void> {
+async function install({ commit, isBuilt }: Source, prefix: string): Promise<void> {
   await mkdir(CACHE, { recursive: true, mode: 0o700 });
   const stage = await mkdtemp(`${prefix}.`);
   try {
@@ -39,10 +47,12 @@ async function install(commit: string, prefix: string): Promise<void> {
     await runTool('npm', [
       'ci',
       `--prefix=${stage}`,
-      '--omit=dev',
+      isBuilt ? '--include=dev' : '--omit=dev',
+      '--prefer-offline',
       '--ignore-scripts',
       '--no-audit',
     ]);
+    if (isBuilt) await runTool(join(stage, 'scripts/prepare'), []);
     await rename(stage, prefix).catch((error: unknown) => {
       if (!existsSync(prefix)) throw error;
     });
