@@ -86,7 +86,9 @@ export function decideReclaim(
   if (nodeOfLocalVolume(volume) !== node || !isOwnName(volume.metadata.name)) return 'keep';
   const { phase = 'Pending' } = volume.status ?? {};
   const isDeleted = volume.metadata.deletionTimestamp !== undefined;
-  const isReleased = phase === 'Released' || phase === 'Failed';
+  // The phase lags when an administrator offers a released volume to another claim.
+  const isOffered = !volume.spec.claimRef?.uid;
+  const isReleased = (phase === 'Released' || phase === 'Failed') && !isOffered;
   // A deleted volume stays while it is bound.
   if (phase === 'Bound' || !(isDeleted || isReleased)) return 'keep';
   if (volume.spec.persistentVolumeReclaimPolicy === 'Delete') return 'delete';
