@@ -49,10 +49,13 @@ export async function reconcileClaims(
   }
   for (const { claim, ordinal } of presentClaims(client, set)) {
     if (isSurplus(set, ordinal) && !present.has(ordinal)) {
-      if (set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === 'Delete') {
+      const { whenScaled, whenDeleted } = set.spec.persistentVolumeClaimRetentionPolicy ?? {};
+      if (whenScaled === 'Delete') {
         await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
+        continue;
       }
-      continue;
+      // The set does not adopt such a claim, but lets go of it when the policy becomes Retain.
+      if (whenDeleted === 'Delete') continue;
     }
     const owners = ownersFor(claim, set, ordinal);
     if (owners === undefined) continue;
