@@ -76,6 +76,10 @@ const GOOD: Readonly<Record<string, readonly Operation[]>> = {
     lostAnswer('b', 2),
     refused('c', 5, [4, 5]),
   ],
+  'a swap refused before the version that it names was there': [
+    wrote('a', 5, [0, 9]),
+    refused('b', 5, [2, 3]),
+  ],
 };
 
 const BAD: Readonly<
@@ -136,6 +140,17 @@ const BAD: Readonly<
     /write of k/,
     'stale',
     [wrote('a', 6, [0, 1]), lostAnswer('b', 2), read('b', 5, [2, 4])],
+  ],
+  'an absent key with a revision': [/but absent/, 'contradiction', [read(undefined, 5, [0, 1])]],
+  'a swap refused for writes that began later': [
+    /which it was at/,
+    'contradiction',
+    [wrote('a', 5, [0, 1]), refused('b', 5, [2, 3]), wrote('c', 6, [4, 5]), lostAnswer('d', 6)],
+  ],
+  'a swap refused for a write that is known to be older': [
+    /which it was at/,
+    'contradiction',
+    [lostAnswer('a', 0), read('a', 4, [1, 2]), wrote('b', 5, [3, 4]), refused('c', 5, [5, 6])],
   ],
 };
 

@@ -261,3 +261,44 @@ t.test('config change: a decoded change equals the encoded one', async (t) => {
   t.throws(() => decodeConfChange(new Uint8Array([9, 0, 0])), RangeError);
   t.throws(() => decodeConfChange(new Uint8Array([1, 0, 1, 0, 0, 9])), RangeError);
 });
+
+t.test('config change: a witness is a new member, and witnesses are no majority', async (t) => {
+  const pair = { ...bootstrapConfState(['a', 'w']), learners: ['b', 'x'], witnesses: ['w', 'x'] };
+  const outcomeOf = (...steps: ConfChangeStep[]) => {
+    const outcome = changeConfig(pair, { steps, context });
+    return outcome.kind === 'refused' ? outcome.reason : outcome.confState.learners.join('');
+  };
+  t.equal(outcomeOf({ kind: 'add-witness', node: 'y' }), 'bxy');
+  t.equal(outcomeOf({ kind: 'add-witness', node: 'x' }), 'bx');
+  t.match(outcomeOf({ kind: 'add-witness', node: 'b' }), 'b is a replica');
+  t.match(outcomeOf({ kind: 'add-voter', node: 'x' }), 'never a majority');
+  t.match(outcomeOf({ kind: 'remove', node: 'a' }), 'never a majority');
+  t.match(outcomeOf(), 'no joint configuration');
+});
+
+t.test('config change: a group that can remember no more removals still grows', async (t) => {
+  const full = { ...bootstrapConfState(['a']), removed: Array(removedMax + 1).fill('z') };
+  t.equal(
+    changeConfig(full, { steps: [{ kind: 'add-voter', node: 'b' }], context }).kind,
+    'changed',
+  );
+});
+
+t.test('config change: no joint configuration starts without voters', async (t) => {
+  const steps = ['a', 'b'].map((node) => ({ kind: 'add-voter', node }) as const);
+  t.equal(changeConfig(bootstrapConfState([]), { steps, context }).kind, 'refused');
+});
+
+t.test('config change: each broken law is found', async (t) => {
+  const cases: [Partial<ConfState>, string][] = [
+    [{ learners: ['a'] }, 'a learner is no voter'],
+    [{ votersOutgoing: ['b'], learners: ['b'] }, 'a learner is no voter'],
+    [{ votersOutgoing: ['a'], learnersNext: ['b'] }, 'of the outgoing half'],
+    [{ votersOutgoing: ['a'], learnersNext: ['a'] }, 'of the incoming half'],
+    [{ autoLeave: true }, 'only a joint configuration'],
+    [{ witnesses: ['a'] }, 'witnesses are no majority'],
+    [{ removed: ['a'] }, 'who was removed'],
+  ];
+  for (const [fields, law] of cases)
+    t.match(brokenConfigLaw({ ...bootstrapConfState(['a']), ...fields }), law, law);
+});

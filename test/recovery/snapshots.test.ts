@@ -122,6 +122,23 @@ t.test(
   },
 );
 
+t.test(
+  'snapshots: a change of key deletes neither the newest nor one that cannot be read',
+  async (t) => {
+    const { take, rotate, numbers, replica, directory } = await setUp(t);
+    await writeFile(await take(), 'damaged');
+    // The time for its name is read once it is written.
+    const clock = new VirtualClock();
+    clock.nowMs = () => {
+      rotate();
+      return 0;
+    };
+    const newest = await take({ clock });
+    t.same(await numbers(), [1, 2]);
+    t.same(await outdatedSnapshots(replica, directory), [newest]);
+  },
+);
+
 t.test("snapshots: a worker deletes the former replica's, and no other node's", async (t) => {
   const { paths, replica, options, take } = await setUp(t);
   const snapshotDir = `${paths.root}/shared`;

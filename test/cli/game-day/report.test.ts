@@ -5,13 +5,17 @@ import { progressLines } from '../../../src/cli/game-day/progress.ts';
 import { toJunit } from '../../../src/cli/game-day/report/junit.ts';
 import { type ReportInput, reportOf } from '../../../src/cli/game-day/report/report.ts';
 import { describeReport } from '../../../src/cli/game-day/report/text.ts';
-import type { GameDayStatus, StepStatus } from '../../../src/resources/chaos/game-day.ts';
-import { failedStep, gameDayWith, HOSTILE, statusOf, step } from './support.ts';
+import type { GameDayStatus, Outcome, StepStatus } from '../../../src/resources/chaos/game-day.ts';
+import { failedStep, gameDayWith, HOSTILE, SPEC, statusOf, step } from './support.ts';
 
 const report = (status: GameDayStatus | undefined, more: Partial<ReportInput> = {}) =>
   reportOf({ name: 'shop', gameDay: gameDayWith(status), advice: [], ...more });
 const inconclusive = (index: number, reason: NonNullable<StepStatus['reason']>) =>
   step(index, { phase: 'Inconclusive', reason, message: `It was ${reason}.` });
+const endedAs = (outcome: Outcome, ...steps: StepStatus[]): GameDayStatus => ({
+  ...statusOf(steps),
+  verdict: { outcome, reason: 'Aborted', message: 'It was cut short.' },
+});
 const TRY = { leftOut: [] };
 
 t.test('report: only a run that tested something and held has passed; JUnit agrees', async (t) => {
@@ -42,6 +46,9 @@ t.test('report: only a run that tested something and held has passed; JUnit agre
     ],
     ['Failed', statusOf([inconclusive(0, 'NoEffect'), failedStep(1)]), TRY],
     ['Aborted', statusOf([step(0), step(1, { phase: 'Aborted', reason: 'Aborted' })]), TRY],
+    ['Aborted', endedAs('Aborted', step(0)), {}],
+    ['Aborted', endedAs('Aborted', failedStep(0)), {}],
+    ['Inconclusive', endedAs('Inconclusive'), {}],
     ['Inconclusive', notSteady, TRY],
     ['NoVerdict', unfinished, { problem: 'it was deleted' }],
     ['NoVerdict', undefined, { problem: 'nobody answers' }],
@@ -52,6 +59,53 @@ t.test('report: only a run that tested something and held has passed; JUnit agre
     t.strictSame([made.outcome, isGreen], [outcome, outcome === 'Passed'], `case ${index}`);
   }
 });
+
+/** Each test case with its first element, which is all that CI reads. */
+const casesOf = (junit: string): string[] =>
+  [...junit.matchAll(/<testcase [^>]* name="([^"]+)"[^>]*>\s*<([\w-]+)/g)].map(
+    ([, name, element]) => `${name}: ${element === 'system-out' ? 'passed' : element}`,
+  );
+
+t.test('report: JUnit shows a fault as passed only if it has, and blames one case', async (t) => {
+  const results: Record<StepStatus['phase'], readonly [ofRun: string, ofFault: string]> = {
+    Passed: ['passed', 'passed'],
+    Failed: ['passed', 'failure'],
+    Inconclusive: ['passed', 'error'],
+    Aborted: ['passed', 'error'],
+    Injecting: ['passed', 'error'],
+    Recovering: ['passed', 'error'],
+    Pending: ['error', 'skipped'],
+    Skipped: ['error', 'skipped'],
+  };
+  for (const [phase, [ofRun, ofFault]] of Object.entries(results)) {
+    const junit = toJunit(report(statusOf([step(0, { phase: phase as StepStatus['phase'] })])));
+    t.strictSame(casesOf(junit), [`steady state: ${ofRun}`, `kill-pod: ${ofFault}`], phase);
+  }
+});
+
+t.test('report: JUnit lists each fault that was left out once, as skipped', async (t) => {
+  const leftOut = [{ fault: 'lose-node', reason: 'Forbidden.' }];
+  const junit = toJunit(report(statusOf([step(0), inconclusive(1, 'NoEffect')]), { leftOut }));
+  t.strictSame(casesOf(junit), [
+    'steady state: passed',
+    'kill-pod: passed',
+    'cut-db: skipped',
+    'lose-node: skipped',
+  ]);
+  t.match(junit, '<skipped message="Forbidden."/>');
+});
+
+t.test(
+  'report: a fault that is drawn twice and fails once is not hidden by its pass',
+  async (t) => {
+    const status = statusOf([step(0), failedStep(0), step(1, { phase: 'Skipped' })]);
+    const made = report(status, { gameDay: gameDayWith(status, { ...SPEC, draw: 3 }) });
+    t.strictSame(casesOf(toJunit(made)).slice(1, 3), ['1 kill-pod: passed', '2 kill-pod: failure']);
+    t.match(toJunit(made), 'No pod is ready');
+    t.equal(made.firstFailure?.reason, 'ErrorsAboveLimit');
+    t.match(made.summary, '1 of 2 faults');
+  },
+);
 
 t.test('report: the text says what broke first, with its cause and the advice', async (t) => {
   const advice = {

@@ -147,3 +147,52 @@ t.test('backups: a run fails without its Secret, its node or a replica', async (
     t.match(site.status?.conditions, [{ status: 'False', reason: 'RunFailed', message }]);
   }
 });
+
+t.test(
+  'backups: a schedule records as whole, verified and known only what a run has shown',
+  async (t) => {
+    const [before, now] = [time('02T02:00'), time('03T02:00')];
+    const known = schedule({ ...RAN, lastVerifiedTime: before, knownRepository: 'old' });
+    const done = (action: Step['action']): Step => ({ action, state: 'Succeeded' });
+    const lost = (action: Step['action']): Step => ({ action, state: 'Failed', failures: 3 });
+    for (const [phase, steps, ...expected] of [
+      ['Completed', [done('Open'), done('Verify')], 'BackedUp', now, now, 'new'],
+      ['Completed', [done('Open')], 'BackedUp', now, before, 'new'],
+      ['Completed', [done('Open'), lost('Prune')], 'StepFailed', now, before, 'new'],
+      [
+        'PartiallyFailed',
+        [done('Open'), lost('Volume')],
+        'RunPartiallyFailed',
+        before,
+        before,
+        'new',
+      ],
+      ['Failed', [done('Open'), lost('Verify')], 'RunFailed', before, undefined, 'new'],
+      ['Failed', [lost('Open')], 'RunFailed', before, before, 'old'],
+    ] as const) {
+      const ended = { phase, steps, startTime: now, completionTime: now, repository: 'new' };
+      const { status } = decideSchedule(
+        known,
+        [{ ...waiting('r'), status: ended }],
+        Date.parse(now),
+      );
+      const { conditions = [], lastSuccessfulTime, lastVerifiedTime, knownRepository } = status;
+      const name = `${phase} after ${steps.at(-1)?.action}`;
+      t.strictSame(
+        [conditions[0]?.reason, lastSuccessfulTime, lastVerifiedTime, knownRepository],
+        expected,
+        name,
+      );
+      t.equal(status.failingSince, expected[0] === 'BackedUp' ? undefined : now, name);
+    }
+  },
+);
+
+t.test('backups: the first run is overdue from the creation of its schedule', async (t) => {
+  const { status } = decideSchedule(schedule({}), [waiting('r')], ms('02T00:01'));
+  t.match(status.conditions?.[0], { reason: 'Overdue', message: /no whole backup yet; "skein/ });
+});
+
+t.test('backups: verifyEvery 0 turns the trial off, also for a new repository', async (t) => {
+  t.notOk(isTrialDue(schedule({}, { verifyEvery: '0s' }), ms('02T02:00')));
+});

@@ -19,6 +19,7 @@ import { transition } from '../../../../src/resources/storage/replicated/transit
 /** Differences from a volume that is in sync on a and b, and open on a for the pod `db`. */
 type Case = Partial<Omit<VolumeFacts, 'spec' | 'nodes' | 'status' | 'pods'>> & {
   readonly sizeBytes?: number;
+  readonly source?: string;
   readonly nodes?: Record<string, Partial<NodeFacts> | undefined>;
   readonly copies?: Record<string, Partial<Copy> | undefined>;
   readonly status?: Partial<VolumeStatus>;
@@ -44,7 +45,7 @@ const RELAPSED = { retries: 1, failedAt: ago(900) };
 const UNFINISHED = { ...LONE_COPY, nodes: { a: dead(10) }, status: { isProvisioned: false } };
 
 function factsOf(given: Case): VolumeFacts {
-  const { sizeBytes = SIZE, nodes, copies, status, pods = [{}], ...rest } = given;
+  const { sizeBytes = SIZE, source, nodes, copies, status, pods = [{}], ...rest } = given;
   const present = <T>(all: Record<string, T | undefined>) =>
     Object.entries(all).filter((entry): entry is [string, T] => entry[1] !== undefined);
   const owner = {
@@ -59,6 +60,7 @@ function factsOf(given: Case): VolumeFacts {
       fsType: 'xfs',
       rebuildBytesPerSecond: SIZE,
       replaceAfterSeconds: 600,
+      ...(source && { source }),
       owner,
     },
     status: {
@@ -252,10 +254,134 @@ const CASES: Record<string, readonly [Case, string]> = {
   ],
 };
 
-t.test('replicated volumes: each situation has its action', async (t) => {
-  for (const [name, [given, expected]] of Object.entries(CASES))
-    t.equal(outcomeOf(given), expected, name);
-});
+const STARTED = { pods: [{ hasStarted: true }] };
+const TAKEN_OVER = { nodes: { a: dead(99) }, copies: { a: STALE }, status: open('b') };
+const FAILED_OVER = { ...TAKEN_OVER, nodes: {}, copies: { a: { failedAt: ago(1) } } };
+const NEW = { ...LONE_COPY, status: { isProvisioned: false }, mayStartOver: true };
+const NEW_UNOPENED = {
+  ...NEW,
+  copies: { ...UNOPENED.copies, b: undefined },
+  status: { ...NEW.status, ...UNOPENED.status },
+  unchangedMs: 15_000,
+};
+
+const PROMOTIONS: typeof CASES = {
+  'nobody needs the volume': [{ nodes: { a: dead(10) }, pods: [] }, 'wait 10'],
+  'a backup does': [{ nodes: { a: dead(10) }, pods: [], isHeld: true }, 'promote b'],
+  'an unscheduled pod does': [{ nodes: { a: dead(10) }, pods: [{ node: undefined }] }, 'promote b'],
+  'the pod is held': [{ nodes: { a: dead(99) }, pods: [{ heldBy: 'a lease' }] }, 'FailOverHeld'],
+  'only Skein is down': [
+    { nodes: { a: { state: 'skein-down', stateMs: 99_000 } } },
+    'FailOverHeld',
+  ],
+  'the primary is not ready, but answers': [
+    { nodes: { a: { state: 'not-ready', stateMs: 99_000 } } },
+    'wait 501',
+  ],
+  'a young pod has run there': [
+    { nodes: { a: dead(60) }, pods: [{ ageMs: 0, hasStarted: true }] },
+    'promote b',
+  ],
+  'an open volume is quiet': [{ pods: [], isHeld: true, unchangedMs: HOUR_MS }, 'rest'],
+  'a close waits for a pod': [{ status: open('a', true), unchangedMs: HOUR_MS }, 'rest'],
+  'a primary is slow to open, without an error': [{ ...UNOPENED, copies: {} }, 'rest'],
+  'both copies were rejected': [
+    {
+      ...UNOPENED,
+      copies: { a: { warning: 'no', failedAt: ago(1) }, b: { failedAt: ago(1) } },
+      unchangedMs: 15_000,
+    },
+    'add c',
+  ],
+  'a closed volume, whose pod is on a ready node': [{ status: CLOSED }, 'promote a'],
+  'on a node that is not ready': [
+    { status: CLOSED, nodes: { a: { state: 'not-ready', stateMs: 99_000 } } },
+    'wait 501',
+  ],
+  'a backup does not wait for that pod': [
+    { status: CLOSED, nodes: { a: dead(4) }, isHeld: true },
+    'promote b',
+  ],
+};
+
+const POD_DELETIONS: typeof CASES = {
+  'another node has opened the volume': [TAKEN_OVER, 'force-delete'],
+  'it has not opened it yet': [{ ...TAKEN_OVER, status: { primary: { node: 'b' } } }, 'wait 501'],
+  'but it was closed in order': [
+    { ...TAKEN_OVER, status: { primary: { node: 'b' }, isDirty: false } },
+    'force-delete',
+  ],
+  'the pod may write to another volume': [
+    { ...TAKEN_OVER, pods: [{ writesElsewhere: true }] },
+    'wait 501',
+  ],
+  'its copy has failed': [{ ...FAILED_OVER, ...STARTED }, 'delete'],
+  'it is terminating already': [
+    { ...FAILED_OVER, pods: [{ hasStarted: true, isTerminating: true }] },
+    'add c',
+  ],
+  'it has just been made': [{ ...FAILED_OVER, pods: [{ ageMs: 0 }] }, 'add c'],
+  'its copy only has to catch up': [{ ...TAKEN_OVER, nodes: {} }, 'wait 600'],
+  'its failed copy is as good as any': [
+    {
+      ...STARTED,
+      status: open('b', true),
+      copies: { a: { failedAt: ago(1) }, b: { failedAt: ago(1) } },
+    },
+    'add c',
+  ],
+};
+
+const REMOVALS: typeof CASES = {
+  'a copy in sync makes no room for another': [
+    { nodes: { b: dead(700), c: dead(700) }, copies: { c: STALE } },
+    'remove c',
+  ],
+  'nor does the one that a pod waits for': [
+    { copies: { b: BROKEN, c: BROKEN }, pods: [{ node: 'b', ageMs: 0 }] },
+    'remove c',
+  ],
+  'nor a good one, while a kept one is not': [
+    { nodes: { b: dead(5), c: { isCordoned: true } }, copies: { c: {} }, pods: [{ node: 'd' }] },
+    'wait 595',
+  ],
+  'a problem may pass': [
+    { copies: { b: { ...STALE, problem: 'gone', since: ago(5) } } },
+    'wait 10',
+  ],
+  'a warning of a copy with a file': [{ copies: { b: { ...STALE, warning: 'no' } } }, 'wait 600'],
+  'of one without': [{ copies: { b: { ...STALE, warning: 'no', diskId: undefined } } }, 'add c'],
+  'no catch-up stalls before the mount': [
+    { ...UNOPENED, copies: { b: STALE }, unchangedMs: HOUR_MS },
+    'rest',
+  ],
+  'a cordoned node': [{ nodes: { b: { isCordoned: true } } }, 'add c'],
+  'one that only reboots': [{ nodes: { b: { isCordoned: true, isRebooting: true } } }, 'rest'],
+  'an excluded node': [{ nodes: { b: { isExcluded: true } } }, 'add c'],
+  'one with the pod': [{ nodes: { a: { isExcluded: true } } }, 'rest'],
+  'one during provisioning': [{ nodes: { b: { isExcluded: true } }, status: NEW.status }, 'rest'],
+  'a new volume without a copy': [
+    { ...NEW, status: { ...NEW.status, ...CLOSED, copies: [], seededAt: undefined } },
+    'add a',
+  ],
+  'with a sound one': [NEW, 'add b'],
+  'with one that does not open': [NEW_UNOPENED, 'start-over'],
+  'and too few other nodes': [{ ...NEW_UNOPENED, nodes: ALONE }, 'add b'],
+  'a clone would fail in the same way': [{ ...NEW_UNOPENED, source: 'other' }, 'add b'],
+  'unless its node is lost': [{ ...NEW, source: 'other', nodes: { a: dead(10) } }, 'start-over'],
+};
+
+for (const [claim, cases] of Object.entries({
+  'each situation has its action': CASES,
+  'a copy is promoted only when it is needed and the pods are given up': PROMOTIONS,
+  'a pod is deleted only when its node can no longer write': POD_DELETIONS,
+  'a copy or a new volume is given up only with cause': REMOVALS,
+})) {
+  t.test(`replicated volumes: ${claim}`, async (t) => {
+    for (const [name, [given, expected]] of Object.entries(cases))
+      t.equal(outcomeOf(given), expected, name);
+  });
+}
 
 t.test(
   'replicated volumes: from any state, the transitions are allowed and come to rest',

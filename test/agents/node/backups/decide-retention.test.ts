@@ -54,3 +54,11 @@ t.test('retention: keeps the latest runs when the clock has gone back', async (t
   t.equal(kept([run('12-01'), run('01-01')], { daily: 1 }), '01-01');
   t.equal(kept([run('12-01'), run('01-01'), run('01-02')], { daily: 2 }), '01-02 01-01');
 });
+
+t.test('retention: keeps the last copy of an image only while images fail', async (t) => {
+  const old = { ...run('03-01', '-x'), images: [{ snapshot: '', bytes: 0, names: ['shop:1'] }] };
+  const failing = (part: string) => ({ ...run('03-02'), failed: [{ part, message: '' }] });
+  t.equal(kept([old, failing('image shop:1')], { last: 1 }), '03-02 03-01');
+  t.equal(kept([old, failing('image *')], { last: 1 }), '03-02 03-01');
+  t.equal(kept([old, failing('image other:1')], { last: 1 }), '03-02');
+});

@@ -30,7 +30,7 @@ import {
 } from './histories.ts';
 
 const on = (
-  kind: 'add' | 'remove' | 'promote' | 'retry' | 'abandon' | 'choose',
+  kind: 'add' | 'remove' | 'promote' | 'reject' | 'retry' | 'abandon' | 'choose',
   node: string,
 ): Transition => ({ kind, node });
 const open = (node: string): Transition => ({ kind: 'open', node, key: 'next' });
@@ -63,6 +63,22 @@ const ALLOWED: readonly [string, VolumeStatus, Transition, string][] = [
   ['a stale copy may be chosen', dropped, on('choose', 'b'), 'aB dirty'],
   ['in doubt an unlisted copy joins', restored, found('c'), 'ABc a session dirty'],
   ['a choice keeps three copies that were found', crowded, on('choose', 'h'), 'cdH dirty'],
+  [
+    'a stale copy is removed beside a failed one',
+    after(primaryFailed, drop),
+    on('remove', 'b'),
+    'A a session dirty',
+  ],
+  ['a primary that has not opened is rejected', promoted, on('reject', 'b'), 'AB b dirty'],
+  [
+    'an error of the primary costs no copy',
+    healthy,
+    { kind: 'fail', key, link: 2 },
+    'AB a session dirty',
+  ],
+  ['a copy in sync announces its own file', healthy, announce('b', 3), 'AB a session dirty'],
+  ['a stale copy announces a new one', added, announce('b', 3), 'Ab a session dirty'],
+  ['growth does not wait for a dropped copy', dropped, grow, 'Ab a session dirty'],
 ];
 
 const REFUSED: readonly [string, VolumeStatus, Transition][] = [
@@ -97,6 +113,19 @@ const REFUSED: readonly [string, VolumeStatus, Transition][] = [
   ['an unlisted copy, unless in doubt', healthy, found('c')],
   ['an unlisted node without a file', restored, broken('c')],
   ['a ninth copy in doubt', crowded, found('i')],
+  ['release without a primary', closed, { kind: 'release' }],
+  ['a second release', closing, { kind: 'release' }],
+  ['removing a copy that is not there', healthy, on('remove', 'c')],
+  ['promoting the primary, which would end its session', healthy, on('promote', 'a')],
+  ['rejecting a secondary', promoted, on('reject', 'a')],
+  ['rejecting a primary that has opened', healthy, on('reject', 'a')],
+  ['a second rejection', after(promoted, on('reject', 'b')), on('reject', 'b')],
+  ['an error on an ended link', dropped, { kind: 'fail', key, link: 3 }],
+  [
+    'growth before a copy in sync has a receiver',
+    after(closed, on('promote', 'a'), open('a')),
+    { ...grow, key: 'next' },
+  ],
 ];
 
 t.test('transitions: each leads to its state', async (t) => {
@@ -120,6 +149,8 @@ t.test('transitions: no link is used twice', async (t) => {
 
 t.test('transitions: progress marks a file that is no whole file system', async (t) => {
   t.equal(copyOn(catchingUp, 'b')?.progress, 0, 'a new file');
+  const replaced = after(dropped, { ...announce('b', 4), diskId: 'new' });
+  t.equal(copyOn(replaced, 'b')?.progress, 0, 'a new disk');
   t.equal(copyOn(after(catchingUp, drop), 'b')?.progress, 0, 'an interrupted catch-up');
   t.equal(copyOn(after(dropped, announce('b', 4)), 'b')?.progress, undefined, 'an older copy');
 });
@@ -136,4 +167,11 @@ t.test('transitions: a choice adopts the cluster, and the epoch and size on disk
   t.has(chosen, { cluster: context.cluster, epoch: 21, deviceBytes: 2 * SIZE });
   t.equal(copyOn(chosen, 'b')?.diskId, 'new');
   t.notOk(chosen.copies.some((copy) => copy.found));
+});
+
+t.test('transitions: a copy is out of date since its first drop', async (t) => {
+  const sinceOf = (status: VolumeStatus) =>
+    copyOn(transition(status, drop, { ...context, now: 'later' }), 'b')?.since;
+  t.equal(sinceOf(healthy), 'later');
+  t.equal(sinceOf(catchingUp), context.now);
 });

@@ -17,6 +17,7 @@ import type { BlobSource } from '../../../../../src/contracts/blobs.ts';
 import { Instruments } from '../../../../../src/lib/instruments.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
+import { HUB_UNDO_ANNOTATION } from '../../../../../src/resources/fleet/artifacts.ts';
 import { carriedTag } from '../../../../../src/resources/fleet/carried-tags.ts';
 import { until } from '../../../../support/until.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
@@ -82,6 +83,20 @@ t.test('carried images: two bundles do not take a name from each other in turns'
     images: [{ name: 'shop', id: `sha256:${hex}`, keepName: true }],
   }));
   t.strictSame(keptNames(revisions), []);
+});
+
+t.test("carried images: only one that asks for it takes the name of a site's image", async (t) => {
+  const kept = [
+    { ...shop, keepName: true },
+    { name: 'till', id: `sha256:${B}`, keepName: true },
+  ];
+  t.strictSame(keptNames([{ images: [...kept, { ...shop, name: 'web' }] }]), kept);
+});
+
+t.test('upgrade health: an undo that the hub has asked for is no failure', async (t) => {
+  const metadata = { annotations: { [HUB_UNDO_ANNOTATION]: 'true' } };
+  const status = { phase: 'Undone', conditions: [{ type: 'Healthy', status: 'True' }] };
+  t.equal(upgradeHealth({ metadata, status } as never).state, 'Ready');
 });
 
 t.test('upgrade health: it follows the phase, once the status is of this spec', async (t) => {

@@ -22,6 +22,7 @@ class Machine {
   readonly store = new MemoryImages();
   readonly events: string[] = [];
   wanted: string[] | undefined = [];
+  pinned = '';
   otherBytes = 0;
   capacityBytes = 100 * MB;
   readonly collector: ImageCollector;
@@ -31,6 +32,12 @@ class Machine {
     const deps = {
       ...{ store, clock, log: silentLogger },
       wanted: () => this.wanted,
+      pins: {
+        read:
+          async () =>
+          ({ tags }: { tags: readonly string[] }) =>
+            tags.includes(this.pinned),
+      },
       removeOldContainers: async () => {},
       recordEvent: ({ reason, message }: EventText) =>
         void this.events.push(`${reason}: ${message}`),
@@ -64,6 +71,8 @@ t.test('images: what is to be freed follows from two thresholds', async (t) => {
   t.equal(free(500), 0);
   t.equal(free(160), 0);
   t.equal(free(150), 50);
+  const off = { ...COLLECTION_DEFAULTS, highThresholdPercent: 100 };
+  t.equal(bytesToFree({ capacityBytes: 1000, availableBytes: 0 }, off), 0, '100 turns it off');
   t.equal(free(0), 200);
 });
 
@@ -164,3 +173,19 @@ t.test('images: a second failure in a row is told, the first is not', async (t) 
   stop.abort();
   await running;
 });
+
+t.test(
+  'images: one that is pinned, in use, or taken into use meanwhile frees nothing',
+  async (t) => {
+    const machine = new Machine({ ageMsMin: 0 });
+    const { store } = machine;
+    await machine.with('pinned:1', 'used:1', 'raced:1', 'idle:1');
+    const [, used, raced] = (await store.list(never)).map(({ id }) => id);
+    const remove = store.remove.bind(store);
+    machine.pinned = 'pinned:1';
+    store.inUse = async () => new Set([used ?? '']);
+    store.remove = async (id, ...rest) => (id === raced ? 'in-use' : remove(id, ...rest));
+    t.strictSame(await machine.collector.collectNow(never), { bytes: 10 * MB, images: 1 });
+    t.strictSame(await machine.names(), ['pinned:1', 'used:1', 'raced:1']);
+  },
+);

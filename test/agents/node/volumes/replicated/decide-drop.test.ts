@@ -24,6 +24,11 @@ const CASES: readonly (readonly [string, Partial<LinkFacts>, RegExp?])[] = [
   ['a hung disk is not', { hungMs: 30_000 }, /no write for 30 s/],
   ['a receiver gets time to start', { unconnectedMs: 5000 }],
   ['unless its node is lost', { unconnectedMs: 1, isPeerUp: false }, /no connection/],
+  [
+    'if both count as lost, the primary goes on alone',
+    { silentMs: 2000, isPeerUp: false, isSelfUp: false },
+    /not answer/,
+  ],
 ];
 
 for (const [claim, facts, reason = /^stays$/] of CASES) {

@@ -101,6 +101,13 @@ table('a primary opens, mounts and closes in order', 'a', [
   ['then it is recorded', closing, session({ phase: 'flushed' }), 'write close'],
   ['without its session it is not clean', closing, fresh, 'write abandon'],
   ['a missing file does not keep it open', closing, noDisk, 'write abandon'],
+  [
+    'a session that touched nothing closes at once',
+    closing,
+    session({ phase: 'new' }),
+    'write close',
+  ],
+  ['a mount is recorded', { ...healthy, primary: { node: 'a', key } }, session(), 'write mounted'],
 ]);
 
 table('a primary drops copies and catches them up', 'a', [
@@ -155,6 +162,33 @@ table('a secondary runs a receiver for the current session and link only', 'b', 
   ['or on a failed disk', after(healthy, { kind: 'fail', key, link: 3 }), {}, 'idle'],
   ['another file is not in sync', healthy, { file: { id: 'other' } }, 'write report'],
   ['zeros do not replace a copy in sync', after(promoted, broken('b', MISSING)), noDisk, 'idle'],
+  ['a file that is back is reported', after(healthy, broken('b', MISSING)), {}, 'write report'],
+  ['a short file is not used', dropped, { file: { sizeBytes: SIZE / 2 } }, 'allocate'],
+  [
+    'a dropped file no longer says that it is in sync',
+    dropped,
+    { file: { wasInSync: true } },
+    'stamp',
+  ],
+  ['a file names the cluster that uses it', healthy, { file: { cluster: 'former' } }, 'stamp'],
+  [
+    'a stamp that fails stops nothing',
+    healthy,
+    { file: { epoch: 0 }, postponed: ['stamp'] },
+    'start-receiver',
+  ],
+  [
+    'a failed copy that is in sync still gets writes',
+    { ...primaryFailed, primary: { node: 'b', key } },
+    { node: 'a', file: { id: 'disk-a' } },
+    'start-receiver',
+  ],
+  [
+    'a new size is announced',
+    healthy,
+    { ...receiver({ receiver: receiverOn('b', 2 * SIZE) }), ...larger },
+    'write announce',
+  ],
 ]);
 
 table('a file is deleted only when it cannot be needed', 'c', [
@@ -166,6 +200,13 @@ table('a file is deleted only when it cannot be needed', 'c', [
   ['a restored cluster does not know it', undefined, { file: { cluster: 'former' } }, 'idle'],
   ['it is of an earlier volume', three, { file: { volumeUid: 'old' } }, 'delete'],
   ['of another cluster', three, { file: { volumeUid: 'old', cluster: 'former' } }, 'write report'],
+  ['its session ends before it', undefined, session(), 'stop-session'],
+  [
+    'a foreign file stays once it is reported',
+    after(three, broken('c', 'a volume of this name from another cluster is in the way')),
+    { file: { volumeUid: 'old', cluster: 'former' } },
+    'idle',
+  ],
 ]);
 
 table('in doubt a node only reports', 'a', [
@@ -175,6 +216,7 @@ table('in doubt a node only reports', 'a', [
   ['a missing file', restored, noDisk, 'write report'],
   ['a file that the backup does not list', restored, { node: 'c' }, 'write report'],
   ['nothing if it never had one', restored, { node: 'c', ...noDisk }, 'idle'],
+  ['no file of another volume', restored, { node: 'c', file: { volumeUid: 'old' } }, 'idle'],
 ]);
 
 t.test('mayRelease: only a link that ended within the session is released', async (t) => {

@@ -1,0 +1,169 @@
+/** The verdict of a GameDay for scripted samples. `game-day.slow.test.ts` runs its controller. */
+
+import t from 'tap';
+import {
+  decideGameDay,
+  initialStatus,
+} from '../../../../../agents/cluster/chaos/game-day/decide-game-day.ts';
+import { followFault } from '../../../../../agents/cluster/chaos/game-day/follow-fault.ts';
+import type {
+  GameDaySpec,
+  GameDayStatus,
+  SteadyProbe,
+  StepStatus,
+} from '../../../../../src/resources/chaos/game-day.ts';
+import { type PlannedStep, planGameDay } from '../../../../../src/resources/chaos/game-day-plan.ts';
+
+type Terms = Partial<GameDaySpec> & {
+  readonly probe?: Partial<SteadyProbe>;
+  /** Replaces fields in the status of each experiment. */
+  readonly fault?: object;
+  /** How far the samples lag behind the leader's clock. Default 0. */
+  readonly lagMs?: number;
+};
+
+const FAULT = { name: 'kill', kind: 'PodChaos', spec: {} } as const;
+const TWICE = { faults: [FAULT, FAULT] };
+const GOES_ON = { ...TWICE, onFailure: 'Continue' } as const;
+const UNPROVEN = { effect: 'None' };
+const OF_LEADER = {
+  steadyState: [{ name: 'p', ready: { kind: 'Pod', name: 'db' }, mode: 'Continuous' }],
+} as const;
+
+const hit = (injectedCount: number) => ({
+  experiment: { containerRecords: [{ id: 'db', injectedCount }] },
+});
+const experimentWith = (fields: object = {}) =>
+  ({
+    metadata: { uid: 'u' },
+    status: { phase: 'Finished', effect: 'Proven', ...hit(1), ...fields },
+  }) as never;
+
+/**
+ * Each letter of `script` is a second, and the last repeats: `.` is good, `x` has an error in ten
+ * samples, `s` a slow answer, `_` no sample. `P` is a pause and `A` an abort. Spaces are ignored.
+ * The steady state must hold for 2 s, a fault takes 2 s, and the recovery may take 8 s.
+ */
+function play(script: string, { probe, fault, lagMs = 0, ...spec }: Terms = {}): GameDayStatus {
+  const steadyState = [{ name: 'p', http: { url: 'http://shop/' }, ...probe }];
+  const plan = planGameDay(
+    { steadyState, faults: [FAULT], steadyFor: '2s', recovery: '8s', ...spec },
+    1,
+  );
+  const game = { ...plan, prefix: 'day' };
+  const letters = script.replaceAll(' ', '');
+  return [...letters.padEnd(60, letters.at(-1))].reduce(
+    (status, letter, index) => {
+      const atMs = index * 1000;
+      const second = {
+        atMs,
+        samples: 10,
+        errors: Number(letter === 'x'),
+        slow: Number(letter === 's'),
+      };
+      return decideGameDay(game, status, {
+        nowMs: atMs + 1000 + lagMs,
+        untilMs: atMs + 1000,
+        seconds: [letter === '_' ? [] : [second]],
+        entries: [],
+        experiment: experimentWith(fault),
+        isPaused: letter === 'P',
+        abort: letter === 'A' ? 'enough' : undefined,
+      });
+    },
+    initialStatus(game, '2030-01-01T00:00:00Z'),
+  );
+}
+
+/** The outcome is the verdict with its reason, then the phase of each step. */
+const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> = {
+  'all is well': ['.', 'Passed SteadyStateHeld: Passed,Passed', TWICE],
+  'the probers start late': ['_____ .', 'Passed SteadyStateHeld: Passed'],
+  'they never do': ['_', 'Inconclusive SamplesMissing: Skipped'],
+  'an error before the fault': ['.x .', 'Inconclusive NotSteady: Skipped'],
+  'one before it that is reported late': [
+    '.. x .',
+    'Passed SteadyStateHeld: Passed',
+    { lagMs: 1000 },
+  ],
+  'an error during it': ['.. x. .', 'Failed ErrorsAboveLimit: Failed,Skipped', TWICE],
+  'with Continue': ['.. x. .', 'Failed ErrorsAboveLimit: Failed,Passed', GOES_ON],
+  'exactly at the limit': [
+    '.. x. .',
+    'Passed SteadyStateHeld: Passed',
+    { probe: { maxErrorPercent: 2.5 } },
+  ],
+  'of a probe that only looks at the edges': [
+    '.. xx xxx .',
+    'Passed SteadyStateHeld: Passed',
+    { probe: { mode: 'Edge' } },
+  ],
+  'an error in the last second': ['.. .. .x .', 'Failed ErrorsAboveLimit: Failed'],
+  'a slow answer': ['.. s. .', 'Failed LatencyAboveLimit: Failed'],
+  'no recovery': ['.. x', 'Failed NotRecovered: Failed,Skipped', GOES_ON],
+  'no samples after the fault': ['.. .. _', 'Inconclusive SamplesMissing: Inconclusive'],
+  'a gap of 5 s': ['.. __ ___ .', 'Passed SteadyStateHeld: Passed'],
+  'a gap of 7 s': ['.. __ _____ .', 'Inconclusive SamplesMissing: Inconclusive'],
+  'which an election explains': ['.. __ _____ .', 'Passed SteadyStateHeld: Passed', OF_LEADER],
+  'no leader for minutes': ['.', 'Inconclusive SamplesMissing: Skipped', { lagMs: 121_000 }],
+  'a fault without effect': ['.', 'Inconclusive NoEffect: Inconclusive', { fault: UNPROVEN }],
+  'and an error all the same': ['.. x. .', 'Failed ErrorsAboveLimit: Failed', { fault: UNPROVEN }],
+  'a fault that goes on': [
+    '.. ...... A',
+    'Aborted Aborted: Aborted',
+    { fault: { phase: 'Running' } },
+  ],
+  'an abort hides no failure': ['.. x. .. A', 'Failed ErrorsAboveLimit: Failed,Aborted', GOES_ON],
+  'nor does a pause': ['.. x P .', 'Failed ErrorsAboveLimit: Failed'],
+  'after a pause it may recover': ['.. . PP xxx .', 'Passed SteadyStateHeld: Passed'],
+  'a verdict is final': ['.. .. .. A', 'Passed SteadyStateHeld: Passed'],
+};
+
+t.test(
+  'game day: it passes only if the steady state was seen to hold through each fault',
+  async (t) => {
+    for (const [name, [script, expected, terms]] of Object.entries(RUNS)) {
+      const { verdict, steps } = play(script, terms);
+      t.equal(
+        `${verdict?.outcome} ${verdict?.reason}: ${steps.map(({ phase }) => phase)}`,
+        expected,
+        name,
+      );
+    }
+  },
+);
+
+t.test('game day: only a step that has recovered has a time of recovery', async (t) => {
+  t.equal(play('.. xx xxx .').steps[0]?.recoveryMs, 3000);
+  t.equal(play('.. x').steps[0]?.recoveryMs, undefined);
+});
+
+t.test('game day: a fault counts only if it was carried out as written', async (t) => {
+  const selected = (reason: string) => ({ conditions: [{ type: 'Selected', reason }] });
+  const waiting = { phase: 'Waiting', ...hit(0) };
+  const begun: StepStatus = { name: 'kill', kind: 'PodChaos', phase: 'Injecting', startedAtMs: 0 };
+  const follow = (step: StepStatus, fields: object | undefined, nowMs = 0, refusal?: string) =>
+    followFault(step, { durationMs: 0 } as PlannedStep, {
+      nowMs,
+      refusal,
+      experiment: fields && experimentWith(fields),
+    });
+  const running = follow(begun, { phase: 'Running' });
+  for (const [name, step, expected] of [
+    ['it has finished', follow(running, {}), 'Recovering'],
+    ['its target is gone afterwards', follow(running, selected('NoTargets')), 'Recovering'],
+    ['a guard spared a target', follow(running, selected('DisruptionBudget')), 'FaultBlocked'],
+    ['it failed on one', follow(running, { targets: { failed: 1 } }), 'FaultBlocked'],
+    ['it hit none', follow(begun, hit(0)), 'FaultBlocked'],
+    ['it is deleted', follow(running, undefined), 'FaultBlocked'],
+    ['it is not made yet', follow(begun, undefined), 'Injecting'],
+    ['it is refused', follow(begun, undefined, 0, 'no'), 'FaultBlocked'],
+    ['it was made after a refusal', follow(begun, {}, 0, 'no'), 'Recovering'],
+    ['it waits', follow(begun, waiting, 10_000), 'Injecting'],
+    ['for too long', follow(begun, waiting, 10_001), 'FaultBlocked'],
+    ['for a further target', follow(running, waiting, 10_001), 'Injecting'],
+    ['it is slow to inject', follow(begun, { ...waiting, phase: 'Running' }, 10_001), 'Injecting'],
+    ['it does not end', follow(running, { phase: 'Running' }, 180_001), 'FaultBlocked'],
+  ] as const)
+    t.equal(step.reason ?? step.phase, expected, name);
+});

@@ -1,0 +1,39 @@
+/** The end of a StatusCheck that runs every 5 s for 10 s. */
+
+import t from 'tap';
+import {
+  decideStatusCheck,
+  type StartedStatus,
+} from '../../../../../agents/cluster/chaos/status-check/decide-status-check.ts';
+import type { StatusCheckSpec } from '../../../../../src/resources/chaos/status-check.ts';
+
+const SPEC = {
+  mode: 'Continuous',
+  duration: '10s',
+  intervalSeconds: 5,
+  failureThreshold: 1,
+  successThreshold: 1,
+  recordsHistoryLimit: 10,
+} as StatusCheckSpec;
+const START = { startTime: '2030-01-01T00:00:00Z' };
+
+/** `reported` has the errors of each execution. */
+function statusAt(nowMs: number, reported: readonly number[], before: StartedStatus = START) {
+  const seconds = reported.map((errors, at) => ({ atMs: at * 5000, samples: 1, errors, slow: 0 }));
+  return decideStatusCheck(SPEC, before, { results: { seconds, untilMs: nowMs }, nowMs });
+}
+
+t.test('status check: it passes when its time is over and each execution is known', async (t) => {
+  for (const [name, status, ending] of [
+    ['it has just begun', statusAt(0, []), undefined],
+    ['its time is not over', statusAt(9000, [0, 0]), undefined],
+    ['then it is', statusAt(10_000, [0, 0], statusAt(9000, [0, 0])), 'DurationExceed'],
+    ['the last report is late', statusAt(11_000, [0]), undefined],
+    ['it never comes', statusAt(16_000, [0]), 'FailureThresholdExceed'],
+    ['it is of a failure', statusAt(11_000, [0, 1]), 'FailureThresholdExceed'],
+    ['a failure comes after the end', statusAt(11_000, [0, 0, 1]), 'DurationExceed'],
+  ] as const) {
+    t.equal(status.conditions?.[0]?.reason, ending ? `StatusCheck${ending}` : '', name);
+    t.equal(status.completionTime !== undefined, ending !== undefined, name);
+  }
+});

@@ -1,0 +1,41 @@
+/** Which changes of a Bundle take something from the sites, and which of those need consent. */
+
+import t from 'tap';
+import { lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
+import type { BundleSpec } from '../../../src/resources/fleet/bundle.ts';
+
+/** A Bundle with one object of each kind. */
+function bundle(kinds: string, images: readonly object[] = []): BundleSpec {
+  const files = kinds
+    .split(' ')
+    .map((kind) => ({
+      name: `${kind}.yaml`,
+      text: `apiVersion: v1\nkind: ${kind}\nmetadata: { name: shop }\n`,
+    }));
+  return { content: { files, images } } as unknown as BundleSpec;
+}
+
+const carrying = (name: string, keepName = true) => bundle('Pod', [{ name, keepName }]);
+
+const CASES: Record<string, readonly [BundleSpec, BundleSpec, ...('tell' | 'ask')[]]> = {
+  'an object is added': [bundle('Pod'), bundle('Pod Service')],
+  'one of two goes': [bundle('Pod Service'), bundle('Pod'), 'tell'],
+  'all go': [bundle('Pod Service'), bundle('Secret'), 'ask'],
+  'all but the Namespace': [bundle('Namespace Pod'), bundle('Namespace'), 'ask'],
+  'an Upgrade goes': [bundle('Upgrade'), bundle('Pod')],
+  'manifests lose their values': [{ ...bundle('Pod'), values: { port: 80 } }, bundle('Pod')],
+  'a named image goes': [carrying('shop:1'), bundle('Pod'), 'ask'],
+  'it gets another tag': [carrying('shop:1'), carrying('shop:2')],
+  'an image goes that only the Bundle uses': [carrying('shop:1', false), bundle('Pod')],
+};
+
+t.test('fleet apply: a loss is told, and one that looks like a slip needs consent', async (t) => {
+  for (const [name, [old, next, ...expected]] of Object.entries(CASES)) {
+    const losses = await lossesOf(old, next);
+    t.strictSame(
+      losses.map(({ needsConsent }) => (needsConsent ? 'ask' : 'tell')),
+      expected,
+      name,
+    );
+  }
+});

@@ -1,0 +1,82 @@
+/** What makes `skein status --check` fail. */
+
+import t from 'tap';
+import { describeVerdict, faultsIn } from '../../src/cli/status-verdict.ts';
+import type { MemberStatus, NodeStatusReport } from '../../src/control/types.ts';
+
+const RISK = '(one more failure ends the quorum)';
+const LOST = { connected: false, ready: 'Unknown' } as const;
+const PEER = { peer: '', addresses: [], connected: true };
+
+/** Healthy voters n1, n2 and so on, but for the given differences. */
+const nodes = (...all: Partial<MemberStatus>[]) => ({
+  members: all.map(
+    (one, at): MemberStatus => ({
+      ...PEER,
+      node: `n${at + 1}`,
+      role: 'voter',
+      leader: at === 0,
+      ready: 'True',
+      ...one,
+    }),
+  ),
+});
+const witness = (more: object) => ({ witnesses: [{ ...PEER, node: 'w', voter: true, ...more }] });
+const statusOf = (given: Partial<NodeStatusReport>) =>
+  ({
+    quorum: true,
+    health: [{ check: 'disk', ok: true }],
+    ...nodes({}, {}, {}),
+    ...given,
+  }) as NodeStatusReport;
+
+const CASES: Record<string, readonly [Partial<NodeStatusReport>, ...faults: string[]]> = {
+  'three voters': [{}],
+  'two voters and a witness': [{ ...nodes({}, {}), ...witness({}) }],
+  'one of three is lost': [nodes({}, {}, LOST), `voter n3 is not connected ${RISK}`],
+  'one of five is lost': [
+    { ...nodes({}, {}, {}, LOST), ...witness({}) },
+    'voter n4 is not connected',
+  ],
+  'a witness without a vote is no spare': [
+    { ...nodes({}, {}, {}, LOST), ...witness({ voter: false }) },
+    `voter n4 is not connected ${RISK}`,
+  ],
+  'the witness is lost': [
+    { ...nodes({}, {}), ...witness(LOST) },
+    `witness w is not connected ${RISK}`,
+  ],
+  'one without a vote is lost': [
+    { ...nodes({}), ...witness({ ...LOST, voter: false }) },
+    'witness w is not connected',
+  ],
+  'the quorum is lost': [
+    { ...nodes({}, LOST), quorum: false, health: [{ check: 'quorum', ok: false }] },
+    'there is no quorum',
+    'voter n2 is not connected',
+  ],
+  'a worker is lost': [nodes({}, { ...LOST, role: 'worker' }), 'node n2 is not ready'],
+  'a voter is not ready': [nodes({ ready: 'False' }), 'node n1 is not ready'],
+  'a node reports a fault': [nodes({ faults: ['DiskPressure'] }), 'node n1 has DiskPressure'],
+  'a check fails': [
+    { health: [{ check: 'disk', ok: false, detail: 'full' }] },
+    'the check disk fails',
+  ],
+  'a check warns': [
+    { health: [{ check: 'disk', ok: true, detail: 'low' }] },
+    'the check disk warns',
+  ],
+  'the priority is not raised': [{ health: [{ check: 'priority', ok: true, detail: 'usual' }] }],
+};
+
+t.test('status: each fault is named once, and the last line is ok only without any', async (t) => {
+  for (const [name, [given, ...faults]] of Object.entries(CASES)) {
+    t.strictSame(faultsIn(statusOf(given)), faults, name);
+    const line = faults.length === 0 ? /^ok / : `WARN   cluster: ${faults.join('; ')}; see`;
+    t.match(describeVerdict(statusOf(given)), line, name);
+  }
+});
+
+t.test('status: the last line counts the faults that it leaves out', async (t) => {
+  t.match(describeVerdict(statusOf(nodes({ faults: [...'ABCDEFG'] }))), 'has E; and 2 more; see');
+});
