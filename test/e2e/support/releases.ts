@@ -1,7 +1,8 @@
 /** Earlier releases, installed from this repository's history when a test first needs them. */
 
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runTool } from '../../../scripts/lib/package/stage.ts';
 
@@ -18,32 +19,53 @@ type Source = Omit<Release, 'program'> & {
   readonly commit: string;
   /** Whether it runs as its bundle, which starts faster, or from its source tree. */
   readonly isBuilt: boolean;
+  /** Only for a fault that keeps it from running in a lab. Default none. */
+  readonly patch?: Patch;
 };
+type Patch = { readonly file: string; readonly from: string; readonly to: string };
 
 const ROOT = join(import.meta.dirname, '../../..');
 const CACHE = '/var/cache/skein-test';
+/**
+ * 0.4.0 cannot open a replicated volume whose minor device number is over 255. The hosts of all labs
+ * share one kernel's numbers, so that would depend on what else runs. Nothing stored or sent changes.
+ */
+const MINOR_NUMBERS: Patch = {
+  file: 'agents/node/volumes/replicated/device.ts',
+  from: 'stat -c %d',
+  to: 'stat -c %Ld',
+};
 const RELEASES = {
   '0.2.0': { commit: 'cdc7e8d', version: '0.2.0', level: 2, isBuilt: false },
   '0.3.0': { commit: '616bb44', version: '0.3.0', level: 3, isBuilt: false },
-  '0.4.0': { commit: 'e2fafadb', version: '0.3.0', level: 4, isBuilt: true },
+  '0.4.0': { commit: 'e2fafadb', version: '0.3.0', level: 4, isBuilt: true, patch: MINOR_NUMBERS },
 } as const satisfies Record<string, Source>;
 
 /** Resolves with the release of this name. A shallow clone lacks the commits. */
 export async function installRelease(name: keyof typeof RELEASES): Promise<Release> {
-  const { commit, version, level, isBuilt } = RELEASES[name];
-  const prefix = join(CACHE, `release-${commit}`);
+  const { version, level, isBuilt } = RELEASES[name];
+  const prefix = prefixOf(RELEASES[name]);
   if (!existsSync(prefix)) await install(RELEASES[name], prefix);
   return { version, level, program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein') };
 }
 
+function prefixOf({ commit, patch }: Source): string {
+  const suffix = patch ? `-${hash('sha256', JSON.stringify(patch)).slice(0, 8)}` : '';
+  return join(CACHE, `release-${commit}${suffix}`);
+}
+
 /** The prefix appears whole or not at all, also if two files install at once. */
-async function install({ commit, isBuilt }: Source, prefix: string): Promise<void> {
+async function install({ commit, isBuilt, patch }: Source, prefix: string): Promise<void> {
   await mkdir(CACHE, { recursive: true, mode: 0o700 });
   const stage = await mkdtemp(`${prefix}.`);
   try {
     const archive = join(stage, 'source.tar');
     await runTool('git', ['-C', ROOT, 'archive', `--output=${archive}`, commit]);
     await runTool('tar', ['-xf', archive, '-C', stage]);
+    if (patch) {
+      const path = join(stage, patch.file);
+      await writeFile(path, (await readFile(path, 'utf8')).replace(patch.from, patch.to));
+    }
     await runTool('npm', [
       'ci',
       `--prefix=${stage}`,
