@@ -17,10 +17,13 @@ const RELEASE_POLLS_MAX = 400;
  * - It reads the next request into the buffer of a running write. So the kernel sends one at a time.
  * - It ignores the punched holes by which a loop device zeroes blocks. After one ENOSYS the kernel
  *   sends no fallocate again, and writes zeros instead.
+ *
+ * fusectl names a connection by its minor device number, whose bits stat(2) splits around the major.
  */
 const PREPARE_SCRIPT = `
 set -e
-connection=$(stat -c %d "$1")
+device=$(stat -c %d "$1")
+connection=$(( (device & 0xff) | ((device >> 12) & 0xfff00) ))
 mkdir "$1.control"
 mount -t fusectl fusectl "$1.control"
 ln -s "$1.control/$connection/waiting" "$1.waiting"

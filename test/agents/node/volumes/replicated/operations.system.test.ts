@@ -100,3 +100,12 @@ t.test(
     await t.resolves(volume.closeAndCheck(a, b, c));
   },
 );
+
+t.test('volumes: it mounts where other mounts hold 256 device numbers', { timeout }, async (t) => {
+  const { a, volume } = await setUp(t);
+  const crowd = 'for n in $(seq 256); do mount --mkdir -t tmpfs crowd "$1/crowd/$n"; done';
+  await sh(crowd, a.directory);
+  const path = await volume.create({ fsType: 'ext4', sizeBytes: 64 * MIB });
+  t.equal(await sh('echo sold > "$1/file"; sync "$1/file"; cat "$1/file"', path), 'sold\n');
+  t.match(await sh('cat "$1"/run/*/session/device-*.waiting', a.directory), /^\d+\n$/);
+});
