@@ -140,7 +140,9 @@ t.test('supervision: the backoff grows, and beyond the budget the parent fails',
     `${waits}`,
   );
   t.equal(parents, 2, 'the parent was restarted');
-  t.match(system.tree().children, [{ lastFailure: /child keeps failing: hopeless/, children: [] }]);
+  t.match(system.tree().children, [
+    { lastFailure: /child keeps failing: hopeless/, children: { length: 0 } },
+  ]);
 });
 
 t.test('supervision: failures outside the window do not count', async (t) => {

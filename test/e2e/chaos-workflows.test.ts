@@ -37,11 +37,11 @@ t.test('a failed StatusCheck aborts a Workflow, and its fault ends', async (t) =
     ],
   });
   t.match(await ended('guarded'), {
-    conditions: [{}, {}, { type: 'Aborted', status: 'True', reason: 'StatusCheckFailed' }],
+    conditions: [Object, Object, { type: 'Aborted', status: 'True', reason: 'StatusCheckFailed' }],
     steps: [
-      {},
+      Object,
       { phase: 'Failed' },
-      {},
+      Object,
       { phase: 'Accomplished' },
       { template: 'fail', phase: 'Aborted' },
     ],

@@ -65,7 +65,7 @@ t.test('image-archive: blobs are named by their digests', async (t) => {
   t.match(json(config).config, {
     Cmd: ['/bin/tool'],
     Env: [/^PATH=/, 'A=b'],
-    ExposedPorts: { '80/tcp': {} },
+    ExposedPorts: { '80/tcp': Object },
   });
   const files = await unpack(layer);
   t.equal((files.get('bin/tool')?.mode ?? 0) & 0o777, 0o755);

@@ -234,7 +234,7 @@ t.test('config change: a demoted voter votes until the joint state is left', asy
     confState: {
       voters: ['a', 'b', 'd'],
       votersOutgoing: ['a', 'b', 'c'],
-      learners: [],
+      learners: { length: 0 },
       learnersNext: ['c'],
       autoLeave: true,
     },

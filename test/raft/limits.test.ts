@@ -54,8 +54,8 @@ t.test(
     solo.node.propose([item, item, item]);
     solo.drain();
     const answer = { type: 'heartbeat-response', from: 'b', term: 2 } as const;
-    t.match(solo.step(answer), [{ type: 'append', to: 'b', entries: [], prevIndex: 4 }]);
-    t.match(solo.step(answer), [{ type: 'append', to: 'b', entries: [], prevIndex: 4 }]);
+    t.match(solo.step(answer), [{ type: 'append', to: 'b', entries: { length: 0 }, prevIndex: 4 }]);
+    t.match(solo.step(answer), [{ type: 'append', to: 'b', entries: { length: 0 }, prevIndex: 4 }]);
     const refusal = { type: 'append-response', term: 2, reject: true, index: 4, hintIndex: 2 };
     const retry = solo.step({ ...refusal, type: 'append-response', hintTerm: 2 });
     t.match(retry, [{ type: 'append', to: 'b', prevIndex: 2, entries: [{ index: 3 }] }]);

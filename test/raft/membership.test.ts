@@ -87,7 +87,7 @@ t.test('membership: in a joint configuration both halves have to agree', async (
   t.equal(solo.status.commit, 3, 'the new half has not got it');
   solo.ack('d', 4);
   t.equal(solo.status.commit, 4);
-  t.match(solo.status.confState, { voters: ['a', 'd', 'e'], votersOutgoing: [] });
+  t.match(solo.status.confState, { voters: ['a', 'd', 'e'], votersOutgoing: { length: 0 } });
   const other = new Solo();
   other.lead();
   other.ack('b', 2);
@@ -130,7 +130,7 @@ t.test('membership: five members are replaced by five others, one joint change',
   cluster.tick(30);
   const next = cluster.leader;
   t.ok(newcomers.includes(next?.id ?? ''), 'one of them leads');
-  t.match(next?.node.status().confState, { voters: newcomers, votersOutgoing: [] });
+  t.match(next?.node.status().confState, { voters: newcomers, votersOutgoing: { length: 0 } });
   next?.node.propose([bytes('y')]);
   cluster.settle();
   for (const id of newcomers) t.same(cluster.get(id).data, ['x', 'y'], id);
@@ -151,7 +151,7 @@ t.test('membership: a change the state machine refused leaves the group as it is
   member.persist({ apply: false });
   t.equal(committed[0]?.kind, 'config');
   t.throws(() => member.node.applied(asIndex(3)), /goes through applyConfChange/);
-  t.match(member.node.applyConfChange(undefined), { voters: ['a'], learners: [] });
+  t.match(member.node.applyConfChange(undefined), { voters: ['a'], learners: { length: 0 } });
   member.node.applied(asIndex(3));
   t.equal(change(member, learn('e')).kind, 'accepted');
   t.throws(() => member.node.applyConfChange(undefined), /handed out/);

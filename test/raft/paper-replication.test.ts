@@ -40,8 +40,8 @@ t.test('5.3: an entry is committed once it is durable on a majority', async (t) 
 t.test('5.3: the leader sends a new commit index at once', async (t) => {
   const solo = new Solo();
   solo.lead();
-  t.match(solo.ack('b', 2), [{ type: 'append', to: 'b', commit: 2, entries: [] }]);
-  t.match(solo.ack('c', 2), [{ type: 'append', to: 'c', commit: 2, entries: [] }]);
+  t.match(solo.ack('b', 2), [{ type: 'append', to: 'b', commit: 2, entries: { length: 0 } }]);
+  t.match(solo.ack('c', 2), [{ type: 'append', to: 'c', commit: 2, entries: { length: 0 } }]);
 });
 
 t.test('5.3: a follower applies what is committed, in log order', async (t) => {

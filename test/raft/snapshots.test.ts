@@ -85,7 +85,7 @@ t.test('snapshots: its acknowledgement leaves after it is durable', async (t) =>
   const snapshot = { index: asIndex(9), term: 2, confState: node.status().confState };
   node.step(message({ type: 'snapshot', term: 2, snapshot }));
   t.same(member.take(), []);
-  t.match(member.pending[0], { mustSync: true, snapshot: { index: 9 }, committed: [] });
+  t.match(member.pending[0], { mustSync: true, snapshot: { index: 9 }, committed: { length: 0 } });
   t.match(member.persist(), [{ type: 'append-response', index: 9 }]);
 });
 

@@ -66,16 +66,16 @@ t.test(
       intact: true,
       clusterId,
       peer: node.peer,
-      findings: [],
+      findings: { length: 0 },
     });
     const { storage, state } = await stateOf(node.root);
     t.match(storage.state, {
       hardState: { term: 3, commit: 13 },
       snapshot: {
         index: 13,
-        confState: { voters: [node.peer], learners: [], removed: ['peer2', 'peer3'] },
+        confState: { voters: [node.peer], learners: { length: 0 }, removed: ['peer2', 'peer3'] },
       },
-      entries: [],
+      entries: { length: 0 },
     });
     for (let n = 0; n < 10; n++) {
       t.ok(state.get(`/core/configmaps/default/c${n}`), `c${n}, known to be committed or not`);

@@ -36,7 +36,7 @@ t.test('restore: the new cluster has every object unchanged', async (t) => {
     intact: true,
     node: 'fresh',
     clusterId: restored.clusterId,
-    findings: [],
+    findings: { length: 0 },
     state: { members: [{ node: 'fresh' }] },
     log: { standing: { voters: [(await readOfflineNode(root)).peer], term: 6 } },
   });

@@ -47,7 +47,7 @@ t.test('verify: an intact directory is reported in full', async (t) => {
     node: 'node1',
     peer: node.peer,
     clusterId: CLUSTER_ID,
-    findings: [],
+    findings: { length: 0 },
     snapshot: { index: 1, term: 1 },
     log: {
       segments: [{ records: 23, firstIndex: 2, lastIndex: 22 }],

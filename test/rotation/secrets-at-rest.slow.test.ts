@@ -210,7 +210,7 @@ t.test(
     await write(member, WORD);
     await secrets.change({ action: 'disable' });
     await complete(secrets);
-    t.match(await secrets.status(), { encrypted: false, kinds: [] });
+    t.match(await secrets.status(), { encrypted: false, kinds: { length: 0 } });
     t.match(await world.files('a'), WORD, 'as ordered');
     await t.rejects(secrets.change({ action: 'enable', kinds: ['Secrets!'] }), {
       code: 'config-invalid',

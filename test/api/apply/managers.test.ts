@@ -104,7 +104,7 @@ t.test('managed fields: status and scale have entries of their own', async (t) =
   t.match(own, {
     manager: 'kubelet',
     subresource: 'status',
-    fieldsV1: { 'f:status': { 'f:phase': {} } },
+    fieldsV1: { 'f:status': { 'f:phase': Object } },
   });
   const asked = {
     apiVersion: 'v1',

@@ -71,7 +71,7 @@ t.test('discovery: the aggregated document, with ETag and 304', async (t) => {
   });
   t.match(beta.body, {
     apiVersion: 'apidiscovery.k8s.io/v2beta1',
-    items: [{ metadata: {}, versions: [{ version: 'v1' }] }],
+    items: [{ metadata: { name: undefined }, versions: [{ version: 'v1' }] }],
   });
 });
 

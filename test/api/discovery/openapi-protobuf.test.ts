@@ -123,9 +123,9 @@ t.test('openapi: schemas of custom resources in protobuf', async (t) => {
     anyOf: [{ required: ['name'] }, { not: { required: ['list'] } }],
     'x-kubernetes-validations': [{ rule: 'self.on' }],
   };
-  const schemas = { Thing: schema };
-  const document = { openapi: '3.0.0', info: {}, paths: {}, components: { schemas } };
-  t.match(decode('Document', encodeV3(document)), document);
+  const components = { schemas: { Thing: schema }, securitySchemes: {} };
+  const document = { openapi: '3.0.0', info: {}, paths: {}, components };
+  t.strictSame(decode('Document', encodeV3(document)), document);
 });
 
 t.test('openapi: protobuf is served under both media types', async (t) => {

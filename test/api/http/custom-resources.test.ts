@@ -86,7 +86,10 @@ t.test(
     });
     const made = await server.create(CRONTABS, crontab('a', { replicas: 2 }));
     t.match(made.body, { kind: 'CronTab', apiVersion: 'example.com/v1', spec: { replicas: 2 } });
-    t.match((await server.ask(CRONTABS)).body, { kind: 'CronTabList', items: [{ spec: {} }] });
+    t.match((await server.ask(CRONTABS)).body, {
+      kind: 'CronTabList',
+      items: [{ spec: { replicas: 2 } }],
+    });
     const { body: resources } = await server.ask('/apis/example.com/v1');
     t.match(resources.resources, [
       { name: 'crontabs', shortNames: ['ct'], categories: ['all'], singularName: 'crontab' },

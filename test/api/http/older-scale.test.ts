@@ -50,7 +50,7 @@ t.test('scale: discovery has the Scale of each group version', async (t) => {
   t.match(await named(OLDER, 'replicationcontrollers'), {
     kind: 'ReplicationControllerDummy',
     singularName: '',
-    verbs: [],
+    verbs: { length: 0 },
   });
   t.match(await named(OLDER, 'replicationcontrollers/scale'), {
     group: 'extensions',

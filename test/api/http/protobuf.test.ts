@@ -68,8 +68,10 @@ t.test('protobuf answers: objects and lists equal those in JSON', async (t) => {
     const { body } = await ask(server, PODS);
     t.strictSame(body.items, (await server.ask(PODS)).body.items.map(bare), `round ${round}`);
   }
-  const older = await ask(server, '/apis/rbac.authorization.k8s.io/v1beta1/clusterroles');
-  t.match(older.body, { apiVersion: 'rbac.authorization.k8s.io/v1beta1', items: [] });
+  const roles = '/apis/rbac.authorization.k8s.io/v1beta1/clusterroles';
+  const older = await ask(server, roles);
+  const { length } = (await server.ask(roles)).body.items;
+  t.match(older.body, { apiVersion: 'rbac.authorization.k8s.io/v1beta1', items: { length } });
 });
 
 t.test('protobuf answers: metadata only', async (t) => {
@@ -110,7 +112,7 @@ t.test(
     });
     const path = '/apis/example.com/v1/namespaces/default/pods';
     await server.create(path, { metadata: { name: 'a' } });
-    t.match(await ask(server, path), { type: 'application/json', body: { items: [{}] } });
+    t.match(await ask(server, path), { type: 'application/json', body: { items: { length: 1 } } });
     t.match((await ask(server, path, PROTOBUF)).body, { code: 406, reason: 'NotAcceptable' });
     const metadata = `${PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1`;
     const { type, body } = await ask(server, path, `${metadata},application/json`);

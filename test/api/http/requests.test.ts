@@ -149,7 +149,11 @@ t.test('http: representations are negotiated', async (t) => {
   t.match(table.body, {
     kind: 'Table',
     apiVersion: 'meta.k8s.io/v1',
-    columnDefinitions: [{ name: 'Name', type: 'string', priority: 0 }, {}, {}],
+    columnDefinitions: [
+      { name: 'Name', type: 'string', priority: 0 },
+      { name: 'Data' },
+      { name: 'Age' },
+    ],
     rows: [{ cells: ['a', 1, String], object: { kind: 'PartialObjectMetadata' } }],
   });
   const whole = await ask(`${CM}/a?includeObject=Object`, TABLE);
@@ -209,7 +213,7 @@ t.test('http: lists are complete, paged, and never stale', async (t) => {
   t.same(names(await server.ask(`${CM}?labelSelector=pick%3Dme`)), ['e']);
   t.same(names(await server.ask('/api/v1/configmaps')), ['a', 'b', 'c', 'd', 'e']);
   const deleted = await server.ask(`${CM}?labelSelector=pick`, { method: 'DELETE' });
-  t.match(deleted, { code: 200, body: { kind: 'ConfigMapList', items: [{}] } });
+  t.match(deleted, { code: 200, body: { kind: 'ConfigMapList', items: { length: 1 } } });
   t.same(names(await server.ask(CM)), ['a', 'b', 'c', 'd']);
 });
 

@@ -88,7 +88,7 @@ t.test('watch: tables have their columns once, bookmarks keep their annotation',
   t.match(first, { type: 'ADDED', object: { kind: 'Table', rows: [{ cells: ['a'] }] } });
   t.ok(first.object.columnDefinitions.length > 0);
   const second = await watcher.next();
-  t.match(second, { object: { columnDefinitions: [], rows: [{ cells: ['b'] }] } });
+  t.match(second, { object: { columnDefinitions: { length: 0 }, rows: [{ cells: ['b'] }] } });
   const mark = await watcher.next();
   t.match(mark, { type: 'BOOKMARK', object: { kind: 'Table' } });
   t.equal(mark.object.rows[0].object.metadata.annotations['k8s.io/initial-events-end'], 'true');

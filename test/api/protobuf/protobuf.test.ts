@@ -60,9 +60,7 @@ t.test('protobuf: a config map with maps, bytes and an unset time', async (t) =>
 t.test('protobuf: zeros are kept only in optional fields', async (t) => {
   const spec = bytes(2, [...whole(1, 0), ...bytes(2, []), ...whole(5, 0), ...whole(7, 0)]);
   const object = decodeProtobuf(body('apps/v1', 'Deployment', spec));
-  t.match(object, { spec: { replicas: 0, selector: {} } });
-  t.notOk('paused' in (object as { spec: object }).spec);
-  t.notOk('minReadySeconds' in (object as { spec: object }).spec);
+  t.strictSame((object as { spec: object }).spec, { replicas: 0, selector: {} });
 });
 
 t.test('protobuf: kept zeros depend on group and message', async (t) => {

@@ -92,7 +92,7 @@ t.test('usage: metrics.k8s.io', async (t) => {
       metadata: { name: 'web', namespace: 'default', labels: { app: 'web' } },
       timestamp: '2024-01-01T00:00:00Z',
       window: '10.25s',
-      containers: [{ name: 'app', usage: { cpu: '200000000n', memory: '30720Ki' } }, {}],
+      containers: [{ name: 'app', usage: { cpu: '200000000n', memory: '30720Ki' } }, Object],
     });
     const list = await api.ask(`${METRICS}/nodes`);
     t.match(list.body, { kind: 'NodeMetricsList', items: [{ usage: { cpu: '1500000000n' } }] });

@@ -150,7 +150,7 @@ await t.test("why: a crash's output is read once, and only for who may read logs
   await api.ask(`${pods}/crash/why`);
   t.match((await api.ask(`${pods}/crash/why`)).body, {
     cause: /exits with code 3: no database$/,
-    evidence: [{}, { text: 'output: starting' }, { text: 'output: no database' }],
+    evidence: [Object, { text: 'output: starting' }, { text: 'output: no database' }],
   });
   t.match(asked, { length: 1, 0: { previous: true } });
   t.notMatch((await api.ask(`${pods}/crash/why`, { as: viewer })).text, /database/);

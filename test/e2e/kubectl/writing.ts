@@ -36,7 +36,7 @@ export async function writingTests(t: Test, k: Kubectl): Promise<void> {
     await k.run(`create secret docker-registry pull ${registry}`);
     const pull = await k.get<Secret>('secret pull');
     t.equal(pull.type, 'kubernetes.io/dockerconfigjson');
-    t.match(JSON.parse(text(pull.data?.['.dockerconfigjson'])), { auths: { 'r.example': {} } });
+    t.match(JSON.parse(text(pull.data?.['.dockerconfigjson'])), { auths: { 'r.example': Object } });
     await k.run('create serviceaccount robot');
     t.match(await k.run('get sa robot'), /^robot +0/m);
     t.match(await k.fails('create configmap gen'), 'configmaps "gen" already exists');

@@ -28,7 +28,7 @@ t.test(
     const bytes = Uint8Array.of(1, 2, 3).subarray(1);
     const answer = near.call('echo', [{ bytes, missing: undefined }]);
     near.tell('note', 2);
-    t.match(await answer, { bytes: Uint8Array.of(2, 3), missing: undefined });
+    t.strictSame(await answer, { bytes: Buffer.of(2, 3), missing: undefined });
     t.strictSame(seen, [1, 'called', 2]);
   },
 );

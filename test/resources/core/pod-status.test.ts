@@ -15,10 +15,13 @@ function write(given: PodStatus) {
 
 t.test('status of pods: podIP equals the first of podIPs, whichever is written', async (t) => {
   const podIPs = [{ ip: '1.2.3.4' }];
-  t.match(write({ podIP: '1.2.3.4' }), { pod: { status: { podIPs } }, errors: [] });
-  t.match(write({ podIPs }), { pod: { status: { podIP: '1.2.3.4' } }, errors: [] });
+  t.match(write({ podIP: '1.2.3.4' }), { pod: { status: { podIPs } }, errors: { length: 0 } });
+  t.match(write({ podIPs }), { pod: { status: { podIP: '1.2.3.4' } }, errors: { length: 0 } });
   const stale = [{ ip: '1.2.3.5' }];
-  t.match(write({ podIP: '1.2.3.4', podIPs: stale }), { pod: { status: { podIPs } }, errors: [] });
+  t.match(write({ podIP: '1.2.3.4', podIPs: stale }), {
+    pod: { status: { podIPs } },
+    errors: { length: 0 },
+  });
 });
 
 t.test('status of pods: there is one podIP per family', async (t) => {

@@ -111,9 +111,9 @@ t.test('network policy: selectors, ports and blocks are validated', async (t) =>
   const spec = { egress: [{ to: [{ ipBlock: block }], ports: [{ port: 53 }] }] };
   const made = admit(object('NetworkPolicy', spec));
   t.same(made.errors, []);
+  t.strictSame((made.object as NetworkPolicy).spec?.podSelector, {});
   t.match(made.object as NetworkPolicy, {
     spec: {
-      podSelector: {},
       policyTypes: ['Ingress', 'Egress'],
       egress: [{ ports: [{ port: 53, protocol: 'TCP' }] }],
     },

@@ -188,6 +188,6 @@ t.test('gateway definitions: objects', async (t) => {
     const url = `${urlOf('TLSRoute')}/${created.body.metadata.name}`;
     const body = { ...(await api.ask(url)).body, status: { parents: [] } };
     const updated = await api.ask(`${url}/status`, { method: 'PUT', body });
-    t.match(updated, { code: 200, body: { status: { parents: [] } } });
+    t.match(updated, { code: 200, body: { status: { parents: { length: 0 } } } });
   });
 });

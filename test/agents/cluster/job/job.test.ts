@@ -70,7 +70,8 @@ t.test('job: parallelism three, completions six, each pod counted once', async (
     await cluster.lead('scheduler', 'job');
   }
   await cluster.until('complete', ended(cluster, 'Complete'));
-  t.match(found(cluster)?.status, { succeeded: 6, terminating: 0, uncountedTerminatedPods: {} });
+  t.match(found(cluster)?.status, { succeeded: 6, terminating: 0 });
+  t.strictSame(found(cluster)?.status?.uncountedTerminatedPods, {});
   t.ok(found(cluster)?.status?.completionTime);
   t.equal(cluster.list('Pod').length, 6, 'no pod too many');
   t.ok(most <= 3, `${most} ran at once`);

@@ -81,7 +81,8 @@ t.test(
       { type: 'Custom' },
     ]);
     const reported = { status: 'False', reason: 'RuntimeDown', message: 'no docker' } as const;
-    t.match(decideConditions(silent, { ...SPEAKING, reported }, NOW), [reported, {}, {}]);
+    const others = [{ type: 'MemoryPressure' }, { type: 'Custom' }];
+    t.match(decideConditions(silent, { ...SPEAKING, reported }, NOW), [reported, ...others]);
     t.equal(decideConditions(before, SPEAKING, NOW), undefined, 'nothing to do for a healthy node');
     const complaining = { ...SPEAKING, reported };
     const broken = decideConditions(before, complaining, NOW) ?? [];
@@ -90,7 +91,7 @@ t.test(
     t.equal(decideConditions(brokenNode, complaining, NOW), undefined, 'once');
     t.match(
       decideConditions(brokenNode, SPEAKING, NOW),
-      [{ status: 'True' }, {}, {}],
+      [{ status: 'True' }, ...others],
       'it is well again',
     );
   },

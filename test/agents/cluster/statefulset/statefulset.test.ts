@@ -220,7 +220,7 @@ t.test('statefulset: a revision has its keys in order, as Go writes them', async
     return inOrder && Object.values(value).every(ordered);
   };
   t.match(revision?.data, {
-    spec: { template: { $patch: 'replace', spec: { containers: [{}] } } },
+    spec: { template: { $patch: 'replace', spec: { containers: { length: 1 } } } },
   });
   t.ok(ordered(revision?.data), JSON.stringify(revision?.data));
 });

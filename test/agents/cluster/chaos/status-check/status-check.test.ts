@@ -204,7 +204,7 @@ t.test('status check: between two executions nothing is written', async (t) => {
   await cluster.pass(25_000);
   t.equal(cluster.store.revision(), revision);
   await cluster.pass(5_000);
-  t.match(statusOf(probed, 'check'), { count: 2, records: [{}, { outcome: 'Success' }] });
+  t.match(statusOf(probed, 'check'), { count: 2, records: [Object, { outcome: 'Success' }] });
 });
 
 t.test('status check: a namespace gets 20 probes at once, and a further one fails', async (t) => {

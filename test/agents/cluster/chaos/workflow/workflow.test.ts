@@ -281,6 +281,6 @@ t.test('workflow: one that multiplies is aborted', async (t) => {
   const { status } = decideWorkflow(workflow, new Map(), Date.parse('2030-01-01'));
   t.match(status, {
     steps: { length: STEPS_MAX },
-    conditions: [{}, {}, { reason: 'TooManySteps' }],
+    conditions: [Object, Object, { reason: 'TooManySteps' }],
   });
 });

@@ -58,7 +58,7 @@ t.test(
     const saved = { pod, configMaps: [], secrets: [secret] };
     await writeFile(join(root, 'pods/u1/pod.json'), JSON.stringify(saved));
     const checkpoints = at();
-    t.match(await checkpoints.load(), [saved]);
+    t.strictSame(await checkpoints.load(), [saved]);
     await checkpoints.save(pod, objects);
     t.notMatch(await files(), new RegExp(WORD));
     t.match(await at().load(), [{ secrets: [secret] }]);

@@ -36,7 +36,7 @@ t.test(
   async (t) => {
     const pulled = { kind: 'pulled', image, tookMs: 523.4, waitedMs: 62_250 } as const;
     const { got, events } = await told({ ...pulled, from: undefined }, ({ onPull }) => onPull());
-    t.match(got, { kind: 'ready', image });
+    t.strictSame(got, { kind: 'ready', image });
     t.same(events, [
       'Normal Pulling: Pulling image "app:1"',
       'Normal Pulled: Successfully pulled image "app:1" in 523ms (1m2.25s including waiting). Image size: 42 bytes.',

@@ -69,7 +69,10 @@ t.test('manifest: a pod gets the node’s suffix, nodeName and a hashed uid', as
 t.test('manifest: YAML is parsed as Kubernetes parses it', async (t) => {
   const volume =
     '  volumes: [{name: v, emptyDir: {}}, {name: d, downwardAPI: {defaultMode: 0400}}]\n';
-  t.match(podOf(YAML + volume).spec.volumes, [{}, { downwardAPI: { defaultMode: 0o400 } }]);
+  t.match(podOf(YAML + volume).spec.volumes, [
+    { name: 'v' },
+    { downwardAPI: { defaultMode: 0o400 } },
+  ]);
 });
 
 t.test('manifest: an invalid pod is rejected with the reason', async (t) => {

@@ -93,9 +93,9 @@ t.test(
     const record = withPhase(started(pod({ containers: [container] })), 'main', running());
     t.match(show(record).containerStatuses?.[0], {
       image: 'app:latest',
-      resources: {},
       volumeMounts: [mounts[0], { ...mounts[1], recursiveReadOnly: 'Disabled' }],
     });
+    t.strictSame(show(record).containerStatuses?.[0]?.resources, {});
   },
 );
 

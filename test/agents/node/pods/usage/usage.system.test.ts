@@ -1,5 +1,6 @@
 /** Resource usage of real containers, by the control groups of this machine. */
 
+import { execFileSync } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/common/labels.ts';
@@ -59,8 +60,10 @@ async function measure(t: Test, daemon: DaemonName): Promise<void> {
     { nodeName: 'node1', root },
   ).details();
   const full = details.pods.find(({ pod }) => pod === 'full');
+  // Every new namespace has the loopback, which is left out, and on some kernels devices like tunl0.
+  const links = execFileSync('unshare', ['--net', 'ip', '-json', 'link'], { encoding: 'utf8' });
   t.match(full, {
-    interfaces: [],
+    interfaces: { length: JSON.parse(links).length - 1 },
     containers: [{ name: 'main', image: 'busybox:1', processes: 1 }],
     volumes: [{ name: 'data', onDisk: true, files: 2 }],
   });
