@@ -1,4 +1,4 @@
-/** A rolling upgrade from the last release to this package, and one node's way back (docs/operate/upgrades.md). */
+/** A rolling upgrade from release 0.3.0 to this package, and one node's way back (docs/operate/upgrades.md). */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
