@@ -13,13 +13,15 @@ function* linesOf(command: Command, above = ''): Generator<string> {
   for (const inner of command.commands) yield* linesOf(inner, `${path} `);
 }
 
-t.test('released: the commands and flags of 0.2.0 exist', async (t) => {
-  const url = new URL('../fixtures/released/0.2.0/cli.txt', import.meta.url);
-  const released = (await readFile(url, 'utf8')).trim().split('\n');
-  const present = new Set(linesOf(createProgram()));
-  t.ok(released.length > 100);
-  t.strictSame(
-    released.filter((line) => !present.has(line)),
-    [],
-  );
-});
+for (const release of ['0.2.0', '0.4.0']) {
+  t.test(`released: the commands and flags of ${release} exist`, async (t) => {
+    const url = new URL(`../fixtures/released/${release}/cli.txt`, import.meta.url);
+    const released = (await readFile(url, 'utf8')).trim().split('\n');
+    const present = new Set(linesOf(createProgram()));
+    t.ok(released.length > 100);
+    t.strictSame(
+      released.filter((line) => !present.has(line)),
+      [],
+    );
+  });
+}

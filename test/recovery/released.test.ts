@@ -7,6 +7,7 @@ import { createVerbs } from '../../src/api/verbs/index.ts';
 import { createLocalClient } from '../../src/client/local-client.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { parseJson } from '../../src/lib/exact-json.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
@@ -24,19 +25,22 @@ type Stored = {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly namespace?: string; readonly uid: string };
 };
+type Release = keyof typeof OBJECT_COUNTS;
 
+const OBJECT_COUNTS = { '0.2.0': 39, '0.4.0': 29 };
 const FIXTURES = new URL('../fixtures/released/', import.meta.url).pathname;
 /** Fields that change with every read, or while the cluster runs. */
 const OWN = new Set(['apiVersion', 'metadata', 'status']);
 
-async function unpack(t: Test, release: string): Promise<string> {
+async function unpack(t: Test, release: Release): Promise<string> {
   const root = await scratch(t);
   await runCommand('tar', ['-xzf', `${FIXTURES}${release}/data-dir.tar.gz`, '-C', root]);
   return root;
 }
 
-t.test('released: the data directory of 0.2.0 has every object unchanged', async (t) => {
-  const node = await readOfflineNode(await unpack(t, '0.2.0'));
+/** Checks that the data directory `root` has the objects of the release's sample. */
+async function checkObjects(t: Test, root: string, release: Release): Promise<void> {
+  const node = await readOfflineNode(root);
   t.strictSame(node.faults, []);
   const state = await rebuildState(node.storage, 'commit', node.keyring);
   const stored = new Map<string, Stored>();
@@ -45,15 +49,28 @@ t.test('released: the data directory of 0.2.0 has every object unchanged', async
     const { uid } = (object as Partial<Stored> | null)?.metadata ?? {};
     if (uid !== undefined) stored.set(uid, object as Stored);
   }
-  const text = gunzipSync(await readFile(`${FIXTURES}0.2.0/objects.json.gz`)).toString('utf8');
-  const items = JSON.parse(text) as readonly Stored[];
-  t.equal(items.length, 39);
+  const text = gunzipSync(await readFile(`${FIXTURES}${release}/objects.json.gz`)).toString('utf8');
+  const items = parseJson(text) as readonly Stored[];
+  t.equal(items.length, OBJECT_COUNTS[release]);
   for (const item of items) {
     const found = stored.get(item.metadata.uid);
     const content = (object: object | undefined) =>
       Object.fromEntries(Object.entries(object ?? {}).filter(([field]) => !OWN.has(field)));
     t.strictSame(content(found), content(item), `${item.kind} ${item.metadata.name}`);
   }
+}
+
+for (const release of Object.keys(OBJECT_COUNTS) as Release[]) {
+  t.test(`released: the data directory of ${release} has every object unchanged`, async (t) => {
+    await checkObjects(t, await unpack(t, release), release);
+  });
+}
+
+t.test('released: the backup of 0.4.0 restores every object unchanged', async (t) => {
+  const root = `${await scratch(t)}/data`;
+  const options = { config: configOf(root), passphrase: 'a passphrase for tests' };
+  await restoreBackup(`${FIXTURES}0.4.0/cluster.backup`, options);
+  await checkObjects(t, root, '0.4.0');
 });
 
 t.test('released: a cluster of 0.2.0 gains IPv6, and its backup keeps it', async (t) => {

@@ -2,13 +2,35 @@
 
 import { readFile } from 'node:fs/promises';
 import t from 'tap';
+import {
+  type GatewayKind,
+  definitionOf as gatewayDefinition,
+} from '../../../agents/cluster/gateway-definitions/definitions/index.ts';
+import { DEFINITIONS } from '../../../agents/cluster/skein-definitions/definitions.ts';
+import { GATEWAY_KINDS } from '../../../agents/common/routing/gateway/kinds.ts';
+import { CHAOS_KINDS, type ChaosKind } from '../../../src/resources/chaos/kinds.ts';
+import { definitionOf as chaosDefinition } from '../../../src/resources/chaos/schemas/index.ts';
+import { CHART_DEFINITIONS } from '../../../src/resources/charts/definitions.ts';
+import { putDefinitions } from '../../support/stored-definitions.ts';
 import { startServer } from './harness.ts';
 
-t.test('released: the routes of 0.2.0 are served', async (t) => {
+/** What a leader installs in every cluster. */
+const PREINSTALLED = [
+  ...Object.values({ ...DEFINITIONS, ...CHART_DEFINITIONS }),
+  ...(Object.keys(CHAOS_KINDS) as ChaosKind[]).map(chaosDefinition),
+  ...(Object.keys(GATEWAY_KINDS) as GatewayKind[]).map(gatewayDefinition),
+];
+
+async function routesOf(release: string): Promise<string[]> {
+  const url = new URL(`../../fixtures/released/${release}/routes.txt`, import.meta.url);
+  return (await readFile(url, 'utf8')).trim().split('\n');
+}
+
+t.test('released: the routes of 0.2.0 and 0.4.0 are served', async (t) => {
   const server = await startServer(t, { usage: async () => [] });
   await server.createNamespace();
-  const url = new URL('../../fixtures/released/0.2.0/routes.txt', import.meta.url);
-  const routes = (await readFile(url, 'utf8')).trim().split('\n');
+  await putDefinitions(server.store, PREINSTALLED);
+  const routes = new Set([...(await routesOf('0.2.0')), ...(await routesOf('0.4.0'))]);
   const missing: string[] = [];
   const check = async (method: string, path: string): Promise<string | undefined> => {
     const body = method === 'GET' || method === 'DELETE' ? {} : { body: {} };
@@ -19,10 +41,11 @@ t.test('released: the routes of 0.2.0 are served', async (t) => {
   for (const route of routes) {
     const [method = '', path = ''] = route.split(' ');
     const place = path.replace('{namespace}', 'default').replace('{name}', 'none');
-    const fault = await check(method, place);
+    // A real deletion would take the definitions away.
+    const fault = await check(method, method === 'DELETE' ? `${place}?dryRun=All` : place);
     if (fault !== undefined) missing.push(fault);
   }
-  t.ok(routes.length > 1000);
+  t.ok(routes.size > 1500);
   t.strictSame(missing, []);
   t.ok(await check('GET', '/apis/apps/v1/namespaces/default/none'), 'others are noticed');
 });
