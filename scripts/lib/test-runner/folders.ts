@@ -10,7 +10,7 @@ const SPLITS = labs('edge-site', 'relayed-split');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
-const REPLICATED = [...labs('replicated-volumes'), 'test/machine/volumes'];
+const REPLICATED = [...labs('replicated-volumes', 'upgrade-last'), 'test/machine/volumes'];
 const VOLUMES = [...labs('conformance-storage', 'applications', 'ecosystem'), ...REPLICATED];
 const INSTALLED = [...labs('debian-package', 'npm-package', 'upgrade'), 'test/machine/'];
 const COMMANDS = [...labs('node', 'site'), 'test/cli/'];
@@ -52,7 +52,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/mesh/': [...MEMBERS, ...labs('failover', 'replication', 'upgrade', 'ipv6-only')],
   'src/mesh/fleet/': labs('fleet-link', 'fleet-images', 'fleet-services'),
   'src/node/': [...EVERY_LAB, 'test/cli/'],
-  'src/lib/restic/': labs('scheduled-backups', 'restore'),
+  'src/lib/restic/': labs('scheduled-backups', 'restore', 'upgrade-last'),
   'src/recovery/site/': labs('restore', 'unattended'),
   'src/recovery/snapshots/': labs('housekeeping'),
   'src/recovery/': [...STORED, 'test/cli/'],
@@ -63,7 +63,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
   'src/witness/': [...labs('witness'), ...SPLITS, ...INSTALLED],
-  'src/workers/': labs('workers'),
+  'src/workers/': labs('workers', 'upgrade-last'),
 
   'agents/common/': EVERY_LAB,
   'agents/common/routing/': labs('ingress'),
@@ -82,7 +82,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/cluster/node-lifecycle/': labs('failover', 'autonomy', 'conformance-node', 'chaos'),
   'agents/cluster/persistent-volumes/': VOLUMES,
   'agents/cluster/restores/': labs('restore'),
-  'agents/cluster/backups/': labs('scheduled-backups'),
+  'agents/cluster/backups/': labs('scheduled-backups', 'upgrade-last'),
   'agents/cluster/replicated-volumes/': REPLICATED,
   'agents/cluster/volume-snapshots/': VOLUMES,
 
@@ -103,7 +103,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/cluster/fleet/bundles/': labs('fleet-bundles', 'fleet-start'),
   'agents/cluster/fleet/rollout/': labs('fleet-rollouts', 'fleet-folders', 'fleet-start'),
   'agents/cluster/fleet/services/': labs('fleet-services'),
-  'agents/cluster/fleet/sites/': labs('fleet-sites', 'fleet-link', 'fleet-start'),
+  'agents/cluster/fleet/sites/': labs('fleet-sites', 'fleet-link', 'fleet-start', 'upgrade-last'),
   'agents/cluster/fleet/summary/': labs('fleet-status'),
   'agents/common/manifests/': labs('fleet-bundles', 'site', 'unattended'),
   'agents/node/manifests/': labs('site', 'unattended'),
@@ -130,7 +130,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 
   'scripts/lib/package/': INSTALLED,
   'scripts/package': INSTALLED,
-  'scripts/packaging/': INSTALLED,
+  'scripts/packaging/': [...INSTALLED, ...labs('rollout-last')],
   'scripts/skein': [...COMMANDS, ...INSTALLED],
   'test/fixtures/': [...CLIENTS, ...STORED],
 };

@@ -19,7 +19,7 @@ import { RECOVERY_DEADLINE_MS } from './workload.ts';
 
 export type VolumeLabOptions = Pick<
   ClusterOptions,
-  'name' | 'nodes' | 'workers' | 'witness' | 'program' | 'nats' | 'ipFamilies'
+  'name' | 'nodes' | 'workers' | 'witness' | 'program' | 'nats' | 'ipFamilies' | 'clusters'
 >;
 
 /** A lab's own toleration of 2 s would move pods that the volume's fail-over leaves behind. */

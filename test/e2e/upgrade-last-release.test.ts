@@ -1,0 +1,102 @@
+/**
+ * The last release creates all that it stores: replicas, a worker, a witness, volumes, a backup
+ * repository, a hub and a site. This version takes the hosts over one by one, and works on with it.
+ */
+
+import t, { type Test } from 'tap';
+import { VERSION } from '../../src/lib/version.ts';
+import type { BackupRun } from '../../src/resources/backups/backup-run.ts';
+import { sftpRepository } from '../support/repositories.ts';
+import { runCases } from './replicated-volumes/cases.ts';
+import { losePrimary } from './replicated-volumes/host-loss.ts';
+import type { VolumeLab } from './replicated-volumes/volume-lab.ts';
+import { Writer } from './replicated-volumes/writer.ts';
+import { backUp, foundAtStart, reporter, uplinkOf, writeFiles } from './restore/support.ts';
+import { TestCluster } from './support/cluster.ts';
+import { installRelease } from './support/releases.ts';
+import { MixedCluster } from './upgrade/mixed-cluster.ts';
+
+/** What `writeFiles` has written, by the name of the workload. */
+type Trees = Readonly<Record<string, string>>;
+
+const OFFICE = { name: 'office', hosts: ['node3'] };
+const WORKER = 'node4';
+
+t.setTimeout(0);
+const OLD = await installRelease('0.4.0');
+const shape = { nodes: 3, workers: 1, witness: true, clusters: [OFFICE] };
+await runCases(t, { name: 'upgrade-last', ...shape, program: OLD.program }, { upgrade });
+
+async function upgrade(t: Test, lab: VolumeLab): Promise<void> {
+  const shop = new MixedCluster(lab.cluster, OLD);
+  const office = new MixedCluster(await TestCluster.open(lab.cluster.name, OFFICE.name), OLD);
+  // Each cluster is the other's hub, so that one upgrade gives both pairs of versions.
+  const rollOut = async (text: string, claim: string) => {
+    const found = await Promise.all([office.rollOut(shop, text), shop.rollOut(office, text)]);
+    t.strictSame(found, [text, text], claim);
+  };
+  const mixFleet = async () => {
+    await Promise.all([shop.join(office), office.join(shop)]);
+    await rollOut('old', 'the release rolls a Bundle out');
+    await office.upgrade('node3');
+    await rollOut('mixed', 'a new hub serves an old site, and an old hub a new site');
+  };
+  const [trees] = await Promise.all([fillAndBackUp(t, lab), mixFleet()]);
+
+  const writer = await Writer.start(lab, 'writer');
+  await writer.healthy();
+  const containers = () => Promise.all(lab.hosts.map((host) => lab.cluster.containers(host)));
+  const before = await containers();
+  t.strictSame(await shop.versions(), [OLD.version], 'all machines run the release');
+  for (const host of ['node2', WORKER, 'witness', 'node1']) {
+    await shop.upgrade(host);
+    t.ok(await writer.verify(), `the volume is whole and can be read once ${host} is upgraded`);
+  }
+  t.strictSame(await shop.versions(), [VERSION], 'all machines run this version');
+  t.strictSame(await containers(), before, 'no container was restarted');
+  t.strictSame(await writer.disruptions(), [], 'no write has failed');
+
+  // The remaining replica has a quorum only with the witness.
+  await losePrimary(t, writer, 'cutPower');
+  await lab.kubectl('delete', '-n', 'shop', 'pods', '--all');
+  await checkData(t, lab, { namespace: 'shop', trees });
+  await Promise.all([
+    rollOut('new', 'the upgraded hubs and sites take a further revision'),
+    backUpAndRestore(t, lab, shop),
+  ]);
+  await checkData(t, lab, { namespace: 'restored', trees });
+}
+
+/** Adds a run to the repository, and then restores the release's run as the namespace `restored`. */
+async function backUpAndRestore(t: Test, lab: VolumeLab, shop: MixedCluster): Promise<void> {
+  const [first] = (await lab.read<{ items: BackupRun[] }>('/apis/skein.io/v1/backupruns')).items;
+  await shop.skein('backups', 'run', 'yearly', '--verify');
+  const runs = await shop.skein('restore', '--list');
+  t.equal(runs.match(/ complete\b/g)?.length, 2, 'the repository has a run of each version');
+  await shop.skein('restore', '-n', 'shop', '--as=restored', `--run=${first?.metadata.name}`);
+}
+
+async function fillAndBackUp(t: Test, lab: VolumeLab): Promise<Trees> {
+  const metadata = { namespace: 'shop', name: 'till' };
+  await lab.apply(
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'shop' } },
+    { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { pin: '4711' } },
+    reporter('twice', 'replicated'),
+    reporter('far', 'local', { nodeSelector: { 'kubernetes.io/hostname': WORKER } }),
+  );
+  const trees = { twice: await writeFiles(lab, 'twice'), far: await writeFiles(lab, 'far') };
+  await backUp(lab, await sftpRepository(t, await uplinkOf(lab)), { namespaces: ['shop'] });
+  return trees;
+}
+
+/** The pods must have started after the files were written. */
+async function checkData(
+  t: Test,
+  lab: VolumeLab,
+  { namespace, trees }: { readonly namespace: string; readonly trees: Trees },
+): Promise<void> {
+  for (const [name, tree] of Object.entries(trees))
+    t.equal(await foundAtStart(lab, name, namespace), tree, `${namespace}/${name} has its files`);
+  const secret = await lab.read(`/api/v1/namespaces/${namespace}/secrets/till`);
+  t.has(secret, { data: { pin: btoa('4711') } }, `${namespace} has its Secret`);
+}

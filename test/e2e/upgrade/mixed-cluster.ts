@@ -1,0 +1,74 @@
+/** A cluster of a lab on its way from a release to this version, as a hub and as a site. */
+
+import { mkdir, writeFile } from 'node:fs/promises';
+import { VERSION } from '../../../src/lib/version.ts';
+import { DEADLINE_MS } from '../restore/support.ts';
+import { type TestCluster, waitFor } from '../support/cluster.ts';
+import { SKEIN } from '../support/program.ts';
+import type { Release } from '../support/releases.ts';
+
+export class MixedCluster {
+  readonly #cluster: TestCluster;
+  /** The replica that takes the commands, and the `skein` that it has. */
+  readonly #host: string;
+  #program: string;
+
+  /** All hosts of `cluster` run `release`. */
+  constructor(cluster: TestCluster, release: Release) {
+    this.#cluster = cluster;
+    [this.#host = ''] = cluster.hosts;
+    this.#program = release.program;
+  }
+
+  /** Runs a command on the first replica, in that host's version; rejects if it fails. */
+  async skein(...args: string[]): Promise<string> {
+    const command = [this.#program, ...args];
+    const output = await this.#cluster.tryOnHost(this.#host, command, DEADLINE_MS);
+    if (output.code === 0) return output.stdout;
+    throw new Error(`${command.join(' ')} on ${this.#host}: ${output.stderr}${output.stdout}`);
+  }
+
+  /** Returns the distinct versions that the leader knows of its nodes and witnesses. */
+  versions(): Promise<string[]> {
+    return waitFor('the version of every machine', async () => {
+      const versions = (await this.#machines()).map(({ version }) => version);
+      return versions.every((version) => version !== undefined) && [...new Set(versions)];
+    });
+  }
+
+  /** Restarts a host as this version. Resolves when the leader knows that, and all is well. */
+  async upgrade(host: string): Promise<void> {
+    await this.#cluster.stopHost(host);
+    await this.#cluster.startHost(host, [], SKEIN);
+    if (host === this.#host) this.#program = SKEIN;
+    await waitFor(`${host} to be known as ${VERSION}`, async () => {
+      const machines = await this.#machines();
+      if (machines.some(({ node, version }) => node === host && version === VERSION)) return true;
+      throw new Error(JSON.stringify(machines));
+    });
+    await waitFor('a cluster without faults', () => this.skein('status', '--check'), DEADLINE_MS);
+  }
+
+  /** Makes this cluster a site of `hub`. */
+  async join(hub: MixedCluster): Promise<void> {
+    await waitFor("the hub's kinds", () => hub.#cluster.kubectl(['get', 'sites,bundles']));
+    await waitFor("the site's kinds", () => this.#cluster.kubectl(['get', 'hubs,sitebundles']));
+    const token = (await hub.skein('fleet', 'token')).trim();
+    await this.skein('fleet', 'join', token, '--name', this.#cluster.clusterName);
+  }
+
+  /** Rolls out a revision that holds `text`, until it is complete. Returns what `site` then has. */
+  async rollOut(site: MixedCluster, text: string): Promise<string> {
+    const folder = `${this.#cluster.directory(this.#host)}/notice`;
+    const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'notice' } };
+    await mkdir(folder, { recursive: true });
+    await writeFile(`${folder}/notice.yaml`, JSON.stringify({ ...object, data: { text } }));
+    await this.skein('fleet', 'apply', folder, '-n', 'notice', '--to=all', '--soak=0', '--wait');
+    return site.#cluster.kubectl(['get', '-n', 'notice', 'cm/notice', '-o=jsonpath={.data.text}']);
+  }
+
+  async #machines() {
+    const { members, witnesses = [] } = await this.#cluster.report(await this.#cluster.leader());
+    return [...members, ...witnesses];
+  }
+}
