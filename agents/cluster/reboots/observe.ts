@@ -16,6 +16,7 @@ import {
   REPLICATED_VOLUMES,
   type ReplicatedVolume,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { isFailed } from '../../../src/resources/storage/replicated/summary.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import {
   describeWindow,
@@ -114,7 +115,8 @@ function whyBusy(client: Client, nodes: readonly Node[]): string | undefined {
 function volumesAtRiskByNode(client: Client): ReadonlyMap<string, string> {
   const atRisk = new Map<string, string>();
   for (const { metadata, status } of listOwn<ReplicatedVolume>(client, REPLICATED_VOLUMES)) {
-    if (!status?.isProvisioned || copiesInSync(status).length >= COPIES_WANTED) continue;
+    const sound = copiesInSync(status).filter((copy) => !isFailed(copy));
+    if (!status?.isProvisioned || sound.length >= COPIES_WANTED) continue;
     for (const { node } of status.copies) atRisk.set(node, metadata.name);
   }
   return atRisk;
