@@ -181,15 +181,39 @@ function leadingKeeper(t: Test, hold?: LevelKeeperComponents['hold']) {
   );
   const lists = { votersOutgoing: [], learnersNext: [], autoLeave: false };
   const confState = { ...lists, voters: ['a', 'b'], learners: ['c'] };
-  const pass = async (ms: number) => {
+  const pass = async (ms: number, role = 'leader') => {
     for (let at = 0; at < ms; at += 100) {
-      keeper.observe({ role: 'leader', confState } as unknown as RaftStatus);
+      keeper.observe({ role, confState } as unknown as RaftStatus);
       clock.advance(100);
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
   return { keeper, answers, proposed, pass };
 }
+
+t.test('levels: only a leader raises the level, after its own time of waiting', async (t) => {
+  const { answers, proposed, pass } = leadingKeeper(t);
+  answers.set('c', range(1, 2));
+  await pass(3000, 'follower');
+  await pass(1000);
+  t.strictSame(proposed, []);
+  await pass(1000);
+  t.strictSame(proposed, [2]);
+});
+
+t.test('levels: a member that goes back while the hold is read keeps the level', async (t) => {
+  const barrier = Promise.withResolvers<void>();
+  const hold = { isHeld: async () => false, readBarrier: () => barrier.promise };
+  const { keeper, answers, proposed, pass } = leadingKeeper(t, hold);
+  answers.set('c', range(1, 2));
+  await pass(2000);
+  answers.set('c', range(1, 1));
+  keeper.disconnected('c');
+  await pass(1000);
+  barrier.resolve();
+  await pass(1000);
+  t.strictSame(proposed, []);
+});
 
 t.test('levels: a hold counts although a new leader has not applied it yet', async (t) => {
   const state = { committed: true, applied: false, hasQuorum: false };

@@ -78,6 +78,25 @@ t.test('membership: a learner has to have kept up for a second, and to be there'
   t.strictSame(after(5000, 2000), []);
 });
 
+t.test(
+  'membership: a learner without a record that answers is neither promoted nor removed',
+  async (t) => {
+    const { members, ...rest } = view('ab', 'c');
+    t.strictSame(
+      steps({ ...rest, members: members.map((one) => ({ ...one, stale: one.node === 'c' })) }),
+      [],
+    );
+  },
+);
+
+t.test('membership: the leader is never gone, whatever is recorded of it', async (t) => {
+  t.strictSame(steps(view('abc', 'd', { a: 'gone' })), []);
+});
+
+t.test('membership: the removal of a learner needs no answer of the voters', async (t) => {
+  t.equal(removalFault({ id: 'a', ...view('abc', 'd') }, 'd', new Set()), undefined);
+});
+
 t.test('membership: one more voter makes an even number odd', async (t) => {
   t.strictSame(steps(view('ab', 'c')), ['add-voter c']);
   t.strictSame(steps(view('abcd', 'ef')), ['add-voter e']);

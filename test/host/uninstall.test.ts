@@ -1,60 +1,155 @@
-/** `uninstall` with a fake service, and without a node: test/e2e/site.test.ts removes real ones. */
+/** `uninstall` and `reset` of a real directory on a fake host: test/e2e/site.test.ts removes real nodes. */
 
-import { writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import t, { type Test } from 'tap';
 import { serveControl } from '../../src/control/server.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import type { UninstallOptions } from '../../src/host/uninstall.ts';
+import { messageOf } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import type { NodeConfig } from '../../src/settings/settings.ts';
 import { scratch } from '../support/data-dir.ts';
 
-const RUNNING_SERVICE = `
-  export const serviceProcess = async () => 4242;
-  export const disableService = async () => { throw new Error('disabled'); };
-  export const nodeProcess = async () => {}, stopNodeProcess = nodeProcess, waitForExit = nodeProcess;`;
+/** Differences from a member that runs as the service, can leave its cluster, and is confirmed. */
+type Case = Partial<UninstallOptions> & {
+  /** Fields of the node's file; false for a directory that no node has used. */
+  readonly file?: object | false;
+  readonly host?: {
+    readonly pid?: undefined;
+    readonly servicePid?: number | undefined;
+    readonly leftovers?: string[];
+  };
+  readonly risk?: string;
+  /** `unanswered`: it is removed, but the request fails. */
+  readonly leave?: 'refused' | 'unanswered';
+};
 
-function withFakeService(t: Test): Promise<typeof import('../../src/host/uninstall.ts')> {
+/** Stands for every other module of `src/host`. */
+const FAKE_HOST = `data:text/javascript,${encodeURIComponent(`
+  export const host = {};
+  export const nodeProcess = async () => host.pid, serviceProcess = async () => host.servicePid;
+  export const disableService = async () => host.steps.push('disabled');
+  export const cleanUpHost = async () => host.leftovers, removeMergedContexts = async () => [];
+  export const withRecordedSettings = async (config) => config;
+  export const stopNodeProcess = async () => {}, waitForExit = async () => {}, removeFaults = async () => {};`)}`;
+
+/** The query gives this test a copy of the module, even if the process has loaded it before. */
+function onFakeHost<T>(file: string): Promise<T> {
   const hooks = registerHooks({
-    resolve: (specifier, context, next) =>
-      specifier.endsWith('/node-process.ts') && context.parentURL?.endsWith('?fake')
-        ? { url: `data:text/javascript,${encodeURIComponent(RUNNING_SERVICE)}`, shortCircuit: true }
-        : next(specifier, context),
+    resolve(specifier, context, next) {
+      if (!context.parentURL?.endsWith('?fake') || !specifier.startsWith('./'))
+        return next(specifier, context);
+      if (specifier === './reset.ts') return next('./reset.ts?fake', context);
+      return { url: FAKE_HOST, shortCircuit: true };
+    },
   });
-  t.teardown(() => hooks.deregister());
-  // The query gives this test a copy of the module, even if the process has loaded it before.
-  const url = new URL('../../src/host/uninstall.ts?fake', import.meta.url).href;
-  return import(url);
+  const url = new URL(`../../src/host/${file}?fake`, import.meta.url).href;
+  return import(url).finally(() => hooks.deregister());
 }
 
-t.test("uninstall: a volume's only copy in sync is deleted only with --force", async (t) => {
-  const { uninstall } = await withFakeService(t);
-  const paths = dataPaths(await scratch(t));
-  const members = [{ peer: 'b', node: 'b', addresses: [], api: '' }];
-  const texts = 'clusterId clusterCidr serviceCidr node peer caCertificatePem caKeyPem tokenKeyPem';
-  const file = Object.fromEntries(texts.split(' ').map((field) => [field, 'a']));
-  await writeFile(
-    paths.cluster,
-    JSON.stringify({ ...file, members, founder: true, settled: true }),
-  );
-  const routes = { 'GET /leave': () => ({ risk: 'the last copy' }) };
+const { uninstall } =
+  await onFakeHost<typeof import('../../src/host/uninstall.ts')>('uninstall.ts');
+const { resetNode } = await onFakeHost<typeof import('../../src/host/reset.ts')>('reset.ts');
+const { host } = (await import(FAKE_HOST)) as { host: object };
+
+const member = (name: string) => ({ peer: name, node: name, addresses: [], api: '' });
+const TEXTS = 'clusterId clusterCidr serviceCidr node peer caCertificatePem caKeyPem tokenKeyPem';
+const NODE_FILE = {
+  ...Object.fromEntries(TEXTS.split(' ').map((field) => [field, 'a'])),
+  ...{ members: ['a', 'b'].map(member), founder: true, settled: true },
+};
+
+async function setUp(t: Test, given: Case) {
+  const { file = {}, risk, leave } = given;
+  const paths = dataPaths(`${await scratch(t)}/data`);
+  const steps: string[] = [];
+  Object.assign(host, { pid: 7, servicePid: 7, leftovers: [], steps }, given.host);
+  const save = (fields: object) =>
+    writeFile(paths.cluster, JSON.stringify({ ...NODE_FILE, ...fields }));
+  await mkdir(paths.volumes, { recursive: true });
+  if (file) await Promise.all([save(file), writeFile(paths.identity, '')]);
+  const routes = {
+    'GET /leave': () => ({ risk }),
+    async 'POST /leave'() {
+      if (leave === 'unanswered') await save({ removed: true });
+      if (leave) throw new Error('no quorum');
+      steps.push('left');
+      return {};
+    },
+  };
   const server = await serveControl(paths.socket, routes, silentLogger);
   t.teardown(() => server.close());
-  const options = { keepData: false, isDefaultNode: true, confirm: async () => {}, report() {} };
-  const attempt = (force: boolean) =>
-    uninstall({ dataDir: paths.root } as NodeConfig, { ...options, force });
-  await t.rejects(attempt(false), /nothing was deleted: the last copy; --force/);
-  await t.rejects(attempt(true), /disabled/, 'it goes on to the service');
+  return { paths, steps, config: { dataDir: paths.root, nodeName: 'a' } as NodeConfig };
+}
+
+const DECLINED = {
+  confirm: (lines: readonly string[]) => Promise.reject(new Error(lines.join(' '))),
+};
+const LEFTOVER = { host: { leftovers: ['a container'] } };
+
+const CASES: Record<string, readonly [Case, steps: string, error?: RegExp]> = {
+  'a member leaves first': [{}, 'left disabled deleted'],
+  'nothing happens without consent': [DECLINED, '', /Everything in .* is deleted/],
+  '--keep-data keeps the membership too': [{ keepData: true }, 'disabled'],
+  "a volume's only copy in sync stays": [
+    { risk: 'the last copy' },
+    '',
+    /nothing was deleted: the last copy; --force/,
+  ],
+  '--force deletes that copy': [{ risk: 'the last copy', force: true }, 'left disabled deleted'],
+  'a member that cannot leave stays': [{ leave: 'refused' }, '', /cannot leave/],
+  'so does one that does not run': [{ host: { pid: undefined } }, '', /it does not run/],
+  '--force deletes a member': [{ leave: 'refused', force: true }, 'disabled deleted'],
+  'a removal counts without its answer': [{ leave: 'unanswered' }, 'disabled deleted'],
+  'the only node need not leave': [{ file: { members: [member('a')] } }, 'disabled deleted'],
+  'nor a removed one': [{ file: { removed: true } }, 'disabled deleted'],
+  'nor a superseded one': [{ file: { supersededBy: 'b' } }, 'disabled deleted'],
+  'nor one whose file is damaged': [{ file: { members: 0 } }, 'disabled deleted'],
+  'a leftover keeps the directory': [LEFTOVER, 'left disabled', /is kept: mend the above/],
+  '--force passes over a leftover': [{ ...LEFTOVER, force: true }, 'left disabled deleted'],
+  'a directory of no node stays': [{ file: false, force: true }, 'disabled'],
+  'a service with another data directory is not stopped unasked': [
+    { ...DECLINED, file: false },
+    '',
+    /no node in .*skein.service is stopped/,
+  ],
+  'the service of another node stays': [
+    { host: { servicePid: 8 }, isDefaultNode: false },
+    'left deleted',
+  ],
+  'a service is known by its process': [{ isDefaultNode: false }, 'left disabled deleted'],
+  'or by its settings': [{ host: { servicePid: 8 } }, 'left disabled deleted'],
+  'there may be no service': [{ host: { servicePid: undefined } }, 'left deleted'],
+};
+
+for (const [claim, [given, expected, error = /^$/]] of Object.entries(CASES)) {
+  t.test(`uninstall: ${claim}`, async (t) => {
+    const { paths, steps, config } = await setUp(t, given);
+    const usual = {
+      keepData: false,
+      force: false,
+      isDefaultNode: true,
+      async confirm() {},
+      report() {},
+    };
+    t.match(await uninstall(config, { ...usual, ...given }).then(() => '', messageOf), error);
+    if (!existsSync(paths.volumes)) steps.push('deleted');
+    t.equal(steps.join(' '), expected);
+  });
+}
+
+t.test('reset: a directory that no node has used is refused', async (t) => {
+  const { paths, config } = await setUp(t, { file: false });
+  await t.rejects(resetNode(config, silentLogger), /is no data directory of a node/);
+  t.ok(existsSync(paths.volumes));
 });
 
-t.test('uninstall: a service with another data directory is not stopped unasked', async (t) => {
-  const { uninstall } = await withFakeService(t);
-  const attempt = uninstall({ dataDir: '/nonexistent/skein' } as NodeConfig, {
-    keepData: false,
-    force: false,
-    isDefaultNode: true,
-    confirm: (consequences) => Promise.reject(new Error(consequences.join(' '))),
-    report: () => {},
-  });
-  await t.rejects(attempt, /no node in .*skein.service is stopped/);
+t.test('reset: --keep-pods deletes the membership, and keeps the volumes', async (t) => {
+  const { paths, config } = await setUp(t, {});
+  const other = `${paths.root}/other`;
+  await mkdir(other);
+  await resetNode(config, silentLogger, { keepPods: true });
+  t.strictSame([paths.cluster, other, paths.volumes].map(existsSync), [false, false, true]);
 });

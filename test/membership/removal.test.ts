@@ -6,6 +6,7 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { putMember, readMembers } from '../../src/membership/members.ts';
 import { removeNode } from '../../src/membership/removal.ts';
 import { REMOVED_METHOD } from '../../src/membership/witness-protocol.ts';
+import { readWitnesses, witnessKey } from '../../src/membership/witness-records.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 type World = {
@@ -70,7 +71,7 @@ async function cluster(names: readonly string[]) {
   };
   const remove = (name: string) => removeNode(components, name);
   const members = () => readMembers(store).map(({ node }) => node);
-  return { world, remove, members };
+  return { world, remove, members, store };
 }
 
 t.test(
@@ -143,3 +144,20 @@ t.test(
     t.strictSame(world.done, []);
   },
 );
+
+t.test('removal: a witness, and a member that lacks its Node, leave the group', async (t) => {
+  const { world, remove, members, store } = await cluster(['node1', 'node2']);
+  const value = Buffer.from(JSON.stringify({ node: 'w', peer: 'peer-w', addresses: [] }));
+  await store.transact({
+    checks: [],
+    operations: [{ op: 'put', key: witnessKey('w'), value, revisionOffset: -1 }],
+  });
+  world.nodes.delete('node2');
+  await remove('w');
+  await remove('node2');
+  t.strictSame([members(), readWitnesses(store)], [['node1'], []]);
+  t.strictSame(
+    world.done.filter((call) => call.startsWith('group')),
+    ['group without peer-w', 'group without peer-node2'],
+  );
+});

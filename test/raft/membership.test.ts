@@ -1,11 +1,12 @@
 /** Membership changes (chapter 4 of the dissertation). */
 
 import t from 'tap';
+import { encodeConfChange } from '../../raft/raw-node.ts';
 import type { ConfChangeStep, ProposeOutcome } from '../../raft/types.ts';
 import { asIndex } from '../../raft/types.ts';
 import type { Member } from './support/cluster.ts';
 import { bytes, Cluster } from './support/cluster.ts';
-import { message, Solo } from './support/solo.ts';
+import { entry, message, Solo } from './support/solo.ts';
 
 function change(member: Member, ...steps: ConfChangeStep[]): ProposeOutcome {
   return member.node.proposeConfChange({ steps, context: new Uint8Array() });
@@ -341,5 +342,56 @@ t.test(
       ['d'],
       'and tells whoever joins',
     );
+  },
+);
+
+t.test('membership: only the leader leaves a joint configuration, and only once', async (t) => {
+  const solo = new Solo();
+  solo.lead();
+  solo.ack('b', 2);
+  change(solo.member, learn('d'), learn('e'));
+  solo.node.propose([bytes('between')]);
+  solo.drain();
+  solo.ack('b', 3);
+  solo.ack('b', 4);
+  const { entries } = solo.member.disk;
+  t.strictSame(
+    entries.flatMap(({ kind, index }) => (kind === 'config' ? index : [])),
+    [3, 5],
+  );
+
+  const follower = new Solo();
+  const joint = entries.slice(0, 2);
+  follower.step({ type: 'append', term: 2, prevIndex: 1, prevTerm: 1, entries: joint, commit: 3 });
+  t.ok(follower.status.confState.autoLeave);
+  t.strictSame(follower.member.disk.entries, joint);
+});
+
+t.test(
+  'membership: a removal ends the messages to that member, and no transfer to another',
+  async (t) => {
+    const solo = new Solo({ learners: ['d'] });
+    solo.lead();
+    solo.ack('b', 2);
+    change(solo.member, remove('d'));
+    solo.node.transferLeadership('c');
+    solo.drain();
+    solo.ack('b', 3);
+    t.equal(solo.status.transferTarget, 'c');
+    t.strictSame([...new Set(solo.tick(2).map(({ to }) => to))].sort(), ['b', 'c']);
+  },
+);
+
+t.test(
+  'membership: a committed change that the configuration forbids changes nothing',
+  async (t) => {
+    const solo = new Solo();
+    const data = encodeConfChange({
+      steps: ['a', 'b', 'c'].map(remove),
+      context: new Uint8Array(),
+    });
+    const entries = [{ ...entry(2, 1), kind: 'config', data }];
+    solo.step({ type: 'append', prevIndex: 1, prevTerm: 1, entries, commit: 2 });
+    t.strictSame([solo.status.commit, solo.status.confState.voters], [2, ['a', 'b', 'c']]);
   },
 );

@@ -2,19 +2,24 @@
 
 import t from 'tap';
 import { lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
+import { packChart } from '../../../src/cli/fleet/pack-chart.ts';
 import type { BundleSpec } from '../../../src/resources/fleet/bundle.ts';
 
 /** A Bundle with one object of each kind. */
 function bundle(kinds: string, images: readonly object[] = []): BundleSpec {
-  const files = kinds
-    .split(' ')
-    .map((kind) => ({
-      name: `${kind}.yaml`,
-      text: `apiVersion: v1\nkind: ${kind}\nmetadata: { name: shop }\n`,
-    }));
+  const files = kinds.split(' ').map((kind) => ({
+    name: `${kind}.yaml`,
+    text: `apiVersion: v1\nkind: ${kind}\nmetadata: { name: shop }\n`,
+  }));
   return { content: { files, images } } as unknown as BundleSpec;
 }
 
+async function chart(name: string, values = {}): Promise<BundleSpec> {
+  const archive = await packChart(new Map([['Chart.yaml', Buffer.from(`name: ${name}`)]]));
+  return { content: { chart: archive.toString('base64') }, values } as BundleSpec;
+}
+
+const [PLAIN, TUNED] = [await chart('shop'), await chart('shop', { port: 80 })];
 const carrying = (name: string, keepName = true) => bundle('Pod', [{ name, keepName }]);
 
 const CASES: Record<string, readonly [BundleSpec, BundleSpec, ...('tell' | 'ask')[]]> = {
@@ -27,6 +32,10 @@ const CASES: Record<string, readonly [BundleSpec, BundleSpec, ...('tell' | 'ask'
   'a named image goes': [carrying('shop:1'), bundle('Pod'), 'ask'],
   'it gets another tag': [carrying('shop:1'), carrying('shop:2')],
   'an image goes that only the Bundle uses': [carrying('shop:1', false), bundle('Pod')],
+  'a chart loses its values': [TUNED, PLAIN, 'ask'],
+  'it keeps them': [TUNED, TUNED],
+  'it never had any': [PLAIN, PLAIN],
+  'another chart replaces it': [PLAIN, await chart('till'), 'ask'],
 };
 
 t.test('fleet apply: a loss is told, and one that looks like a slip needs consent', async (t) => {

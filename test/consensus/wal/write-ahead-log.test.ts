@@ -3,6 +3,7 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { emptyConfState } from '../../../raft/config-change.ts';
 import { asIndex, asTerm, type Entry } from '../../../raft/types.ts';
 import { createFileStorage } from '../../../src/consensus/file-storage.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../src/consensus/wal/format.ts';
@@ -267,5 +268,36 @@ t.test(
     }
     await writeFile(join(directory, 'lock'), `${pid} ${fields[19]}\n`);
     t.strictSame(await indexesIn(directory), [1]);
+  },
+);
+
+const metaAt = (index: number) => ({
+  index: asIndex(index),
+  term: asTerm(1),
+  confState: emptyConfState,
+});
+
+t.test(
+  'wal: compaction keeps the vote after a crash before the first write to a segment',
+  async (t) => {
+    const directory = await scratch(t);
+    const hardState = { term: asTerm(1), vote: 'node-b', commit: asIndex(1) };
+    const first = storageIn(directory);
+    await first.open();
+    await first.append({ hardState, entries: [entry(1, 8000)] });
+    await first.append({ entries: [entry(2, 8000)] });
+    await first.close();
+    const path = join(directory, 'wal', '000000000002.wal');
+    await writeFile(path, (await readFile(path)).fill(0, SEGMENT_HEADER_BYTES));
+
+    const second = storageIn(directory);
+    await second.open();
+    await (await second.writeSnapshot(metaAt(1))).commit();
+    await second.compact(asIndex(1));
+    await second.close();
+
+    const third = storageIn(directory);
+    t.strictSame((await third.open()).hardState, hardState);
+    await third.close();
   },
 );

@@ -15,6 +15,7 @@ type World = {
   readonly voters: string;
   readonly learners: string;
   readonly gone?: string;
+  readonly lagging?: string;
   readonly metered?: string;
   readonly votersMax?: number;
 };
@@ -32,12 +33,12 @@ function changed(confState: ConfState, steps: readonly ConfChangeStep[]): ConfSt
 
 /** Returns the voters after each decision, until there is none. */
 function history(world: World): string[] {
-  const { voters, learners, gone = '', metered = '', votersMax = 5 } = world;
+  const { voters, learners, gone = '', lagging = '', metered = '', votersMax = 5 } = world;
   const members = [...voters, ...learners].map((node) => ({
     ...{ node, zone: undefined, stale: false, metered: metered.includes(node) },
     ...(gone.includes(node)
       ? { healthyMs: 0, silentMs: 90_000 }
-      : { healthyMs: 5_000, silentMs: 0 }),
+      : { healthyMs: lagging.includes(node) ? 0 : 5_000, silentMs: 0 }),
   }));
   const limits = { votersMax, promotionStableMs: 1_000, voterGoneMs: 60_000 };
   const seen: string[] = [];
@@ -69,6 +70,21 @@ const CASES: readonly (readonly [string, World, readonly string[]])[] = [
   ['until a witness replaces it', { voters: 'abw', learners: 'x', gone: 'w' }, ['ab', 'abx']],
   ['or a replica', { voters: 'abw', learners: 'c', gone: 'w' }, ['ab', 'abc']],
   ['it loses its vote with the second replica', { voters: 'aw', learners: '' }, ['a']],
+  [
+    'beside a dead replica a dead one goes first',
+    { voters: 'abcdw', learners: 'x', gone: 'bw' },
+    ['abcd', 'acd'],
+  ],
+  [
+    'four replicas take the one that is not metered',
+    { voters: 'abc', learners: 'dwx', metered: 'w' },
+    ['abcdx'],
+  ],
+  ['two voters take a ready replica', { voters: 'ab', learners: 'cw' }, ['abc']],
+  ['but wait for none', { voters: 'ab', learners: 'cw', lagging: 'c' }, ['abw']],
+  ['one voter waits for it', { voters: 'a', learners: 'bcw', lagging: 'c' }, []],
+  ['they become no majority', { voters: 'abwx', learners: '', gone: 'b' }, ['abw']],
+  ['a metered leader keeps its vote', { voters: 'abcd', learners: 'w', metered: 'aw' }, ['abc']],
 ];
 
 for (const [name, world, expected] of CASES) {

@@ -67,6 +67,14 @@ t.test('backups: hooks enclose snapshots and live copies, and nothing else', asy
   });
 });
 
+t.test(
+  'backups: a snapshot is read before the next group begins and the index is written',
+  async (t) => {
+    const { order } = play({ claims: [chosen('x'), chosen('y')] });
+    t.equal(order, 'Snapshot:x Volume:x Snapshot:y Volume:y');
+  },
+);
+
 t.test('backups: attempts and rounds are limited', async (t) => {
   const lapsed = play(
     { claims: [chosen('x', ['p'])] },

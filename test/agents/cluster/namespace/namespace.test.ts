@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { isEmpty } from '../../../../agents/cluster/namespace/decide-namespace.ts';
 import { deployment, service } from '../objects.ts';
 import { CA, FakeNodes, node, TestCluster } from '../support.ts';
 
@@ -103,4 +104,9 @@ t.test('namespaces: a finalizer on an object inside keeps it, and is reported', 
     { type: 'merge', body },
   );
   await cluster.until('gone', () => !names(cluster).includes('shop'), 500);
+});
+
+t.test('namespace: it is not empty while an aggregated API cannot be listed', async (t) => {
+  t.ok(isEmpty({ remaining: [], failures: [] }));
+  t.notOk(isEmpty({ remaining: [], failures: [], unknown: ['example.com/v1'] }));
 });

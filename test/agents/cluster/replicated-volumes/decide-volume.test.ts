@@ -369,6 +369,10 @@ const REMOVALS: typeof CASES = {
   'and too few other nodes': [{ ...NEW_UNOPENED, nodes: ALONE }, 'add b'],
   'a clone would fail in the same way': [{ ...NEW_UNOPENED, source: 'other' }, 'add b'],
   'unless its node is lost': [{ ...NEW, source: 'other', nodes: { a: dead(10) } }, 'start-over'],
+  'of two on removed nodes, the one in sync stays': [
+    { nodes: { ...ALONE, b: undefined }, copies: { c: STALE } },
+    'remove c',
+  ],
 };
 
 for (const [claim, cases] of Object.entries({

@@ -122,6 +122,45 @@ t.test(
   },
 );
 
+t.test('manifests: a file that changes while it is applied prunes nothing', async (t) => {
+  const { put, pass, stored, ports } = await setUp(t);
+  const whole = { 'a.yaml': map('kept') + map('back') };
+  await put(whole);
+  const before = stored('back');
+  await put({ 'a.yaml': map('kept') });
+  // The pass that is due to prune waits here.
+  const gate = Promise.withResolvers<void>();
+  Object.defineProperty(ports.objectApi, 'pending', { value: gate.promise });
+  await pass(5000);
+  await put(whole);
+  gate.resolve();
+  await pass(2000);
+  t.strictSame(stored('back'), before);
+});
+
+t.test(
+  'manifests: pruning spares what the file still has, and repeats a failed deletion',
+  async (t) => {
+    const {
+      put,
+      pass,
+      stored,
+      status,
+      ports: { objectApi },
+    } = await setUp(t);
+    await put({ 'a.yaml': map('kept') + map('gone') });
+    const before = stored('kept');
+    const { findByKey } = objectApi;
+    objectApi.findByKey = () => ({ delete: () => Promise.reject(new Error('refused')) }) as never;
+    await put({ 'a.yaml': map('kept') });
+    await pass(5000);
+    t.match(status('a.yaml')?.message, /^deleting \S+gone: refused$/);
+    objectApi.findByKey = findByKey;
+    await pass(10_000);
+    t.strictSame([stored('kept'), stored('gone')], [before, undefined]);
+  },
+);
+
 t.test('manifests: broken, skipped and removed files delete nothing', async (t) => {
   const { put, pass, stored, status } = await setUp(t);
   await put({ 'a.yaml': map('a') });
@@ -137,6 +176,9 @@ t.test('manifests: broken, skipped and removed files delete nothing', async (t) 
     t.match(status('a.yaml'), { state: 'Failed', message });
   }
   t.ok(stored('c'), 'one error stops no other object');
+  await put({ 'a.yaml': 'unread' }, 'n1', { content: new Error('it cannot be read') });
+  await pass(5000);
+  t.has(status('a.yaml'), { state: 'Failed', message: 'it cannot be read' });
   await put({ 'a.yaml': map('a', 'two') }, 'n1', { skipped: true });
   t.equal(status('a.yaml')?.state, 'Skipped');
   await put({});

@@ -2,7 +2,15 @@
 
 import t from 'tap';
 import type { Copy } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { dependsOn, reportVolume } from '../../../../src/resources/storage/replicated/report.ts';
+import {
+  dependsOn,
+  refuseChoice,
+  reportVolume,
+} from '../../../../src/resources/storage/replicated/report.ts';
+import {
+  usableCopies,
+  volumeHealth,
+} from '../../../../src/resources/storage/replicated/summary.ts';
 import { behind, found, inSync, volumeWith } from '../../../support/stored-volumes.ts';
 
 const isThere = (node: string) => node !== 'c';
@@ -26,6 +34,7 @@ const PROSPECTS: Record<string, [Copy[], RegExp][]> = {
     [[behind('a', { progress: 9, ...found(7) }), inSync('b', found(5))], /^possible no write/],
     [[behind('a', { link: 5, diskId: undefined, ...found(4) })], /^possible .* fell behind/],
     [[inSync('c'), inSync('a', found(5))], /^impossible .* join as c/],
+    [[inSync('a', { link: 5, ...found(4) })], /^possible no write/],
   ],
 };
 
@@ -47,5 +56,44 @@ t.test('volume report: a volume depends on the node of its last copy in sync', a
   t.ok(needsA([behind('a'), inSync('b')], { cluster: 'old' }), 'any copy may be the newest');
   t.notOk(needsA([inSync('a'), inSync('b')]));
   t.notOk(needsA([behind('a'), inSync('b')]));
+  t.notOk(needsA([behind('a'), inSync('c')]), 'it lacks writes itself');
+  t.notOk(needsA([inSync('a', { problem }), behind('b')]), 'it has no file');
+  t.notOk(needsA([inSync('b')]), 'it has no copy');
+  const deleted = {
+    ...volumeWith([inSync('a')]),
+    metadata: { name: 'v', deletionTimestamp: 'now' },
+  };
+  t.notOk(dependsOn(deleted, 'a', { cluster: 'test', hasNode: isThere }), 'the volume is deleted');
   t.notOk(needsA([inSync('a')], { isProvisioned: false }), 'nobody has used it');
+});
+
+t.test(
+  'volume report: a copy is chosen only in need, and a risky one only with --force',
+  async (t) => {
+    const cases: [Copy[], plain: RegExp, forced?: RegExp][] = [
+      [[inSync('c'), behind('a')], /^allowed/],
+      [[inSync('c'), behind('a', { progress: 9 })], /risky choice/, /^allowed/],
+      [[inSync('c'), behind('a', { diskId: undefined })], /cannot be chosen/],
+      [[inSync('c'), behind('b')], /no copy on "a"; its copies are on c, b/],
+      [[inSync('b'), behind('a')], /is Degraded, and needs no choice/],
+    ];
+    for (const [copies, plain, forced = plain] of cases) {
+      const report = reportVolume(volumeWith(copies), { cluster: 'test', isNodeUp: isThere });
+      t.match(refuseChoice(report, 'a', { force: false }) ?? 'allowed', plain);
+      t.match(refuseChoice(report, 'a', { force: true }) ?? 'allowed', forced);
+    }
+  },
+);
+
+t.test('volume report: a failed copy is not healthy, and is opened only as the last', async (t) => {
+  const failed = inSync('a', { failedAt: 'then' });
+  for (const [{ status }, ...expected] of [
+    [volumeWith([inSync('a'), inSync('b')]), 'Healthy', 'a', 'b'],
+    [volumeWith([failed, inSync('b')]), 'Degraded', 'b'],
+    [volumeWith([failed, inSync('b', { problem })]), 'Unavailable', 'a'],
+    [{ status: undefined }, 'Provisioning'],
+  ] as const) {
+    const usable = usableCopies(status).map(({ node }) => node);
+    t.strictSame([volumeHealth(status, { cluster: 'test' }), ...usable], expected);
+  }
 });

@@ -13,6 +13,7 @@ import type {
   StepStatus,
 } from '../../../../../src/resources/chaos/game-day.ts';
 import { type PlannedStep, planGameDay } from '../../../../../src/resources/chaos/game-day-plan.ts';
+import type { ProbeSecond } from '../../../../../src/resources/chaos/probes.ts';
 
 type Terms = Partial<GameDaySpec> & {
   readonly probe?: Partial<SteadyProbe>;
@@ -52,6 +53,7 @@ function play(script: string, { probe, fault, lagMs = 0, ...spec }: Terms = {}):
   );
   const game = { ...plan, prefix: 'day' };
   const letters = script.replaceAll(' ', '');
+  const seconds: ProbeSecond[] = [];
   return [...letters.padEnd(60, letters.at(-1))].reduce(
     (status, letter, index) => {
       const atMs = index * 1000;
@@ -61,10 +63,11 @@ function play(script: string, { probe, fault, lagMs = 0, ...spec }: Terms = {}):
         errors: Number(letter === 'x'),
         slow: Number(letter === 's'),
       };
+      if (letter !== '_') seconds.push(second);
       return decideGameDay(game, status, {
         nowMs: atMs + 1000 + lagMs,
         untilMs: atMs + 1000,
-        seconds: [letter === '_' ? [] : [second]],
+        seconds: [seconds],
         entries: [],
         experiment: experimentWith(fault),
         isPaused: letter === 'P',
@@ -117,6 +120,11 @@ const RUNS: Record<string, readonly [script: string, outcome: string, Terms?]> =
   'nor does a pause': ['.. x P .', 'Failed ErrorsAboveLimit: Failed'],
   'after a pause it may recover': ['.. . PP xxx .', 'Passed SteadyStateHeld: Passed'],
   'a verdict is final': ['.. .. .. A', 'Passed SteadyStateHeld: Passed'],
+  'a pause forgets no earlier failure': [
+    '.. x. .. P .',
+    'Failed ErrorsAboveLimit: Failed,Passed',
+    GOES_ON,
+  ],
 };
 
 t.test(

@@ -305,6 +305,7 @@ t.test('eviction: a full disk costs logs of what is over, never what tells of a 
   const over = { ...pod('over'), status: { phase: 'Failed' } };
   const found = [
     run('done', 'over', 0),
+    run('stopping', 'over', 1, { state: 'running' }),
     run('before', 'busy', 0),
     run('latest', 'busy', 1),
     run('runs', 'fresh', 1, { state: 'running' }),

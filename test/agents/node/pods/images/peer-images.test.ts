@@ -348,3 +348,18 @@ t.test('pins: a removal takes one name or the image, and unpins one in use', asy
   store.used.clear();
   t.same(await afterPressure(cluster.add('a')), ['app:stable']);
 });
+
+t.test(
+  'pins: an image in use keeps all its names, and the tag of a digest is no name',
+  async (t) => {
+    const { store, images } = new Cluster(t).add('a');
+    const remove = (name: string) => removeImage({ store, pins: images.pins }, name, never);
+    store.used.add(store.add('busy', { tags: ['busy:1', 'busy:stable'] }));
+    store.add('app', { tags: ['app:1', `app:sha256-${'a'.repeat(64)}`] });
+    t.same([await remove('busy:1'), await remove('app:1')], ['in-use', 'removed']);
+    t.same(
+      (await store.list(never)).map(({ tags }) => tags),
+      [['busy:1', 'busy:stable']],
+    );
+  },
+);
