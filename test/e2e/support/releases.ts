@@ -49,6 +49,20 @@ export async function installRelease(name: keyof typeof RELEASES): Promise<Relea
   return { version, level, program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein') };
 }
 
+/** Builds the Debian package of a release with its own scripts into `out`, and returns its path. */
+export async function packageRelease(
+  name: '0.4.0',
+  out: string,
+  architecture: string,
+): Promise<string> {
+  const { commit, version } = RELEASES[name];
+  await installRelease(name);
+  const epoch = await runTool('git', ['-C', ROOT, 'log', '-1', '--format=%ct', commit]);
+  const args = [join(prefixOf(RELEASES[name]), 'scripts/package.ts'), architecture, `--out=${out}`];
+  await runTool(process.execPath, args, { SOURCE_DATE_EPOCH: epoch.trim() });
+  return join(out, `skein_${version}_${architecture}.deb`);
+}
+
 function prefixOf({ commit, patch }: Source): string {
   const suffix = patch ? `-${hash('sha256', JSON.stringify(patch)).slice(0, 8)}` : '';
   return join(CACHE, `release-${commit}${suffix}`);

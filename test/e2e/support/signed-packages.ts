@@ -73,11 +73,13 @@ export async function startPackagedHosts(
   ]);
   const packages = new SignedPackages(built);
   await packages.sign(built);
-  const install = async (host: DebianHost): Promise<void> => {
-    await copyFile(built, `${host.root}/srv/first.deb`);
-    await host.run(`ln -s /usr/bin/env /usr/bin/sudo
-      apt-get install --yes --no-install-recommends /srv/first.deb; rm /srv/first.deb`);
-  };
-  await Promise.all(hosts.map(install));
+  await Promise.all(hosts.map((host) => installPackage(host, built)));
   return { hosts, packages };
+}
+
+/** Installs the package at this machine's `path` on a new host, and keeps no file of it there. */
+export async function installPackage(host: DebianHost, path: string): Promise<void> {
+  await copyFile(path, `${host.root}/srv/first.deb`);
+  await host.run(`ln -s /usr/bin/env /usr/bin/sudo
+    apt-get install --yes --no-install-recommends /srv/first.deb; rm /srv/first.deb`);
 }
