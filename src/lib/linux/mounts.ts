@@ -3,7 +3,9 @@
  * hang.
  */
 
-import { readFile } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { ifMissing } from '../missing-files.ts';
 
 export type Mount = {
   readonly point: string;
@@ -18,6 +20,12 @@ export type Mount = {
 /** Reads all mounts in this process's mount namespace. */
 export async function readMounts(): Promise<Mount[]> {
   return parseMounts(await readFile('/proc/self/mountinfo', 'utf8'));
+}
+
+/** `path` as the mount table has it: without links above it. What is mounted there is not asked. */
+export async function listedPath(path: string): Promise<string> {
+  const above = dirname(path);
+  return join(await realpath(above).catch(ifMissing(above)), basename(path));
 }
 
 /** Parses the text of /proc/self/mountinfo (proc_pid_mountinfo(5)). Pure. */

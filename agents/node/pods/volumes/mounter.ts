@@ -5,7 +5,7 @@ import { release } from 'node:os';
 import { join } from 'node:path';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { listedPath, pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 
 export type NfsShare = {
@@ -90,7 +90,7 @@ export const systemMounter: Mounter = {
   },
 
   async unmountBelow(path) {
-    const points = pointsWithin(await readMounts(), path);
+    const points = pointsWithin(await readMounts(), await listedPath(path));
     if (points.length === 0) return;
     // A lazy unmount, so that neither a leftover process nor a dead server blocks termination.
     await runCommand('umount', ['-l', '--', ...points], { deadlineMs: MOUNT_DEADLINE_MS });
@@ -104,7 +104,8 @@ function knowsNoswap(kernel: string): boolean {
 }
 
 async function isMounted(path: string): Promise<boolean> {
-  return (await readMounts()).some(({ point }) => point === path);
+  const listed = await listedPath(path);
+  return (await readMounts()).some(({ point }) => point === listed);
 }
 
 /**

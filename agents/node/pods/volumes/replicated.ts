@@ -1,9 +1,9 @@
 /** Gives pods the replicated volumes that another agent mounts, and notices mounts that have died. */
 
-import { mkdir, readlink, realpath, rm, symlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { mkdir, readlink, rm, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { abortableWait } from '../../../../src/lib/async.ts';
-import { readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { listedPath, readMounts } from '../../../../src/lib/linux/mounts.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import type { ReplicatedMounts } from '../../common/managed-volumes.ts';
 import type { RecordMessage } from '../state/protocol.ts';
@@ -109,8 +109,6 @@ async function isCurrent({ path, device }: Given): Promise<boolean> {
 
 /** The device that is mounted at the parent of `path`. It does not touch that mount. */
 async function deviceOf(path: string): Promise<string | undefined> {
-  const mountPoint = dirname(path);
-  const above = await realpath(dirname(mountPoint)).catch(ifMissing(dirname(mountPoint)));
-  const canonical = join(above, basename(mountPoint));
-  return (await readMounts()).findLast(({ point }) => point === canonical)?.device;
+  const listed = await listedPath(dirname(path));
+  return (await readMounts()).findLast(({ point }) => point === listed)?.device;
 }

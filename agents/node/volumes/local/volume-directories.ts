@@ -3,7 +3,7 @@
 import { chmod, mkdir, rmdir } from 'node:fs/promises';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { listedPath, pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
 import { isOwnName } from './provisioning.ts';
 
 /** Containers may run as any user; the root directory keeps the host's users out. */
@@ -39,7 +39,7 @@ export class VolumeDirectories {
   /** Removes the directory with its data. Rejects while anything is mounted below it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
     const path = this.pathOf(name);
-    const [mounted] = pointsWithin(await readMounts(), path);
+    const [mounted] = pointsWithin(await readMounts(), await listedPath(path));
     if (mounted !== undefined) throw new Error(`${mounted} is still mounted; unmount it first`);
     // In a child process: a million small files must not keep this one busy.
     const args = ['-rf', '--one-file-system', '--', path];
