@@ -40,6 +40,8 @@ type Deps = NodeAgentDeps & { readonly disk: VolumeDisk };
 
 /** Time for the Node's annotation to show the lack of room, before a node is chosen again. */
 const HAND_BACK_MS = 1_000;
+/** A volume does not change when the claim that it is offered to is deleted. */
+const OFFER_RECHECK_MS = 60_000;
 
 const AGENT = {
   name: 'local-volumes',
@@ -113,7 +115,7 @@ class LocalProvisioner {
       const volume = client.informer('PersistentVolume').get({ name });
       if (volume !== undefined && decideReclaim(volume, this.#node) !== 'keep') {
         const end = await this.#mutex.take(name, signal);
-        await this.#reclaim(name, signal).finally(end);
+        return this.#reclaim(name, signal).finally(end);
       }
     } else {
       const claim = client.informer('PersistentVolumeClaim').get({ namespace, name });
@@ -192,10 +194,11 @@ class LocalProvisioner {
   }
 
   /** Reclaims a volume. Reads it from the API first, since deleting data is irreversible. */
-  async #reclaim(name: string, signal: AbortSignal): Promise<void> {
+  async #reclaim(name: string, signal: AbortSignal): Promise<ReconcileResult> {
     const volume = await this.#current('PersistentVolume', { name });
     const action = volume === undefined ? 'keep' : decideReclaim(volume, this.#node);
-    if (volume === undefined || action === 'keep') return;
+    if (volume === undefined || action === 'keep') return { kind: 'done' };
+    if (await this.#isOffered(volume)) return { kind: 'again', afterMs: OFFER_RECHECK_MS };
     const sized = isSizedLocal(volume) ? await this.#sized() : undefined;
     if (action === 'retain') await sized?.images.keep(name);
     if (action === 'delete') {
@@ -213,6 +216,18 @@ class LocalProvisioner {
       { volume: name, data: action === 'delete' ? 'deleted' : 'kept' },
       'reclaimed a PersistentVolume',
     );
+    return { kind: 'done' };
+  }
+
+  /** A released volume that is given to another claim by its uid stays Released until it is bound. */
+  async #isOffered({ metadata, spec }: PersistentVolume): Promise<boolean> {
+    const { namespace, name = '', uid = '' } = spec.claimRef ?? {};
+    // The first claim's name may have passed to a claim that a worker is not allowed to read.
+    const isOfFirstClaim = volumeNameOf({ metadata: { name, uid } }) === metadata.name;
+    if (isOfFirstClaim || metadata.deletionTimestamp !== undefined) return false;
+    const claim = await this.#current('PersistentVolumeClaim', { namespace, name });
+    if (claim?.metadata.uid !== uid) return false;
+    return !claim.spec.volumeName || claim.spec.volumeName === metadata.name;
   }
 
   /** A linearizable read; undefined if not found. */

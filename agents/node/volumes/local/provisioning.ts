@@ -29,7 +29,7 @@ export function needsProvisioning(claim: PersistentVolumeClaim, node: string): b
 }
 
 /** The name of a claim's volume; the same on every node, so that there is never a second one. */
-export function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
+export function volumeNameOf({ metadata }: Pick<PersistentVolumeClaim, 'metadata'>): string {
   return `pvc-${metadata.uid}`;
 }
 

@@ -9,7 +9,7 @@ const STEP_MS = 50;
 
 /** Advances the clock until `holds`. The deadline is real, since the disk ignores virtual time. */
 export async function untilOnDisk(
-  { clock }: TestCluster,
+  { clock }: Pick<TestCluster, 'clock'>,
   what: string,
   holds: () => unknown,
 ): Promise<void> {

@@ -1,0 +1,180 @@
+/** When a node deletes the data of a local volume: real files, and an API that differs from the cache. */
+
+import { existsSync, readdirSync, renameSync } from 'node:fs';
+import t from 'tap';
+import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
+import { createVolumesAgent } from '../../../../../agents/node/volumes/local/local-provisioner.ts';
+import { SizedVolumes } from '../../../../../agents/node/volumes/local/sized-volumes.ts';
+import { VolumeDirectories } from '../../../../../agents/node/volumes/local/volume-directories.ts';
+import { VolumeImages } from '../../../../../agents/node/volumes/local/volume-images.ts';
+import { notFound } from '../../../../../src/api/status.ts';
+import type { ObjectKey } from '../../../../../src/client/types.ts';
+import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
+import {
+  affinityTo,
+  LOCAL_PROVISIONER,
+  PROVISIONED_BY,
+  STORAGE_PROVISIONER,
+} from '../../../../../src/resources/core/volumes/storage.ts';
+import type { KubeObject } from '../../../../../src/resources/types.ts';
+import { FakeInformers } from '../../../../support/fake-informers.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { claim, referenceTo, volume } from '../../../cluster/persistent-volumes/objects.ts';
+import { agentDeps } from '../../common/agent-deps.ts';
+import { untilOnDisk } from '../../common/housekeeping.ts';
+
+const { signal } = new AbortController();
+const disk = { freeBytes: async () => 0, changed() {} };
+const RETAIN = { persistentVolumeReclaimPolicy: 'Retain' } as const;
+
+const released = (uid: string, more: Parameters<typeof volume>[1] = {}) =>
+  volume(`pvc-${uid}`, {
+    phase: 'Released',
+    annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER },
+    nodeAffinity: affinityTo('n1'),
+    persistentVolumeReclaimPolicy: 'Delete',
+    claimRef: referenceTo('unreadable', uid),
+    ...more,
+  });
+const offerTo = (name: string, uid = `uid-${name}`) => ({ claimRef: referenceTo(name, uid) });
+const deleted = (one: PersistentVolume) => ({
+  ...one,
+  metadata: { ...one.metadata, deletionTimestamp: 'now' },
+});
+
+/** Reads and deletions of `objects` by name. A read of the name `unreadable` fails. */
+function apiWith(objects: readonly KubeObject[], unreadable = 'unreadable') {
+  const stored = new Map(objects.map((one) => [one.metadata.name, one]));
+  return {
+    stored,
+    async get(plural: string, { name }: ObjectKey) {
+      if (name === unreadable) throw new Error('no quorum');
+      return stored.get(name) ?? Promise.reject(notFound({ group: '', plural }, name));
+    },
+    delete: async (_kind: string, { name }: ObjectKey) => stored.delete(name),
+  };
+}
+
+t.test(
+  'local volumes: data is deleted only if the API confirms that nobody wants it',
+  async (t) => {
+    const kept = [
+      released('1', { phase: 'Bound' }),
+      released('2', RETAIN),
+      deleted(released('3', RETAIN)),
+      released('4', offerTo('waiting')),
+      released('5', offerTo('bound')),
+      released('6', offerTo('unreadable')),
+    ];
+    const spent = [
+      released('a'),
+      released('b', offerTo('gone')),
+      released('c', offerTo('waiting', 'former')),
+      released('d', offerTo('bound')),
+      deleted(released('e', offerTo('waiting'))),
+    ];
+    const api = apiWith([
+      ...kept,
+      ...spent,
+      claim('waiting'),
+      claim('bound', { volumeName: 'pvc-5' }),
+    ]);
+    const uids = [...'0123456abcde'];
+    const root = t.testdir(Object.fromEntries(uids.map((uid) => [`pvc-${uid}`, { rows: '' }])));
+    const left = () => readdirSync(root).sort().join('').replaceAll('pvc-', '');
+    const cache = new FakeInformers();
+    for (const uid of uids) cache.put('PersistentVolume', released(uid));
+    const node = { client: cache.clientWith(api), clock: new VirtualClock() };
+    await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
+    await untilOnDisk(node, 'the deletions', () => !/[a-e]/.test(left()));
+    t.equal(left(), '0123456');
+
+    api.stored.delete('waiting');
+    node.clock.advance(60_000);
+    await untilOnDisk(node, 'the end of the offer', () => !api.stored.has('pvc-4'));
+    t.equal(left(), '012356');
+    t.ok(api.stored.has('pvc-1') && api.stored.has('pvc-2'), 'their objects stay too');
+  },
+);
+
+t.test(
+  'local volumes: an image follows the reclaim policy, also while it looks pending',
+  async (t) => {
+    const files = () => ({ 'volume.json': JSON.stringify({ pendingFor: { name: 'data' } }) });
+    const root = t.testdir({ later: { 'pvc-1': files(), 'pvc-2': files() } });
+    const local = { path: '', fsType: 'ext4' };
+    const volumes = [deleted(released('1', { local, ...RETAIN })), released('2', { local })];
+    const [cache, api] = [new FakeInformers(), apiWith(volumes)];
+    const node = { client: cache.clientWith(api), clock: new VirtualClock() };
+    await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
+    // The start would have mounted them.
+    renameSync(`${root}/later`, `${root}/sized`);
+    for (const one of volumes) cache.put('PersistentVolume', one);
+    const images = new VolumeImages(disk, `${root}/sized`);
+    await untilOnDisk(
+      node,
+      'both are reclaimed',
+      async () => !api.stored.has('pvc-2') && !(await images.recordOf('pvc-1'))?.pendingFor,
+    );
+    t.strictSame(await images.names(), ['pvc-1']);
+  },
+);
+
+t.test(
+  'local volumes: an image is discarded only if it never had a volume and gets none',
+  async (t) => {
+    const annotations = { [STORAGE_PROVISIONER]: LOCAL_PROVISIONER };
+    const waiting = (uid: string, node: string) => claim('data', { uid, node, annotations });
+    const pending = { pendingFor: { namespace: 'default', name: 'data' } };
+    const elsewhere = released('1', { nodeAffinity: affinityTo('n2') });
+    const cases: Record<
+      string,
+      [outcome: string, record: object, api: object, claim?: KubeObject]
+    > = {
+      'its volume was retained and deleted': ['kept', {}, apiWith([])],
+      'it has its volume': ['kept', pending, apiWith([released('1')])],
+      'the API does not answer': ['no quorum', pending, apiWith([], 'pvc-1')],
+      'its claim waits': ['pending', pending, apiWith([]), waiting('1', 'n1')],
+      'its claim has moved': ['gone', pending, apiWith([]), waiting('1', 'n2')],
+      'its claim was replaced': ['gone', pending, apiWith([]), waiting('2', 'n1')],
+      'another node has made the volume': ['gone', pending, apiWith([elsewhere])],
+    };
+    for (const [name, [expected, record, api, itsClaim]] of Object.entries(cases)) {
+      const root = t.testdir({ 'pvc-1': { 'volume.json': JSON.stringify(record) } });
+      const cache = new FakeInformers();
+      if (itsClaim) cache.put('PersistentVolumeClaim', itsClaim);
+      const started = Promise.withResolvers<{
+        reconcile(name: string, signal: AbortSignal): Promise<unknown>;
+      }>();
+      const deps = {
+        client: cache.clientWith(api),
+        nodeName: 'n1',
+        disk,
+        mutex: new KeyedMutex(),
+        reconcile: started.resolve,
+      };
+      const { images } = new SizedVolumes(deps as never, root);
+      const outcome = await (await started.promise).reconcile('pvc-1', signal).then(
+        async () => {
+          if (readdirSync(root).length === 0) return 'gone';
+          return (await images.recordOf('pvc-1'))?.pendingFor ? 'pending' : 'kept';
+        },
+        (error: Error) => error.message,
+      );
+      t.equal(outcome, expected, name);
+    }
+  },
+);
+
+t.test('local volumes: no clean-up takes data, or what is no volume', async (t) => {
+  const root = t.testdir({ 'pvc-1': { image: '' }, 'pvc-2': {}, 'pvc-3.partial': {}, photos: {} });
+  const [directories, images] = [new VolumeDirectories(root), new VolumeImages(disk, root)];
+  t.strictSame((await images.names()).toSorted(), ['pvc-1', 'pvc-2', 'pvc-3']);
+  for (const name of await images.names()) await directories.discard(name);
+  await images.remove('pvc-3', signal);
+  t.equal(await images.create('pvc-1', { sizeBytes: 1, fsType: 'ext4' }, signal), undefined);
+  for (const one of [directories, images])
+    await t.rejects(one.remove('photos', signal), /named after/);
+  t.strictSame(readdirSync(root).sort(), ['photos', 'pvc-1']);
+  t.ok(existsSync(`${root}/pvc-1/image`));
+});
