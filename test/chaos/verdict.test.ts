@@ -1,6 +1,6 @@
 import t from 'tap';
 import { AffectedHosts } from '../../src/chaos/affected-hosts.ts';
-import { Availability, Leaders } from '../../src/chaos/observers.ts';
+import { Availability, Containers, Leaders } from '../../src/chaos/observers.ts';
 import { describeVerdict, LAWS, type Law, passed, type Verdict } from '../../src/chaos/verdict.ts';
 
 const operations = {
@@ -56,6 +56,7 @@ t.test('chaos: the longest pause of writes is that which overlaps with the fault
   t.equal(availability.longest(0, 4_000), 2_990);
   t.equal(availability.longest(0, 100), 0, 'a gap below the pace of clients is none');
   t.equal(availability.longest(200, 900), 880, 'also when the fault is shorter than the pause');
+  t.equal(availability.longest(4_000, 4_010), 10, 'one that has ended before does not count');
   t.equal(availability.longest(4_000, 9_000), 5_000, 'a pause that goes on counts as well');
 });
 
@@ -86,4 +87,24 @@ t.test('chaos: errors of a host are excused during a fault and shortly after', a
   over();
   t.ok(affected.isExcused('node1', before), 'what began before the end of the fault is excused');
   t.notOk(affected.isExcused('node1', performance.now() + 60_000));
+});
+
+t.test('chaos: a new container is needless unless its host has lost the former one', async (t) => {
+  const affected = new AffectedHosts();
+  let answer = { code: 0, stdout: '' };
+  const containers = new Containers({ tryOnHost: async () => answer } as never, affected);
+  const look = (id: string, code = 0) => {
+    answer = { code, stdout: `uid web ${id}\n` };
+    return containers.look('node1');
+  };
+  await look('1');
+  await look('1');
+  await look('2', 1);
+  const interrupted = look('3');
+  affected.loseContainers('node1');
+  await interrupted;
+  await look('4');
+  t.strictSame([containers.needless, containers.known, containers.looks], [[], 1, 3]);
+  await look('5');
+  t.strictSame(containers.needless, ['web of pod uid on node1 was made anew']);
 });

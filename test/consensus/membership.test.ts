@@ -328,3 +328,39 @@ t.test('membership: a metered member votes only where there are no three others'
   t.strictSame(metered('d', view('ab', 'cd', { c: 'gone' })), ['add-voter d'], 'it stands in');
   t.strictSame(metered('d', view('abc', 'd', {}, 'xxxy')), [], 'but not for the sake of zones');
 });
+
+t.test(
+  'membership: a stale replica stays if witnesses would be a majority without it',
+  async (t) => {
+    const seen = view('abvw', '', { b: 'stale' });
+    const confState = { ...seen.confState, witnesses: ['v', 'w'] };
+    t.match(steps({ ...seen, confState }).join(), /^add-learner [vw]$/);
+  },
+);
+
+t.test(
+  'membership: the autopilot promotes no learner that lags, or has lagged just now',
+  async (t) => {
+    const confState = { ...emptyConfState, voters: ['a', 'b'], learners: ['c'] };
+    /** Each argument is what differs about the learner, a second after the one before. */
+    const isPromoted = (...seconds: object[]) => {
+      const clock = new VirtualClock();
+      const pilot = new Autopilot(clock, silentLogger);
+      return seconds.some((learner) => {
+        clock.advance(1000);
+        const well = { state: 'replicate', match: 500, recentlyActive: true };
+        const progress = [
+          { ...well, node: 'b' },
+          { ...well, node: 'c', ...learner },
+        ];
+        return pilot
+          .observe({ id: 'a', commit: 1000, confState, progress } as never)
+          .some(({ kind }) => kind === 'add-voter');
+      });
+    };
+    t.ok(isPromoted({}, {}));
+    t.notOk(isPromoted({}, { match: 499 }, {}));
+    t.notOk(isPromoted({}, { state: 'snapshot' }, {}));
+    t.notOk(isPromoted({ recentlyActive: false }, {}));
+  },
+);

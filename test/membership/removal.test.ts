@@ -7,6 +7,8 @@ import { putMember, readMembers } from '../../src/membership/members.ts';
 import { removeNode } from '../../src/membership/removal.ts';
 import { REMOVED_METHOD } from '../../src/membership/witness-protocol.ts';
 import { readWitnesses, witnessKey } from '../../src/membership/witness-records.ts';
+import { workerKey } from '../../src/membership/worker-records.ts';
+import { deleteWorker } from '../../src/membership/workers.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 type World = {
@@ -71,7 +73,7 @@ async function cluster(names: readonly string[]) {
   };
   const remove = (name: string) => removeNode(components, name);
   const members = () => readMembers(store).map(({ node }) => node);
-  return { world, remove, members, store };
+  return { world, remove, members, store, mesh: components.mesh };
 }
 
 t.test(
@@ -160,4 +162,22 @@ t.test('removal: a witness, and a member that lacks its Node, leave the group', 
     world.done.filter((call) => call.startsWith('group')),
     ['group without peer-w', 'group without peer-node2'],
   );
+});
+
+t.test('removal: a worker leaves the group only if it was promoted meanwhile', async (t) => {
+  for (const isPromoted of [true, false]) {
+    const { world, remove, members, store, mesh } = await cluster(['node1']);
+    const worker = { node: 'w', peer: 'peer-w', addresses: [], api: 'x' };
+    const value = Buffer.from(JSON.stringify(worker));
+    await store.transact({
+      checks: [],
+      operations: [{ op: 'put', key: workerKey('w'), value, revisionOffset: -1 }],
+    });
+    mesh.request = async () => {
+      if ((await deleteWorker(store, worker)) && isPromoted) await putMember(store, worker);
+      return {};
+    };
+    await remove('w');
+    t.strictSame([members(), world.done], [['node1'], isPromoted ? ['group without peer-w'] : []]);
+  }
 });

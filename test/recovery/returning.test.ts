@@ -1,7 +1,7 @@
 /** The return of the other of two machines, on data directories without a running node. */
 
 import { existsSync } from 'node:fs';
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { describePlan } from '../../src/cli/describe-recovery.ts';
 import { type ClusterFile, dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
@@ -111,6 +111,22 @@ for (const step of [undefined, 'join', 'keep', 'commit', 'finish'] as const) {
     t.match(await verifyDataDir(`${root}/${KEPT}`), { intact: true, peer: cluster.peer });
   });
 }
+
+t.test('return: its last step can be repeated, also without the former files', async (t) => {
+  const { root, start } = await accepted(t);
+  const record = await readFile(`${root}/return.json`);
+  await start();
+  for (const isKept of [true, false]) {
+    if (!isKept) await rm(`${root}/${KEPT}`, { recursive: true });
+    await writeFile(`${root}/return.json`, record);
+    await start();
+    t.strictSame((await readdir(root)).sort(), [
+      'cluster.json',
+      'identity.key',
+      ...(isKept ? [KEPT] : []),
+    ]);
+  }
+});
 
 t.test('return: it waits for a survivor that is away, and a refusal changes nothing', async (t) => {
   const { root, start, failures } = await accepted(t);

@@ -1,6 +1,7 @@
 /** Local snapshots: real files, a replica in memory, and virtual time. */
 
 import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import { asTerm } from '../../raft/types.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
@@ -10,6 +11,7 @@ import { silentLogger } from '../../src/lib/logger.ts';
 import { createSnapshotsAgent } from '../../src/node/agents/snapshots-agent.ts';
 import type { BackupComponents } from '../../src/recovery/backup.ts';
 import { verifyBackup } from '../../src/recovery/backup-file.ts';
+import { BACKUP_VERSION, encodeBackup } from '../../src/recovery/backup-format.ts';
 import { restoreBackup } from '../../src/recovery/restore.ts';
 import {
   outdatedSnapshots,
@@ -138,6 +140,14 @@ t.test(
     t.same(await outdatedSnapshots(replica, directory), [newest]);
   },
 );
+
+t.test('snapshots: one of a later release is not taken for outdated', async (t) => {
+  const { replica, directory, take, rotate } = await setUp(t);
+  const header = { format: 'skein-backup', version: BACKUP_VERSION + 1, revision: 0 };
+  await writeFile(await take(), encodeBackup(header as never, undefined, Readable.from([])));
+  rotate();
+  t.strictSame(await outdatedSnapshots(replica, directory), []);
+});
 
 t.test("snapshots: a worker deletes the former replica's, and no other node's", async (t) => {
   const { paths, replica, options, take } = await setUp(t);

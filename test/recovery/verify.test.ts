@@ -258,3 +258,11 @@ t.test(
     });
   },
 );
+
+t.test('verify: an object that is no JSON is damage, whatever its checksum says', async (t) => {
+  const [key, value] = ['/core/configmaps/default/bent', Buffer.from('{"data')];
+  const { root } = await nodeFiles(t, {
+    operations: [{ op: 'put', key, value, revisionOffset: -1 }],
+  });
+  t.match(await verifyDataDir(root), { intact: false, findings: [{ what: key }] });
+});

@@ -1,5 +1,14 @@
 import { spawn } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  type FileHandle,
+  mkdtemp,
+  open,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
@@ -301,3 +310,22 @@ t.test(
     await third.close();
   },
 );
+
+t.test('wal: segments that compaction has deleted do not return after a power cut', async (t) => {
+  const directory = await scratch(t);
+  await fill(directory, [[entry(1, 8000)], [entry(2, 8000)], [entry(3, 8000)]]);
+  const storage = storageIn(directory);
+  await storage.open();
+  await (await storage.writeSnapshot(metaAt(3))).commit();
+  const log = join(directory, 'wal');
+  const handle = await open(log);
+  const { ino } = await handle.stat().finally(() => handle.close());
+  let durable = await readdir(log);
+  t.ok(durable.includes('000000000001.wal'));
+  t.capture(Object.getPrototypeOf(handle), 'sync', async function (this: FileHandle) {
+    if ((await this.stat()).ino === ino) durable = await readdir(log);
+  });
+  await storage.compact(asIndex(3));
+  t.notOk(durable.includes('000000000001.wal'));
+  await storage.close();
+});

@@ -3,6 +3,7 @@
 import t from 'tap';
 import type { Desired } from '../../../../agents/cluster/charts/desired.ts';
 import { markDataAsKept, withoutData } from '../../../../agents/cluster/charts/keep-data.ts';
+import { perform } from '../../../../agents/cluster/charts/steps.ts';
 import { forbidden } from '../../../../src/api/status.ts';
 
 const ofRelease = (release: string, namespace: string) => ({
@@ -51,4 +52,27 @@ t.test('charts: an uninstall is not told of data, however its kind is written', 
   const documents = ['kind: PersistentVolumeClaim', 'kind: Service', '{ "kind": "Namespace" }'];
   const left = withoutData(documents.map((text) => `---\n${text}\n`).join(''));
   t.strictSame(left.match(/[A-Z]\w+/g), ['Service']);
+});
+
+t.test('charts: helm does not start before the data that is to be kept is safe', async (t) => {
+  const stopAt = (what: string) => () => {
+    throw new Error(what);
+  };
+  const work = {
+    keepsData: true,
+    revisions: [{ revision: 1 }],
+    desired: { namespace: 'shop', release: 'shop' },
+    findHelm: async () => ({}),
+    history: { editManifest: stopAt('the manifest') },
+    account: { client: { list: stopAt('the objects') } },
+    writer: { setFinalizer: stopAt('helm') },
+  };
+  const cases = [
+    ['uninstall', { isDeleted: true }, 'the manifest'],
+    ['rollback', {}, 'the objects'],
+    ['uninstall', { isDeleted: true, keepsData: false }, 'helm'],
+    ['uninstall', { isDeleted: true, revisions: [] }, 'helm'],
+  ] as const;
+  for (const [kind, more, message] of cases)
+    await t.rejects(perform({ ...work, ...more } as never, { kind } as never), { message });
 });

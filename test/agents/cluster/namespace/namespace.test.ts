@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { isEmpty } from '../../../../agents/cluster/namespace/decide-namespace.ts';
 import { deployment, service } from '../objects.ts';
-import { CA, FakeNodes, node, TestCluster } from '../support.ts';
+import { CA, FakeNodes, node, pod, TestCluster } from '../support.ts';
 
 async function start(t: Test, ...agents: string[]) {
   const cluster = await TestCluster.start({ namespaces: [] });
@@ -110,3 +110,25 @@ t.test('namespace: it is not empty while an aggregated API cannot be listed', as
   t.ok(isEmpty({ remaining: [], failures: [] }));
   t.notOk(isEmpty({ remaining: [], failures: [], unknown: ['example.com/v1'] }));
 });
+
+t.test(
+  'namespaces: objects stay until theirs is deleted, and until its pods have ended',
+  async (t) => {
+    const { cluster, nodes } = await start(t);
+    const { client } = cluster;
+    await client.create('Namespace', { metadata: { name: 'shop' } });
+    await cluster.until('account', () => cluster.list('ServiceAccount', 'shop').length === 1);
+    const metadata = { namespace: 'shop', name: 'web' };
+    await client.create('Secret', { metadata });
+    await client.create('Pod', { ...pod('web', { nodeName: 'n1' }), metadata });
+    nodes.stopMs = 500;
+    await cluster.lead('namespace');
+    await cluster.pass(100);
+    t.equal((await client.get('Pod', metadata)).metadata.deletionTimestamp, undefined);
+    await client.delete('Namespace', { name: 'shop' });
+    await cluster.pass(100);
+    t.equal(cluster.list('Secret', 'shop').length, 1);
+    await cluster.until('gone', () => !names(cluster).includes('shop'));
+    t.equal(cluster.list('Secret', 'shop').length, 0);
+  },
+);

@@ -175,12 +175,36 @@ t.test('node lifecycle: which pods a taint evicts, and when', async (t) => {
     ['told to end, and silence', leaving, [unreachable], { kind: 'stays' }],
     ['a machine that is off', pod('p'), [unreachable, off], { inMs: 0, force: true }],
     ['told to end, and a machine that is off', leaving, [unreachable, told], { force: true }],
+    [
+      'off, with a taint that evicts nothing',
+      pod('p'),
+      [{ ...unreachable, effect: 'NoSchedule' }, told],
+      { kind: 'stays' },
+    ],
+    [
+      'off after a shutdown',
+      leaving,
+      [{ ...unreachable, key: 'node.kubernetes.io/not-ready' }, off],
+      { force: true },
+    ],
     ['told to end by a live node', leaving, [off], { kind: 'stays' }],
   ];
   for (const [name, one, taints, wanted] of alone) {
     const options = { defaultTolerationSeconds: 5, nowMs: NOW, mustEnd: true };
     t.match(decideEviction(one, taints, options), wanted, `one at a time: ${name}`);
   }
+  const restarting = {
+    defaultTolerationSeconds: 5,
+    nowMs: NOW,
+    mustEnd: false,
+    restartGraceMs: 9000,
+  };
+  t.match(decideEviction(pod('p'), [unreachable], restarting), { inMs: 9000 }, 'a restart');
+  t.match(
+    decideEviction(pod('p'), [custom], restarting),
+    { inMs: 0 },
+    'which excuses only silence',
+  );
 });
 
 t.test('node lifecycle: which pods nothing may take the place of', async (t) => {

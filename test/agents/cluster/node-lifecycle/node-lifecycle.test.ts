@@ -404,6 +404,23 @@ t.test('node lifecycle: while no node is ready nothing is evicted', async (t) =>
   t.same(staying(), ['n3']);
 });
 
+t.test('node lifecycle: while no node is ready no fencing lease is revoked', async (t) => {
+  const { cluster, nodes, hearts } = await start(t);
+  const { client } = cluster;
+  nodes.kill('n2');
+  const db = await client.create('Pod', pod('db', { nodeName: 'n2' }));
+  const instance = nodeInstance(await client.get('Node', { name: 'n2' }));
+  const arming = leasePatch(db, { state: 'Armed', seconds: 5, instance }, 0);
+  await client.patch('Pod', db.metadata, arming, { subresource: 'status' });
+  const state = () => cluster.list('Pod').map(leaseOf)[0]?.state;
+  for (const name of NAMES) hearts.complaints.set(name, 'no docker');
+  hearts.silent.add('n2');
+  await cluster.pass(15_000);
+  t.equal(state(), 'Armed');
+  hearts.complaints.clear();
+  await cluster.until('revoked', () => state() === 'Revoked');
+});
+
 t.test('node lifecycle: a site that was off keeps the pods of its first node down', async (t) => {
   const { cluster, hearts, lead } = await start(t);
   const staying = await barePods(cluster, 'n1');

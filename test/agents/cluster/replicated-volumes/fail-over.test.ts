@@ -1,8 +1,11 @@
 import t, { type Test } from 'tap';
+import { VOLUMES } from '../../../../agents/cluster/replicated-volumes/objects.ts';
 import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
 import type { Pod } from '../../../../agents/common/kinds.ts';
 import { TAINT_UNREACHABLE } from '../../../../agents/common/taints.ts';
+import type { KindName, ObjectKey } from '../../../../src/client/types.ts';
 import { leasePatch, nodeInstance } from '../../../../src/resources/core/pod/fencing-lease.ts';
+import { interceptClient } from '../../../support/intercept-client.ts';
 import { Site } from './site.ts';
 
 /** The pod `db` runs on node a with the claim `data`, whose other copy is on b. */
@@ -131,3 +134,27 @@ t.test(
     t.match(site.events(), 'data CopyFailed: The copy on a');
   },
 );
+
+t.test('fail-over: no pod is deleted by a state of the volume that is outdated', async (t) => {
+  const site = await running(t);
+  let isOutdated = true;
+  let reads = 0;
+  const get = async (kind: KindName, key: ObjectKey) => {
+    const stored = await site.client.get(kind, key);
+    if (kind === VOLUMES) reads++;
+    return isOutdated
+      ? { ...stored, metadata: { ...stored.metadata, resourceVersion: 'newer' } }
+      : stored;
+  };
+  site.cluster.clientOfAgents = interceptClient(site.client, (method) =>
+    method === 'get' ? get : undefined,
+  );
+  await site.elect();
+  await site.kill('a');
+  await site.addPod('next', ['data'], { nodeName: 'b' });
+  await site.until(() => reads > 2);
+  t.ok(site.get('Pod', 'db'));
+  isOutdated = false;
+  await site.until(() => !site.get('Pod', 'db'), 1000);
+  t.ok(site.get('Pod', 'next'), 'and none on another node');
+});

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { PROVISIONING, VOLUMES } from '../../../../agents/cluster/replicated-volumes/objects.ts';
 import { STORAGE_PROVISIONER } from '../../../../src/resources/core/volumes/storage.ts';
 import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { OBSTACLE_ANNOTATION } from '../../../../src/resources/storage/replicated/summary.ts';
@@ -73,6 +74,25 @@ for (const step of ['seed', 'caught-up']) {
     t.notMatch(site.copies('data'), `${first}:`);
   });
 }
+
+t.test('provisioning: a volume that was begun before a restore does not start over', async (t) => {
+  const site = await Site.start(t);
+  site.withholds = ({ kind }) => kind === 'caught-up';
+  await site.addClaim('data');
+  await site.pass(2000);
+  const begunIn = (cluster: string) =>
+    site.patch(VOLUMES, site.volumeName('data'), {
+      metadata: { annotations: { [PROVISIONING]: cluster } },
+    });
+  const uidOf = () => site.volume('data')?.metadata.uid;
+  const first = uidOf();
+  await begunIn('former');
+  await site.change('data', { kind: 'report', node: 'a', facts: { problem: 'it is missing' } });
+  await site.pass(2000);
+  t.equal(uidOf(), first);
+  await begunIn('here');
+  await site.until(() => uidOf() !== first, 2000);
+});
 
 t.test('provisioning: the annotation alone gives a claim of another class no volume', async (t) => {
   const site = await Site.start(t, undefined, { ...DELAYED, provisioner: 'example.com/other' });

@@ -8,6 +8,7 @@ import {
   obstacleToUndo,
 } from '../../../../agents/cluster/upgrades/gates.ts';
 import type { Answer, NodeView, Round } from '../../../../agents/cluster/upgrades/round.ts';
+import { stage } from '../../../../agents/cluster/upgrades/staging.ts';
 import type { Installation } from '../../../../src/contracts/installer.ts';
 import { BUNDLE_ANNOTATION } from '../../../../src/resources/fleet/site-bundle.ts';
 import {
@@ -219,4 +220,23 @@ t.test('upgrades: the nodes whose loss costs the least go first', async (t) => {
 t.test('upgrades: the feature level is held while a node may return', async (t) => {
   const holding = PHASES.filter((phase) => holdsLevel({ status: { phase, nodes: [] } }));
   t.strictSame(holding, ['Upgrading', 'Soaking', 'Failed', 'Undoing']);
+});
+
+/** Node a has verified a package of `version`. */
+function verified(version: string): Case {
+  const report = { ...REPORT, preparation: { phase: 'Ready', facts: { version } } };
+  return { answers: [{ node: 'a', order: { action: 'prepare' }, report } as unknown as Answer] };
+}
+
+function stagingOf(round: Round): string {
+  const { version: _, ...status } = round.status;
+  const [node] = stage({ ...round, status }).status.nodes;
+  return node?.reason ?? node?.state ?? '';
+}
+
+table('only a replica tells the version, and an older one needs consent', stagingOf, {
+  'a replica': [verified('6'), 'Staged'],
+  'a worker': [{ ...verified('6'), nodes: { a: { isReplica: false } } }, 'Pending'],
+  older: [verified('4'), 'Downgrade'],
+  'with consent': [{ ...verified('4'), spec: { allowDowngrade: true } }, 'Staged'],
 });

@@ -176,6 +176,14 @@ t.test('restore: nothing is overwritten', async (t) => {
   t.same((await client.get('Secret', key('till'))).data, { pin: 'MA==' });
 });
 
+t.test('restore: nothing is put into a namespace that is being deleted', async (t) => {
+  await client.create('Namespace', {
+    metadata: { name: 'leaving', finalizers: ['example.com/hold'] },
+  });
+  await client.delete('Namespace', { name: 'leaving' });
+  await t.rejects(restore('late', { newName: 'leaving', keepExisting: true }), /is being deleted/);
+});
+
 t.test('restore: a spec that cannot work is refused', async (t) => {
   await t.rejects(createRestore(cluster, 'x', { namespace: undefined }), /name the namespace/);
   await t.rejects(createRestore(cluster, 'x', { site: {} }), /as a whole/);

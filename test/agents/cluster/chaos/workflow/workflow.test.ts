@@ -284,3 +284,12 @@ t.test('workflow: one that multiplies is aborted', async (t) => {
     conditions: [Object, Object, { reason: 'TooManySteps' }],
   });
 });
+
+t.test('workflow: one that runs is neither accomplished nor aborted', async (t) => {
+  const workflow: Loose = { metadata: { name: 'day' }, spec: { entry: 'wait', templates: [wait] } };
+  const { conditions = [] } = decideWorkflow(workflow, new Map(), Date.parse('2030-01-01')).status;
+  t.strictSame(
+    conditions.flatMap(({ type, status }) => (status === 'True' ? type : [])),
+    ['Scheduled'],
+  );
+});

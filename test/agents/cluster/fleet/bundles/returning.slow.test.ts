@@ -191,3 +191,21 @@ t.test('bundles: a return that the API refuses is not reported as done', async (
   await site.until(() => site.report()?.message.includes('not ready either'));
   t.match(site.report(), { state: 'Failed', message: /ConfigMap a: .*immutable/ });
 });
+
+t.test('bundles: a failed revision takes with it only the objects that it has made', async (t) => {
+  const site = await startBundles(t);
+  await site.publish(map('dropped'));
+  await site.reaches('Ready');
+  const key = { namespace: 'shop', name: 'dropped' };
+  const uidOf = async () => (await site.client.get('ConfigMap', key)).metadata.uid;
+  const before = await uidOf();
+  await site.client.create('ConfigMap', {
+    metadata: { ...key, name: 'adopted' },
+    data: { key: 'one' },
+  });
+  await site.publish(map('adopted') + map('made') + workload('broken'));
+  await site.reaches('Failed');
+  await site.until(() => site.maps()['made'] === undefined);
+  t.strictSame(Object.keys(site.maps()).sort(), ['adopted', 'dropped']);
+  t.equal(await uidOf(), before);
+});

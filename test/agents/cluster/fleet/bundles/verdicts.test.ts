@@ -108,3 +108,14 @@ t.test('bundles: the time that a release has used is recorded for the next leade
   const recordAt = (seconds: number) => assess(V2, TRYING, unready(seconds)).changes.unreadySeconds;
   t.strictSame([29, 30, 75].map(recordAt), [undefined, 30, 60]);
 });
+
+t.test(
+  'bundles: that a site was unready before a release is kept as long as its failure',
+  async (t) => {
+    const remembered = (more: object) => {
+      const progress = { ...SETTLED, wasUnready: true, ...more };
+      return { ...progress, ...assess(V2, progress, ready(0)).changes }.wasUnready;
+    };
+    t.strictSame([{}, { failure: { release: release('v3') } }].map(remembered), [undefined, true]);
+  },
+);

@@ -2,7 +2,10 @@
 
 import t from 'tap';
 import { decideSite } from '../../../../../agents/cluster/fleet/rollout/decide-site.ts';
-import { decideWave } from '../../../../../agents/cluster/fleet/rollout/decide-wave.ts';
+import {
+  ADMITTED_MAX,
+  decideWave,
+} from '../../../../../agents/cluster/fleet/rollout/decide-wave.ts';
 import type {
   RolloutPlan,
   SiteFacts,
@@ -36,7 +39,7 @@ function standingOf(text: string, at: number): TimedStanding {
   const labels = { ring: is('canary') ? 'canary' : 'rest' };
   const isAdmitted = ['ready', 'applying', 'failed', 'admitted'].some(is) && !is('unadmitted');
   return {
-    site: { name: 'abcdefgh'.charAt(at), labels, labelChanges: 0, reports: [], link },
+    site: { name: 'abcdefgh'[at] ?? `site${at}`, labels, labelChanges: 0, reports: [], link },
     state: words[0] as TimedStanding['state'],
     isAdmitted,
     isAffected: !is('unaffected'),
@@ -69,7 +72,7 @@ function outcomeOf(sites: readonly string[], terms: Terms = {}): string {
   );
   const now = state.wave?.admitted ?? admitted;
   if (now.length > admitted.length) return `admit ${now.slice(admitted.length)}`;
-  if (now.length < admitted.length) return 'withdraw';
+  if (now.length < admitted.length && !state.wave?.trimmed) return 'withdraw';
   if (state.phase !== 'Progressing') return obstacle ?? state.phase;
   if (state.wave?.index !== index) return 'pass';
   return rest.soakSinceMs === undefined ? 'wait' : 'soak';
@@ -113,6 +116,12 @@ table('a wave passes only on the word of enough connected sites', [
   ],
   ['sites fall silent with the revision', ['ready', ...three('applying down')], 'SitesSilent'],
   ['or after it', ['ready down', ...three('ready down'), 'staged', 'staged'], 'SitesSilent'],
+  [
+    'silent sites leave no room for the other canaries',
+    ['ready canary', ...three('staged canary'), ...Array(ADMITTED_MAX).fill('applying down')],
+    'SitesSilent',
+    CANARIES,
+  ],
   ['no other site speaks for a canary at work', ['applying canary', 'ready'], 'wait', CANARIES],
   [
     'a ready canary needs no stand-in',

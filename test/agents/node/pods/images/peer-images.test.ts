@@ -363,3 +363,14 @@ t.test(
     );
   },
 );
+
+t.test('pins: a removal by id unpins every name of an image in use', async (t) => {
+  const cluster = new Cluster(t);
+  const { store, images } = cluster.add('a');
+  const id = store.add('app', { tags: ['app:1', 'app:stable'] });
+  await images.loaded(['app:1', 'app:stable'], never);
+  store.used.add(id);
+  t.equal(await removeImage({ store, pins: images.pins }, id.slice(7, 19), never), 'in-use');
+  store.used.clear();
+  t.strictSame(await afterPressure(cluster.add('a')), []);
+});

@@ -22,7 +22,15 @@ import { payloadOf } from '../../../../../agents/node/pods/volumes/payload.ts';
 import { TokenManager } from '../../../../../agents/node/pods/volumes/tokens.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { pod } from '../support/records.ts';
-import { directory, fields, mounting, nodeVolumes, Objects, signal } from '../support/volumes.ts';
+import {
+  directory,
+  fields,
+  memoryMounter,
+  mounting,
+  nodeVolumes,
+  Objects,
+  signal,
+} from '../support/volumes.ts';
 
 const file = (text: string, mode = 0o644) => ({ data: Buffer.from(text), mode });
 
@@ -289,4 +297,18 @@ t.test('emptyDir: the huge page size follows the containers’ requests', async 
   });
   t.match(hugePageSize(asking('2Mi'), 'HugePages-1Gi'), { why: /a limit of hugepages-1Gi/ });
   t.match(hugePageSize(asking(), 'HugePages'), { why: /a limit of hugepages-<size>/ });
+});
+
+t.test('volumes: none is deleted while a mount in it stays', async (t) => {
+  let path = '';
+  const { volumes } = await nodeVolumes(new Objects(), {
+    ...memoryMounter,
+    async unmountBelow(at: string) {
+      if (path.startsWith(at)) throw new Error('it is still mounted');
+    },
+  });
+  await volumes.setUp(fields(mounting(pod({ volumes: [{ name: 'v', emptyDir: {} }] }))), signal);
+  path = volumes.mountedVolume('uid-1', 'v')?.path ?? '';
+  await t.rejects(volumes.tearDown('uid-1'), /still mounted/);
+  await t.resolves(lstat(path));
 });

@@ -1,0 +1,55 @@
+/** Which files count as a copy, and which of them a node removes. No daemon runs. */
+
+import { existsSync } from 'node:fs';
+import t from 'tap';
+import { CopyFiles } from '../../../../../agents/node/volumes/replicated/copy-files.ts';
+import { VolumeKeeper } from '../../../../../agents/node/volumes/replicated/volume-keeper.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { dropped, healthy } from '../../../../resources/storage/replicated/histories.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
+
+const { signal } = new AbortController();
+const disk = { freeBytes: async () => 0, changed() {} };
+const record = (more: object = {}) =>
+  JSON.stringify({ id: 'disk', volumeUid: 'uid', cluster: 'here', sizeBytes: 4, ...more });
+const copy = (text: string) => ({ image: 'rows', 'copy.json': text });
+
+t.test('replicated volumes: only a whole image with a whole record is a copy', async (t) => {
+  const copies = {
+    whole: copy(record()),
+    growing: copy(record({ sizeBytes: 3 })),
+    truncated: copy(record({ sizeBytes: 5 })),
+    unfinished: copy('{}'),
+    damaged: copy('{"id'),
+    unrecorded: { image: 'rows' },
+    imageless: { 'copy.json': record() },
+  };
+  const root = t.testdir(copies);
+  const found: string[] = [];
+  for (const name of Object.keys(copies))
+    if (await new CopyFiles(`${root}/${name}`, disk).observe()) found.push(name);
+  t.strictSame(found, ['whole', 'growing']);
+});
+
+t.test(
+  'replicated volumes: a node that has no copy by the API keeps what may be needed',
+  async (t) => {
+    const cases: Record<string, [record: string, status: object, outcome: string]> = {
+      'two others are in sync': [record(), healthy, 'more, removed'],
+      'one other is in sync': [record(), dropped, 'later, kept'],
+      'it is from another cluster': [record({ cluster: 'former' }), healthy, 'idle, kept'],
+      'it was never finished': ['{}', healthy, 'gone, removed'],
+      'its record is damaged': ['{"id', healthy, 'gone, kept'],
+    };
+    for (const [name, [text, status, expected]] of Object.entries(cases)) {
+      const root = t.testdir({ copy: copy(text) });
+      const volume = { metadata: { name: 'data', uid: 'uid' }, status };
+      // By the cache the volume is gone, and with it the need for any copy.
+      const api = { node: 'c', cluster: 'here', read: async () => volume, cached: () => undefined };
+      const deps = { api, disk, clock: new VirtualClock(), log: silentLogger };
+      const paths = { name: 'data', copy: `${root}/copy`, run: `${root}/run`, daemons: root };
+      const next = await new VolumeKeeper(deps as never, paths).step(signal);
+      t.equal(`${next}, ${existsSync(`${root}/copy/image`) ? 'kept' : 'removed'}`, expected, name);
+    }
+  },
+);

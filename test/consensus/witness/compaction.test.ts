@@ -1,0 +1,81 @@
+/** How far a witness deletes its log. */
+
+import { setImmediate } from 'node:timers/promises';
+import t from 'tap';
+import { emptyConfState } from '../../../raft/config-change.ts';
+import { asIndex, asTerm } from '../../../raft/types.ts';
+import { KeyChanges, WitnessCompaction } from '../../../src/consensus/witness/compaction.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
+
+/**
+ * Plays events on a log that has a snapshot at 10, is applied up to 20, ends at 30 and keeps two
+ * entries before a snapshot. Returns the last index that is deleted.
+ */
+async function deletedAfter(events: string): Promise<number> {
+  let deleted = 0;
+  const engine = { running: true, installing: false, applied: asIndex(20) };
+  const keyChanges = new KeyChanges();
+  const served = Promise.withResolvers<(index: number) => Promise<unknown>>();
+  const components = {
+    ...{
+      engine,
+      keyChanges,
+      clock: new VirtualClock(),
+      random: seededRandom(1),
+      logger: silentLogger,
+    },
+    mesh: { serve: (_method: string, handler: never) => served.resolve(handler) },
+    raft: { status: () => ({ lastIndex: 30 }) },
+    use() {},
+    storage: {
+      async roll() {},
+      oldest: async () => ({ entry: 5, snapshot: 10 }),
+      async compact(index: number) {
+        deleted = Math.max(deleted, index);
+      },
+    },
+  };
+  const keeper = new WitnessCompaction(components as never, asIndex(10), { trailingEntries: 2 });
+  for (const event of events.split(', ')) {
+    const [kind, word] = event.split(' ');
+    const index = asIndex(Number(word ?? 0));
+    if (kind === 'snapshot') keeper.received({ index, term: asTerm(1), confState: emptyConfState });
+    if (kind === 'installing') engine.installing = true;
+    if (kind === 'halted') engine.running = false;
+    if (kind === 'key') keyChanges.note(word);
+    if (kind === 'discard') await (await served.promise)(index);
+    if (kind === 'applied') {
+      engine.applied = index;
+      keeper.consider(index);
+    }
+    await setImmediate();
+  }
+  await keeper.stop();
+  return deleted;
+}
+
+const CASES = {
+  'applied 30': 0,
+  'snapshot 20': 18,
+  'snapshot 9': 0,
+  'snapshot 25': 0,
+  'snapshot 25, snapshot 22, applied 25': 23,
+  'installing, snapshot 20': 0,
+  'halted, snapshot 20': 0,
+  'key 1, key, key 1, applied 30, snapshot 30': 28,
+  'key 1, key 2, applied 30, snapshot 25': 23,
+  'key 1, key 2, applied 30, snapshot 30': 30,
+  'discard 25, applied 30, snapshot 30': 30,
+  'discard 4, applied 30, snapshot 30': 28,
+  'discard 35, applied 30, snapshot 30': 28,
+};
+
+t.test(
+  'witness: it deletes only what a snapshot covers, and all of that after a new key',
+  async (t) => {
+    for (const [events, index] of Object.entries(CASES))
+      t.equal(await deletedAfter(events), index, events);
+  },
+);
