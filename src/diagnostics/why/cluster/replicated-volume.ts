@@ -3,7 +3,7 @@
 import { isHostAlive, isNodeReady } from '../../../../agents/common/host-state.ts';
 import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
 import type { KindName } from '../../../client/types.ts';
-import type { Evidence, ObjectRef } from '../../../contracts/diagnostics.ts';
+import type { Evidence, ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../lib/invariant.ts';
 import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
@@ -135,6 +135,19 @@ function reportOf(volume: ReplicatedVolume, { client, clusterId }: Cluster): Vol
   return reportVolume(volume, { cluster: clusterId, isNodeUp });
 }
 
+/** With one copy to choose from, the command is complete. It shows what would be lost, and asks. */
+function remediesInDoubt({ name, copies }: VolumeReport): Remedy[] {
+  const choose = (...node: string[]) => shell('skein', 'volume', 'choose', name, ...node);
+  const [only, ...others] = copies.filter(({ prospect }) => prospect?.kind !== 'impossible');
+  if (only?.prospect?.kind !== 'possible' || others.length > 0) {
+    return [{ text: 'Let its nodes join, compare the copies and choose one', command: choose() }];
+  }
+  return [
+    { text: 'If another machine still has a copy, let it join first: that may be the newer one' },
+    { text: `Otherwise go on with the copy on ${only.node}`, command: choose(only.node) },
+  ];
+}
+
 function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World): Steps<Finding> {
   const { name, health, copies } = report;
   const title = titleOf(volume);
@@ -146,7 +159,7 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
         severity: 'error',
         reason: 'VolumeInDoubt',
         cause: `${title} is in doubt: after a restore or recovery the cluster cannot tell which copy is the newest`,
-        remedies: [{ text: 'Let its nodes join, compare the copies and choose one', command }],
+        remedies: remediesInDoubt(report),
       };
     case 'Unavailable':
       return {

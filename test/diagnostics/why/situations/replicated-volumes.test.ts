@@ -26,6 +26,16 @@ const volume = { apiVersion: 'skein.io/v1', kind: 'ReplicatedVolume', name: VOLU
 const claim = inDefault('PersistentVolumeClaim', 'data');
 const db = inDefault('Pod', 'db');
 const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
+const reported = (node: string) => ({
+  ...inSync(node),
+  found: {
+    diskId: node,
+    sizeBytes: 2 ** 24,
+    wasInSync: true,
+    epoch: 3,
+    modifiedAt: '2026-01-01T00:00:00Z',
+  },
+});
 const common = {
   controllers: ['persistent-volumes'],
   culprit: volume,
@@ -70,7 +80,25 @@ testSituations([
     subject: claim,
     reason: 'VolumeInDoubt',
     cause: /is in doubt/,
-    command: /skein volume choose pvc-/,
+    command: /skein volume choose pvc-\S+$/,
+  },
+  {
+    ...common,
+    name: 'only one copy of a volume in doubt is reported',
+    setUp: having([inSync('a'), reported('b')], { cluster: 'old' }),
+    subject: claim,
+    reason: 'VolumeInDoubt',
+    cause: /is in doubt/,
+    command: /skein volume choose pvc-\S+ b$/,
+  },
+  {
+    ...common,
+    name: 'both copies of a volume in doubt are reported',
+    setUp: having([reported('a'), reported('b')], { cluster: 'old' }),
+    subject: claim,
+    reason: 'VolumeInDoubt',
+    cause: /is in doubt/,
+    command: /skein volume choose pvc-\S+$/,
   },
   {
     ...common,
