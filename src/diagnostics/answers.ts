@@ -104,8 +104,9 @@ export function createAnswers(components: AnswerComponents): Answers {
   }
 
   const revision = () => store.revision();
-  const surveys = new Surveys({ clock, revision, survey });
-  const alertSurveys = new Surveys({ clock, revision, survey: surveyForAlerts });
+  const objects = () => components.status().store.objects;
+  const surveys = new Surveys({ clock, revision, objects, survey });
+  const alertSurveys = new Surveys({ clock, revision, objects, survey: surveyForAlerts });
   const feed = new OverviewFeed({ clock, surveys, observe });
   return {
     async explain(object, access) {

@@ -16,6 +16,8 @@ type Components = {
   readonly clock: Clock;
   /** Changes with every write to the store. */
   readonly revision: () => number;
+  /** The number of objects in the store. */
+  readonly objects: () => number;
   readonly survey: (access: ReadAccess) => Promise<Survey>;
 };
 
@@ -35,6 +37,11 @@ const PAUSE_MIN_MS = 800;
 const PAUSE_MAX_MS = 60_000;
 /** All surveys together take a thirtieth of the time, as far as PAUSE_MAX_MS allows. */
 const PAUSE_PER_COST = 30;
+/**
+ * A survey that takes longer than this has waited for other work, as after a fail-over. That is
+ * when problems arise, so the wait must not put off the next survey.
+ */
+const COST_MS_MAX = { base: 200, perObject: 0.05 };
 /** Problems also arise by the passing of time: a deadline, a certificate's end. */
 const UNCHANGED_MS = 10_000;
 const SWEEP_MS = 10_000;
@@ -93,7 +100,9 @@ export class Surveys {
     const survey = await this.#components.survey(asked).finally(() => {
       if (replaced !== undefined) this.#known.delete(replaced);
     });
-    const fairMs = (clock.monotonicMs() - begunMs) * PAUSE_PER_COST * (this.#known.size + 1);
+    const costMsMax = COST_MS_MAX.base + COST_MS_MAX.perObject * this.#components.objects();
+    const costMs = Math.min(clock.monotonicMs() - begunMs, costMsMax);
+    const fairMs = costMs * PAUSE_PER_COST * (this.#known.size + 1);
     const pauseMs = Math.min(Math.max(fairMs, PAUSE_MIN_MS), PAUSE_MAX_MS);
     this.#known.add({ asked, survey, revision, begunMs, pauseMs, isUsed: true });
     this.#sweep ??= clock.after(SWEEP_MS, () => this.#forgetUnused());

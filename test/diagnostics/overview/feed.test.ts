@@ -17,7 +17,7 @@ const inNamespace = (own: string): ReadAccess => ({
 });
 
 /** A store that changes all the time, with one pod in x and two in y. */
-function start(test: Test, costMs: number) {
+function start(test: Test, costMs: number, objects = 100_000) {
   const clock = new VirtualClock();
   const world = { surveys: 0, quorum: true, term: 1 };
   const survey = async (access: ReadAccess) => {
@@ -33,7 +33,12 @@ function start(test: Test, costMs: number) {
       status: { node: 'a', quorum: world.quorum, term: world.term, health: [] },
       ...{ members: [], timeline: [], leadership: { severity: 'ok', reason: 'NoQuorum' } },
     }) as unknown as ClusterState;
-  const surveys = new Surveys({ clock, survey, revision: () => clock.monotonicMs() });
+  const surveys = new Surveys({
+    clock,
+    survey,
+    revision: () => clock.monotonicMs(),
+    objects: () => objects,
+  });
   const feed = new OverviewFeed({ clock, surveys, observe });
   const stop = new AbortController();
   test.teardown(() => stop.abort());
@@ -85,6 +90,13 @@ t.test('overview: a dear survey is rare, and does not delay a lost quorum', asyn
   const newcomer = watch(inNamespace('y'));
   await pass(600);
   t.equal(newcomer[0]?.problems[0]?.reason, 'NoQuorum');
+});
+
+t.test('overview: a busy node of a small cluster still surveys every 10 s', async (t) => {
+  const { world, watch, pass } = start(t, 3000, 2000);
+  watch(inNamespace('x'));
+  await pass(31_000);
+  t.equal(world.surveys, 4);
 });
 
 t.test('overview: a slow reader gets only the newest state', async (t) => {

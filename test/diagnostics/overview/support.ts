@@ -79,7 +79,7 @@ export class FakeMember {
       members,
       witnesses,
       health,
-      store: {},
+      store: { objects: 0 },
     } as never;
   }
 }
