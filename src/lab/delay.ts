@@ -131,7 +131,6 @@ async function waitForDevice(plan: LabPlan, id: ProcessId): Promise<void> {
 export async function stopDelayLine(plan: LabPlan): Promise<void> {
   const remove = ['nft', 'add table netdev skein_delay; delete table netdev skein_delay'];
   await runCommand('ip', ['netns', 'exec', plan.switchNetns, ...remove]);
-  // The delay line is the only process there, and an interrupted command may not have saved its
-  // pid.
-  await endAllIn(plan.switchNetns);
+  // An interrupted command may not have saved its pid.
+  await endAllIn(plan.switchNetns, JSON.stringify(DELAY_DEVICE));
 }

@@ -7,6 +7,7 @@ import { CLOCK_OFFSET_MS_MAX, type HostFaults, NO_FAULTS } from '../faults/shim-
 import { killProcess, pauseProcess, resumeProcess } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { entropyRandom } from '../lib/random.ts';
+import { crashDataDisk, unfillDataDisk } from './data-disk.ts';
 import { type DiskCondition, diskFaultsOf } from './disk-condition.ts';
 import { setHollowFaults } from './hollow-faults.ts';
 import { killHost, removeCgroups } from './host.ts';
@@ -32,7 +33,7 @@ export type LabKilled = { readonly host: string; readonly lost?: LossCount | und
 
 /**
  * Kills the Skein process of a host with SIGKILL, or cuts its power: everything on it ends, and in
- * a lab with faults unsynced writes are lost.
+ * a lab with faults or data disks unsynced writes are lost.
  */
 export async function labKill(options: LabKillOptions): Promise<LabKilled> {
   return onLab(options.name, async (lab) => {
@@ -41,6 +42,7 @@ export async function labKill(options: LabKillOptions): Promise<LabKilled> {
     if (options.wholeHost) {
       await unplug(lab.plan, host); // First: a machine without power is silent, it does not refuse connections.
       await killHost(host, processes);
+      if (!options.isSynced) await crashDataDisk(host);
       await removeHostLink(lab.plan, host);
       await removeCgroups(lab.plan, host);
       if (options.isSynced) return forgetUnsynced(host).then(() => ({ host: host.name }));
@@ -104,6 +106,7 @@ export async function labHeal(name: string): Promise<void> {
   await onLab(name, async (lab) => {
     for (const host of lab.plan.hosts) {
       if ((await readFaults(host)) !== undefined) await writeFaults(host, NO_FAULTS);
+      if (lab.state.diskMib) await unfillDataDisk(host);
       await resumeProcess(lab.processesOf(host).skein);
     }
     await healLinks(lab);

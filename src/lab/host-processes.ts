@@ -59,11 +59,14 @@ export async function findHostProcesses(netns: string): Promise<HostProcesses> {
   return { ...(init && { init }), ...(dockerd && { dockerd }), ...(skein && { skein }) };
 }
 
-/** Kills everything in a named network namespace with SIGKILL; resolves when all have ended. */
-export async function endAllIn(netns: string): Promise<void> {
+/**
+ * Kills everything in a named network namespace with SIGKILL, or all that has `word` in its command
+ * line; resolves when they have ended.
+ */
+export async function endAllIn(netns: string, word = ''): Promise<void> {
   const deadline = performance.now() + END_DEADLINE_MS;
   for (;;) {
-    const left = await processesIn(netns);
+    const left = (await processesIn(netns)).filter(({ command }) => command.includes(word));
     if (left.length === 0 || performance.now() > deadline) return;
     for (const process of left) await signalProcess(process, 'SIGKILL');
     for (const process of left) await waitGone(process, END_DEADLINE_MS);

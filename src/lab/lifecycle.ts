@@ -16,6 +16,7 @@ import {
   MAIN_CLUSTER,
   onlyCluster,
 } from './cluster-plan.ts';
+import { ensureDataDisk, releaseDataDisk } from './data-disk.ts';
 import { cgroupOf, killHost, removeCgroups, startInit, waitForInit } from './host.ts';
 import { buildShim, shimEnvironment } from './host-faults.ts';
 import { endAllIn } from './host-processes.ts';
@@ -74,6 +75,8 @@ export type LabUpOptions = LabDaemons & {
   readonly docker?: DockerSetup;
   /** Enable faults of disks and clocks; needs a C compiler. Default false. */
   readonly faults?: boolean;
+  /** Gives each host of a new lab a data disk of this size. Default: they share the machine's. */
+  readonly diskMib?: number;
   /** Of hosts, pods and Services. Default ipv4, or those of the lab that exists. */
   readonly ipFamilies?: LabFamilies | undefined;
   /** NAT routers, each with its hosts. Default none, or those of the lab that exists. */
@@ -144,6 +147,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
         docker,
         ...daemonsOf({ ...options, nodes }),
         faults,
+        diskMib: options.diskMib,
         ipFamilies,
         nats: options.nats ?? [],
         clusters: options.clusters ?? [],
@@ -203,6 +207,8 @@ export async function labDown(name: string, report: Report): Promise<void> {
     const { hosts, hollowHost } = lab.plan;
     await endAllIn(hollowHost.netns);
     await endFaults(lab);
+    await endAllIn(lab.plan.switchNetns);
+    await Promise.all(hosts.map(releaseDataDisk));
     for (const host of [...hosts, hollowHost]) await removeHostLink(lab.plan, host);
     await removeSwitch(lab.plan);
     await removeLab(name);
@@ -350,6 +356,7 @@ function daemonsOf({ nodes, dockerds = {}, containerdStores = [] }: LabUpOptions
 async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
   await lab.look(host);
   const isOff = !(await isAlive(lab.processesOf(host).init));
+  if (isOff && lab.state.diskMib) await ensureDataDisk(host, lab.state.diskMib);
   if (isOff) await lab.saveHost(host, { init: await startInit(host) });
   const init = await lab.initOf(host);
   await waitForInit(host, init);

@@ -12,6 +12,8 @@ import { attachmentOf, hostsBehind, LAN, natRuleset, routersOf } from './nat-pla
 import { type HostPlan, hostOf, type LabPlan, type RouterPlan } from './plan.ts';
 
 const BRIDGE = 'br0';
+/** Without one of its own the bridge takes a port's, and changes it when that host loses power. */
+const GATEWAY_MAC = '02:77:00:00:00:01';
 const UPLINK_PORT = 'p-machine';
 
 async function namespaces(): Promise<Set<string>> {
@@ -81,7 +83,10 @@ export async function ensureSwitch(plan: LabPlan): Promise<void> {
   const { switchNetns: netns, subnets } = plan;
   if (!(await namespaces()).has(netns)) await ipBatch([`netns add ${netns}`]);
   if (!(await linkExists(BRIDGE, netns))) {
-    await ipBatch([`link add ${BRIDGE} type bridge stp_state 0 forward_delay 0`], netns);
+    await ipBatch(
+      [`link add ${BRIDGE} address ${GATEWAY_MAC} type bridge stp_state 0 forward_delay 0`],
+      netns,
+    );
   }
   await ipBatch(
     [

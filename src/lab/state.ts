@@ -74,6 +74,8 @@ export type LabState = LabDaemons & {
   readonly docker?: DockerSetup;
   /** Run Skein with the shim that simulates faults of disk and clock. Default false. */
   readonly faults?: boolean;
+  /** The size of each host's data disk. Default: they share the machine's. */
+  readonly diskMib?: number | undefined;
   /** Default ipv4. */
   readonly ipFamilies?: LabFamilies;
   /** Absolute path of the `skein` program, for hosts that were given one. */
@@ -95,6 +97,7 @@ export type NewLab = LabDaemons &
     | 'flags'
     | 'docker'
     | 'faults'
+    | 'diskMib'
     | 'ipFamilies'
     | 'nats'
     | 'clusters'
