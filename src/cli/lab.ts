@@ -1,15 +1,14 @@
 /** `skein lab ...`: labs for development and chaos tests. */
 
 import { spawn } from 'node:child_process';
-import { type Command, InvalidArgumentError } from 'commander';
-import type { FurtherCluster } from '../lab/cluster-plan.ts';
+import type { Command } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
-import type { HostFaults, LabFamilies, LabStatus } from '../lab/index.ts';
-import { NAT_KINDS, type NatKind } from '../lab/plan.ts';
+import type { HostFaults, LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, oneOf, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
 import { addHollowCommands } from './lab-hollow.ts';
+import { type UpFlags, upOptionsOf, withUpFlags } from './lab-up.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
 
 const outputFormat = oneOf('text', 'json');
@@ -60,104 +59,12 @@ function sub(lab: Command, usage: string, description: string): Command {
     .option('--name <name>', 'which lab: 1 to 12 lower-case letters, digits and dashes', 'lab');
 }
 
-function hostDockerd(text: string, others: Record<string, string> = {}): Record<string, string> {
-  const [, host, path] = /^(\w+)=(.*\/dockerd)$/.exec(text) ?? [];
-  if (host && path) return { ...others, [host]: executable(path) };
-  throw new InvalidArgumentError('Expected a host and a path, as in node2=/opt/docker/dockerd.');
-}
-
-function furtherCluster(text: string, others: FurtherCluster[] = []): FurtherCluster[] {
-  const [, name, hosts] = /^([^=]+)=(.+)$/.exec(text) ?? [];
-  if (name && hosts) return [...others, { name, hosts: hosts.split(',') }];
-  throw new InvalidArgumentError('Expected a name and hosts, as in north=node2,node3.');
-}
-
 function addLifeCommands(lab: Command): void {
-  type Up = Named & {
-    nodes: number;
-    flag?: string[];
-    program?: string;
-    stockDocker?: boolean;
-    dockerd?: Record<string, string>;
-    containerdStore?: string[];
-    faults?: boolean;
-    workers: number;
-    witness?: boolean;
-    witnessFlag?: string[];
-    ipFamilies?: LabFamilies;
-    nat?: string[];
-    natKind?: NatKind;
-    cluster?: FurtherCluster[];
-  };
-  sub(lab, 'up', 'start a lab, or its missing parts; prints the path of the kubeconfig')
-    .option('--nodes <n>', 'number of hosts, 1 to 50', wholeNumber, 3)
-    .option(
-      '--workers <n>',
-      'number of further hosts, which join as untrusted workers',
-      wholeNumber,
-      0,
-    )
-    .option(
-      '--cluster <name=hosts...>',
-      'make these hosts a cluster of their own, e.g. north=node2,node3 (repeatable)',
-      furtherCluster,
-    )
-    .option('--witness', 'a further host, named witness, which runs a witness without root')
-    .option('--witness-flag <flag...>', 'further flags for it, e.g. --witness-flag=--link=metered')
-    .option(
-      '--flag <flag...>',
-      'further flags for `skein up` on every host, e.g. --flag=--log-level=debug',
-    )
-    .option(
-      '--ip-families <families>',
-      'of hosts, pods and Services: ipv4 (the default), dual or ipv6',
-      oneOf('ipv4', 'dual', 'ipv6'),
-    )
-    .option(
-      '--nat <host...>',
-      'put a host behind a NAT router of its own; node2,node3 share one (repeatable)',
-    )
-    .option(
-      '--nat-kind <kind>',
-      'of all NAT routers: cone (the default), symmetric or one-to-one',
-      oneOf(...NAT_KINDS),
-    )
-    .option('--program <path>', 'the `skein` that the hosts run (default: this one)', executable)
-    .option('--dockerd <host=path...>', "another dockerd than the machine's", hostDockerd)
-    .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
-    .option('--stock-docker', 'run Docker as Debian installs it: with its bridge and firewall')
-    .option(
-      '--faults',
-      'make disks and clocks that `lab disk` and `lab clock` can break; needs gcc',
-    )
-    .action(async ({ name, nodes, workers, flag, program, faults, ipFamilies, ...rest }: Up) => {
-      const { nat, natKind: kind, witness = false, witnessFlag, cluster, ...docker } = rest;
-      if (witnessFlag && !witness) {
-        throw new SkeinError('config-invalid', '--witness-flag: add --witness too');
-      }
-      if (kind && !nat) {
-        throw new SkeinError('config-invalid', '--nat-kind: name the hosts too, as in --nat node3');
-      }
-      const { labUp } = await load();
-      const kubeconfig = await labUp({
-        name,
-        nodes,
-        workers,
-        witness,
-        witnessFlags: witnessFlag,
-        program,
-        report: sayAside,
-        docker: docker.stockDocker ? 'stock' : 'bare',
-        dockerds: docker.dockerd,
-        containerdStores: docker.containerdStore,
-        ipFamilies,
-        nats: nat?.map((hosts) => ({ hosts: hosts.split(','), kind })),
-        clusters: cluster,
-        faults: faults === true,
-        ...(flag ? { flags: flag } : {}),
-      });
-      say(`export KUBECONFIG=${kubeconfig}`);
-    });
+  const up = sub(lab, 'up', 'start a lab, or its missing parts; prints the path of the kubeconfig');
+  withUpFlags(up).action(async (flags: UpFlags) => {
+    const options = { ...upOptionsOf(flags), report: sayAside };
+    say(`export KUBECONFIG=${await (await load()).labUp(options)}`);
+  });
   sub(lab, 'down', 'stop a lab and remove everything it created').action(
     async ({ name }: Named) => {
       await (await load()).labDown(name, sayAside);
@@ -173,7 +80,7 @@ function addLifeCommands(lab: Command): void {
     .option('--flag <flag...>', 'further flags for this start of `skein up`')
     .option('--program <path>', 'the `skein` that this host runs from now on', executable)
     .action(
-      async (host: string, { name, flag, program }: Pick<Up, 'name' | 'flag' | 'program'>) => {
+      async (host: string, { name, flag, program }: Pick<UpFlags, 'name' | 'flag' | 'program'>) => {
         const { labStart } = await load();
         await labStart({ name, host, program, ...(flag ? { flags: flag } : {}) });
       },
