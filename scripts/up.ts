@@ -1,21 +1,20 @@
 /**
- * Ends with a lab cluster that runs a demo application: three replicas of a small web server behind a Service
- * with a node port. Says what to try next.
+ * Ends with a lab that runs a demo application, three replicas of a small web server behind a node
+ * port, or with the reference site. Says what to try next.
  */
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { parseArgs } from 'node:util';
+import { Command, Option } from 'commander';
+import { type UpFlags, upOptionsOf, withUpFlags } from '../src/cli/lab-up.ts';
 import { labLoadImage, labStatus, labUp } from '../src/lab/index.ts';
-import type { LabUpOptions } from '../src/lab/lifecycle.ts';
+import { nameFlag } from '../src/lab/session.ts';
 import { messageOf } from '../src/lib/errors.ts';
+import { joinHostPort } from '../src/lib/ip.ts';
 import { runCommand } from '../src/lib/linux/command.ts';
 import { buildImages } from './lib/images.ts';
 
-const HELP = `scripts/up [--nodes N] [--name LAB] [--witness] [--nat HOST]...
-  starts a lab of N hosts (default 3) with a demo application; run it again at any time
-  --witness adds a host that runs a witness; --nat puts a host behind a NAT router of its own`;
-
+const SKEIN = new URL('./skein', import.meta.url).pathname;
 const NODE_PORT = 30080;
 const READY_SECONDS = 120;
 
@@ -66,22 +65,10 @@ async function loadImages(name: string): Promise<void> {
   }
 }
 
-/** Parses the arguments; rejects invalid ones. */
-function readArguments() {
-  return parseArgs({
-    options: {
-      name: { type: 'string', default: 'lab' },
-      nodes: { type: 'string', default: '3' },
-      witness: { type: 'boolean', default: false },
-      nat: { type: 'string', multiple: true },
-      help: { type: 'boolean', default: false },
-    },
-  }).values;
-}
-
-async function up(options: Omit<LabUpOptions, 'report'>): Promise<void> {
-  const { name, nodes } = options;
-  say(`starting a lab of ${nodes} hosts`);
+async function upDemo(flags: UpFlags): Promise<void> {
+  const { name, nodes, workers } = flags;
+  const options = upOptionsOf(flags);
+  say(`starting a lab of ${nodes + workers} hosts`);
   const kubeconfig = await labUp({ ...options, report: (line) => say(`  ${line}`) });
   say('loading images (there is no registry in a lab)');
   await loadImages(name);
@@ -91,25 +78,44 @@ async function up(options: Omit<LabUpOptions, 'report'>): Promise<void> {
     runCommand('kubectl', args, { env, input, deadlineMs: (READY_SECONDS + 10) * 1000 });
   await kubectl(['apply', '-f', '-'], DEMO);
   await kubectl(['rollout', 'status', 'deployment/demo', `--timeout=${READY_SECONDS}s`]);
-  const address = (await labStatus(name)).hosts[0]?.address;
+  const { hosts, clusters = [] } = await labStatus(name);
+  const elsewhere = clusters.flatMap((cluster) => cluster.hosts);
+  const address = hosts.find(({ host }) => !elsewhere.includes(host))?.address ?? '';
   say('');
   say(await kubectl(['get', 'nodes,deployments,pods,services', '-o', 'wide']));
-  const lab = name === 'lab' ? '' : ` --name ${name}`;
-  const skein = new URL('./skein', import.meta.url).pathname;
+  const lab = nameFlag(name);
   say(`The cluster is up. Try:
   export KUBECONFIG=${kubeconfig}
   kubectl get pods -o wide
-  curl http://${address}:${NODE_PORT}/
-  ${skein} lab kill leader${lab}     # names the dead node; ask another: kubectl --context node2 get nodes
-  ${skein} lab status${lab}
-  ${skein} lab down${lab}`);
+  curl http://${joinHostPort(address, NODE_PORT)}/
+  ${SKEIN} lab kill leader${lab}     # names the dead node; ask another: kubectl --context node2 get nodes
+  ${SKEIN} lab status${lab}
+  ${SKEIN} lab down${lab}`);
 }
 
+async function upSite({ name }: UpFlags): Promise<void> {
+  // It needs packages that only --site installs.
+  const { Site } = await import('../test/reference-site/site.ts');
+  const site = await Site.up(name, say);
+  say(`\n${await site.kubectl('get', 'nodes,pods,pvc,ingress', '-n', 'shop')}`);
+  say(`The shop answers: ${await (await site.shop()).greeting()}. Try:
+  export KUBECONFIG=${site.cluster.kubeconfig}
+  curl --cacert ${site.caFile} --resolve shop.internal:443:${site.shopAddress} 'https://shop.internal/cgi-bin/shop/orders?1'
+  tail -f ${site.alertsFile}
+  ${SKEIN} lab down${nameFlag(name)}
+docs/start/reference-site.md goes on from here.`);
+}
+
+const command = withUpFlags(new Command('scripts/up'));
+const topology = command.options.map((option) => option.attributeName());
+const flags = command
+  .description('start a lab with a demo application; run it again at any time')
+  .option('--name <name>', 'which lab', 'lab')
+  .addOption(new Option('--site', 'start the reference site and its shop').conflicts(topology))
+  .parse()
+  .opts<UpFlags & { site?: boolean }>();
 try {
-  const { help, name, nodes, witness, nat } = readArguments();
-  const nats = nat?.map((hosts) => ({ hosts: hosts.split(',') }));
-  if (help) say(HELP);
-  else await up({ name, nodes: Number(nodes), witness, nats });
+  await (flags.site ? upSite : upDemo)(flags);
 } catch (error) {
   console.error(`scripts/up: ${messageOf(error)}`);
   process.exitCode = 1;

@@ -132,6 +132,8 @@ t.test('run-tests: files are found by their ending, and belong to a tier', async
     'test/host/free-ports.test.ts': ['unit', 'always'],
     'test/node/start.system.test.ts': ['system', 'always'],
     'test/e2e/core.test.ts': ['e2e', 'always'],
+    'test/e2e/reference-site.test.ts': ['e2e', 'always'],
+    'test/e2e/upgrade-last-release.test.ts': ['e2e', 'always'],
     'test/cli/commands.slow.test.ts': ['slow', 'in-turn'],
     'test/e2e/lab.test.ts': ['e2e', 'in-turn'],
     'test/e2e/charts.stock.test.ts': ['e2e', 'only-all'],

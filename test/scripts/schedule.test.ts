@@ -8,7 +8,7 @@ import { FOLDERS } from '../../scripts/lib/test-runner/folders.ts';
 import { type KeptResult, Results } from '../../scripts/lib/test-runner/results.ts';
 import { findTests } from '../../scripts/lib/test-runner/run-tests.ts';
 import { Budget, inTurnOrder } from '../../scripts/lib/test-runner/schedule.ts';
-import { CORE_LAB, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
+import { FIXED_LABS, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
 import { Times } from '../../scripts/lib/test-runner/times.ts';
 import { readImporters, touchedBy } from '../../scripts/lib/test-runner/touched.ts';
 
@@ -178,14 +178,14 @@ t.test('schedule: the tables fit the repository', async (t) => {
     [],
     'each folder has a row',
   );
-  const labs = files.filter((file) => tierOf(file) === 'e2e' && file !== CORE_LAB);
+  const labs = files.filter((file) => tierOf(file) === 'e2e' && !FIXED_LABS.includes(file));
   const isNamed = (file: string) => words.some((word) => /\w$/.test(word) && file.includes(word));
   t.strictSame(
     labs.filter((file) => !isNamed(file)),
     [],
     'a row names each end-to-end file',
   );
-  const timed = [...(await Times.read(ROOT)).recorded.keys(), CORE_LAB];
+  const timed = [...(await Times.read(ROOT)).recorded.keys(), ...FIXED_LABS];
   t.strictSame(
     timed.filter((file) => !files.includes(file)),
     [],

@@ -2,15 +2,14 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import type { Test } from 'tap';
 import { createAuthority, issueServing } from '../../src/api/auth/pki.ts';
-import { runCommand } from '../../src/lib/linux/command.ts';
-import { findProgram } from '../../src/lib/linux/find-program.ts';
 import { type Credentials, parseAccess } from '../../src/lib/restic/access.ts';
 import { Restic } from '../../src/lib/restic/restic.ts';
 import { scratch } from './data-dir.ts';
 import { freePort } from './free-port.ts';
+import { prepareSftp } from './sftp-server.ts';
 import { stockProgram } from './stock-program.ts';
 import { until } from './until.ts';
 
@@ -53,32 +52,13 @@ export async function s3OverTls(t: Test): Promise<TestRepository> {
 
 /** OpenSSH's server, with keys of its own. Needs root. */
 export async function sftpRepository(t: Test, address = '127.0.0.1'): Promise<TestRepository> {
-  const root = await scratch(t);
-  for (const key of ['host', 'user']) {
-    await runCommand('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', `${root}/${key}`]);
-  }
-  await mkdir('/run/sshd', { recursive: true });
-  const port = await freePort();
-  const settings = [
-    `ListenAddress=${address}:${port}`,
-    `HostKey=${root}/host`,
-    `AuthorizedKeysFile=${root}/user.pub`,
-    'AuthenticationMethods=publickey',
-    'StrictModes=no',
-    'PidFile=none',
-    'Subsystem=sftp internal-sftp',
-    'ForceCommand=internal-sftp',
-  ].map((setting) => `-o${setting}`);
-  const sshd = findProgram({ program: 'sshd', package: 'openssh-server' });
-  // The session of a client that has lost power would outlive the server.
-  const confined = ['unshare', '--pid', '--kill-child', sshd];
-  await serve(t, [...confined, '-D', '-e', '-f', '/dev/null', ...settings], /Server listening/);
-  const credentials = {
-    ...PASSWORD,
-    'ssh-privatekey': await readFile(`${root}/user`, 'utf8'),
-    known_hosts: `[${address}]:${port} ${await readFile(`${root}/host.pub`, 'utf8')}`,
-  };
-  return { url: `sftp://root@${address}:${port}/${root}/site`, credentials };
+  const { command, url, credentials } = await prepareSftp(
+    await scratch(t),
+    address,
+    await freePort(),
+  );
+  await serve(t, command, /Server listening/);
+  return { url, credentials: { ...PASSWORD, ...credentials } };
 }
 
 /** With `changed` in the place of some credentials. */

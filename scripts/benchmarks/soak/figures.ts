@@ -50,13 +50,18 @@ echo "files of the agents: $(find /var/lib/skein -path /var/lib/skein/consensus 
 export async function figuresOf(lab: LabCluster, host: string): Promise<Figures> {
   const group = `skein-lab-${lab.name}-${host}`;
   const counted = numbersOf(await lab.onHost(host, ['sh', '-c', COUNT, 'sh', group]));
+  return { ...counted, ...(await processFiguresOf(lab, host)) };
+}
+
+/** Counts inside the Skein process of `host`, after a garbage collection. */
+export async function processFiguresOf(lab: LabCluster, host: string): Promise<Figures> {
   const pid = await lab.pid(host);
   const files = await readdir(`/proc/${pid}/fd`);
   // Opens the process's inspector on the host's own loopback.
   if (!inspected.has(pid)) process.kill(pid, 'SIGUSR1');
   inspected.add(pid);
   const inside = numbersOf(await lab.onHost(host, [process.execPath, PROBE]));
-  return { ...counted, 'open files of the process': files.length, ...inside };
+  return { 'open files of the process': files.length, ...inside };
 }
 
 /** Compares two counts. Pure. */

@@ -4,12 +4,13 @@ import { parseArgs } from 'node:util';
 import { tierOf } from './tiers.ts';
 import { TIMES_FILE } from './times.ts';
 
-/** With the installation on a clean machine, a run stays below 25 minutes. */
-const MINUTES_DEFAULT = 21;
+/** With the installation on a clean machine, a run stays below 30 minutes. */
+const MINUTES_DEFAULT = 26;
 
 export const HELP = `scripts/test [--minutes N] [--since COMMIT]
-  the gate, the system tests and one lab; then the slow and end-to-end files that the changes can
-  touch, and others in turn, while they fit into N minutes (default ${MINUTES_DEFAULT})
+  the gate, the system tests, the tour of the reference site, the upgrade from the last release and
+  the core lab; then the slow and end-to-end files that the changes can touch, and others in turn,
+  while they fit into N minutes (default ${MINUTES_DEFAULT})
   --since  the commit from which changes count (default: the last landing, see test/README.md)
 scripts/test --all [--resume]
   every test, also those in virtual machines and with programs from conda-forge

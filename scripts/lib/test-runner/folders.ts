@@ -132,5 +132,6 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'scripts/package': INSTALLED,
   'scripts/packaging/': [...INSTALLED, ...labs('rollout-last')],
   'scripts/skein': [...COMMANDS, ...INSTALLED],
+  'docs/start/reference-site/': labs('reference-site'),
   'test/fixtures/': [...CLIENTS, ...STORED],
 };

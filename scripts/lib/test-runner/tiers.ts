@@ -17,12 +17,16 @@ export const TIERS: Readonly<Record<Tier, TierMode>> = {
   unit: { warm: true, deadlineMs: 5 * MINUTE_MS, usualSeconds: 0.5 },
   slow: { warm: true, deadlineMs: 20 * MINUTE_MS, usualSeconds: 30 },
   system: { warm: false, deadlineMs: 10 * MINUTE_MS, usualSeconds: 30 },
-  e2e: { warm: false, deadlineMs: 20 * MINUTE_MS, usualSeconds: 150 },
+  e2e: { warm: false, deadlineMs: 30 * MINUTE_MS, usualSeconds: 150 },
   machine: { warm: false, deadlineMs: 120 * MINUTE_MS, usualSeconds: 1200 },
 };
 
-/** The lab with the main job and leader kills, which every run has. */
-export const CORE_LAB = 'test/e2e/core.test.ts';
+/** The labs that every run has. */
+export const FIXED_LABS: readonly string[] = [
+  'test/e2e/reference-site.test.ts',
+  'test/e2e/upgrade-last-release.test.ts',
+  'test/e2e/core.test.ts',
+];
 
 /** The tier of a test file, by its path from the repository's root. */
 export function tierOf(file: string): Tier {
@@ -41,5 +45,5 @@ export function needsStockPrograms(file: string): boolean {
 export function presenceOf(file: string): 'always' | 'in-turn' | 'only-all' {
   const tier = tierOf(file);
   if (tier === 'machine' || needsStockPrograms(file)) return 'only-all';
-  return tier === 'unit' || tier === 'system' || file === CORE_LAB ? 'always' : 'in-turn';
+  return tier === 'unit' || tier === 'system' || FIXED_LABS.includes(file) ? 'always' : 'in-turn';
 }

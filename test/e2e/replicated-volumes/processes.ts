@@ -41,11 +41,11 @@ export async function pauseHost(lab: string, host: string): Promise<ProcessId[]>
   return [...found.values()];
 }
 
-/** The loop devices mounted in the data directory of the Skein process `pid`, as `loopDevices` names them. */
+/** The loop devices mounted as volumes of the Skein process `pid`, as `loopDevices` names them. */
 export async function loopDevicesOf(pid: number): Promise<string[]> {
   const mounts = await textOf(`/proc/${pid}/mounts`);
   return (await loopDevices()).filter((one) =>
-    mounts.includes(`/dev/${one.split(' ')[0]} /var/lib/skein/`),
+    mounts.includes(`/dev/${one.split(' ')[0]} /var/lib/skein/volumes/`),
   );
 }
 

@@ -1,0 +1,134 @@
+/** `scripts/chaos site`: the life of the reference site from a seed, under its observer. */
+
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { wholeNumber } from '../src/cli/arguments.ts';
+import { labDown, readState } from '../src/lab/index.ts';
+import { checkLabName } from '../src/lab/plan.ts';
+import { messageOf } from '../src/lib/errors.ts';
+import { endOnSignal } from '../test/e2e/support/interruption.ts';
+import { EVENTS, type EventKind, type SiteEvent } from '../test/reference-site/events.ts';
+import { keepEvidence, play } from '../test/reference-site/play.ts';
+import { observe, type Scene } from '../test/reference-site/scene.ts';
+import { Site } from '../test/reference-site/site.ts';
+import {
+  drawSteps,
+  formatStep,
+  parseKind,
+  parseStep,
+  type Step,
+} from '../test/reference-site/steps.ts';
+
+type Flags = {
+  name: string;
+  minutes: number;
+  seed?: number;
+  only?: EventKind[];
+  steps?: Step[];
+  plan?: boolean;
+  keep?: boolean;
+};
+
+const SEEDS = 1_000_000;
+
+const HELP = `
+Events, and their targets:
+${Object.entries<SiteEvent>(EVENTS)
+  .map(([kind, { role, targets = [] }]) =>
+    `  ${kind.padEnd(14)}${role.padEnd(11)}${targets.join(' ')}`.trimEnd(),
+  )
+  .join('\n')}
+
+The exit code is 0 if every check has passed after every step. See docs/start/reference-site.md.`;
+
+const listOf =
+  <T>(parse: (text: string) => T) =>
+  (text: string): T[] => {
+    try {
+      return text.split(',').map(parse);
+    } catch (error) {
+      throw new InvalidArgumentError(messageOf(error));
+    }
+  };
+
+const flags = new Command('scripts/chaos site')
+  .description('start the reference site, let things happen to it, and check it after each step')
+  .option('--seed <n>', 'draw the steps of an earlier run (default: random)', wholeNumber)
+  .option('--minutes <n>', 'no step begins later than this after the first', wholeNumber, 10)
+  .option('--only <events>', 'draw only these, separated by commas', listOf(parseKind))
+  .addOption(
+    new Option('--steps <steps>', 'play these instead, as in rotate,drain:node2+crash:node1@25')
+      .argParser(listOf(parseStep))
+      .conflicts(['seed', 'minutes', 'only']),
+  )
+  .option('--plan', 'print the first steps, one for each minute, and do nothing')
+  .option('--name <name>', 'the lab', 'site-chaos')
+  .option('--keep', 'use the lab if it exists, and leave it running')
+  .addHelpText('after', HELP)
+  .parse()
+  .opts<Flags>();
+
+const { name, minutes, seed = Math.floor(Math.random() * SEEDS) } = flags;
+const origin = flags.steps ? 'the given steps' : `seed ${seed}`;
+const say = (line: string) => console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
+const played: string[] = [];
+let scene: Scene | undefined;
+let ending: Promise<void> | undefined;
+
+try {
+  checkLabName(name);
+  if (minutes === 0) throw new Error('--minutes: give 1 or more');
+  if (flags.plan) {
+    const steps = flags.steps ?? drawSteps(seed, flags.only).take(minutes).toArray();
+    console.log([origin, ...steps.map(formatStep)].join('\n'));
+  } else await run();
+} catch (error) {
+  console.error(`scripts/chaos site: ${messageOf(error)}`);
+  process.exitCode = 1;
+}
+
+async function run(): Promise<void> {
+  if (!flags.keep && (await readState(name))) {
+    const remedy = `add --keep to use it, or remove it: scripts/skein lab down --name ${name}`;
+    throw new Error(`the lab "${name}" exists; ${remedy}`);
+  }
+  // A terminal that has hung up must not keep the lab from being removed.
+  process.stdout.on('error', () => {});
+  endOnSignal(() => {
+    console.log(`INTERRUPTED with ${origin}`);
+    ending ??= end();
+    return ending;
+  });
+  try {
+    await playAll();
+    console.log(`PASSED with ${origin}: ${played.join(',')}`);
+  } catch (error) {
+    // An interruption takes the lab away from under its step.
+    if (ending) return;
+    process.exitCode = 1;
+    const where = played.length > 0 ? `in step ${played.length}` : 'before the first step';
+    console.log(`FAILED with ${origin}, ${where}: ${messageOf(error)}`);
+    if (played.length > 0) console.log(`Replay: scripts/chaos site --steps ${played.join(',')}`);
+    console.log(`The logs are in ${await keepEvidence(name)}.`);
+  } finally {
+    ending ??= end();
+    await ending;
+  }
+}
+
+async function playAll(): Promise<void> {
+  say(origin);
+  scene = await observe(await Site.up(name, say), (line) => say(`    ${line}`));
+  await scene.observer.calibrate();
+  const endMs = flags.steps ? Infinity : performance.now() + minutes * 60_000;
+  for (const step of flags.steps ?? drawSteps(seed, flags.only)) {
+    if (performance.now() > endMs) return;
+    say(`${played.push(formatStep(step))}. ${formatStep(step)}`);
+    await play(scene, step);
+  }
+}
+
+async function end(): Promise<void> {
+  scene?.observer.stop();
+  if (flags.keep) console.log(`Remove the lab with: scripts/skein lab down --name ${name}`);
+  else await labDown(name, () => {});
+}

@@ -1,0 +1,201 @@
+/** Everything that can happen to the site, as a table. */
+
+import { fillDataDisk } from '../../src/lab/data-disk.ts';
+import { labKubeconfig } from '../../src/lab/index.ts';
+import { waitFor } from '../e2e/support/cluster.ts';
+import { SKEIN } from '../e2e/support/program.ts';
+import { installRelease } from '../e2e/support/releases.ts';
+import { backUp, beginBackup, expectGood, isCalledGood, rehearseRestore } from './backups.ts';
+import { EXPERIMENTS, runExperiment } from './experiments.ts';
+import { rebuild, recover, replace } from './losses.ts';
+import { HUB, MACHINES, NODES, REPLICAS, WITNESS, WORKER } from './machines.ts';
+import type { Scene } from './scene.ts';
+import { WORK_DEADLINE_MS } from './site.ts';
+
+/** The rest of an event, after its step's time is over and the lab's faults have ended. */
+export type Sequel = {
+  /** Ends what the lab does not know of. */
+  end?(): Promise<unknown>;
+  /** Runs once the shop answers again, and rejects if the event's work has not come out right. */
+  verify?(step: { readonly hadFault: boolean }): Promise<unknown>;
+};
+
+export type SiteEvent = {
+  /**
+   * A `fault` lasts for its step. An `operation` is work that goes on by itself, which a fault may
+   * hit. A `procedure` of the manual has its step to itself.
+   */
+  readonly role: 'fault' | 'operation' | 'procedure';
+  /** Default: it takes none. */
+  readonly targets?: readonly string[];
+  /** The machines on which Skein may be down afterwards. Default: none. */
+  stops?(target: string): readonly string[];
+  begin(scene: Scene, target: string): Promise<Sequel>;
+};
+
+const LINKS = [
+  REPLICAS.join('-'),
+  ...REPLICAS.flatMap((replica) => [WITNESS, WORKER, HUB].map((other) => `${replica}-${other}`)),
+];
+
+/** An event that the end of the lab's faults ends. */
+const simply =
+  (act: (scene: Scene, target: string) => Promise<unknown>): SiteEvent['begin'] =>
+  (scene, target) =>
+    act(scene, target).then(() => ({}));
+
+const itsTarget = (machine: string) => [machine];
+const endsOf = (link: string) => link.split('-') as [string, string];
+
+/** By name, as in `--only` and `--steps`. */
+export const EVENTS = {
+  'power-cut': {
+    role: 'fault',
+    stops: itsTarget,
+    targets: MACHINES,
+    begin: simply(({ site }, machine) => site.cluster.kill(machine, true)),
+  },
+  blackout: {
+    role: 'fault',
+    stops: () => NODES,
+    begin: simply(async ({ site }) => {
+      for (const node of NODES) await site.cluster.kill(node, true);
+    }),
+  },
+  crash: {
+    role: 'fault',
+    stops: itsTarget,
+    targets: NODES,
+    begin: simply(({ site }, node) => site.cluster.kill(node)),
+  },
+  isolate: {
+    role: 'fault',
+    targets: MACHINES,
+    begin: simply(({ site }, machine) => site.cluster.isolate(machine)),
+  },
+  'cut-link': {
+    role: 'fault',
+    targets: LINKS,
+    begin: simply(({ site }, link) => site.cluster.cut(...endsOf(link))),
+  },
+  'full-disk': {
+    role: 'fault',
+    stops: itsTarget,
+    targets: [...NODES, WITNESS],
+    begin: fillDisk,
+  },
+  'new-address': { role: 'operation', targets: NODES, begin: simply(readdress) },
+  drain: { role: 'operation', targets: REPLICAS, begin: drain },
+  rotate: { role: 'operation', begin: rotate },
+  restore: { role: 'operation', begin: backUpAndRestore },
+  'roll-out': { role: 'operation', begin: rollOut },
+  'bad-roll-out': { role: 'operation', begin: rollOutBadly },
+  experiment: { role: 'operation', targets: Object.keys(EXPERIMENTS), begin: runExperiment },
+  upgrade: { role: 'procedure', begin: simply(undoAndUpgrade) },
+  replace: { role: 'procedure', targets: [...REPLICAS, WITNESS], begin: simply(replace) },
+  recover: { role: 'procedure', targets: REPLICAS, begin: simply(recover) },
+  rebuild: { role: 'procedure', begin: simply(rebuild) },
+} as const satisfies Record<string, SiteEvent>;
+
+export type EventKind = keyof typeof EVENTS;
+
+export const eventOf = (kind: EventKind): SiteEvent => EVENTS[kind];
+
+/** Evicted pods are reported for an hour, unless the operator deletes them. */
+async function fillDisk({ site }: Scene, machine: string): Promise<Sequel> {
+  await fillDataDisk({ dir: site.cluster.directory(machine) });
+  const verify = async () => {
+    await site.healthy();
+    await site.kubectl('delete', 'pods', '-A', '--field-selector=status.phase=Failed');
+  };
+  return { verify };
+}
+
+/** For the worker, its router gets the address. The lab gives a replica's by a flag, so that restarts. */
+async function readdress({ site: { cluster } }: Scene, node: string): Promise<void> {
+  const [address = ''] = cluster.outerAddresses(node);
+  // No other machine of the site has the last byte with this bit flipped.
+  const moved = address.replace(/\d+$/, (byte) => String(Number(byte) ^ 32));
+  await cluster.readdress(node, moved);
+  if (node === WORKER) return;
+  await cluster.stopHost(node);
+  await cluster.startHost(node);
+  await labKubeconfig(cluster.name);
+}
+
+async function drain({ site, observer }: Scene, node: string): Promise<Sequel> {
+  await site.kubectl('drain', node);
+  await observer.answers();
+  return { end: () => site.kubectl('uncordon', node) };
+}
+
+async function rotate({ site }: Scene): Promise<Sequel> {
+  const { cluster } = site;
+  await site.skein(await cluster.leader(), 'rotate', '--no-wait');
+  const isReissuing = async () => {
+    const statuses = await Promise.all(REPLICAS.map((replica) => cluster.status(replica)));
+    return statuses.every((status) => status?.rotation?.phase === 'reissue');
+  };
+  const verify = async () => {
+    await waitFor('the new keys to sign', isReissuing, WORK_DEADLINE_MS);
+    await site.skein(await cluster.leader(), 'rotate', '--finish');
+    const { stderr } = await cluster.tryKubectl(['get', '--raw', '/api/v1/nodes']);
+    if (!/logged in|certificate/.test(stderr)) throw new Error('the old kubeconfig is not refused');
+    await labKubeconfig(cluster.name);
+  };
+  return { verify };
+}
+
+/** A fault may spoil the backup, if Skein says so. The operator then makes another. */
+async function backUpAndRestore(scene: Scene): Promise<Sequel> {
+  const backup = await beginBackup(scene);
+  const verify: Sequel['verify'] = async ({ hadFault }) => {
+    const isSpoilt = hadFault && !(await isCalledGood(scene, backup));
+    if (isSpoilt) scene.report('Skein says that the backup is not whole');
+    await rehearseRestore(scene, await (isSpoilt ? backUp(scene) : expectGood(scene, backup)));
+  };
+  return { verify };
+}
+
+async function rollOut({ site, shop }: Scene): Promise<Sequel> {
+  const greeting = `Sale-${Date.now()}`;
+  const apply = site.rollOutArguments('--set', `greeting=${greeting}`);
+  await site.skein(HUB, ...apply);
+  const verify = async () => {
+    const greets = async () => (await shop.greeting()).startsWith(greeting);
+    await waitFor('the new greeting', greets, WORK_DEADLINE_MS);
+    await site.skein(HUB, ...apply, '--wait');
+  };
+  return { verify };
+}
+
+/** Its web servers never become ready. The check of the pods then shows that the site has returned. */
+async function rollOutBadly({ site, shop, api }: Scene): Promise<Sequel> {
+  const before = await shop.greeting();
+  const probe = `/missing-${Date.now()}`;
+  const values = ['--set', `probe=${probe}`, '--set', 'greeting=Broken'];
+  await site.skein(HUB, ...site.rollOutArguments(...values, '--deadline', '15s'));
+  const hasArrived = async () =>
+    JSON.stringify(await api.list('/apis/apps/v1/namespaces/shop/replicasets')).includes(probe);
+  await waitFor('the bad revision to reach the site', hasArrived);
+  const verify = async () => {
+    const undone = ['wait', 'bundle/shop', '--for=jsonpath={.status.phase}=Undone', '--timeout=5m'];
+    await site.hub.kubectl(undone, { deadlineMs: WORK_DEADLINE_MS });
+    const after = await waitFor('a greeting', () => shop.greeting());
+    if (after !== before) throw new Error(`the shop greets with "${after}", not "${before}"`);
+  };
+  return { verify };
+}
+
+/** By hand, since lab hosts have no dpkg: each machine goes to the last release, and then back. */
+async function undoAndUpgrade({ site, observer }: Scene): Promise<void> {
+  for (const program of [(await installRelease('0.4.0')).program, SKEIN]) {
+    for (const machine of MACHINES) {
+      await site.cluster.stopHost(machine);
+      await site.cluster.startHost(machine, [], program);
+      await site.healthy();
+    }
+    await observer.answers();
+    await observer.kept();
+  }
+}

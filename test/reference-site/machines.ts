@@ -1,0 +1,34 @@
+/** The machines of the reference site, by their names in the lab. */
+
+export const REPLICAS = ['node1', 'node2'] as const;
+export const HUB = 'node3';
+/** Untrusted, and behind NAT. */
+export const WORKER = 'node4';
+export const WITNESS = 'witness';
+
+/** The site's Nodes. */
+export const NODES = [...REPLICAS, WORKER] as const;
+export const MACHINES = [WITNESS, HUB, ...NODES] as const;
+
+/** The site's name at the hub. */
+export const SITE_NAME = 'shop-1';
+
+/** For `labUp`. As on real machines, pods stay on a lost node for minutes, and a full disk evicts. */
+export const TOPOLOGY = {
+  nodes: 3,
+  workers: 1,
+  witness: true,
+  nats: [{ hosts: [WORKER] }],
+  clusters: [{ name: 'hub', hosts: [HUB] }],
+  flags: [
+    '--default-toleration-seconds=300',
+    '--eviction-hard=memory.available<100Mi,nodefs.available<10%',
+    '--eviction-pressure-transition-period=10s',
+  ],
+  diskMib: 4096,
+} as const;
+
+/** Returns a replica that is not `machine`. */
+export function otherReplica(machine: string): string {
+  return machine === REPLICAS[0] ? REPLICAS[1] : REPLICAS[0];
+}

@@ -1,0 +1,99 @@
+import { globSync, readFileSync } from 'node:fs';
+import t from 'tap';
+import { shopBooks } from './books.ts';
+import { Ledger } from './ledger.ts';
+import { unrestOf } from './pods.ts';
+import { type Alert, firing, SIGNS, Silences } from './signs.ts';
+import { leaksBetween } from './usage.ts';
+
+/** Entry `n` is sent at 10 n, and acknowledged 5 ms later. */
+function ledgerOf(...ids: number[]): Ledger {
+  const ledger = new Ledger('orders', 0);
+  for (const id of ids) ledger.acknowledge({ id, sentMs: 10 * id, acknowledgedMs: 10 * id + 5 });
+  return ledger;
+}
+
+t.test('observer: it shares no code with the product', async (t) => {
+  const imports = globSync(`${import.meta.dirname}/*.ts`).flatMap((file) =>
+    [...readFileSync(file, 'utf8').matchAll(/(?:from |import\(?) ?'(.+?)'/g)].map(([, at]) => at),
+  );
+  const outside = imports.filter((name = '') => !/^(node:|\.\/[\w-]+\.ts$)/.test(name));
+  t.strictSame(new Set(outside), new Set(['tap', 'yaml']));
+});
+
+t.test('observer: an entry is owed from its acknowledgement on', async (t) => {
+  const ledger = ledgerOf(1, 2, 4);
+  t.equal(ledger.lossIn([1, 2, 3], 44), undefined);
+  t.equal(ledger.lossIn([1, 2, 3], 45), '1 of 3 acknowledged orders are missing: 4');
+  t.match(ledger.lossIn([1, 2, 4], 14), /nothing can be compared/);
+  ledger.rollBack(25);
+  t.equal(ledger.lossIn([1], 99), '1 of 2 acknowledged orders are missing: 2');
+});
+
+t.test('observer: a book is back only with fresh writes in a row', async (t) => {
+  t.ok(ledgerOf(1, 3, 4, 5).hasStreak(3, 30));
+  t.notOk(ledgerOf(1, 3, 4, 5).hasStreak(3, 31));
+  t.notOk(ledgerOf(1, 3, 4, 5).hasStreak(4, 0));
+  t.notOk(ledgerOf(1, 2).hasStreak(3, 0));
+  t.notOk(Object.assign(ledgerOf(1, 2, 3), { failure: 'status 503' }).hasStreak(3, 0));
+});
+
+t.test('observer: an answer that breaks off is neither a list nor a receipt', async (t) => {
+  for (const book of shopBooks(async () => '1\n2\n')) {
+    await t.rejects(book.read(), /breaks off/);
+    await t.rejects(book.write(3), /breaks off/);
+  }
+  t.strictSame(await shopBooks(async () => '\n1\n\n2\ndone\n')[0]?.read(), [1, 2]);
+});
+
+t.test('observer: each sign must tell in each minute of an outage', async (t) => {
+  const silences = new Silences();
+  const at = (seconds: number, alerts: string[], outageSinceMs = 10_000) =>
+    silences.observe(
+      { 'skein status --check': [], 'skein why': [], alerts },
+      { outageSinceMs, atMs: seconds * 1000 },
+    );
+  t.strictSame(at(69, ['HostDown']), []);
+  t.strictSame(at(70, []), ['skein status --check', 'skein why']);
+  t.strictSame(at(129, []), ['skein status --check', 'skein why']);
+  t.strictSame(at(130, []), SIGNS);
+  t.strictSame(at(300, [], 250_000), []);
+});
+
+t.test('observer: an alert fires until its end, and NoQuorum until a heartbeat', async (t) => {
+  const alert = (alertname: string, status: Alert['status'] = 'firing'): Alert => ({
+    ...{ status, fingerprint: alertname },
+    ...{ labels: { alertname }, annotations: { summary: 'node1' } },
+  });
+  t.strictSame(firing([alert('HostDown'), alert('Watchdog')]), ['HostDown: node1']);
+  t.strictSame(firing([alert('HostDown'), alert('HostDown', 'resolved')]), []);
+  t.strictSame(firing([alert('Watchdog'), alert('NoQuorum')]), ['NoQuorum: node1']);
+  t.strictSame(firing([alert('NoQuorum'), alert('Watchdog')]), []);
+});
+
+t.test(
+  'observer: what moves between nodes is no leak, and what is uncounted no success',
+  async (t) => {
+    const nodes = (...counts: number[]) =>
+      counts.map((count) => new Proxy({}, { get: (_, what) => (what === 'mounts' ? count : 1) }));
+    t.strictSame(leaksBetween(nodes(9, 5), nodes(5, 9)), []);
+    t.strictSame(leaksBetween(nodes(9, 5), nodes(6, 9)), ['mounts: from 9 + 5 to 6 + 9']);
+    t.strictSame(leaksBetween(nodes(9), nodes(0)), ['mounts: none were counted']);
+  },
+);
+
+t.test('observer: the pods are at rest only if all are ready on full replicas', async (t) => {
+  const pod = (app: string, nodeName: string, status = 'True') => ({
+    metadata: { name: app, labels: { app } },
+    spec: { nodeName },
+    status: { conditions: [{ type: 'Ready', status }] },
+  });
+  const replica = (node: string) => [pod('web', node), ...Array(24).fill(pod('shelf', node))];
+  const others = [...replica('a'), ...replica('b'), pod('till', 'c')];
+  t.strictSame(unrestOf([...others, pod('database', 'a')], ['a', 'b']), []);
+  t.strictSame(unrestOf(others, ['c']), ['database has 0 pods, not 1', 'c has only 1 pods']);
+  t.strictSame(unrestOf([...others, pod('database', 'a', 'False'), pod('report', 'b')], ['a']), [
+    'pod database on a is not at rest',
+    'pod report on b is not at rest',
+  ]);
+});

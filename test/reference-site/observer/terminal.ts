@@ -1,0 +1,95 @@
+/** What an operator can learn from Skein: its commands on the replicas, and the office's alerts. */
+
+import { readFile } from 'node:fs/promises';
+import { type Alert, firing, isHeartbeat, type Signs } from './signs.ts';
+
+type Output = { readonly code: number; readonly stdout: string; readonly stderr: string };
+
+type Problem = { reason: string; cause: string; remedies: { command?: string }[] };
+
+export type TerminalComponents = {
+  /** The replicas on which Skein runs now. */
+  running(): Promise<string[]>;
+  /** Runs a line of shell as root on a host, with `skein` and kubectl set up. */
+  shell(host: string, line: string): Promise<Output>;
+  readonly alertsFile: string;
+};
+
+const DARK = ['no replica runs, which the missing heartbeat tells'];
+
+/** Reports on the last ten minutes. They neither tell of an outage nor break the silence. */
+const OF_THE_PAST = [
+  // Skein blames the container for what a power cut has done.
+  /(was restarted|keeps restarting): container \S+ exits with code 255/,
+  /The leader changed \d+ times in 10 minutes/,
+];
+const isCurrent = (text: string): boolean => !OF_THE_PAST.some((past) => past.test(text));
+
+export class Terminal {
+  readonly #site: TerminalComponents;
+
+  constructor(site: TerminalComponents) {
+    this.#site = site;
+  }
+
+  /** Returns the signs at each replica that runs and answers. Rejects if some run and none answers. */
+  async signs(): Promise<Signs[]> {
+    const hosts = await this.#site.running();
+    if (hosts.length === 0) {
+      return [{ 'skein status --check': DARK, 'skein why': DARK, alerts: DARK }];
+    }
+    const views = hosts.map((host) => this.#signsAt(host));
+    await Promise.any(views);
+    return (await Promise.allSettled(views)).flatMap((one) => ('value' in one ? one.value : []));
+  }
+
+  /** Describes the alerts that fire. */
+  async alerts(): Promise<string[]> {
+    return firing(await this.#received()).filter(isCurrent);
+  }
+
+  /** Counts the heartbeats that have reached the office. */
+  async heartbeats(): Promise<number> {
+    return (await this.#received()).filter(isHeartbeat).length;
+  }
+
+  /**
+   * Runs the first command of the most urgent problem as it is printed, at a terminal that answers
+   * yes. Resolves with the command; rejects if there is none, or if it fails.
+   */
+  async followRemedy(): Promise<string> {
+    const [host] = await this.#site.running();
+    if (host === undefined) throw new Error('no replica runs');
+    const [problem] = await this.#problems(host);
+    const command = problem?.remedies.find((remedy) => remedy.command)?.command;
+    if (!command) throw new Error(`skein why names no command: ${problem?.cause ?? 'no problem'}`);
+    const typed = `echo yes | script -qec '${command.replaceAll("'", "'\\''")}' /dev/null`;
+    const { code, stdout } = await this.#site.shell(host, typed);
+    if (code !== 0) throw new Error(`the remedy "${command}" exits with ${code}: ${stdout}`);
+    return command;
+  }
+
+  async #signsAt(host: string): Promise<Signs> {
+    const { code, stdout, stderr } = await this.#site.shell(host, 'skein status --check');
+    const faults = stdout.match(/^(WARN|FAIL).*/gm) ?? [stderr];
+    const problems = await this.#problems(host);
+    return {
+      'skein status --check': code === 0 ? [] : faults.map((line) => `${host}: ${line}`),
+      'skein why': problems.map(({ reason, cause }) => `${reason}: ${cause}`),
+      alerts: await this.alerts(),
+    };
+  }
+
+  async #received(): Promise<Alert[]> {
+    // The last line may be incomplete.
+    const lines = (await readFile(this.#site.alertsFile, 'utf8')).split('\n').slice(0, -1);
+    return lines.map((line) => JSON.parse(line) as Alert);
+  }
+
+  async #problems(host: string): Promise<Problem[]> {
+    const { stdout, stderr } = await this.#site.shell(host, 'skein why -o json');
+    if (stdout === '') throw new Error(`skein why on ${host} gives no answer: ${stderr}`);
+    const { problems } = JSON.parse(stdout) as { problems: Problem[] };
+    return problems.filter(({ cause }) => isCurrent(cause));
+  }
+}

@@ -1,0 +1,47 @@
+/** What the site's nodes hold, and how far that may grow. Pure. */
+
+/** Counts of one node, by the name of the resource. */
+export type Usage = Readonly<Record<string, number>>;
+
+/**
+ * A script for a node, which prints a line `<what>: <number>` for each count. A lab's host also has
+ * the mounts that the machine had at its start, so only those in the node's own places count.
+ */
+export const COUNT_SCRIPT = `
+echo "mounts: $(cut -d ' ' -f 5 /proc/self/mountinfo | grep -v ^/run/netns | grep -cE '^/(run|var/lib/(skein|docker|kubelet))/')"
+echo "firewall rules: $(nft --handle list ruleset | grep -c '# handle')"
+echo "interfaces: $(ip -o link | wc -l)"
+echo "pod addresses: $(find /var/lib/skein/network/ipam -type f -name '[0-9]*' | wc -l)"
+echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/kubelet | tail -n 1 | cut -f 1)"
+`;
+
+/** Tolerated growth of the sum over all nodes: pods move, so one node's count may change. */
+const GROWTH_MAX: Usage = {
+  // Code that is loaded on first use, and ten minutes of history for watches.
+  'memory of the process after collection, MiB': 60,
+  // Connections that are kept alive to Docker and to clients.
+  'open files of the process': 32,
+  // The Raft log grows to its next snapshot, in segments of 16 MiB.
+  'disk use, MiB': 200,
+  mounts: 0,
+  'loop devices': 0,
+  'firewall rules': 0,
+  interfaces: 0,
+  'pod addresses': 0,
+};
+
+/** Describes each resource that has grown too far, or was not counted. */
+export function leaksBetween(before: readonly Usage[], after: readonly Usage[]): string[] {
+  return Object.entries(GROWTH_MAX).flatMap(([what, growthMax]) => {
+    const [then, now] = [countsOf(before, what), countsOf(after, what)];
+    // The site has some of each, and a command that fails counts none.
+    if (sum(then) === 0 || sum(now) === 0) return `${what}: none were counted`;
+    if (sum(now) - sum(then) <= growthMax) return [];
+    return `${what}: from ${then.join(' + ')} to ${now.join(' + ')}`;
+  });
+}
+
+const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
+
+const countsOf = (nodes: readonly Usage[], what: string): number[] =>
+  nodes.map((node) => node[what] ?? 0);

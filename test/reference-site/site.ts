@@ -1,0 +1,162 @@
+/** The reference site in a lab: its start, and what an operator does to it. */
+
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import { faultsIn } from '../../src/cli/status-verdict.ts';
+import { isAlive } from '../../src/faults/signals.ts';
+import { releaseDataDisk } from '../../src/lab/data-disk.ts';
+import { labUp, type Report } from '../../src/lab/index.ts';
+import type { LabPlan } from '../../src/lab/plan.ts';
+import { loadLab } from '../../src/lab/state.ts';
+import { loopDevices, loopDevicesOf } from '../e2e/replicated-volumes/processes.ts';
+import { TestCluster, waitFor } from '../e2e/support/cluster.ts';
+import { SKEIN } from '../e2e/support/program.ts';
+import { buildShopImages } from './images.ts';
+import { HUB, MACHINES, NODES, REPLICAS, SITE_NAME, TOPOLOGY } from './machines.ts';
+import { Shop } from './observer/books.ts';
+import { ensureOffice } from './office.ts';
+
+/** It only ends a hang: one command may start fifty pods on a busy machine. */
+export const WORK_DEADLINE_MS = 600_000;
+
+const inCheckout = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
+const BUNDLE = inCheckout('docs/start/reference-site');
+const POOL_DEFINITION = inCheckout('agents/cluster/load-balancer/address-pool-definition.yaml');
+
+export class Site {
+  readonly cluster: TestCluster;
+  readonly hub: TestCluster;
+  /** The lab's directory, which every host sees. */
+  readonly directory: string;
+  /** The pool address of the Ingress. */
+  readonly shopAddress: string;
+  /** This machine's address in the lab. */
+  readonly localAddress: string;
+  /** The CA of the shop's certificate. */
+  readonly caFile: string;
+  /** A line for each alert that has reached the office. */
+  readonly alertsFile: string;
+  readonly #loopDevices = new Map<string, string>();
+
+  private constructor(cluster: TestCluster, hub: TestCluster, { dir, subnets }: LabPlan) {
+    this.cluster = cluster;
+    this.hub = hub;
+    this.directory = dir;
+    this.shopAddress = cluster.spareAddress(0);
+    this.localAddress = subnets[0]?.uplinkAddress ?? '';
+    this.caFile = `${dir}/shop-ca.crt`;
+    this.alertsFile = `${dir}/office/alerts.log`;
+  }
+
+  /** Starts the lab `name`, or completes it. Resolves when the shop answers. */
+  static async up(name: string, report: Report): Promise<Site> {
+    report('starting two replicas, a witness, a worker behind NAT and a hub');
+    await labUp({ ...TOPOLOGY, name, program: SKEIN, report: (line) => report(`  ${line}`) });
+    const { plan } = await loadLab(name);
+    const site = new Site(await TestCluster.open(name), await TestCluster.open(name, 'hub'), plan);
+    const values = { address: site.shopAddress, ...(await ensureOffice(plan)) };
+    await writeFile(`${plan.dir}/values.json`, JSON.stringify(values), { mode: 0o600 });
+    report('joining the site to the hub, and loading the images there');
+    await site.#join();
+    await site.#loadImages();
+    report('rolling the shop out');
+    await site.kubectl('apply', '-f', POOL_DEFINITION);
+    await site.skein(HUB, ...site.rollOutArguments('--wait'));
+    const ca = '-o=jsonpath={.status.caCertificate}';
+    await writeFile(site.caFile, await site.kubectl('get', 'certificateissuer/default', ca));
+    const { books } = await site.shop();
+    await waitFor('the shop to answer', () => Promise.all(books.map((book) => book.read())));
+    return site;
+  }
+
+  /** The shop as its customers reach it. */
+  async shop(): Promise<Shop> {
+    const { shopAddress: host, localAddress } = this;
+    return new Shop({ host, localAddress, ca: await readFile(this.caFile, 'utf8') });
+  }
+
+  /** The arguments of `skein` at the hub that apply the shop's Bundle. */
+  rollOutArguments(...flags: string[]): string[] {
+    return ['fleet', 'apply', BUNDLE, '--values', `${this.directory}/values.json`, ...flags];
+  }
+
+  /** Runs `skein` on a machine; rejects with its output if it fails. */
+  async skein(machine: string, ...args: string[]): Promise<string> {
+    const output = await this.cluster.tryOnHost(machine, [SKEIN, ...args], WORK_DEADLINE_MS);
+    const { code, stdout, stderr } = output;
+    if (code === 0) return stdout;
+    throw new Error(`skein ${args.join(' ')} on ${machine}: exit ${code}\n${stdout}${stderr}`);
+  }
+
+  /** Runs kubectl against the site's leader; rejects with its output if it fails. */
+  async kubectl(...args: string[]): Promise<string> {
+    const host = await this.cluster.leader();
+    return this.cluster.kubectl(args, { host, deadlineMs: WORK_DEADLINE_MS });
+  }
+
+  async apply(object: object): Promise<void> {
+    await this.cluster.apply(JSON.stringify(object), { host: await this.cluster.leader() });
+  }
+
+  /** Switches a machine off and empties its disks. At its next start it joins as a new one. */
+  async wipe(machine: string): Promise<void> {
+    await this.cluster.kill(machine, true);
+    const dir = this.cluster.directory(machine);
+    await releaseDataDisk({ dir });
+    await rm(`${dir}/root`, { recursive: true });
+  }
+
+  /** Ends the lab's faults, and starts whatever is off, as the mains and systemd would. */
+  async mend(): Promise<void> {
+    await this.cluster.heal();
+    for (const machine of MACHINES) await this.cluster.startHost(machine);
+  }
+
+  /** Returns those of `machines` whose Skein process exists. */
+  async running(machines: readonly string[]): Promise<string[]> {
+    const { hosts } = (await loadLab(this.cluster.name)).state;
+    const alive = await Promise.all(machines.map((machine) => isAlive(hosts[machine]?.skein)));
+    return machines.filter((_, at) => alive[at]);
+  }
+
+  /** Waits until `skein status --check` would succeed on both replicas. */
+  async healthy(): Promise<void> {
+    for (const replica of REPLICAS) {
+      const isHealthy = async () => {
+        const faults = faultsIn(await this.cluster.report(replica));
+        if (faults.length > 0) throw new Error(faults.join('; '));
+        return true;
+      };
+      await waitFor(`${replica} to see no fault`, isHealthy, WORK_DEADLINE_MS);
+    }
+  }
+
+  /** Remembers the nodes' loop devices: once one is unmounted, nothing tells whose it was. */
+  async noteLoopDevices(): Promise<void> {
+    for (const node of await this.running(NODES)) {
+      const devices = await loopDevicesOf(await this.cluster.pid(node));
+      for (const device of devices) this.#loopDevices.set(device, node);
+    }
+  }
+
+  /** Counts the loop devices that `node` was seen to use, and that still exist. */
+  async countLoopDevices(node: string): Promise<number> {
+    await this.noteLoopDevices();
+    return (await loopDevices()).filter((one) => this.#loopDevices.get(one) === node).length;
+  }
+
+  async #join(): Promise<void> {
+    if ((await this.kubectl('get', 'hubs', '-o=name')) !== '') return;
+    const token = (await this.skein(HUB, 'fleet', 'token')).trim();
+    const flags = ['--name', SITE_NAME, '--role', 'cluster-admin'];
+    await this.skein(await this.cluster.leader(), 'fleet', 'join', token, ...flags);
+  }
+
+  async #loadImages(): Promise<void> {
+    if ((await this.hub.kubectl(['get', 'bundles', '-o=name'])) !== '') return;
+    const archive = `${this.directory}/images.tar`;
+    await writeFile(archive, await buildShopImages());
+    await this.skein(HUB, 'image', 'load', archive);
+    await rm(archive);
+  }
+}
