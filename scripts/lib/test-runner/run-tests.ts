@@ -3,20 +3,17 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, join, relative } from 'node:path';
 import { Parser } from 'tap-parser';
+import { FileQueue, type QueueOptions } from './file-queue.ts';
 import { type ProcessMode, TestProcess } from './test-process.ts';
 
 export type TestTally = { passed: number; failed: number; skipped: number };
 
 export type FileResult = Readonly<TestTally> & { readonly seconds: number };
 
-export type TestRunOptions = {
+export type TestRunOptions = QueueOptions & {
   readonly root: string;
-  /** Files run at once. */
-  readonly jobs: number;
   /** How a file is run. Warm files share a process, so they must have the same mode. */
   readonly modeOf: (file: string) => ProcessMode;
-  /** Asked when it is a file's turn; if false, the file is left out. Default: true. */
-  readonly mayStart?: (file: string) => boolean;
   readonly onResult?: (file: string, result: FileResult) => void;
   /** Prints a line of the report. */
   readonly print: (line: string) => void;
@@ -47,13 +44,11 @@ export async function runTests(
   files: readonly string[],
   options: TestRunOptions,
 ): Promise<TestTally> {
-  const { root, jobs, modeOf, mayStart, onResult, print } = options;
+  const { root, modeOf, onResult, print } = options;
   const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
-  const waiting = [...files];
-  const job = async (): Promise<void> => {
+  const job = async (own: AsyncIterable<string>): Promise<void> => {
     let common: TestProcess | undefined;
-    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      if (mayStart?.(file) === false) continue;
+    for await (const file of own) {
       const path = join(root, file);
       // A file that cannot be read fails in its process, which says why.
       const source = await readFile(path, 'utf8').catch(() => '');
@@ -77,7 +72,7 @@ export async function runTests(
     }
     await common?.stop();
   };
-  await Promise.all(Array.from({ length: jobs }, job));
+  await Promise.all(new FileQueue(files, options).jobs().map(job));
   return tally;
 }
 
