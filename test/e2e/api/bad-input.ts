@@ -20,6 +20,8 @@ const HOST = 'node1';
 const MESH_PORT = 7946;
 /** Connections per kind of misbehaviour. */
 const STRANGERS = 200;
+/** A handshake has 10 s, and on a busy machine this process needs more for all of them together. */
+const HANDSHAKES_AT_ONCE = 20;
 /** Ends a hang. The longest timeouts of a node, for a head and for a vanished peer, take 25 s. */
 const CLOSE_DEADLINE_MS = 90_000;
 const DESCRIPTORS_SLACK = 12;
@@ -195,8 +197,8 @@ export async function badInputSuite(t: Test, cluster: TestCluster): Promise<void
     t.ok(plain.ended, 'HTTP without TLS is closed');
     for (const [name, target] of Object.entries({ api: apiTcp, tls: api, mesh })) {
       let ended = 0;
-      for (let round = 0; round < STRANGERS / 20; round++) {
-        const random = Array.from({ length: 20 }, () =>
+      for (let round = 0; round < STRANGERS / HANDSHAKES_AT_ONCE; round++) {
+        const random = Array.from({ length: HANDSHAKES_AT_ONCE }, () =>
           exchange(target, randomBytes(2000), CLOSE_DEADLINE_MS),
         );
         ended += (await Promise.all(random)).filter((outcome) => outcome.ended).length;
@@ -215,9 +217,12 @@ export async function badInputSuite(t: Test, cluster: TestCluster): Promise<void
 
   t.test('bad input: clients that come and go leave nothing', async (t) => {
     const end = new AbortController();
-    const watch = `${CONFIG_MAPS}?watch=true`;
-    const watches = Array.from({ length: STRANGERS }, () => client.stream(HOST, watch, end.signal));
-    for (const response of await Promise.all(watches)) response.on('error', () => {}).resume();
+    t.teardown(() => end.abort());
+    const watch = () => client.stream(HOST, `${CONFIG_MAPS}?watch=true`, end.signal);
+    for (let open = 0; open < STRANGERS; open += HANDSHAKES_AT_ONCE) {
+      const watches = await Promise.all(Array.from({ length: HANDSHAKES_AT_ONCE }, watch));
+      for (const response of watches) response.on('error', () => {}).resume();
+    }
     end.abort();
     const silent = await Promise.all(
       Array.from({ length: STRANGERS }, () => hold(mesh).catch(() => undefined)),
