@@ -5,6 +5,7 @@
  */
 
 import t from 'tap';
+import { ApiClient } from '../../src/chaos/api-client.ts';
 import { KNOWN } from './kubelet/known.ts';
 import { createPods, logOf, type Outcomes, outcomesNow, recorded } from './kubelet/pods.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
@@ -18,12 +19,15 @@ const kubectl = (args: readonly string[], input?: string): Promise<string> =>
 const isLog = (line: string): boolean => line.startsWith('log ');
 
 t.test('pods: each comes to what a kubelet makes of it', { timeout: 0 }, async (t) => {
+  // Polled by kubectl, the two lists would take as much CPU time as the node and all its pods.
+  const client = await ApiClient.fromKubeconfig(cluster.kubeconfig);
+  t.teardown(() => client.close());
   const expected = recorded();
   await createPods(kubectl);
   const open = new Map(Object.entries(expected).map(([pod, lines]) => [pod, wanted(pod, lines)]));
   let found: Outcomes = {};
   const settled = async () => {
-    found = await outcomesNow(kubectl, node);
+    found = await outcomesNow((path) => client.json(node, path), node);
     for (const [pod, lines] of open) {
       const all = new Set(found[pod]);
       if (lines.every((line) => isLog(line) || all.has(line))) open.delete(pod);

@@ -3,6 +3,7 @@
  * conditions, containers, events and logs.
  */
 
+import { canonicalJson } from '../../../agents/common/writes.ts';
 import type { Event, Pod } from '../../../src/resources/generated/kinds.ts';
 
 type ContainerStatus = NonNullable<NonNullable<Pod['status']>['containerStatuses']>[number];
@@ -60,7 +61,7 @@ function containerLines(status: ContainerStatus): string[] {
     `container ${name} ${stateLine(state)}`,
     `container ${name} before ${stateLine(lastState)}`,
     `container ${name} of ${image} ready ${ready} started ${started}`,
-    `container ${name} resources ${JSON.stringify(resources)}`,
+    `container ${name} resources ${canonicalJson(resources)}`,
     ...(volumeMounts ?? []).map((mount) => `container ${name} mount ${mountLine(mount)}`),
   ];
 }

@@ -35,10 +35,13 @@ export async function createPods(kubectl: Kubectl): Promise<void> {
   await kubectl(['create', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
 }
 
-/** Returns the current outcome of each pod, without logs. */
-export async function outcomesNow(kubectl: Kubectl, node: string): Promise<Outcomes> {
+/** Returns the current outcome of each pod, without logs. `read` resolves with the JSON at an API path. */
+export async function outcomesNow(
+  read: (path: string) => Promise<unknown>,
+  node: string,
+): Promise<Outcomes> {
   const get = async <T>(what: string): Promise<readonly T[]> =>
-    JSON.parse(await kubectl(['get', what, '-n', NAMESPACE, '-o', 'json'])).items;
+    ((await read(`/api/v1/namespaces/${NAMESPACE}/${what}`)) as { items: T[] }).items;
   const [pods, events] = [await get<Pod>('pods'), await get<Event>('events')];
   return Object.fromEntries(
     pods.map((pod) => [pod.metadata.name, [...linesOf(pod, events, node)].sort()]),

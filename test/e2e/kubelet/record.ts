@@ -23,7 +23,8 @@ const kubectl = async (args: readonly string[], input?: string): Promise<string>
 };
 await createPods(kubectl);
 await setTimeout(SETTLED_MS);
-const outcomes = await outcomesNow(kubectl, node);
+const read = async (path: string) => JSON.parse(await kubectl(['get', '--raw', path]));
+const outcomes = await outcomesNow(read, node);
 for (const [pod, lines] of Object.entries(outcomes)) {
   const log = await logOf(kubectl, pod, 'a');
   Object.assign(outcomes, { [pod]: [...lines, log] });
