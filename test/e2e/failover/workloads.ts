@@ -78,7 +78,7 @@ async function rollOut(t: Test, cluster: TestCluster): Promise<void> {
     cluster.kubectl(['rollout', 'status', 'deployment/web'], { deadlineMs: 180_000 });
   await cluster.apply(WEB);
   await rolledOut();
-  const load = new ConstantRequests(url(cluster, 'node1'));
+  const load = new ConstantRequests(t, url(cluster, 'node1'));
   await waitFor('requests to be under way', async () => load.count > 50);
   await cluster.kubectl(['set', 'image', 'deployment/web', 'web=k8s-demo:v2']);
   await rolledOut();
@@ -102,7 +102,7 @@ async function killLeader(t: Test, cluster: TestCluster): Promise<void> {
   // A connection through the Service stays open across the leader's death.
   const leader = await cluster.leader();
   const other = hosts.find((host) => host !== leader) ?? '';
-  const load = new ConstantRequests(url(cluster, leader, QUIET_NODE_PORT));
+  const load = new ConstantRequests(t, url(cluster, leader, QUIET_NODE_PORT));
   const open = createConnection({ host: cluster.address(leader), port: NODE_PORT });
   await new Promise((resolve) => open.once('connect', resolve));
   await cluster.kill(leader);
@@ -187,7 +187,7 @@ async function loseHost(t: Test, cluster: TestCluster): Promise<void> {
     );
     return alive.length === REPLICAS;
   });
-  const load = new ConstantRequests(url(cluster, first));
+  const load = new ConstantRequests(t, url(cluster, first));
   await waitFor('forty answers', async () => load.count >= 40);
   await load.stop();
   t.strictSame(load.failures, [], 'every request finds a living pod');

@@ -1,6 +1,7 @@
 /** HTTP requests from the machine or from a host, and a client that sends them constantly. */
 
 import { request } from 'node:http';
+import type { Test } from 'tap';
 import type { TestCluster } from './cluster.ts';
 
 const DEADLINE_MS = 3000;
@@ -45,8 +46,9 @@ export class ConstantRequests {
   #running = true;
   readonly #done: Promise<void>;
 
-  /** Keeps `width` requests pending. */
-  constructor(url: string, width = 4) {
+  /** Keeps `width` requests pending, until the end of `t` at the latest. */
+  constructor(t: Test, url: string, width = 4) {
+    t.teardown(() => this.stop());
     const one = async (): Promise<void> => {
       while (this.#running) {
         try {
