@@ -1,23 +1,19 @@
 /** The service of a witness in the Debian package, from its join to `apt purge`. */
 
-import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { buildDeb } from '../../scripts/lib/package/deb.ts';
-import { withStage } from '../../scripts/lib/package/stage.ts';
 import type { NodeStatusReport } from '../../src/control/types.ts';
+import { builtPackage } from './support/built-package.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
-const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : 'arm64';
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
 const MAIN_PID = 'systemctl show --value --property=MainPID skein-witness';
 
 t.setTimeout(0);
 const [hosts, deb] = await Promise.all([
   DebianHost.start(t, 't-debwitness', ['trixie', 'bookworm']),
-  withStage(async (out) => readFile(await buildDeb(ROOT, out, ARCHITECTURE))),
+  builtPackage(),
 ]);
 const [node, witness] = hosts as [DebianHost, DebianHost];
 await Promise.all(

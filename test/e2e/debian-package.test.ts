@@ -5,21 +5,17 @@
 
 import { hash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
 import t, { type Test } from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
-import { buildDeb } from '../../scripts/lib/package/deb.ts';
-import { withStage } from '../../scripts/lib/package/stage.ts';
 import { buildImageArchive, type ImageSpec } from '../../src/lab/image-archive.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { deadLinks } from '../support/markdown.ts';
+import { ARCHITECTURE, buildPackage, builtPackage } from './support/built-package.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
 import { PageCommands } from './support/page-commands.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
-const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : 'arm64';
 /** The hosts have no mirror, nobody to answer apt, and no sudo, which root does not need. */
 const PREPARE = `
   echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' > /etc/apt/apt.conf.d/test
@@ -44,11 +40,9 @@ const TRACES = `
   busybox pidof httpd unbound || :`;
 
 t.setTimeout(0);
-const build = (): Promise<Buffer> =>
-  withStage(async (out) => readFile(await buildDeb(ROOT, out, ARCHITECTURE)));
 const [hosts, deb] = await Promise.all([
   DebianHost.start(t, 't-debian', ['bookworm', 'trixie']),
-  build(),
+  builtPackage(),
 ]);
 const [first, second] = hosts as [DebianHost, DebianHost];
 const quickStart = new PageCommands('start/quick-start.md');
@@ -277,6 +271,6 @@ await t.test(
   { timeout: 0 },
   async (t) => {
     process.umask(0o077);
-    t.equal(hash('sha256', await build()), hash('sha256', deb));
+    t.equal(hash('sha256', await buildPackage()), hash('sha256', deb));
   },
 );

@@ -4,9 +4,9 @@ import { generateKeyPairSync, hash } from 'node:crypto';
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildDeb } from '../../../scripts/lib/package/deb.ts';
 import { runTool } from '../../../scripts/lib/package/stage.ts';
 import { signPackage } from '../../../src/lib/package-signature.ts';
+import { builtPackage } from './built-package.ts';
 import { DebianHost } from './debian-hosts.ts';
 import type { LabOwner } from './empty-lab.ts';
 
@@ -21,8 +21,6 @@ export const NODE_FLAGS =
 export const CRASHING: Edits = {
   'usr/lib/skein/lib/cli-main.js': () => 'throw new Error("broken on purpose");\n',
 };
-
-const ROOT = join(import.meta.dirname, '../../..');
 
 export class SignedPackages {
   readonly #keys = generateKeyPairSync('ed25519');
@@ -67,10 +65,12 @@ export async function startPackagedHosts(
 ): Promise<{ hosts: DebianHost[]; packages: SignedPackages }> {
   const out = await mkdtemp(join(tmpdir(), 'skein-signed-'));
   t.teardown(() => rm(out, { recursive: true, force: true }));
-  const [hosts, built] = await Promise.all([
+  const [hosts, deb] = await Promise.all([
     DebianHost.start(t, name, Array<string>(count).fill('bookworm')),
-    buildDeb(ROOT, out, process.arch === 'x64' ? 'amd64' : 'arm64'),
+    builtPackage(),
   ]);
+  const built = join(out, 'skein.deb');
+  await writeFile(built, deb);
   const packages = new SignedPackages(built);
   await packages.sign(built);
   await Promise.all(hosts.map((host) => installPackage(host, built)));
