@@ -1,4 +1,6 @@
 # Pods that end in every way a kubelet knows. Images and names are added (outcome.ts).
+# Exec probes have 30 s. While fifty pods start, time-outs could use up a pod's 25 events, and its next
+# one would come after five minutes.
 done:
   {
     restartPolicy: Never,
@@ -75,7 +77,8 @@ sidecar-not-started:
           name: s,
           restartPolicy: Always,
           command: [sleep, "1000"],
-          startupProbe: { exec: { command: ["false"] }, periodSeconds: 5, failureThreshold: 1000 },
+          startupProbe:
+            { exec: { command: ["false"] }, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000 },
         },
       ],
     containers: [{ name: a, command: [sh, -c, "sleep 2"] }],
@@ -150,7 +153,7 @@ not-ready:
         {
           name: a,
           command: [sleep, "1000"],
-          readinessProbe: { exec: { command: ["false"] }, periodSeconds: 1 },
+          readinessProbe: { exec: { command: ["false"] }, periodSeconds: 1, timeoutSeconds: 30 },
         },
       ],
   }
@@ -171,6 +174,7 @@ dies-of-liveness:
             {
               exec: { command: [sh, -c, "echo sick; exit 1"] },
               periodSeconds: 1,
+              timeoutSeconds: 30,
               failureThreshold: 2,
             },
         },
