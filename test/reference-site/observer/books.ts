@@ -51,7 +51,7 @@ export function shopBooks(get: (path: string) => Promise<string>): Book[] {
   }));
 }
 
-/** The Kubernetes API, at each of some hosts in turn. */
+/** The Kubernetes API, at one of some hosts. After a failure it takes the next. */
 export class Api {
   readonly #kubeconfig: string;
   readonly #hosts: readonly string[];
@@ -87,7 +87,8 @@ export class Api {
   /** The file is read for each call, since keys and addresses change. */
   async #call(path: string, body?: object): Promise<string> {
     const { clusters, users } = parse(await readFile(this.#kubeconfig, 'utf8')) as Kubeconfig;
-    const host = this.#hosts[this.#turn++ % this.#hosts.length];
+    const turn = this.#turn;
+    const host = this.#hosts[turn % this.#hosts.length];
     const cluster = clusters.find(({ name }) => name === host)?.cluster;
     if (cluster === undefined) throw new Error(`${this.#kubeconfig} lacks ${host}`);
     const { hostname, port } = new URL(cluster.server);
@@ -99,7 +100,10 @@ export class Api {
       cert: atob(users[0].user['client-certificate-data']),
       key: atob(users[0].user['client-key-data']),
     };
-    return exchange(options, body && JSON.stringify(body));
+    return exchange(options, body && JSON.stringify(body)).catch((error: unknown) => {
+      this.#turn = turn + 1;
+      throw error;
+    });
   }
 }
 

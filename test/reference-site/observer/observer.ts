@@ -36,7 +36,7 @@ export type ObserverComponents = {
 /** How long a check waits for the site. It only ends a hang, so it allows for a busy machine. */
 const PATIENCE_MS = 300_000;
 const WRITE_PAUSE_MS = 700;
-/** Enough writes in a row to have met each web server and each API server. */
+/** Enough writes in a row to have met each web server. */
 const STREAK = 4;
 const SAMPLE_MS = 15_000;
 const PROGRESS_MS = 30_000;
