@@ -6,7 +6,6 @@ import { messageOf } from '../src/lib/errors.ts';
 import { bundle } from './lib/package/bundle.ts';
 import { HELP, parseRequest } from './lib/test-runner/arguments.ts';
 import { changesSince, digestOfSources } from './lib/test-runner/changes.ts';
-import { hasIdleCores } from './lib/test-runner/file-queue.ts';
 import { runGate, UNIT_JOBS } from './lib/test-runner/gate.ts';
 import { type KeptResult, Results } from './lib/test-runner/results.ts';
 import { findTests } from './lib/test-runner/run-tests.ts';
@@ -18,8 +17,8 @@ import { readImporters, touchedBy } from './lib/test-runner/touched.ts';
 
 /** System files wait much of the time. */
 const SYSTEM_JOBS = 3;
-/** Two files that compute fill two cores; two labs that wait leave room for a third file. */
-const HEAVY_JOBS = { jobs: 2, hasRoom: hasIdleCores };
+/** Two labs, or two files that compute, fill two cores. */
+const HEAVY_JOBS = 2;
 const USAGE_EXIT_CODE = 2;
 
 const root = dirname(import.meta.dirname);
@@ -78,7 +77,7 @@ async function runWhole(chosen: readonly string[]): Promise<void> {
   await run.files('system', ofTiers(chosen, 'system'), { jobs: SYSTEM_JOBS });
   const isBuilt = ofTiers(chosen, 'e2e').length > 0 && (await build());
   const heavy = isBuilt ? ofTiers(chosen, 'slow', 'e2e') : ofTiers(chosen, 'slow');
-  await run.files('slow and end to end', heavy, HEAVY_JOBS);
+  await run.files('slow and end to end', heavy, { jobs: HEAVY_JOBS });
   await run.files('machine', ofTiers(chosen, 'machine'), { jobs: 1 });
 }
 
@@ -103,7 +102,7 @@ async function runWithinBudget(since: string | undefined): Promise<void> {
     'slow and end to end',
     heavy.filter((file) => isBuilt || tierOf(file) !== 'e2e'),
     {
-      ...HEAVY_JOBS,
+      jobs: HEAVY_JOBS,
       mayStart: (file) => always.includes(file) || budget.fits(file, process.uptime()),
     },
   );

@@ -3,17 +3,20 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, join, relative } from 'node:path';
 import { Parser } from 'tap-parser';
-import { FileQueue, type QueueOptions } from './file-queue.ts';
 import { type ProcessMode, TestProcess } from './test-process.ts';
 
 export type TestTally = { passed: number; failed: number; skipped: number };
 
 export type FileResult = Readonly<TestTally> & { readonly seconds: number };
 
-export type TestRunOptions = QueueOptions & {
+export type TestRunOptions = {
   readonly root: string;
+  /** Files run at once. */
+  readonly jobs: number;
   /** How a file is run. Warm files share a process, so they must have the same mode. */
   readonly modeOf: (file: string) => ProcessMode;
+  /** Asked when it is a file's turn; if false, the file is left out. Default: true. */
+  readonly mayStart?: (file: string) => boolean;
   readonly onResult?: (file: string, result: FileResult) => void;
   /** Prints a line of the report. */
   readonly print: (line: string) => void;
@@ -44,11 +47,13 @@ export async function runTests(
   files: readonly string[],
   options: TestRunOptions,
 ): Promise<TestTally> {
-  const { root, modeOf, onResult, print } = options;
+  const { root, jobs, modeOf, mayStart, onResult, print } = options;
   const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
-  const job = async (own: AsyncIterable<string>): Promise<void> => {
+  const waiting = [...files];
+  const job = async (): Promise<void> => {
     let common: TestProcess | undefined;
-    for await (const file of own) {
+    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
+      if (mayStart?.(file) === false) continue;
       const path = join(root, file);
       // A file that cannot be read fails in its process, which says why.
       const source = await readFile(path, 'utf8').catch(() => '');
@@ -72,7 +77,7 @@ export async function runTests(
     }
     await common?.stop();
   };
-  await Promise.all(new FileQueue(files, options).jobs().map(job));
+  await Promise.all(Array.from({ length: jobs }, job));
   return tally;
 }
 

@@ -1,8 +1,7 @@
 /** One run of the gate or of `scripts/test`: its parts with their headings, and its closing lines. */
 
 import { messageOf } from '../../../src/lib/errors.ts';
-import type { QueueOptions } from './file-queue.ts';
-import { type FileResult, runTests, type TestTally } from './run-tests.ts';
+import { type FileResult, runTests, type TestRunOptions, type TestTally } from './run-tests.ts';
 import { TIERS, tierOf } from './tiers.ts';
 
 export type TestRunHooks = {
@@ -47,7 +46,11 @@ export class TestRun {
   }
 
   /** Runs `files` in their order, each as its tier asks. */
-  async files(name: string, files: readonly string[], options: QueueOptions): Promise<void> {
+  async files(
+    name: string,
+    files: readonly string[],
+    options: Pick<TestRunOptions, 'jobs' | 'mayStart'>,
+  ): Promise<void> {
     const { earlier, last, onResult, envOf } = this.#hooks;
     for (const file of files) {
       const result = earlier?.(file);
