@@ -28,6 +28,7 @@ type Flags = {
   keep?: boolean;
 };
 
+const USAGE_EXIT_CODE = 2;
 const SEEDS = 1_000_000;
 
 const HELP = `
@@ -38,7 +39,9 @@ ${Object.entries<SiteEvent>(EVENTS)
   )
   .join('\n')}
 
-The exit code is 0 if every check has passed after every step. See docs/start/reference-site.md.`;
+A step is <event>[:<target>][+<fault>...][@<seconds>]. Without seconds its faults end at once.
+The exit code is 0 if every check has passed, 1 if one has failed, and 2 if no run could begin.
+See docs/start/reference-site.md.`;
 
 const listOf =
   <T>(parse: (text: string) => T) =>
@@ -61,9 +64,10 @@ const flags = new Command('scripts/chaos site')
       .conflicts(['seed', 'minutes', 'only']),
   )
   .option('--plan', 'print the first steps, one for each minute, and do nothing')
-  .option('--name <name>', 'the lab', 'site-chaos')
+  .option('--name <name>', 'the lab; one that exists is refused without --keep', 'site-chaos')
   .option('--keep', 'use the lab if it exists, and leave it running')
   .addHelpText('after', HELP)
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : USAGE_EXIT_CODE))
   .parse()
   .opts<Flags>();
 
@@ -83,7 +87,7 @@ try {
   } else await run();
 } catch (error) {
   console.error(`scripts/chaos site: ${messageOf(error)}`);
-  process.exitCode = 1;
+  process.exitCode ??= USAGE_EXIT_CODE;
 }
 
 async function run(): Promise<void> {

@@ -111,7 +111,9 @@ const topology = command.options.map((option) => option.attributeName());
 const flags = command
   .description('start a lab with a demo application; run it again at any time')
   .option('--name <name>', 'which lab', 'lab')
-  .addOption(new Option('--site', 'start the reference site and its shop').conflicts(topology))
+  .addOption(
+    new Option('--site', 'start the reference site instead; takes only --name').conflicts(topology),
+  )
   .parse()
   .opts<UpFlags & { site?: boolean }>();
 try {

@@ -46,13 +46,15 @@ export function formatStep({ events, seconds }: Step): string {
 /** The inverse of `formatStep`. Throws with the valid choices. */
 export function parseStep(text: string): Step {
   const [, names, seconds = '0'] = /^([^@]+)(?:@(\d{1,4}))?$/.exec(text) ?? [];
-  if (!names) throw new Error(`"${text}" is no step: write one like roll-out+power-cut:node1@25`);
+  if (!names)
+    throw new Error(`"${text}" is no step: write one like crash:node1@25, for 0 to 9999 seconds`);
   const events = names.split('+').map((name) => {
     const [word = '', target = ''] = name.split(/:(.*)/);
     const kind = parseKind(word);
     const { targets } = eventOf(kind);
     if ((targets ?? ['']).includes(target)) return { kind, target };
-    throw new Error(`"${name}": ${kind} takes ${targets?.join(', ') ?? 'no target'}`);
+    const choices = targets ? `${targets.join(', ')}, as in ${kind}:${targets[0]}` : 'no target';
+    throw new Error(`"${name}": ${kind} takes ${choices}`);
   });
   const roles = events.map(({ kind }) => eventOf(kind).role).join(' ');
   if (/^(procedure|(operation|fault)( fault)*)$/.test(roles)) {
