@@ -78,7 +78,12 @@ sidecar-not-started:
           restartPolicy: Always,
           command: [sleep, "1000"],
           startupProbe:
-            { exec: { command: ["false"] }, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000 },
+            {
+              exec: { command: ["false"] },
+              periodSeconds: 5,
+              timeoutSeconds: 30,
+              failureThreshold: 1000,
+            },
         },
       ],
     containers: [{ name: a, command: [sh, -c, "sleep 2"] }],
