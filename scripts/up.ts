@@ -80,7 +80,8 @@ async function upDemo(flags: UpFlags): Promise<void> {
   await kubectl(['rollout', 'status', 'deployment/demo', `--timeout=${READY_SECONDS}s`]);
   const { hosts, clusters = [] } = await labStatus(name);
   const elsewhere = clusters.flatMap((cluster) => cluster.hosts);
-  const address = hosts.find(({ host }) => !elsewhere.includes(host))?.address ?? '';
+  const first = hosts.find(({ host }) => !elsewhere.includes(host));
+  const [address = ''] = first?.address.split(',') ?? [];
   say('');
   say(await kubectl(['get', 'nodes,deployments,pods,services', '-o', 'wide']));
   const lab = nameFlag(name);
