@@ -105,6 +105,11 @@ export class Daemon {
     return this.#survivor() !== undefined;
   }
 
+  /** True from the program's exit until its restart, if any. Its supervisor may outlive it. */
+  hasExited(): boolean {
+    return this.#read('program') !== '' && this.pid() === undefined;
+  }
+
   /** The last five lines of the program's output and exit codes, for error messages. */
   lastOutput(): string {
     return (this.#read('log.1') + this.#read('log')).trim().split('\n').slice(-5).join('\n');

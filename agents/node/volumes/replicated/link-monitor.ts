@@ -74,7 +74,8 @@ export class LinkMonitor {
     // A hang cannot be traced to a link, so a copy that is out of date anyway goes first.
     for (const copy of others.toSorted((a, b) => b.state.localeCompare(a.state))) {
       const reason = this.#whyDrop(copy, elapsedMs, isBusy);
-      if (reason !== undefined) await this.#drop(copy, reason);
+      // The end of its own daemon breaks every link, and says nothing against the other copies.
+      if (reason !== undefined && session.phase !== 'dead') await this.#drop(copy, reason);
     }
     return isActive || isBusy ? BUSY_CHECK_MS : IDLE_CHECK_MS;
   }

@@ -106,7 +106,8 @@ export class Session {
 
   get phase(): SessionRecord['phase'] {
     const { phase } = this.#saved.value;
-    return phase !== 'flushed' && !this.daemon.isAlive() ? 'dead' : phase;
+    if (phase === 'flushed') return phase;
+    return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
   }
 
   /** Records a failure that the quorum driver does not see. */

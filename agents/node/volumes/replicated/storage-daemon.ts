@@ -103,6 +103,10 @@ export class StorageDaemon {
     return this.#daemon.isAlive();
   }
 
+  hasExited(): boolean {
+    return this.#daemon.hasExited();
+  }
+
   lastOutput(): string {
     return this.#daemon.lastOutput();
   }

@@ -113,8 +113,14 @@ t.test(
     const { a, volume } = await setUp(t);
     await volume.create();
     await sh('mount --bind -o ro "$1" "$1"', volume.imageOn(a));
+    // On a busy machine the supervisor outlives its program, whose links have broken meanwhile.
+    await sh(
+      'read -r pid _ < "$1/supervisor"; kill -STOP "$pid"',
+      `${a.daemons('session')[0]?.directory}`,
+    );
     a.signal('session', 'SIGKILL');
-    await volume.until(() => volume.status.primary === undefined);
-    t.equal(copyOn(volume.status, 'b')?.state, 'InSync');
+    const other = () => copyOn(volume.status, 'b')?.state;
+    await volume.until(() => volume.status.primary === undefined || other() !== 'InSync');
+    t.equal(other(), 'InSync');
   },
 );
