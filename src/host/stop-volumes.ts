@@ -1,8 +1,8 @@
 /** Unmounts replicated volumes and local ones with an enforced size. Their data stays. */
 
-import { readdir, realpath } from 'node:fs/promises';
-import { relative } from 'node:path';
+import { readdir } from 'node:fs/promises';
 import { Daemon } from '../../agents/node/common/daemon.ts';
+import { mountedImages } from '../../agents/node/common/volume-directory.ts';
 import { RUN_DIRECTORY } from '../../agents/node/volumes/replicated/prerequisites.ts';
 import { abortableWait } from '../lib/async.ts';
 import { runCommand } from '../lib/linux/command.ts';
@@ -12,7 +12,6 @@ import { ifMissing } from '../lib/missing-files.ts';
 
 const FLUSH_MS = 10_000;
 const UNMOUNT_DEADLINE_MS = 600_000;
-const MOUNT_POINT = /^(replicated|sized)\/[^/]+\/mount$/;
 
 /**
  * Unmounts the volumes in `directory`, also if their writes are stalled: what is not flushed within
@@ -21,10 +20,7 @@ const MOUNT_POINT = /^(replicated|sized)\/[^/]+\/mount$/;
  * Idempotent. Rejects if a session or a mount stays.
  */
 export async function stopVolumes(directory: string, flushMs: number = FLUSH_MS): Promise<void> {
-  // The kernel lists real paths.
-  const root = await realpath(directory).catch(ifMissing(directory));
-  const points = async () =>
-    pointsWithin(await readMounts(), root).filter((one) => MOUNT_POINT.test(relative(root, one)));
+  const points = async () => (await mountedImages(directory)).map(({ path }) => path);
   // No signal ends a stalled sync. It fails, like all other I/O, when the session is killed.
   const flushed = Promise.allSettled(
     (await points()).map((point) => runCommand('sync', ['-f', point]).then(() => unmount(point))),

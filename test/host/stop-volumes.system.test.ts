@@ -2,10 +2,11 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import t from 'tap';
 import { Daemon, stopDaemons } from '../../agents/node/common/daemon.ts';
+import { findVolumes } from '../../agents/node/pods/usage/persistent-volumes.ts';
 import {
   allocate,
   makeFileSystem,
@@ -77,4 +78,19 @@ t.test('stopVolumes: stalled writes do not hold it up', async (t) => {
   await stopVolumes(ROOT, 200);
   t.strictSame(await mountsIn(`${ROOT}/replicated`), []);
   t.notOk(existsSync(RUN_DIRECTORY));
+});
+
+t.test('stopVolumes: volumes are found behind links to another disk', async (t) => {
+  const root = '/run/linked';
+  const { volume } = await startSession('moved');
+  await mountFileSystem(await makeVolume('images/small'));
+  await mkdir(root);
+  await symlink(`${ROOT}/replicated`, `${root}/replicated`);
+  await symlink(`${ROOT}/images`, `${root}/sized`);
+  const measured = (await findVolumes(root)).mounted.map(({ name }) => name);
+  t.strictSame(measured, ['small', 'moved'], 'their usage is measured');
+  await stopVolumes(root);
+  for (const name of ['replicated', 'images']) t.strictSame(await mountsIn(`${ROOT}/${name}`), []);
+  await mountFileSystem(volume);
+  t.equal(await readFile(`${volume.mountPoint}/data/file`, 'utf8'), 'written');
 });

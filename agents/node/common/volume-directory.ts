@@ -1,16 +1,22 @@
-/** Finds the files of a volume that a controller holds (`agents/cluster/common/volume-hold.ts`). */
+/** Finds the files and the mounts of this node's volumes. */
 
-import { lstat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, realpath } from 'node:fs/promises';
+import { join, relative } from 'node:path';
 import type { VolumeRef } from '../../../src/contracts/volume-ref.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
+import { pointsWithin, readMounts } from '../../../src/lib/linux/mounts.ts';
 import { ifMissing } from '../../../src/lib/missing-files.ts';
 
+export type VolumePath = { readonly name: string; readonly path: string };
+
+/** These hold the images of volumes, and are none themselves. */
+export const IMAGE_DIRECTORIES: readonly string[] = ['sized', 'replicated'];
 const NAME = /^(pvc|snapshot)-[0-9a-f-]{1,64}$/;
 
 /**
  * The directory that pods see as the volume. They control all below it, links too, but cannot
  * replace it. Rejects with runtime-failed if it is missing, as it is while an image is not mounted.
+ * A controller keeps it mounted with `agents/cluster/common/volume-hold.ts`.
  */
 export async function volumeDirectory(
   volumesDir: string,
@@ -21,4 +27,19 @@ export async function volumeDirectory(
   const path = kind === 'directory' ? join(volumesDir, name) : join(images, name, 'mount', 'data');
   if ((await lstat(path).catch(ifMissing(undefined)))?.isDirectory()) return path;
   throw new SkeinError('runtime-failed', `volume ${name} is missing or not mounted at ${path}`);
+}
+
+/** The mount points of the volumes that have an image. It touches none of them. */
+export async function mountedImages(volumesDir: string): Promise<VolumePath[]> {
+  const mounts = await readMounts();
+  const found: VolumePath[] = [];
+  for (const directory of IMAGE_DIRECTORIES.map((name) => join(volumesDir, name))) {
+    // Each may be a link to another disk, and the kernel lists real paths.
+    const real = await realpath(directory).catch(ifMissing(directory));
+    for (const path of pointsWithin(mounts, real)) {
+      const name = /^([^/]+)\/mount$/.exec(relative(real, path))?.[1];
+      if (name !== undefined) found.push({ name, path });
+    }
+  }
+  return found;
 }

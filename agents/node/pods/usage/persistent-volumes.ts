@@ -5,9 +5,11 @@ import { join } from 'node:path';
 import type { PersistentVolumeDetails } from '../../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
-
-export type VolumePath = { readonly name: string; readonly path: string };
+import {
+  IMAGE_DIRECTORIES,
+  mountedImages,
+  type VolumePath,
+} from '../../common/volume-directory.ts';
 
 export type FoundVolumes = {
   /** Their files have to be counted. */
@@ -18,8 +20,6 @@ export type FoundVolumes = {
 
 type Measurement = { details?: PersistentVolumeDetails | undefined; dueMs: number };
 
-/** These hold the images of volumes, and are none themselves. */
-const IMAGE_DIRECTORIES = ['sized', 'replicated'];
 const FRESH_MS = 30_000;
 /** Callers wait this long for new results, then get the previous ones. */
 const WAIT_MS = 1_500;
@@ -28,10 +28,7 @@ const WAIT_MS = 1_500;
 export async function findVolumes(root: string | undefined): Promise<FoundVolumes> {
   const real = root && (await realpath(root).catch(() => undefined));
   if (!real) return { directories: [], mounted: [] };
-  const mounted = pointsWithin(await readMounts(), real).flatMap((path) => {
-    const name = /^\/(?:sized|replicated)\/([^/]+)\/mount$/.exec(path.slice(real.length))?.[1];
-    return name === undefined ? [] : [{ name, path }];
-  });
+  const mounted = await mountedImages(real).catch(() => []);
   const directories = (await readdir(real, { withFileTypes: true }).catch(() => []))
     .filter((entry) => entry.isDirectory() && !IMAGE_DIRECTORIES.includes(entry.name))
     .map(({ name }) => ({ name, path: join(real, name) }));
