@@ -156,9 +156,7 @@ export class BundleKeeper {
     await this.#commit(pass, changes);
     const { lastGood } = this.#status;
     const isGood = isSameVersion(applied, lastGood);
-    // A webhook or policy of a failed revision must not bar the way out of it.
-    if (unapplied && (isGood || !lastGood))
-      await this.#delete(pass, (key) => ADMISSION_KEY.test(key));
+    if (unapplied && (isGood || !lastGood)) await this.#pruneAdmission(pass);
     // An object whose apiVersion is not served has no key, and would look as if it had been dropped.
     const stuck = isGood && !unapplied ? await this.#prune(pass) : undefined;
     return stuck && verdict.state === 'Ready' ? { ...stuck, state: 'Degraded' } : verdict;
@@ -253,7 +251,10 @@ export class BundleKeeper {
     { release, objects }: { readonly release: Release; readonly objects: ReleaseObjects },
     running: Verdict | undefined,
   ): Promise<Verdict | undefined> {
-    const refused = (await objects.dryRun(pass.signal)) ?? (await this.#activate(release));
+    const denied = await objects.dryRun(pass.signal);
+    // Without a good revision there is no return that would prune them.
+    if (denied && !this.#status.lastGood) await this.#pruneAdmission(pass);
+    const refused = denied ?? (await this.#activate(release));
     if (refused !== undefined) {
       this.#needsRetry = true;
       return failed(refused);
@@ -305,6 +306,11 @@ export class BundleKeeper {
     if (kept.length > 0)
       this.#components.context.events.event(pass.bundle, 'Normal', 'ObjectsKept', note);
     return undefined;
+  }
+
+  /** An obsolete webhook, policy or quota of a failed revision must not bar the way out of it. */
+  async #pruneAdmission(pass: Pass): Promise<void> {
+    await this.#delete(pass, (key) => ADMISSION_KEY.test(key));
   }
 
   /** Deletes the chosen obsolete objects, except those that only a failed release had adopted. */

@@ -7,6 +7,29 @@ import { map, startBundles, workload } from './support.ts';
 
 const share = (replicas: number) => ({ replicas: [{ kind: 'Deployment', name: 'web', replicas }] });
 
+/** It refuses a change of a Deployment to the image `v1`. */
+const POLICY = `---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: images}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments]}]
+  validations: [{expression: "object.spec.template.spec.containers[0].image != 'v1'"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: images}
+spec: {policyName: images, validationActions: [Deny]}
+`;
+
+/** Each passes the dry run, but only one gets the address. */
+const REFUSED_LATE = `---
+{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {clusterIP: 10.96.0.77, ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: b}, spec: {clusterIP: 10.96.0.77, ports: [{port: 80}]}}
+`;
+
 t.setTimeout(0);
 
 for (const kind of ['Deployment', 'StatefulSet']) {
@@ -145,26 +168,53 @@ t.test("bundles: a site's own object becomes a Bundle's only with a good revisio
 
 t.test('bundles: a policy of the failed revision does not bar the return', async (t) => {
   const site = await startBundles(t);
-  const policy = `---
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata: {name: images}
-spec:
-  matchConstraints:
-    resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments]}]
-  validations: [{expression: "object.spec.template.spec.containers[0].image != 'v1'"}]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata: {name: images}
-spec: {policyName: images, validationActions: [Deny]}
-`;
   await site.publish(workload('v1'));
   await site.reaches('Ready');
-  await site.publish(workload('broken') + policy);
+  await site.publish(workload('broken') + POLICY);
   t.match(await site.reaches('Failed'), { message: /has returned/ });
   await site.until(() => site.stored()?.status?.phase === 'Settled');
   t.same(site.north.list('ValidatingAdmissionPolicy'), []);
+});
+
+t.test('bundles: before any good revision, a dropped policy goes once it bars one', async (t) => {
+  const site = await startBundles(t);
+  const policies = () => site.north.list('ValidatingAdmissionPolicy').length;
+  await site.publish(workload('broken') + POLICY + map('old'));
+  await site.until(() => site.images().includes('broken'));
+  for (const value of ['two', 'one']) {
+    await site.publish(workload('broken') + map('new', value));
+    await site.until(() => site.maps()['new'] === value);
+  }
+  await site.fleet.pass(3000);
+  t.equal(policies(), 1);
+  site.nodes.becomesReady = () => false;
+  await site.publish(workload('v1'));
+  await site.until(() => site.images().includes('v1'));
+  t.equal(policies(), 0);
+  t.strictSame(site.maps(), { old: 'one', new: 'one' }, 'nothing else is pruned yet');
+});
+
+t.test('bundles: before any good revision, one that is refused late drops a policy', async (t) => {
+  const site = await startBundles(t);
+  await site.publish(workload('broken') + POLICY);
+  await site.until(() => site.images().includes('broken'));
+  await site.publish(REFUSED_LATE);
+  await site.reaches('ApplyFailed');
+  t.strictSame(site.north.list('ValidatingAdmissionPolicy'), []);
+});
+
+t.test("bundles: a refused revision does not remove the good one's policy", async (t) => {
+  const site = await startBundles(t);
+  const uids = () =>
+    site.north.list('ValidatingAdmissionPolicy').map(({ metadata }) => metadata.uid);
+  await site.publish(workload('v2') + POLICY);
+  await site.reaches('Ready');
+  const [uid] = uids();
+  await site.publish(workload('v2') + REFUSED_LATE, { keepFailed: true });
+  await site.reaches('ApplyFailed');
+  await site.publish(workload('v1'));
+  await site.reaches('Failed');
+  t.strictSame([uids(), site.images()], [[uid], ['v2']]);
 });
 
 t.test('bundles: a step that keeps failing is reported, and stops no return', async (t) => {
