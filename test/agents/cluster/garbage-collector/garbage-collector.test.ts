@@ -211,6 +211,16 @@ t.test('garbage collector: owners of unknown kinds are ignored', async (t) => {
   t.equal(left(cluster), 'owned');
 });
 
+t.test('garbage collector: an owner of an unknown kind outlasts one that is gone', async (t) => {
+  const { cluster } = await start(t);
+  const unknown = { apiVersion: 'example.com/v1', kind: 'Widget', name: 'w', uid: 'w' };
+  const gone = { apiVersion: 'v1', kind: 'ConfigMap', name: 'gone', uid: 'gone' };
+  const metadata = { name: 'owned', namespace: 'default', ownerReferences: [unknown, gone] };
+  await cluster.client.create('ConfigMap', { metadata });
+  await cluster.pass(1000);
+  t.same((await cluster.client.get('ConfigMap', metadata)).metadata.ownerReferences, [unknown]);
+});
+
 t.test('pod gc: pods of a deleted node are deleted after a while, not at once', async (t) => {
   const { cluster, nodes } = await start(t, 'pod-gc');
   await cluster.client.create('Pod', pod('p', { nodeName: 'n2' }));

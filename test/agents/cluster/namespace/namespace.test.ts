@@ -132,3 +132,14 @@ t.test(
     t.equal(cluster.list('Secret', 'shop').length, 0);
   },
 );
+
+t.test('namespaces: one that only a foreign finalizer holds is not emptied', async (t) => {
+  const { cluster } = await start(t);
+  const { client } = cluster;
+  const shop = await client.create('Namespace', { metadata: { name: 'shop' } });
+  await client.finalize({ ...shop, spec: { finalizers: ['example.com/archive'] } });
+  await client.create('Secret', { metadata: { namespace: 'shop', name: 'web' } });
+  await client.delete('Namespace', { name: 'shop' });
+  await cluster.pass(1000);
+  t.equal(cluster.list('Secret', 'shop').length, 1);
+});

@@ -404,15 +404,49 @@ t.test('node lifecycle: while no node is ready nothing is evicted', async (t) =>
   t.same(staying(), ['n3']);
 });
 
-t.test('node lifecycle: while no node is ready no fencing lease is revoked', async (t) => {
-  const { cluster, nodes, hearts } = await start(t);
+t.test(
+  'node lifecycle: the last node to fail keeps even a pod that tolerates nothing',
+  async (t) => {
+    const { cluster, hearts } = await start(t);
+    const tolerations = [
+      { operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 0 } as const,
+    ];
+    await cluster.client.create('Pod', pod('web', { nodeName: 'n3', tolerations }));
+    const staying = await barePods(cluster);
+    for (const name of ['n1', 'n2']) hearts.complaints.set(name, 'no docker');
+    // Both have had their turns, and the next heartbeat comes between two looks at all nodes.
+    await cluster.pass(22_100);
+    hearts.complaints.set('n3', 'no docker');
+    await cluster.pass(2000);
+    t.strictSame(staying(), ['web']);
+  },
+);
+
+/** Creates a pod with a fencing lease on n2, and returns a reader of the lease's state. */
+async function armedPod(cluster: TestCluster) {
   const { client } = cluster;
-  nodes.kill('n2');
   const db = await client.create('Pod', pod('db', { nodeName: 'n2' }));
   const instance = nodeInstance(await client.get('Node', { name: 'n2' }));
   const arming = leasePatch(db, { state: 'Armed', seconds: 5, instance }, 0);
   await client.patch('Pod', db.metadata, arming, { subresource: 'status' });
-  const state = () => cluster.list('Pod').map(leaseOf)[0]?.state;
+  return () => cluster.list('Pod').map(leaseOf)[0]?.state;
+}
+
+t.test("node lifecycle: a fencing lease is revoked before its node's turn", async (t) => {
+  const { cluster, nodes, hearts } = await start(t);
+  nodes.kill('n2');
+  const state = await armedPod(cluster);
+  hearts.complaints.set('n1', 'no docker');
+  hearts.silent.add('n2');
+  await cluster.pass(5000);
+  t.strictSame(taintKeys(cluster, 'n2'), ['node.kubernetes.io/unreachable'], 'only NoSchedule');
+  t.equal(state(), 'Revoked');
+});
+
+t.test('node lifecycle: while no node is ready no fencing lease is revoked', async (t) => {
+  const { cluster, nodes, hearts } = await start(t);
+  nodes.kill('n2');
+  const state = await armedPod(cluster);
   for (const name of NAMES) hearts.complaints.set(name, 'no docker');
   hearts.silent.add('n2');
   await cluster.pass(15_000);
@@ -446,6 +480,29 @@ t.test('node lifecycle: out-of-service evicts also while no node is ready', asyn
   const body = { spec: { taints: [...taints, off] } };
   await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
   await cluster.until('deleted by force', () => cluster.list('Pod').length === 0, 1000);
+});
+
+t.test('node lifecycle: out-of-service with NoSchedule ends only terminating pods', async (t) => {
+  const { cluster, nodes, hearts } = await start(t);
+  const { client } = cluster;
+  const names = () =>
+    cluster
+      .list('Pod')
+      .map(({ metadata }) => metadata.name)
+      .sort();
+  const { metadata } = await client.create('Pod', pod('leaving', { nodeName: 'n2' }));
+  await barePods(cluster, 'n2');
+  for (const name of NAMES) hearts.complaints.set(name, 'no docker');
+  nodes.kill('n2');
+  await client.delete('Pod', metadata);
+  await cluster.pass(2000);
+  t.strictSame(names(), ['leaving', 'n2']);
+  const { taints = [] } = (await client.get('Node', { name: 'n2' })).spec;
+  const off = { key: 'node.kubernetes.io/out-of-service', effect: 'NoSchedule' };
+  const body = { spec: { taints: [...taints, off] } };
+  await client.patch('Node', { name: 'n2' }, { type: 'merge', body });
+  await cluster.pass(1000);
+  t.strictSame(names(), ['n2']);
 });
 
 t.test('node lifecycle: presences take over from heartbeats, and need no tick', async (t) => {

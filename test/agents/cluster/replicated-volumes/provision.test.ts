@@ -135,6 +135,33 @@ t.test('clones: the source is opened, and outlives its claim until it is copied'
   t.equal(site.volume('data'), undefined);
 });
 
+for (const source of ['there', 'being deleted', 'gone']) {
+  const outcome = source === 'there' ? 'starts over' : 'is kept';
+  t.test(
+    `clones: one that misses its only copy ${outcome} if its source is ${source}`,
+    async (t) => {
+      const site = await Site.start(t);
+      await site.addBoundClaim('data');
+      site.withholds = ({ kind }, { spec }) => kind === 'caught-up' && spec.owner.name === 'clone';
+      await site.addClaim('clone', from('data'));
+      await site.until(() => site.volume('clone')?.status?.seededAt);
+      const uid = site.volume('clone')?.metadata.uid;
+      if (source === 'being deleted') await site.delete(VOLUMES, site.volumeName('data'));
+      if (source === 'gone') {
+        await site.delete('PersistentVolumeClaim', 'data');
+        await site.until(() => !site.volume('data'));
+      }
+      await site.change('clone', {
+        kind: 'report',
+        node: 'a',
+        facts: { problem: 'it is missing' },
+      });
+      await site.pass(2000);
+      t.equal(site.volume('clone')?.metadata.uid === uid ? 'is kept' : 'starts over', outcome);
+    },
+  );
+}
+
 t.test('clones: an unfit source is refused with the reason', async (t) => {
   const site = await Site.start(t);
   await site.addBoundClaim('data');

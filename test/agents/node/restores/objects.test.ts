@@ -184,6 +184,21 @@ t.test('restore: nothing is put into a namespace that is being deleted', async (
   await t.rejects(restore('late', { newName: 'leaving', keepExisting: true }), /is being deleted/);
 });
 
+t.test('restore: a claim that was saved unbound is blocked if data belongs in it', async (t) => {
+  const { resource, object } = savedClaim('awaiting', '');
+  const metadata = { ...object.metadata, annotations: { [RESTORING]: 'earlier' } };
+  // The claim `data` was bound after the run had saved the state.
+  const claims = [savedClaim('data', ''), { resource, object: { ...object, metadata } }];
+  const early = await createRestore(cluster, 'early', { newName: 'early' });
+  await settle(cluster, restoreFrom(cluster, early, claims));
+  for (const name of ['data', 'awaiting'])
+    t.equal(
+      awaitedRestore(await client.get('PersistentVolumeClaim', key(name, 'early'))),
+      'early',
+      name,
+    );
+});
+
 t.test('restore: a spec that cannot work is refused', async (t) => {
   await t.rejects(createRestore(cluster, 'x', { namespace: undefined }), /name the namespace/);
   await t.rejects(createRestore(cluster, 'x', { site: {} }), /as a whole/);

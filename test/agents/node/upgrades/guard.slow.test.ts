@@ -12,9 +12,14 @@ import {
 
 const FILL_DISK =
   'for size in 64k 1k; do dd if=/dev/zero of=/srv/$size bs=$size conv=fsync || :; done';
+const FILES = '/var/lib/skein-upgrade';
 const TRACES = 'find /etc/systemd /var/lib -name "skein-upgrade*"';
 /** Makes dpkg fail as it does while another one runs. */
 const BLOCK_DPKG = `printf '#!/bin/sh\\necho it is locked; exit 2' >/usr/sbin/dpkg; chmod +x /usr/sbin/dpkg`;
+/** Makes tar fail after it has written a well-formed archive, as it does over an unreadable file. */
+const BREAK_TAR = `printf '#!/bin/sh\\n/usr/bin/tar "$@" && [ $1 != --create ]' >/usr/sbin/tar; chmod +x /usr/sbin/tar`;
+/** Ends the guard at its first pause. */
+const END_AT_PAUSE = `echo 'kill $PPID' >/run/meanwhile`;
 
 t.setTimeout(0);
 const test = (name: string, body: (t: Test, machine: SmallMachine) => Promise<void>) =>
@@ -40,9 +45,66 @@ for (const [what, contents, message] of BROKEN) {
     t.match(await machine.guardOf('1').read(), { phase: 'RolledBack', message, canUndo: false });
     t.equal(await machine.look(), soundAt('1'));
     t.equal(await machine.shell(record), before);
-    t.notMatch(await machine.shell('ls /var/lib/skein-upgrade'), /deb|reserve|spare|stage/);
+    t.notMatch(await machine.shell(`ls ${FILES}`), /deb|reserve|spare|stage/);
   });
 }
+
+for (const [what, script, message, version] of [
+  ['an undo', `touch ${FILES}/undo`, /undone on request/, '1'],
+  ['four interruptions', `echo 4 >${FILES}/starts`, /interrupted 4 times/, '1'],
+  ['a read error in the old files', BREAK_TAR, /could not be saved/, '1'],
+  [
+    "a person's upgrade",
+    'dpkg --install /run/3.deb; systemctl restart skein.service',
+    /installed version 3/,
+    '3',
+  ],
+] as const) {
+  await test(`no installation begins after ${what}`, async (t, machine) => {
+    await writeFile(`${machine.root}/run/3.deb`, await smallPackage('3'));
+    await machine.begin({ trial: CONFIRMING });
+    await machine.shell(`${script}; ${BOOT}`);
+    t.match(await machine.guardOf(version).read(), { phase: 'Aborted', message });
+    t.equal(await machine.look(), soundAt(version));
+  });
+}
+
+await test('an undo ends a trial', async (t, machine) => {
+  await machine.begin({ trial: 'touch undo' });
+  await machine.shell(BOOT);
+  t.match(await machine.guardOf('1').read(), { phase: 'RolledBack', message: /on request/ });
+  t.equal(await machine.look(), soundAt('1'));
+});
+
+await test('an undo without the former package changes nothing', async (t, machine) => {
+  await machine.begin({ trial: CONFIRMING });
+  await machine.shell(BOOT);
+  await machine.guardOf('2').request('undo');
+  await machine.shell(`rm ${FILES}/old.deb; ${END_AT_PAUSE}; ${BOOT}`);
+  t.equal((await machine.guardOf('2').read())?.phase, 'Confirmed');
+  t.equal(await machine.look(), soundAt('2'));
+});
+
+await test("a busy dpkg does not cost the new version's scripts", async (t, machine) => {
+  await machine.begin({ trial: CONFIRMING, scripts: { prerm: 'touch /run/prerm-ran' } });
+  await machine.shell(BOOT);
+  await machine.guardOf('2').request('undo');
+  await t.rejects(machine.shell(`${BLOCK_DPKG}; ${END_AT_PAUSE}; ${BOOT}`));
+  await machine.shell(`rm /usr/sbin/dpkg; ${BOOT}`);
+  t.match(await machine.shell('ls /run'), 'prerm-ran');
+});
+
+await test('it cancels a start only while files change, and stops no node', async (t, machine) => {
+  await machine.begin({});
+  const leftOf = (job: string, phase: string) =>
+    machine.shell(`rm -f /run/running /run/starting; touch /run/${job}; echo ${phase} >${FILES}/state
+      sh ${FILES}/guard.sh hold; find /run -name ${job} -printf %f`);
+  for (const phase of ['Installing', 'RollingBack']) {
+    t.equal(await leftOf('starting', phase), '', phase);
+    t.equal(await leftOf('running', phase), 'running', phase);
+  }
+  t.equal(await leftOf('starting', 'Confirmed'), 'starting');
+});
 
 await test('the way back bears a linked directory and a missing file', async (t, machine) => {
   await machine.shell('mv /usr/lib/skein /srv; ln -s /srv/skein /usr/lib; rm /srv/skein/trial');

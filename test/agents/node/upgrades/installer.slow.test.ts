@@ -143,7 +143,25 @@ await test('it refuses what does not fit, and changes nothing', async (t, machin
   t.match(await refusal(good), /^PackageStateUnclean.*unpacked/);
   await machine.shell('echo skein hold | dpkg --set-selections');
   t.match(await refusal(good), /^PackageStateUnclean.*unhold/);
+  await machine.shell('rmdir /run/systemd/system');
+  t.match(await refusal(good), /^NotAService/);
   await machine.shell('[ ! -e /var/lib/skein-upgrade ]');
+});
+
+await test('it needs room for the new files and the way back together', async (t, machine) => {
+  const prepare = async (sizeKib: string) => {
+    const node = startNode(machine);
+    const fields = { 'Installed-Size': sizeKib, 'Skein-Feature-Levels': '3-3' };
+    const order = await node.upload(await smallPackage('2', { fields }));
+    return (await node.settle({ ...order, action: 'prepare' })).preparation;
+  };
+  // The disk has about 100 MiB more than must stay free.
+  t.has(await prepare('70000'), { phase: 'Ready' });
+  const larger = await smallPackage('1', { fields: { 'Installed-Size': '25000' } });
+  await writeFile(`${machine.root}/run/1.deb`, larger);
+  await machine.shell('dpkg --install /run/1.deb');
+  t.has(await prepare('1000'), { phase: 'Ready' });
+  t.has(await prepare('70000'), { reason: 'DiskSpaceLow' });
 });
 
 await test("it waits while dpkg's lock is held", async (t, machine) => {

@@ -39,7 +39,7 @@ case "$*" in
   *MainPID*) echo ${NODE_PID} ;;
   *NRestarts*) . /usr/lib/skein/trial ;;
   *is-active*) [ -e /run/running ] ;;
-  'stop skein.service') rm -f /run/running ;;
+  'stop skein.service') rm -f /run/running /run/starting ;;
   'start skein.service') [ -e /run/running ] || skein >/run/running ;;
   'restart skein.service') skein >/run/running ;;
 esac

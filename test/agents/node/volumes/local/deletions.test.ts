@@ -7,7 +7,7 @@ import { createVolumesAgent } from '../../../../../agents/node/volumes/local/loc
 import { SizedVolumes } from '../../../../../agents/node/volumes/local/sized-volumes.ts';
 import { VolumeDirectories } from '../../../../../agents/node/volumes/local/volume-directories.ts';
 import { VolumeImages } from '../../../../../agents/node/volumes/local/volume-images.ts';
-import { notFound } from '../../../../../src/api/status.ts';
+import { alreadyExists, notFound } from '../../../../../src/api/status.ts';
 import type { ObjectKey } from '../../../../../src/client/types.ts';
 import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
 import {
@@ -19,7 +19,12 @@ import {
 import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../../support/fake-informers.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
-import { claim, referenceTo, volume } from '../../../cluster/persistent-volumes/objects.ts';
+import {
+  claim,
+  referenceTo,
+  storageClass,
+  volume,
+} from '../../../cluster/persistent-volumes/objects.ts';
 import { agentDeps } from '../../common/agent-deps.ts';
 import { untilOnDisk } from '../../common/housekeeping.ts';
 
@@ -165,6 +170,32 @@ t.test(
     }
   },
 );
+
+t.test("local volumes: a new directory goes only if the volume is another node's", async (t) => {
+  const annotations = { [STORAGE_PROVISIONER]: LOCAL_PROVISIONER };
+  const waiting = claim('data', { uid: '1', node: 'n1', storageClassName: 'local', annotations });
+  for (const [owner, left] of [
+    ['n1', ['pvc-1']],
+    ['n2', []],
+  ] as const) {
+    const root = t.testdir();
+    const made = released('1', { phase: 'Pending', nodeAffinity: affinityTo(owner) });
+    // The cache does not have the volume yet.
+    const cache = new FakeInformers();
+    cache.put('PersistentVolumeClaim', waiting);
+    const client = cache.clientWith({
+      ...apiWith([waiting, made, storageClass('local')]),
+      create: (plural: string) =>
+        Promise.reject(alreadyExists({ group: '', plural }, 'pvc-1', false)),
+    });
+    const node = { client, clock: new VirtualClock() };
+    await createVolumesAgent({ ...agentDeps(t, node, 'n1'), disk }, root).start();
+    await untilOnDisk(node, 'the end of the attempt', () =>
+      /work_duration_seconds_count.* 1/.test([...client.instruments.text()].join('')),
+    );
+    t.strictSame(readdirSync(root), left, owner);
+  }
+});
 
 t.test('local volumes: no clean-up takes data, or what is no volume', async (t) => {
   const root = t.testdir({ 'pvc-1': { image: '' }, 'pvc-2': {}, 'pvc-3.partial': {}, photos: {} });

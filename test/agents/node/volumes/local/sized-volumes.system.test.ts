@@ -155,6 +155,17 @@ t.test('sized volumes: an image that is still in use is not mounted twice', asyn
   await t.resolves(soon('it is mounted', () => exists(path)));
 });
 
+t.test('sized volumes: no data is deleted while a process of the host uses it', async (t) => {
+  const { boot, bind, path, event, release } = await start(t, '20Mi');
+  await boot();
+  await bind();
+  const holder = await open(`${path}/kept`, 'w');
+  t.teardown(() => holder.close());
+  await release();
+  await event(/busy/);
+  t.ok(await exists(`${path}/kept`));
+});
+
 t.test('sized volumes: a node without room hands the claim back', async (t) => {
   const { boot, client, event, volume, root } = await start(t, '2Gi');
   await boot();

@@ -5,7 +5,14 @@ import t from 'tap';
 import { CopyFiles } from '../../../../../agents/node/volumes/replicated/copy-files.ts';
 import { VolumeKeeper } from '../../../../../agents/node/volumes/replicated/volume-keeper.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { dropped, healthy } from '../../../../resources/storage/replicated/histories.ts';
+import {
+  after,
+  broken,
+  dropped,
+  healthy,
+  restored,
+  three,
+} from '../../../../resources/storage/replicated/histories.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const { signal } = new AbortController();
@@ -13,6 +20,16 @@ const disk = { freeBytes: async () => 0, changed() {} };
 const record = (more: object = {}) =>
   JSON.stringify({ id: 'disk', volumeUid: 'uid', cluster: 'here', sizeBytes: 4, ...more });
 const copy = (text: string) => ({ image: 'rows', 'copy.json': text });
+
+/** Makes one step as the node c, whose files are in `root`. */
+function stepOnC(root: string, status: object) {
+  const volume = { metadata: { name: 'data', uid: 'uid' }, status };
+  // By the cache the volume is gone, and with it the need for any copy.
+  const api = { node: 'c', cluster: 'here', read: async () => volume, cached: () => undefined };
+  const deps = { api, disk, clock: new VirtualClock(), log: silentLogger };
+  const paths = { name: 'data', copy: `${root}/copy`, run: `${root}/run`, daemons: root };
+  return new VolumeKeeper(deps as never, paths).step(signal);
+}
 
 t.test('replicated volumes: only a whole image with a whole record is a copy', async (t) => {
   const copies = {
@@ -43,13 +60,31 @@ t.test(
     };
     for (const [name, [text, status, expected]] of Object.entries(cases)) {
       const root = t.testdir({ copy: copy(text) });
-      const volume = { metadata: { name: 'data', uid: 'uid' }, status };
-      // By the cache the volume is gone, and with it the need for any copy.
-      const api = { node: 'c', cluster: 'here', read: async () => volume, cached: () => undefined };
-      const deps = { api, disk, clock: new VirtualClock(), log: silentLogger };
-      const paths = { name: 'data', copy: `${root}/copy`, run: `${root}/run`, daemons: root };
-      const next = await new VolumeKeeper(deps as never, paths).step(signal);
+      const next = await stepOnC(root, status);
       t.equal(`${next}, ${existsSync(`${root}/copy/image`) ? 'kept' : 'removed'}`, expected, name);
     }
   },
 );
+
+t.test('replicated volumes: nothing is cleared away of a copy that the API lists', async (t) => {
+  const root = t.testdir({ copy: copy('{}') });
+  const status = after(
+    three,
+    broken('c', 'its file is missing, or is not the one that was in sync'),
+  );
+  t.equal(await stepOnC(root, status), 'idle');
+  t.ok(existsSync(`${root}/copy/image`));
+});
+
+t.test('replicated volumes: the files of a daemon stay until it has been stopped', async (t) => {
+  for (const [name, stays] of [
+    ['session', true],
+    ['receiver', true],
+    ['other', false],
+  ] as const) {
+    const root = t.testdir({ run: { [name]: {} } });
+    // Nothing is stopped while the volume is in doubt.
+    await stepOnC(root, restored);
+    t.equal(existsSync(`${root}/run/${name}`), stays, name);
+  }
+});
