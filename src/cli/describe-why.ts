@@ -1,6 +1,12 @@
 /** The answers of `skein why` for a terminal. They quote messages of users' programs. */
 
-import type { Explanation, Overview, Problem, Remedy } from '../contracts/diagnostics.ts';
+import type {
+  Explanation,
+  ObjectRef,
+  Overview,
+  Problem,
+  Remedy,
+} from '../contracts/diagnostics.ts';
 
 /** Control characters, line separators, and the marks that reorder text. */
 const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
@@ -34,14 +40,17 @@ export function toJson(answer: object): string {
   return escapeControls(JSON.stringify(answer));
 }
 
+/** `Service shop/web`, `Node a`. */
+export function describeObject({ kind, namespace, name }: ObjectRef): string {
+  return `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
+}
+
 function problemLines({ severity, cause, affected, affectedCount, remedies }: Problem): string[] {
   const [first] = affected;
-  const name =
-    first && `${first.kind} ${first.namespace ? `${first.namespace}/` : ''}${first.name}`;
   const others = affectedCount > 1 ? ` and ${affectedCount - 1} more` : '';
   return [
     `${severity}: ${cause}`,
-    ...(name ? [`  Affects ${name}${others}`] : []),
+    ...(first ? [`  Affects ${describeObject(first)}${others}`] : []),
     ...remedies.slice(0, 1).flatMap(remedyLines),
   ];
 }

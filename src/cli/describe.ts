@@ -5,10 +5,10 @@ import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
 import { escapeControls } from './describe-why.ts';
 import { formatTable } from './output.ts';
-import { describeVerdict } from './status-verdict.ts';
+import { type CheckedStatus, describeVerdict } from './status-verdict.ts';
 
 /** `skein status`. */
-export function describeStatus(status: NodeStatusReport): string {
+export function describeStatus(status: CheckedStatus): string {
   const witnesses = (status.witnesses ?? []).map((witness) => ({
     ...witness,
     role: witness.voter ? 'witness' : 'witness (no vote)',

@@ -5,6 +5,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ActorInfo } from '../actors/types.ts';
+import type { Overview } from '../contracts/diagnostics.ts';
 import type { PathsReport } from '../contracts/paths.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
@@ -23,7 +24,7 @@ import {
   witnessUnit,
 } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
-import { faultsIn } from './status-verdict.ts';
+import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
 
 const outputFormat = oneOf('text', 'json');
 
@@ -168,7 +169,7 @@ function addStatusCommands(program: Command): void {
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .option(
       '--check',
-      `exit with ${EXIT_UNWELL} also for a lost voter, a failing node or a warning`,
+      `exit with ${EXIT_UNWELL} also for a lost voter, a failing node, an outage or a warning`,
     )
     .addOption(
       new Option(
@@ -198,13 +199,19 @@ type StatusFlags = AtNode & AccessFlags & { readonly check?: true; readonly path
 async function showStatus(flags: StatusFlags, command: Command) {
   const isRemote = usesKubeconfig(command, { isOfThisNode: true });
   if (flags.paths !== undefined) return showPaths(flags, isRemote).catch(noteNotRunning);
-  const asking = isRemote
-    ? askApi<NodeStatusReport>(flags, 'status')
-    : ask<NodeStatusReport>(flags.dataDir, '/status');
-  const status = await asking.catch(noteNotRunning);
+  const status = await askStatus(flags, isRemote).catch(noteNotRunning);
   say(flags.output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
   const isUnwell = flags.check ? faultsIn(status).length > 0 : status.health.some(({ ok }) => !ok);
   if (isUnwell) process.exitCode = EXIT_UNWELL;
+}
+
+async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<CheckedStatus> {
+  const get = <T>(path: string) =>
+    isRemote ? askApi<T>(flags, path) : ask<T>(flags.dataDir, `/${path}`);
+  const status = await get<NodeStatusReport>('status');
+  // A worker lacks most objects. Without a quorum they are stale, and the check fails anyway.
+  if (!flags.check || status.role === 'worker' || !status.quorum) return status;
+  return { ...status, outages: outagesAmong((await get<Overview>('overview')).problems) };
 }
 
 async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {

@@ -1,13 +1,19 @@
-/** The last line of `skein status`: all that is wrong with this node and with the members. Pure. */
+/** The last line of `skein status`: the faults of this node and of the members, and outages. Pure. */
 
+import type { Problem } from '../contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../control/types.ts';
+import { describeObject } from './describe-why.ts';
+
+/** Only `--check` asks for the outages, since finding them reads every object. */
+export type CheckedStatus = NodeStatusReport & { readonly outages?: readonly string[] };
 
 /** It may never have an effect. */
 const HARMLESS_CHECK = 'priority';
 const FAULTS_SHOWN_MAX = 5;
 
 /** The faults, the gravest first; `skein status --check` fails on any. */
-export function faultsIn({ members, witnesses = [], health, quorum }: NodeStatusReport): string[] {
+export function faultsIn(status: CheckedStatus): string[] {
+  const { members, witnesses = [], health, quorum, outages = [] } = status;
   const voting = members.filter(({ role }) => role === 'voter');
   const lost = voting.filter(({ connected }) => !connected);
   const voters = [...voting, ...witnesses.filter(({ voter }) => voter)];
@@ -26,12 +32,21 @@ export function faultsIn({ members, witnesses = [], health, quorum }: NodeStatus
       .map(({ node, voter }) => `witness ${node} is not connected${voter ? risk : ''}`),
     ...failed.flatMap(({ check }) => (check === 'quorum' ? [] : `the check ${check} fails`)),
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),
+    ...outages,
     ...warning.map(({ check }) => `the check ${check} warns`),
   ];
 }
 
+/** The problems that clients feel, and the critical ones. Those of nodes are in the status itself. */
+export function outagesAmong(problems: readonly Problem[]): string[] {
+  return problems.flatMap(({ subject, severity, reason, outage }) => {
+    const isCritical = severity === 'critical' && subject.kind !== 'Node';
+    return outage || isCritical ? `${describeObject(outage ?? subject)} fails (${reason})` : [];
+  });
+}
+
 /** One line, aligned with those of the checks. */
-export function describeVerdict(status: NodeStatusReport): string {
+export function describeVerdict(status: CheckedStatus): string {
   const faults = faultsIn(status);
   if (faults.length === 0) return 'ok     cluster: every voter is connected, every node is ready';
   const more = faults.length - FAULTS_SHOWN_MAX;

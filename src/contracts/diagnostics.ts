@@ -60,6 +60,8 @@ export type Problem = Omit<Explanation, 'evidence'> & {
   readonly affected: readonly ObjectRef[];
   /** May exceed the length of `affected`. */
   readonly affectedCount: number;
+  /** The first Service, Ingress, Gateway or route that fails its clients because of it. */
+  readonly outage?: ObjectRef;
 };
 
 export type Member = {

@@ -105,11 +105,23 @@ t.test('cli: the last line of status names each fault, and --check fails on any'
     ],
   ];
   for (const [changes, line] of cases) {
-    const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, ...changes }) });
+    const dir = await dataDir(t, {
+      'GET /status': () => ({ ...STATUS, ...changes }),
+      'GET /overview': () => ({ problems: [] }),
+    });
     const { code, out } = await skein(['status', '--check', '--data-dir', dir]);
     t.match(out.trimEnd().split('\n').at(-1), line);
     t.equal(code, out.includes('WARN') ? 1 : 0);
   }
+});
+
+t.test('cli: --check fails if a replica cannot list the outages, and asks no worker', async (t) => {
+  const check = async (role: string) => {
+    const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, role }) });
+    return skein(['status', '--check', '--data-dir', dir]);
+  };
+  t.match(await check('leader'), { code: 1, err: /overview/ });
+  t.match(await check('worker'), { code: 0 });
 });
 
 t.test('cli: status does not hide a stopped node behind KUBECONFIG', async (t) => {

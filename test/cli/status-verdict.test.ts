@@ -1,7 +1,8 @@
 /** What makes `skein status --check` fail. */
 
 import t from 'tap';
-import { describeVerdict, faultsIn } from '../../src/cli/status-verdict.ts';
+import { describeVerdict, faultsIn, outagesAmong } from '../../src/cli/status-verdict.ts';
+import type { Problem } from '../../src/contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../../src/control/types.ts';
 
 const RISK = '(one more failure ends the quorum)';
@@ -79,4 +80,14 @@ t.test('status: each fault is named once, and the last line is ok only without a
 
 t.test('status: the last line counts the faults that it leaves out', async (t) => {
   t.match(describeVerdict(statusOf(nodes({ faults: [...'ABCDEFG'] }))), 'has E; and 2 more; see');
+});
+
+t.test('status: an outage is what clients feel, or a critical problem of no node', async (t) => {
+  const of = (kind: string, severity: string, more = {}) =>
+    outagesAmong([{ subject: { kind, name: 'x' }, severity, reason: 'Why', ...more } as Problem]);
+  const outage = { kind: 'Service', namespace: 'shop', name: 'web' };
+  t.strictSame(of('Pod', 'error'), []);
+  t.strictSame(of('Pod', 'error', { outage }), ['Service shop/web fails (Why)']);
+  t.strictSame(of('ReplicatedVolume', 'critical'), ['ReplicatedVolume x fails (Why)']);
+  t.strictSame(of('Node', 'critical'), []);
 });

@@ -10,6 +10,7 @@ import { seededRandom } from '../../src/lib/random.ts';
 import { allKinds } from '../../src/resources/registry.ts';
 import { startServer } from '../api/http/harness.ts';
 import { FakeMember } from '../diagnostics/overview/support.ts';
+import { until } from '../support/until.ts';
 
 const MAIN = `${import.meta.dirname}/../../src/cli/main.ts`;
 
@@ -50,6 +51,18 @@ await t.test("cli: why asks through KUBECONFIG, in the context's namespace", asy
     code: 1,
     text: /^refused: pod shop\/web has no IP/,
   });
+});
+
+await t.test('cli: a broken pod fails --check once a Service depends on it', async (t) => {
+  t.match(await skein(['status', '--check']), { code: 0 });
+  await api.kubectl(['label', 'pod/web', 'app=web']);
+  await api.kubectl(['expose', 'pod/web', '--port=80']);
+  await until(async () => (await skein(['why'])).text.includes('Affects Service shop/web'));
+  t.match(await skein(['status', '--check']), {
+    code: 1,
+    text: /\nWARN +cluster: Service shop\/web fails \(\w+\); see/,
+  });
+  t.match(await skein(['status']), { code: 0 });
 });
 
 await t.test(

@@ -119,7 +119,7 @@ export class Site {
     return machines.filter((_, at) => alive[at]);
   }
 
-  /** Waits until `skein status --check` would succeed on both replicas. */
+  /** Waits until neither replica sees a fault of a machine. The shop may still be down. */
   async healthy(): Promise<void> {
     for (const replica of REPLICAS) {
       const isHealthy = async () => {

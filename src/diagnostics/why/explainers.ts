@@ -78,6 +78,13 @@ export const EXPLAINERS = new Map<string, unknown>([
   [SITES, siteExplainer],
 ]) as ReadonlyMap<string, Explainer<KubeObject>>;
 
+/** The kinds that clients connect to. An error of one is an outage. */
+export const SERVING_KINDS: ReadonlySet<string> = new Set([
+  'Service',
+  'Ingress',
+  ...GATEWAY_EXPLAINERS.map(([kind]) => kind),
+]);
+
 const OWN_KIND = /^\w+\.(skein\.io|helm\.cattle\.io)$/;
 
 /** The explainer of any kind, by its name in the client. */

@@ -7,7 +7,7 @@ import type { KubeObject } from '../../resources/types.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { identityOf, refOf } from './common/refs.ts';
 import { createWorld } from './explain.ts';
-import { EXPLAINERS, explainerOf } from './explainers.ts';
+import { EXPLAINERS, explainerOf, SERVING_KINDS } from './explainers.ts';
 
 type Group = {
   readonly culprit: ObjectRef;
@@ -16,6 +16,7 @@ type Group = {
   severity: Severity;
   readonly affected: ObjectRef[];
   affectedCount: number;
+  outage?: ObjectRef;
 };
 
 /** Objects named by one problem. */
@@ -25,8 +26,8 @@ const ALIKE_MAX = 5;
 const URGENCY: readonly Severity[] = ['critical', 'error', 'warning', 'ok'];
 
 /**
- * The problems of the objects that the user may get: the most severe first, and among equals in the
- * order of `EXPLAINERS`. A cause is as severe as its worst effect.
+ * The problems of the objects that the user may get: the most severe first, and among equals the
+ * outages, then in the order of `EXPLAINERS`. A cause is as severe as its worst effect.
  */
 export function* findProblems(context: WhyContext): Steps<Problem[]> {
   const world = createWorld(context);
@@ -36,16 +37,23 @@ export function* findProblems(context: WhyContext): Steps<Problem[]> {
   for (const kind of kinds) {
     for (const subject of yield* findSuspects(kind, world)) {
       const diagnosis = yield* world.explain(subject);
-      if (diagnosis && diagnosis.severity !== 'ok') addToGroup(groups, diagnosis, world);
+      if (diagnosis && diagnosis.severity !== 'ok') {
+        const group = addToGroup(groups, diagnosis, world);
+        if (SERVING_KINDS.has(kind) && diagnosis.severity !== 'warning') group.outage ??= subject;
+      }
       yield;
     }
   }
   return foldAlike([...groups.values()])
-    .sort((a, b) => URGENCY.indexOf(a.severity) - URGENCY.indexOf(b.severity))
+    .sort(byUrgency)
     .map(({ culprit: subject, lead: { reason, cause, remedies }, ...group }) => {
       return { subject, reason, cause, remedies, ...group };
     });
 }
+
+const byUrgency = (a: Group, b: Group): number =>
+  URGENCY.indexOf(a.severity) - URGENCY.indexOf(b.severity) ||
+  Number(!a.outage) - Number(!b.outage);
 
 /**
  * Replaces all but the oldest of alike problems by one, whose subject is their kind: it has an empty
@@ -88,7 +96,7 @@ function objectsOf(kind: string, { client }: World): Iterable<KubeObject> {
   return client.informer(kind as KindName).scan() as Iterable<KubeObject>;
 }
 
-function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: World): void {
+function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: World): Group {
   const { subject, severity, reason, culprit: blamed = subject } = diagnosis;
   const identity = identityOf(blamed);
   // A failing node is one problem, however its pods describe it.
@@ -105,4 +113,5 @@ function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: Wor
   if (URGENCY.indexOf(severity) < URGENCY.indexOf(group.severity)) group.severity = severity;
   if (identityOf(subject) === identity) group.lead = diagnosis;
   else if (++group.affectedCount <= AFFECTED_MAX) group.affected.push(subject);
+  return group;
 }

@@ -83,6 +83,20 @@ t.test(
   },
 );
 
+t.test('why: an outage comes before other errors, so no limit of the list hides it', async (t) => {
+  const scene = await Scene.start(t);
+  const spec = { nodeSelector: { disk: 'none' }, containers: [{ name: 'c', image: 'i' }] };
+  await create(scene, 'Pod', 'stray', { spec });
+  await serveWeb(scene, { selector: { app: 'wbe' } });
+  t.strictSame(
+    scene.problems().map(({ severity, outage }) => [severity, outage]),
+    [
+      ['error', inDefault('Service', 'web')],
+      ['error', undefined],
+    ],
+  );
+});
+
 t.test('why: kinds are named as in kubectl', async (t) => {
   const { client } = await Scene.start(t);
   const resolve = (kind: unknown) => resolveRef(client, { kind, name: 'x' });

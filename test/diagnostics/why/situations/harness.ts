@@ -136,6 +136,12 @@ async function run(test: Test, situation: Situation): Promise<void> {
     const [first] = scene.problems();
     test.match(first?.cause, cause, 'the first line of the overview names the cause');
     if (culprit) test.strictSame(first?.subject, culprit);
+    if (answer && /^(Service|Ingress|Gateway|\w+Route)$/.test(answer.subject.kind))
+      test.equal(
+        first?.outage !== undefined,
+        answer.severity !== 'warning',
+        'an error is an outage',
+      );
     await mend(scene);
     await scene.settle(() => scene.problems().length === 0);
   }
