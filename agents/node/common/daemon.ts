@@ -12,7 +12,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { findProgram, searchPath } from '../../../src/lib/linux/find-program.ts';
 import { LEAVE_CGROUP_SCRIPT } from '../../../src/lib/linux/leave-cgroup.ts';
-import { type ProcessStat, parseProcessStat } from '../../../src/lib/linux/process-stat.ts';
+import {
+  isExiting,
+  type ProcessStat,
+  parseProcessStat,
+} from '../../../src/lib/linux/process-stat.ts';
 import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
 
 export type DaemonCommand = {
@@ -105,9 +109,14 @@ export class Daemon {
     return this.#survivor() !== undefined;
   }
 
-  /** True from the program's exit until its restart, if any. Its supervisor may outlive it. */
+  /**
+   * True from the program's exit until its restart, if any: a peer that sees the exit close its
+   * connection finds it true. The supervisor may outlive the program.
+   */
   hasExited(): boolean {
-    return this.#read('program') !== '' && this.pid() === undefined;
+    const pid = Number.parseInt(this.#read('program'), 10);
+    // In this order, since the process may vanish between the two.
+    return pid > 0 && (isExiting(this.#read(`/proc/${pid}/stat`)) || this.pid() === undefined);
   }
 
   /** The last five lines of the program's output and exit codes, for error messages. */

@@ -10,7 +10,8 @@ export type ProcessStat = {
 };
 
 /** Counted from the field after the program's name. */
-const FIELDS = { state: 0, group: 2, times: 11, threads: 17, startTime: 19 } as const;
+const FIELDS = { state: 0, group: 2, flags: 6, times: 11, threads: 17, startTime: 19 } as const;
+const PF_EXITING = 0x4;
 
 /** Undefined for an incomplete text, and for a process that has ended and only awaits its parent. */
 export function parseProcessStat(text: string): ProcessStat | undefined {
@@ -20,6 +21,11 @@ export function parseProcessStat(text: string): ProcessStat | undefined {
   const hasEnded = (state === 'Z' || state === 'X') && Number(fields[FIELDS.threads]) <= 1;
   if (hasEnded || startTime === undefined) return undefined;
   return { pid: Number.parseInt(text, 10), group: Number(fields[FIELDS.group]), startTime };
+}
+
+/** True once the main thread has begun to exit, which is before the process's sockets close. */
+export function isExiting(text: string): boolean {
+  return (Number(fieldsOf(text)[FIELDS.flags]) & PF_EXITING) !== 0;
 }
 
 /** Undefined if no such process runs. */

@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import t from 'tap';
 import { Daemon, stopDaemons } from '../../../../agents/node/common/daemon.ts';
+import { readText } from '../../../../src/faults/lease-files.ts';
 import { waitUntil } from '../../../../src/lab/wait.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { findProgram } from '../../../../src/lib/linux/find-program.ts';
@@ -50,6 +51,24 @@ t.test('daemon: a program that lost its supervisor is replaced, not doubled', as
   await until('the end of the supervisor', () => !isAlive(supervisor));
   t.equal(await daemon.ensure(sleeper), 'started');
   t.notOk(isAlive(orphan));
+});
+
+t.test('daemon: a program has exited while the kernel still frees its memory', async (t) => {
+  const daemon = new Daemon('large', root);
+  const script = "held = Buffer.alloc(2 ** 28, 1); console.log('full'); setTimeout(() => {}, 6e5)";
+  await daemon.ensure({
+    program: process.execPath,
+    args: ['-e', script],
+    package: 'nodejs',
+    once: true,
+  });
+  const pid = await nextPid(daemon);
+  await until('the allocation', () => daemon.lastOutput() === 'full');
+  t.notOk(daemon.hasExited());
+  process.kill(pid, 'SIGKILL');
+  // The command line goes with the memory, before any socket closes.
+  while (readText(`/proc/${pid}/cmdline`) !== '');
+  t.ok(daemon.hasExited());
 });
 
 t.test('daemon: the log is bounded and has the exit code', async (t) => {
