@@ -99,6 +99,8 @@ async function run(): Promise<void> {
   process.stdout.on('error', () => {});
   endOnSignal(() => {
     console.log(`INTERRUPTED with ${origin}`);
+    if (flags.keep)
+      console.log(`The step's faults last until: scripts/skein lab heal --name ${name}`);
     ending ??= end();
     return ending;
   });
@@ -108,7 +110,7 @@ async function run(): Promise<void> {
   } catch (error) {
     // An interruption takes the lab away from under its step.
     if (ending) return;
-    process.exitCode = 1;
+    process.exitCode = scene ? 1 : USAGE_EXIT_CODE;
     const where = played.length > 0 ? `in step ${played.length}` : 'before the first step';
     console.log(`FAILED with ${origin}, ${where}: ${messageOf(error)}`);
     if (played.length > 0) console.log(`Replay: scripts/chaos site --steps ${played.join(',')}`);
@@ -125,10 +127,11 @@ async function playAll(): Promise<void> {
   await scene.observer.calibrate();
   const endMs = flags.steps ? Infinity : performance.now() + minutes * 60_000;
   for (const step of flags.steps ?? drawSteps(seed, flags.only)) {
-    if (performance.now() > endMs) return;
+    if (performance.now() > endMs) break;
     say(`${played.push(formatStep(step))}. ${formatStep(step)}`);
     await play(scene, step);
   }
+  await scene.observer.reports();
 }
 
 async function end(): Promise<void> {

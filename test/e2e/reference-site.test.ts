@@ -9,8 +9,6 @@ import { parseStep } from '../reference-site/steps.ts';
 import { testAtSite } from '../reference-site/test-scene.ts';
 import { waitFor } from './support/cluster.ts';
 
-const REPORT_PERIOD_MS = 120_000;
-
 await testAtSite(t, 'e2e-tour', {
   'only the web tier reaches the database': obeysPolicies,
   'the shop sells without the replica of its database': loseDatabaseReplica,
@@ -21,7 +19,7 @@ await testAtSite(t, 'e2e-tour', {
   'a minute without the worker and its till is told': loseWorker,
   'a backup restores all that was acknowledged before it': (t, scene) =>
     t.resolves(play(scene, parseStep('restore'))),
-  'the CronJob still reports': reportsLately,
+  'the CronJob still reports': (t, { observer }) => t.resolves(observer.reports()),
 });
 
 function sellsDuring(scene: Scene, step: string, work?: () => Promise<unknown>): Promise<void> {
@@ -67,11 +65,6 @@ function loseWorker(t: Test, scene: Scene): Promise<void> {
   return play(scene, parseStep(`power-cut:${WORKER}@60`), () =>
     t.resolves(waitFor('each sign to name the worker', isNamed)),
   );
-}
-
-async function reportsLately(t: Test, scene: Scene): Promise<void> {
-  const last = await read(scene, 'cronjob/report', 'status.lastSuccessfulTime');
-  t.ok(Date.now() - Date.parse(last) < 2 * REPORT_PERIOD_MS, `the last success was at ${last}`);
 }
 
 function read({ site }: Scene, object: string, field: string): Promise<string> {

@@ -2,6 +2,7 @@
 
 import { fillDataDisk } from '../../src/lab/data-disk.ts';
 import { labKubeconfig } from '../../src/lab/index.ts';
+import { VERSION } from '../../src/lib/version.ts';
 import { waitFor } from '../e2e/support/cluster.ts';
 import { SKEIN } from '../e2e/support/program.ts';
 import { installRelease } from '../e2e/support/releases.ts';
@@ -189,11 +190,16 @@ async function rollOutBadly({ site, shop, api }: Scene): Promise<Sequel> {
 
 /** By hand, since lab hosts have no dpkg: each machine goes to the last release, and then back. */
 async function undoAndUpgrade({ site, observer }: Scene): Promise<void> {
-  for (const program of [(await installRelease('0.4.0')).program, SKEIN]) {
+  const releases = [await installRelease('0.4.0'), { program: SKEIN, version: VERSION }];
+  for (const { program, version } of releases) {
     for (const machine of MACHINES) {
       await site.cluster.stopHost(machine);
       await site.cluster.startHost(machine, [], program);
       await site.healthy();
+    }
+    for (const node of NODES) {
+      const { version: found } = await site.cluster.report(node);
+      if (found !== version) throw new Error(`${node} runs ${found}, not ${version}`);
     }
     await observer.answers();
     await observer.kept();

@@ -33,9 +33,11 @@ export async function play(
   const stopped = events.flatMap(({ kind, target }) => eventOf(kind).stops?.(target) ?? []);
   const spared = MACHINES.filter((machine) => !stopped.includes(machine));
   await expectRunning(scene, spared);
+  await site.noteLoopDevices();
   await site.mend();
   for (const sequel of sequels) await sequel.end?.();
   await observer.back();
+  await site.noteLoopDevices();
   await observer.kept();
   observer.told();
   report('back, kept and told');

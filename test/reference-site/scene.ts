@@ -41,8 +41,7 @@ export async function observe(site: Site, report: Report): Promise<Scene> {
     books: [...shop.books, api.book('shop')],
     terminal,
     unrest: async () => unrestOf(await api.list<Pod>('/api/v1/pods'), REPLICAS),
-    lastJob: async () =>
-      (await api.list<CronJob>('/apis/batch/v1/cronjobs'))[0]?.status?.lastScheduleTime,
+    jobs: async () => (await api.list<CronJob>('/apis/batch/v1/cronjobs'))[0]?.status ?? {},
     usage: () => usageOf(site),
     report,
   });

@@ -7,6 +7,7 @@ import { isAlive } from '../../src/faults/signals.ts';
 import { releaseDataDisk } from '../../src/lab/data-disk.ts';
 import { labUp, type Report } from '../../src/lab/index.ts';
 import type { LabPlan } from '../../src/lab/plan.ts';
+import { onLab } from '../../src/lab/session.ts';
 import { loadLab } from '../../src/lab/state.ts';
 import { loopDevices, loopDevicesOf } from '../e2e/replicated-volumes/processes.ts';
 import { TestCluster, waitFor } from '../e2e/support/cluster.ts';
@@ -54,7 +55,8 @@ export class Site {
     await labUp({ ...TOPOLOGY, name, program: SKEIN, report: (line) => report(`  ${line}`) });
     const { plan } = await loadLab(name);
     const site = new Site(await TestCluster.open(name), await TestCluster.open(name, 'hub'), plan);
-    const values = { address: site.shopAddress, ...(await ensureOffice(plan)) };
+    const office = await onLab(name, () => ensureOffice(plan));
+    const values = { address: site.shopAddress, ...office };
     await writeFile(`${plan.dir}/values.json`, JSON.stringify(values), { mode: 0o600 });
     report('joining the site to the hub, and loading the images there');
     await site.#join();

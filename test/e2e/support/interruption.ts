@@ -4,6 +4,12 @@
 export function endOnSignal(end: () => Promise<unknown>): void {
   // Not `once`: tap ends the process at once when it finds no other listener for the signal.
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGALRM'] as const) {
-    process.on(signal, () => void end().finally(() => process.exit(1)));
+    process.on(
+      signal,
+      () =>
+        void end()
+          .catch(console.error)
+          .finally(() => process.exit(1)),
+    );
   }
 }

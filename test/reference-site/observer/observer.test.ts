@@ -4,6 +4,7 @@ import { shopBooks } from './books.ts';
 import { Ledger } from './ledger.ts';
 import { unrestOf } from './pods.ts';
 import { type Alert, firing, SIGNS, Silences } from './signs.ts';
+import { Terminal } from './terminal.ts';
 import { leaksBetween } from './usage.ts';
 
 /** Entry `n` is sent at 10 n, and acknowledged 5 ms later. */
@@ -60,6 +61,15 @@ t.test('observer: each sign must tell in each minute of an outage', async (t) =>
   t.strictSame(at(300, [], 250_000), []);
 });
 
+t.test('observer: a replica that gives no answer is not passed over', async (t) => {
+  const terminal = new Terminal({
+    alertsFile: '/dev/null',
+    running: async () => ['a', 'b'],
+    shell: async (host) => ({ code: 0, stdout: host === 'a' ? '{"problems":[]}' : '', stderr: '' }),
+  });
+  await t.rejects(terminal.signs(), /skein why on b gives no answer/);
+});
+
 t.test('observer: an alert fires until its end, and NoQuorum until a heartbeat', async (t) => {
   const alert = (alertname: string, status: Alert['status'] = 'firing'): Alert => ({
     ...{ status, fingerprint: alertname },
@@ -78,7 +88,7 @@ t.test(
       counts.map((count) => new Proxy({}, { get: (_, what) => (what === 'mounts' ? count : 1) }));
     t.strictSame(leaksBetween(nodes(9, 5), nodes(5, 9)), []);
     t.strictSame(leaksBetween(nodes(9, 5), nodes(6, 9)), ['mounts: from 9 + 5 to 6 + 9']);
-    t.strictSame(leaksBetween(nodes(9), nodes(0)), ['mounts: none were counted']);
+    t.strictSame(leaksBetween(nodes(5, 5), nodes(9, 0)), ['mounts: a count has failed']);
   },
 );
 

@@ -26,8 +26,8 @@ export type ObserverComponents = {
   readonly terminal: Terminal;
   /** Describes what keeps the site's pods from being complete and at rest. */
   unrest(): Promise<string[]>;
-  /** Changes whenever the CronJob starts a Job. */
-  lastJob(): Promise<string | undefined>;
+  /** The status of the CronJob. */
+  jobs(): Promise<{ lastScheduleTime?: string; lastSuccessfulTime?: string }>;
   /** Counts on each node. */
   usage(): Promise<Usage[]>;
   report(line: string): void;
@@ -38,6 +38,7 @@ const PATIENCE_MS = 300_000;
 const WRITE_PAUSE_MS = 700;
 /** Enough writes in a row to have met each web server. */
 const STREAK = 4;
+const REPORT_PERIOD_MS = 120_000;
 const SAMPLE_MS = 15_000;
 const PROGRESS_MS = 30_000;
 const POLL_MS = 500;
@@ -88,6 +89,15 @@ export class Observer {
     });
     this.#site.report(`a person ran the command that Skein named: ${command}`);
     await this.answers();
+  }
+
+  /** The CronJob has succeeded within its period, or does so next time. */
+  reports(): Promise<void> {
+    const sinceMs = Date.now() - REPORT_PERIOD_MS;
+    return this.#expectNone('back', PATIENCE_MS, async () => {
+      const { lastSuccessfulTime: last = 'never' } = await this.#site.jobs();
+      return Date.parse(last) >= sinceMs ? [] : [`the last success of the CronJob: ${last}`];
+    });
   }
 
   /** All that was acknowledged is there. */
@@ -160,11 +170,12 @@ export class Observer {
       const [finding] = await this.#site.unrest();
       if (finding !== undefined) throw new Error(finding);
     };
-    const job = await this.#site.lastJob();
+    const lastJob = async () => (await this.#site.jobs()).lastScheduleTime;
+    const job = await lastJob();
     await expectRest();
     const usage = await this.#site.usage();
     await expectRest();
-    if ((await this.#site.lastJob()) !== job) throw new Error('a Job has run during the count');
+    if ((await lastJob()) !== job) throw new Error('a Job has run during the count');
     return usage;
   }
 
@@ -204,8 +215,9 @@ export class Observer {
       const [outageSinceMs, atMs] = [oldest.answeredMs, performance.now()];
       if (atMs - Math.max(outageSinceMs, sampledMs) < SAMPLE_MS) continue;
       sampledMs = atMs;
-      // A command that gives no answer has told nothing.
-      const views = await this.#site.terminal.signs().catch(() => []);
+      // A command that gives no answer, or none until the next sample, has told nothing.
+      const late = sleep(SAMPLE_MS, [], { ref: false });
+      const views = await Promise.race([this.#site.terminal.signs(), late]).catch(() => []);
       if (oldest.answeredMs !== outageSinceMs) continue;
       for (const sign of silences.observe(commonTo(views), { outageSinceMs, atMs })) {
         const outage = `${SILENCE_MS_MAX / 1000} s without ${oldest.name} (${oldest.failure})`;

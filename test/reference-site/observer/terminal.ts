@@ -32,15 +32,13 @@ export class Terminal {
     this.#site = site;
   }
 
-  /** Returns the signs at each replica that runs and answers. Rejects if some run and none answers. */
+  /** Returns the signs at each replica that runs. Rejects if one gives no answer. */
   async signs(): Promise<Signs[]> {
     const hosts = await this.#site.running();
     if (hosts.length === 0) {
       return [{ 'skein status --check': DARK, 'skein why': DARK, alerts: DARK }];
     }
-    const views = hosts.map((host) => this.#signsAt(host));
-    await Promise.any(views);
-    return (await Promise.allSettled(views)).flatMap((one) => ('value' in one ? one.value : []));
+    return Promise.all(hosts.map((host) => this.#signsAt(host)));
   }
 
   /** Describes the alerts that fire. */

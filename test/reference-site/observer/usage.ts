@@ -34,12 +34,15 @@ const GROWTH_MAX: Usage = {
 export function leaksBetween(before: readonly Usage[], after: readonly Usage[]): string[] {
   return Object.entries(GROWTH_MAX).flatMap(([what, growthMax]) => {
     const [then, now] = [countsOf(before, what), countsOf(after, what)];
-    // The site has some of each, and a command that fails counts none.
-    if (sum(then) === 0 || sum(now) === 0) return `${what}: none were counted`;
+    if (!isCounted(what, then) || !isCounted(what, now)) return `${what}: a count has failed`;
     if (sum(now) - sum(then) <= growthMax) return [];
     return `${what}: from ${then.join(' + ')} to ${now.join(' + ')}`;
   });
 }
+
+/** A command that fails counts none. Each node has some of each, but only one mounts a loop device. */
+const isCounted = (what: string, counts: readonly number[]): boolean =>
+  what === 'loop devices' ? sum(counts) > 0 : counts.every((count) => count > 0);
 
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b);
 
