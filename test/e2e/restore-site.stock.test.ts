@@ -19,6 +19,7 @@ import {
   DEADLINE_MS,
   foundAtStart,
   reporter,
+  SIZED_CLASS,
   uplinkOf,
   writeFiles,
 } from './restore/support.ts';
@@ -27,13 +28,6 @@ import { endOnSignal } from './support/interruption.ts';
 import { SKEIN } from './support/program.ts';
 
 const NEW_LAB = 'e2e-rebuilt';
-const SIZED = {
-  apiVersion: 'storage.k8s.io/v1',
-  kind: 'StorageClass',
-  metadata: { name: 'sized' },
-  provisioner: 'skein.io/local',
-  parameters: { enforceSize: 'true' },
-};
 const UNSAVED = { matchExpressions: [{ key: 'app', operator: 'NotIn', values: ['cache'] }] };
 const BALANCES = 'SELECT sum(abalance) FROM pgbench_accounts';
 
@@ -43,7 +37,7 @@ async function rebuild(t: Test, old: VolumeLab): Promise<void> {
   const repository = await s3Repository(t, await uplinkOf(old));
   await old.kubectl('create', 'namespace', 'shop');
   await old.apply(
-    SIZED,
+    SIZED_CLASS,
     reporter('plain', 'local'),
     reporter('sized', 'sized'),
     reporter('cache', 'local'),

@@ -3,10 +3,10 @@
 import { copyFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { buildDeb } from '../../scripts/lib/package/deb.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { scratch } from '../support/data-dir.ts';
+import { ARCHITECTURE, builtPackage } from './support/built-package.ts';
 import { waitFor } from './support/cluster.ts';
 import { DebianHost } from './support/debian-hosts.ts';
 import { installRelease, packageRelease } from './support/releases.ts';
@@ -14,14 +14,15 @@ import { installPackage, NODE_FLAGS, SignedPackages } from './support/signed-pac
 import { statusOf, upgradesOf } from './support/upgraded-cluster.ts';
 
 const RELEASE = '0.4.0';
-const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : 'arm64';
 
 t.setTimeout(0);
 const { version: old } = await installRelease(RELEASE);
-const [released, built] = await Promise.all([
+const [released, deb] = await Promise.all([
   packageRelease(RELEASE, await scratch(t), ARCHITECTURE),
-  buildDeb(join(import.meta.dirname, '../..'), await scratch(t), ARCHITECTURE),
+  builtPackage(),
 ]);
+const built = join(await scratch(t), 'skein.deb');
+await writeFile(built, deb);
 const packages = new SignedPackages(built);
 await packages.sign(built);
 const hosts = await DebianHost.start(t, 't-roll-last', ['bookworm', 'bookworm']);

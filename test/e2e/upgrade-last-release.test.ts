@@ -11,7 +11,14 @@ import { runCases } from './replicated-volumes/cases.ts';
 import { losePrimary } from './replicated-volumes/host-loss.ts';
 import type { VolumeLab } from './replicated-volumes/volume-lab.ts';
 import { Writer } from './replicated-volumes/writer.ts';
-import { backUp, foundAtStart, reporter, uplinkOf, writeFiles } from './restore/support.ts';
+import {
+  backUp,
+  foundAtStart,
+  reporter,
+  SIZED_CLASS,
+  uplinkOf,
+  writeFiles,
+} from './restore/support.ts';
 import { TestCluster } from './support/cluster.ts';
 import { installRelease } from './support/releases.ts';
 import { MixedCluster } from './upgrade/mixed-cluster.ts';
@@ -81,10 +88,13 @@ async function fillAndBackUp(t: Test, lab: VolumeLab): Promise<Trees> {
   await lab.apply(
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'shop' } },
     { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { pin: '4711' } },
+    SIZED_CLASS,
+    reporter('capped', 'sized'),
     reporter('twice', 'replicated'),
     reporter('far', 'local', { nodeSelector: { 'kubernetes.io/hostname': WORKER } }),
   );
-  const trees = { twice: await writeFiles(lab, 'twice'), far: await writeFiles(lab, 'far') };
+  const trees: Record<string, string> = {};
+  for (const name of ['capped', 'twice', 'far']) trees[name] = await writeFiles(lab, name);
   await backUp(lab, await sftpRepository(t, await uplinkOf(lab)), { namespaces: ['shop'] });
   return trees;
 }

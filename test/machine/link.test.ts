@@ -4,11 +4,12 @@ import type { V1Pod, V1PodList } from '@kubernetes/client-node';
 import t from 'tap';
 import { leftoversOf } from '../../src/lab/leftovers.ts';
 import { labDown } from '../../src/lab/lifecycle.ts';
+import { builtPackage } from '../e2e/support/built-package.ts';
 import { TestCluster } from '../e2e/support/cluster.ts';
 import { isReady } from '../e2e/support/pods.ts';
 import { SKEIN } from '../e2e/support/program.ts';
 import { Guest } from './support/guest.ts';
-import { installSkein, packageOfCheckout } from './support/install.ts';
+import { installSkein } from './support/install.ts';
 import { eventually } from './support/server.ts';
 
 const LAB = 't-link';
@@ -28,7 +29,7 @@ spec:
 
 const cluster = await TestCluster.start(t, { name: LAB, nodes: 1 });
 const [first, second] = [await Guest.add(LAB), await Guest.add(LAB)];
-await Promise.all([first.powerOn(), second.powerOn(), packageOfCheckout()]);
+await Promise.all([first.powerOn(), second.powerOn(), builtPackage()]);
 const host = cluster.address('node1');
 
 const ping = (address: string, seconds = 60): string => `busybox ping -c1 -W${seconds} ${address}`;

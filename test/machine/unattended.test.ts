@@ -5,10 +5,10 @@ import type { V1Node } from '@kubernetes/client-node';
 import t, { type Test } from 'tap';
 import { RESULT_ANNOTATION } from '../../src/resources/reboots/reboot-note.ts';
 import type { Upgrade } from '../../src/resources/upgrades/upgrade.ts';
+import { builtPackage } from '../e2e/support/built-package.ts';
 import { SignedPackages } from '../e2e/support/signed-packages.ts';
 import { scratch } from '../support/data-dir.ts';
 import { checkAnswers, deploy } from './server/application.ts';
-import { packageOfCheckout } from './support/install.ts';
 import { eventually, runOnServer, type Server } from './support/server.ts';
 
 const POLICY = '{ apiVersion: skein.io/v1, kind: RebootPolicy, metadata: { name: always } }';
@@ -39,7 +39,7 @@ async function upgrade(t: Test, server: Server): Promise<void> {
   const { guest } = server;
   await deploy(t, server);
   const built = `${await scratch(t)}/skein.deb`;
-  await writeFile(built, await packageOfCheckout());
+  await writeFile(built, await builtPackage());
   const packages = new SignedPackages(built);
   await guest.put((await packages.variant('90.0.0')).path, '/srv/new.deb');
   await guest.run('cat >/srv/key.pub; skein upgrade keys add /srv/key.pub', packages.publicKey);

@@ -6,9 +6,10 @@ import { labDown } from '../../src/lab/lifecycle.ts';
 import { VolumeLab } from '../e2e/replicated-volumes/volume-lab.ts';
 import { MIB, XFS_MIB } from '../e2e/replicated-volumes/workload.ts';
 import { Writer } from '../e2e/replicated-volumes/writer.ts';
+import { builtPackage } from '../e2e/support/built-package.ts';
 import { endOnSignal } from '../e2e/support/interruption.ts';
 import { GUEST_DEADLINE_MS, Guest } from './support/guest.ts';
-import { installSkein, packageOfCheckout } from './support/install.ts';
+import { installSkein } from './support/install.ts';
 import { eventually } from './support/server.ts';
 
 const LAB = 't-volume';
@@ -25,7 +26,7 @@ endOnSignal(end);
 const lab = await VolumeLab.start({ name: LAB, nodes: 1 });
 lab.deadlineMs = GUEST_DEADLINE_MS;
 const guest = await Guest.add(LAB);
-await Promise.all([guest.powerOn(), packageOfCheckout()]);
+await Promise.all([guest.powerOn(), builtPackage()]);
 await installSkein(guest);
 await guest.run(`skein join ${(await lab.skein('token', 'create')).trim()} --service`);
 

@@ -56,26 +56,27 @@ async function deletedAfter(events: string): Promise<number> {
   return deleted;
 }
 
+/** Each case has its events, and the index up to which the log is then deleted. */
 const CASES = {
-  'applied 30': 0,
-  'snapshot 20': 18,
-  'snapshot 9': 0,
-  'snapshot 25': 0,
-  'snapshot 25, snapshot 22, applied 25': 23,
-  'installing, snapshot 20': 0,
-  'halted, snapshot 20': 0,
-  'key 1, key, key 1, applied 30, snapshot 30': 28,
-  'key 1, key 2, applied 30, snapshot 25': 23,
-  'key 1, key 2, applied 30, snapshot 30': 30,
-  'discard 25, applied 30, snapshot 30': 30,
-  'discard 4, applied 30, snapshot 30': 28,
-  'discard 35, applied 30, snapshot 30': 28,
-};
+  'nothing without a snapshot': ['applied 30', 0],
+  'two trailing entries stay': ['snapshot 20', 18],
+  'a snapshot older than its own': ['snapshot 9', 0],
+  'a snapshot ahead of what it has applied': ['snapshot 25', 0],
+  'the newest snapshot, once it is applied': ['snapshot 25, snapshot 22, applied 25', 23],
+  'nothing while it installs': ['installing, snapshot 20', 0],
+  'nothing once it has halted': ['halted, snapshot 20', 0],
+  'an entry without a key is no change of key': ['key 1, key, key 1, applied 30, snapshot 30', 28],
+  'a snapshot from before a new key': ['key 1, key 2, applied 30, snapshot 25', 23],
+  'no trailing entry after a new key': ['key 1, key 2, applied 30, snapshot 30', 30],
+  'no trailing entry after an order to discard': ['discard 25, applied 30, snapshot 30', 30],
+  'an order for what is gone already': ['discard 4, applied 30, snapshot 30', 28],
+  'an order beyond the snapshot': ['discard 35, applied 30, snapshot 30', 28],
+} as const;
 
 t.test(
   'witness: it deletes only what a snapshot covers, and all of that after a new key',
   async (t) => {
-    for (const [events, index] of Object.entries(CASES))
-      t.equal(await deletedAfter(events), index, events);
+    for (const [name, [events, index]] of Object.entries(CASES))
+      t.equal(await deletedAfter(events), index, name);
   },
 );

@@ -20,6 +20,15 @@ export async function uplinkOf(lab: VolumeLab): Promise<string> {
   return subnet.uplinkAddress;
 }
 
+/** Of local volumes with an enforced size. */
+export const SIZED_CLASS = {
+  apiVersion: 'storage.k8s.io/v1',
+  kind: 'StorageClass',
+  metadata: { name: 'sized' },
+  provisioner: 'skein.io/local',
+  parameters: { enforceSize: 'true' },
+};
+
 /** A StatefulSet in `shop`, whose pod logs what its volume holds when it starts. */
 export function reporter(name: string, storageClassName: string, pod: object = {}): object {
   const labels = { app: name };

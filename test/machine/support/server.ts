@@ -4,11 +4,12 @@ import { writeFile } from 'node:fs/promises';
 import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import type { Test } from 'tap';
 import type { LabPlan } from '../../../src/lab/plan.ts';
+import { builtPackage } from '../../e2e/support/built-package.ts';
 import { TestCluster, waitFor } from '../../e2e/support/cluster.ts';
 import { startEmptyLab } from '../../e2e/support/empty-lab.ts';
 import { choose } from '../../e2e/support/suites.ts';
 import { GUEST_DEADLINE_MS, Guest } from './guest.ts';
-import { installSkein, packageOfCheckout } from './install.ts';
+import { installSkein } from './install.ts';
 import type { Kernel } from './kernels.ts';
 
 type ServerOptions = {
@@ -39,7 +40,7 @@ export class Server extends TestCluster {
     const { plan } = await startEmptyLab(t, name, 1);
     const guest = await Guest.open(name, 'node1', kernel);
     const server = new Server(plan, guest);
-    await Promise.all([guest.powerOn(), packageOfCheckout()]);
+    await Promise.all([guest.powerOn(), builtPackage()]);
     // In a slow boot the wait for the network times out. Only later failures can be Skein's.
     await guest.run('systemctl reset-failed');
     await installSkein(guest);
