@@ -22,7 +22,7 @@ t.test(
         for (const path of globSync(`${root}/*/${pattern}`))
           if (!path.startsWith(`${log}/`)) writeFileSync(path, 'bent', { flag: 'r+' });
       };
-      await t.rejects(recoverNode(root, { nowMs: 0, onStep }), pattern);
+      await t.rejects(recoverNode(root, { nowMs: 0, onStep }), { code: 'disk-failed' }, pattern);
       t.has(await verifyDataDir(root), { intact: true, clusterId: CLUSTER_ID });
     }
   },
