@@ -5,11 +5,10 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ActorInfo } from '../actors/types.ts';
-import type { Overview } from '../contracts/diagnostics.ts';
 import type { PathsReport } from '../contracts/paths.ts';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
-import { hasCode, SkeinError } from '../lib/errors.ts';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { localCommand, oneOf, seconds } from './arguments.ts';
 import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
 import { describeActors, describeStatus } from './describe.ts';
@@ -25,6 +24,7 @@ import {
 } from './service-unit.ts';
 import { loadConfig, type SettingFlags, withSettings } from './settings-flags.ts';
 import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
+import { askOverview } from './why-commands.ts';
 
 const outputFormat = oneOf('text', 'json');
 
@@ -206,12 +206,16 @@ async function showStatus(flags: StatusFlags, command: Command) {
 }
 
 async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<CheckedStatus> {
-  const get = <T>(path: string) =>
-    isRemote ? askApi<T>(flags, path) : ask<T>(flags.dataDir, `/${path}`);
-  const status = await get<NodeStatusReport>('status');
+  const status = await (isRemote
+    ? askApi<NodeStatusReport>(flags, 'status')
+    : ask<NodeStatusReport>(flags.dataDir, '/status'));
   // A worker lacks most objects. Without a quorum they are stale, and the check fails anyway.
   if (!flags.check || status.role === 'worker' || !status.quorum) return status;
-  return { ...status, outages: outagesAmong((await get<Overview>('overview')).problems) };
+  const outages = await askOverview({ ...flags, isRemote }).then(
+    ({ problems }) => outagesAmong(problems),
+    (error: unknown) => [`the outages are unknown: ${messageOf(error)}`],
+  );
+  return { ...status, outages };
 }
 
 async function showPaths(flags: StatusFlags, isRemote: boolean): Promise<void> {

@@ -24,10 +24,13 @@ type Flags = AccessFlags & {
 
 /** The flags, with the choice between the control socket and kubectl. */
 type Asking = Flags & { readonly isRemote: boolean };
+type Access = Omit<Asking, 'namespace' | 'output'>;
 
+/** It reads every object. The node gives up a little earlier, and says so. */
+const OVERVIEW_DEADLINE_MS = 65_000;
 /** Each question's route on the control socket, and its path below /skein/v1. */
 const QUESTIONS = {
-  overview: { method: 'GET', path: '/overview', api: 'overview' },
+  overview: { method: 'GET', path: '/overview', api: 'overview', deadlineMs: OVERVIEW_DEADLINE_MS },
   leader: { method: 'GET', path: '/why/leader', api: 'leader/why' },
   object: { method: 'POST', path: '/why/object', api: 'why/object' },
   connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
@@ -103,7 +106,7 @@ async function askingOf(command: Command): Promise<Asking> {
 }
 
 function ask<T>(
-  asking: Asking,
+  asking: Access,
   question: keyof typeof QUESTIONS,
   body?: Record<string, string>,
 ): Promise<T> {
@@ -112,12 +115,15 @@ function ask<T>(
   return callControl<T>(controlSocketPath(asking.dataDir), { ...route, ...(body && { body }) });
 }
 
+/** Asks this machine's node, or with `isRemote` the kubeconfig's server. */
+export const askOverview = (asking: Access): Promise<Overview> => ask(asking, 'overview');
+
 async function namespaceOf(asking: Asking): Promise<string> {
   return asking.namespace ?? (asking.isRemote ? contextNamespace(asking) : 'default');
 }
 
 async function listProblems(asking: Asking): Promise<void> {
-  const { problems, problemCount } = await ask<Overview>(asking, 'overview');
+  const { problems, problemCount } = await askOverview(asking);
   const answer = { problems, problemCount };
   const text = describeProblems(answer, { isFiltered: asking.isRemote });
   process.stdout.write(`${asking.output === 'json' ? toJson(answer) : text}\n`);

@@ -120,7 +120,7 @@ t.test('cli: --check fails if a replica cannot list the outages, and asks no wor
     const dir = await dataDir(t, { 'GET /status': () => ({ ...STATUS, role }) });
     return skein(['status', '--check', '--data-dir', dir]);
   };
-  t.match(await check('leader'), { code: 1, err: /overview/ });
+  t.match(await check('leader'), { code: 1, out: /WARN .*the outages are unknown: / });
   t.match(await check('worker'), { code: 0 });
 });
 

@@ -12,6 +12,8 @@ import { deployment, service } from '../../agents/cluster/objects.ts';
 import { inDefault, Scene } from './situations/harness.ts';
 import { create, DAY_MS, patch, serveWeb, tlsSecret } from './situations/steps.ts';
 
+const outagesIn = (scene: Scene) => scene.problems().flatMap(({ outage }) => outage ?? []);
+
 t.test('why: a cluster that is starting pods has no problem', async (t) => {
   const scene = await Scene.start(t);
   scene.nodes.startMs = 1_000;
@@ -95,6 +97,30 @@ t.test('why: an outage comes before other errors, so no limit of the list hides 
       ['error', undefined],
     ],
   );
+});
+
+t.test('why: pods that are slow to start are an outage if none serves', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene);
+  scene.laterMs = DAY_MS;
+  const found = [];
+  for (const pod of scene.cluster.list('Pod')) {
+    await scene.nodes.setReady(pod, false);
+    found.push(outagesIn(scene));
+  }
+  t.strictSame(found, [[], [inDefault('Service', 'web')]]);
+});
+
+t.test('why: a Service without pods is an outage only if an Ingress sends to it', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene, { selector: { app: 'web2' } });
+  scene.laterMs = DAY_MS;
+  t.strictSame(outagesIn(scene), []);
+  await create(scene, 'IngressClass', 'own', { spec: { controller: 'example.com/own' } });
+  const defaultBackend = { service: { name: 'web', port: { number: 80 } } };
+  await create(scene, 'Ingress', 'site', { spec: { ingressClassName: 'own', defaultBackend } });
+  const outage = inDefault('Ingress', 'site');
+  t.has(scene.problems()[0], { reason: 'SelectorMatchesNothing', outage });
 });
 
 t.test('why: kinds are named as in kubectl', async (t) => {

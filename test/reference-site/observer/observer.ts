@@ -27,7 +27,7 @@ export type ObserverComponents = {
   /** Describes what keeps the site's pods from being complete and at rest. */
   unrest(): Promise<string[]>;
   /** The status of the CronJob. */
-  jobs(): Promise<{ lastScheduleTime?: string; lastSuccessfulTime?: string }>;
+  jobs(): Promise<Partial<Record<'lastScheduleTime' | 'lastSuccessfulTime', string | undefined>>>;
   /** Counts on each node. */
   usage(): Promise<Usage[]>;
   report(line: string): void;
@@ -215,15 +215,21 @@ export class Observer {
       const [outageSinceMs, atMs] = [oldest.answeredMs, performance.now()];
       if (atMs - Math.max(outageSinceMs, sampledMs) < SAMPLE_MS) continue;
       sampledMs = atMs;
-      // A command that gives no answer, or none until the next sample, has told nothing.
-      const late = sleep(SAMPLE_MS, [], { ref: false });
-      const views = await Promise.race([this.#site.terminal.signs(), late]).catch(() => []);
+      const views = await this.#sample();
       if (oldest.answeredMs !== outageSinceMs) continue;
       for (const sign of silences.observe(commonTo(views), { outageSinceMs, atMs })) {
         const outage = `${SILENCE_MS_MAX / 1000} s without ${oldest.name} (${oldest.failure})`;
         this.#untold.set(sign, `${sign} said nothing during ${outage}`);
       }
     }
+  }
+
+  /** Commands that give no answer until the next sample have told nothing. */
+  async #sample(): Promise<Signs[]> {
+    const { terminal } = this.#site;
+    const late = sleep(SAMPLE_MS, undefined, { ref: false });
+    const views = await Promise.race([terminal.signs(), late]).catch(() => undefined);
+    return views ?? [{ ...commonTo([]), alerts: await terminal.alerts().catch(() => []) }];
   }
 
   async #expectNone(check: Check, patienceMs: number, look: Look): Promise<void> {

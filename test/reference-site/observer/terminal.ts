@@ -68,9 +68,11 @@ export class Terminal {
   }
 
   async #signsAt(host: string): Promise<Signs> {
-    const { code, stdout, stderr } = await this.#site.shell(host, 'skein status --check');
+    const [{ code, stdout, stderr }, problems] = await Promise.all([
+      this.#site.shell(host, 'skein status --check'),
+      this.#problems(host),
+    ]);
     const faults = stdout.match(/^(WARN|FAIL).*/gm) ?? [stderr];
-    const problems = await this.#problems(host);
     return {
       'skein status --check': code === 0 ? [] : faults.map((line) => `${host}: ${line}`),
       'skein why': problems.map(({ reason, cause }) => `${reason}: ${cause}`),

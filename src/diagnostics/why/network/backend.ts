@@ -18,7 +18,7 @@ export type Backend = {
   readonly port: number | string | undefined;
 };
 
-/** Reasons of a Service that has no problem, and yet no endpoint. */
+/** Reasons of a Service that has no error, and yet no endpoint. */
 const NOT_YET = ['PodsStarting', 'NoPods', 'SelectorMatchesNothing', 'NoEndpoints'];
 
 /**
@@ -63,8 +63,10 @@ export function* evaluateBackend(
   // A Service may rest, but not while something sends requests to it.
   if (finding.reason === 'ScaledToZero')
     return { ...finding, severity: 'warning', cause: `${effect}: ${finding.cause}` };
-  const isSound = finding.severity === 'ok' && !NOT_YET.includes(finding.reason);
-  return isSound ? undefined : causedBy(diagnose(service, finding), effect);
+  const isEmpty = NOT_YET.includes(finding.reason);
+  if (finding.severity === 'ok' && !isEmpty) return undefined;
+  const severity = isEmpty && finding.severity === 'warning' ? 'error' : finding.severity;
+  return { ...causedBy(diagnose(service, finding), effect), severity };
 }
 
 /** True if the user may not read enough for `evaluateBackend` to tell whether something answers. */

@@ -95,11 +95,14 @@ function evaluateSlices(service: Service, world: World): Finding {
 
 function* evaluateUnready(service: Service, pods: PodGroup, world: World): Steps<Finding> {
   const effect = `${titleOf(service)} has no ready pod`;
+  let minor: Finding | undefined;
   for (const pod of pods.sample) {
     const root = yield* world.explain(refOf(pod));
-    if (root && root.severity !== 'ok') return causedBy(root, effect);
+    // What is a warning for one pod is an outage if no other serves.
+    if (root?.severity === 'warning') minor ??= { ...causedBy(root, effect), severity: 'error' };
+    else if (root && root.severity !== 'ok') return causedBy(root, effect);
   }
-  return fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
+  return minor ?? fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
 }
 
 function* evaluateTargetPorts(service: Service, pods: readonly Pod[]): Steps<Finding | undefined> {

@@ -78,7 +78,7 @@ function* findMeant(selector: readonly Label[], pods: readonly Pod[]): Steps<Mea
       const ownKey = Object.hasOwn(own, key) ? key : nearMiss(key, Object.keys(own));
       const ownValue = ownKey === undefined ? undefined : own[ownKey];
       if (ownKey === undefined || ownValue === undefined) continue;
-      if (ownValue !== value && !nearMiss(value, [ownValue])) continue;
+      if (ownValue !== value && !isTypoOf(value, ownValue)) continue;
       labels.push([ownKey, ownValue]);
       score += ownKey === key && ownValue === value ? SCORE.equal : SCORE.typo;
     }
@@ -87,6 +87,12 @@ function* findMeant(selector: readonly Label[], pods: readonly Pod[]): Steps<Mea
     yield;
   }
   return best;
+}
+
+/** Another number is no typo: the Service of `v2` may wait beside the pods of `v1`. */
+function isTypoOf(value: string, meant: string): boolean {
+  const withoutDigits = (text: string) => text.replaceAll(/\d/g, '');
+  return withoutDigits(value) !== withoutDigits(meant) && nearMiss(value, [meant]) !== undefined;
 }
 
 function format(labels: readonly Label[]): string {
