@@ -97,6 +97,8 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
     streams: createStreams({
       runtime,
       dialer: deps.dialer ?? tcpDialer,
+      clock: deps.clock,
+      isStarting: () => agent.current?.supervisor?.pods() === undefined,
       pod: (uid) => agent.current?.supervisor?.pod(uid),
       describe: (uid) =>
         actorOf(uid)?.ask((replyTo) => ({ kind: 'describe', replyTo }), {

@@ -5,6 +5,8 @@ import type {
   ContainerStreams,
   ContainerTarget,
 } from '../../../../src/contracts/container-streams.ts';
+import { sleep } from '../../../../src/lib/async.ts';
+import type { Clock } from '../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import type { ContainerRuntime, Dialer } from '../ports.ts';
@@ -16,11 +18,17 @@ import { forwardPort } from './forward-port.ts';
 export type StreamsDeps = {
   readonly runtime: ContainerRuntime;
   readonly dialer: Dialer;
+  readonly clock: Clock;
+  /** True until the pods that were running have their actors. */
+  readonly isStarting: () => boolean;
   /** A pod of this node. */
   readonly pod: (podUid: string) => Pod | undefined;
   /** Asks the pod's actor; undefined if it has none. */
   readonly describe: (podUid: string) => Promise<AskResult<PodDescription>> | undefined;
 };
+
+const START_WAIT_MS = 15_000;
+const START_POLL_MS = 100;
 
 /** The streams port over the runtime. */
 export function createStreams(deps: StreamsDeps): ContainerStreams {
@@ -28,24 +36,46 @@ export function createStreams(deps: StreamsDeps): ContainerStreams {
   return {
     async logs(target, options, signal) {
       const { previous = false, ...rest } = options;
-      const id = loggedRun(target, await containerOf(deps, target), previous);
+      const id = loggedRun(target, await containerOf(deps, target, signal), previous);
       return runtime.logs(id, rest, signal);
     },
     async exec(target, options, signal) {
-      return runtime.exec(runningId(target, await containerOf(deps, target)), options, signal);
+      return runtime.exec(
+        runningId(target, await containerOf(deps, target, signal)),
+        options,
+        signal,
+      );
     },
     async attach(target, options, signal) {
-      return runtime.attach(runningId(target, await containerOf(deps, target)), options, signal);
+      return runtime.attach(
+        runningId(target, await containerOf(deps, target, signal)),
+        options,
+        signal,
+      );
     },
     async portForward(target, port, signal) {
-      return forwardPort(deps, await podOf(deps, target), { target, port }, signal);
+      return forwardPort(deps, await podOf(deps, target, signal), { target, port }, signal);
     },
   };
 }
 
 type PodTarget = Omit<ContainerTarget, 'container'>;
 
-async function podOf(deps: StreamsDeps, target: PodTarget): Promise<PodDescription> {
+/** Containers run through a restart of the node, which must not say that their pods are gone. */
+async function whenStarted({ clock, isStarting }: StreamsDeps, signal: AbortSignal): Promise<void> {
+  const endMs = clock.monotonicMs() + START_WAIT_MS;
+  while (isStarting()) {
+    if (clock.monotonicMs() >= endMs) throw failed('the node has not listed its containers yet');
+    await sleep(START_POLL_MS, clock, signal);
+  }
+}
+
+async function podOf(
+  deps: StreamsDeps,
+  target: PodTarget,
+  signal: AbortSignal,
+): Promise<PodDescription> {
+  await whenStarted(deps, signal);
   const asked = await deps.describe(target.podUid);
   if (asked?.kind === 'answered') return asked.value;
   const pod = deps.pod(target.podUid);
@@ -57,8 +87,9 @@ async function podOf(deps: StreamsDeps, target: PodTarget): Promise<PodDescripti
 async function containerOf(
   deps: StreamsDeps,
   target: ContainerTarget,
+  signal: AbortSignal,
 ): Promise<ContainerDescription> {
-  const { containers } = await podOf(deps, target);
+  const { containers } = await podOf(deps, target, signal);
   const container = containers[target.container];
   if (container === undefined) {
     throw failed(`container ${target.container} is not valid for pod ${target.pod}`);

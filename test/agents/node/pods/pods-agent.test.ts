@@ -415,6 +415,14 @@ t.test('pods: exec and logs report why they are unavailable', async (t) => {
   await t.rejects(logsOf(node, 'absent'), { message: /not on this node/ });
 });
 
+t.test('pods: an exec just after a restart waits until the pod is adopted', async (t) => {
+  const { node } = await world(t);
+  await node.run('web', { containers: [sleeper] });
+  await node.podUntil('web', 'is ready', isReady);
+  await node.restartAgent();
+  t.has(await execIn(node, 'web', ['true']), { code: 0 });
+});
+
 t.test('pods: a hung TokenRequest does not block deletion', async (t) => {
   const never = new Promise<never>(() => {});
   const { node } = await world(t, { deps: { tokens: { create: () => never } } });

@@ -61,6 +61,14 @@ t.test('slow runtime: the Node registers, and the log has the wait once', async 
   t.equal(logged(/Node/).length, 1);
 });
 
+t.test('slow runtime: a request for a log ends, and does not call the pod gone', async (t) => {
+  const { agent, pass } = await setUp(t, { list: HANG });
+  const target = { namespace: 'default', pod: 'web', podUid: 'web', container: 'main' };
+  const answer = agent.streams.logs(target, {}, new AbortController().signal).catch(String);
+  await pass(20);
+  t.match(await answer, /has not listed its containers yet/);
+});
+
 t.test('slow runtime: the node is not ready while it waits, and then is', async (t) => {
   const delays: Delays = { ensureSandboxImage: 100, list: 30 };
   const { agent, abandoned, until, logged } = await setUp(t, delays);
