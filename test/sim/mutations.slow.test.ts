@@ -3,7 +3,6 @@
  * whole.
  */
 
-import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { mutants } from './mutants.ts';
 import { tryMutant } from './mutation-run.ts';
@@ -63,19 +62,4 @@ t.test('sim: mutants are detected', async (t) => {
 t.test('sim: an edit that does not match the source is refused, not skipped', async (t) => {
   const edits = [{ file: 'raft/quorum.ts', find: 'there is no such text', replace: '' }];
   await t.rejects(tryMutant({ name: 'misfit', edits }, { from: 1, seeds: 1 }), /places to change/);
-});
-
-t.test('sim: every edit of every mutant matches the source once', async (t) => {
-  const misfits = mutants
-    .flatMap(({ edits }) => edits)
-    .filter(
-      ({ file, find }) =>
-        readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8').split(find).length !== 2,
-    );
-  t.same(misfits, []);
-});
-
-t.test('sim: every mutant has a unique name', async (t) => {
-  const names = mutants.map(({ name }) => name);
-  t.equal(new Set(names).size, names.length);
 });

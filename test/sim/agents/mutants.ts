@@ -30,7 +30,7 @@ export const clusterMutants: readonly Mutant[] = [
   ]),
   agent('pods of a silent node are evicted at once', [
     'cluster/node-lifecycle/decide-node-lifecycle.ts',
-    'const dueMs = Math.max(0, fromMs + seconds * 1000 - options.nowMs);',
+    'const dueMs = Math.max(leastMs, fromMs + seconds * 1000 - options.nowMs);',
     'const dueMs = Math.max(0, fromMs - options.nowMs);',
   ]),
   agent('a ReplicaSet does not count unscheduled pods', [
