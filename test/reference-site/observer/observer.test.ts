@@ -70,6 +70,20 @@ t.test('observer: a replica that gives no answer is not passed over', async (t) 
   await t.rejects(terminal.signs(), /skein why on b gives no answer/);
 });
 
+t.test('observer: a replica that still starts is not silent, and hides no other', async (t) => {
+  const starting = { code: 3, stdout: '', stderr: 'skein: no Skein process answers at /socket' };
+  const terminal = new Terminal({
+    alertsFile: '/dev/null',
+    running: async () => ['a', 'b'],
+    shell: async (host) =>
+      host === 'a' ? { code: 0, stdout: '{"problems":[]}', stderr: '' } : starting,
+  });
+  t.strictSame(
+    (await terminal.signs()).map((signs) => SIGNS.filter((sign) => signs[sign].length > 0)),
+    [[], ['skein status --check', 'skein why']],
+  );
+});
+
 t.test('observer: an alert fires until its end, and NoQuorum until a heartbeat', async (t) => {
   const alert = (alertname: string, status: Alert['status'] = 'firing'): Alert => ({
     ...{ status, fingerprint: alertname },

@@ -226,10 +226,12 @@ export class Observer {
 
   /** Commands that give no answer until the next sample have told nothing. */
   async #sample(): Promise<Signs[]> {
-    const { terminal } = this.#site;
-    const late = sleep(SAMPLE_MS, undefined, { ref: false });
-    const views = await Promise.race([terminal.signs(), late]).catch(() => undefined);
-    return views ?? [{ ...commonTo([]), alerts: await terminal.alerts().catch(() => []) }];
+    const { terminal, report } = this.#site;
+    const late = sleep(SAMPLE_MS, `no answer in ${SAMPLE_MS / 1000} s`, { ref: false });
+    const views = await Promise.race([terminal.signs(), late]).catch(messageOf);
+    if (typeof views !== 'string') return views;
+    report(`the commands count as silent: ${views}`);
+    return [{ ...commonTo([]), alerts: await terminal.alerts().catch(() => []) }];
   }
 
   async #expectNone(check: Check, patienceMs: number, look: Look): Promise<void> {

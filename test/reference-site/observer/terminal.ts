@@ -17,6 +17,9 @@ export type TerminalComponents = {
 
 const DARK = ['no replica runs, which the missing heartbeat tells'];
 
+/** What `skein why` says while the process starts. That is a cause, and no silence. */
+const NOT_UP = /no Skein process answers/;
+
 /** Reports on the last ten minutes. They neither tell of an outage nor break the silence. */
 const OF_THE_PAST = [
   // Skein blames the container for what a power cut has done.
@@ -88,6 +91,7 @@ export class Terminal {
 
   async #problems(host: string): Promise<Problem[]> {
     const { stdout, stderr } = await this.#site.shell(host, 'skein why -o json');
+    if (NOT_UP.test(stderr)) return [{ reason: 'NotUp', cause: stderr, remedies: [] }];
     if (stdout === '') throw new Error(`skein why on ${host} gives no answer: ${stderr}`);
     const { problems } = JSON.parse(stdout) as { problems: Problem[] };
     return problems.filter(({ cause }) => isCurrent(cause));
