@@ -111,6 +111,28 @@ t.test('why: pods that are slow to start are an outage if none serves', async (t
   t.strictSame(found, [[], [inDefault('Service', 'web')]]);
 });
 
+t.test('why: a Service waits 30 s for its pods, and a new one for a minute', async (t) => {
+  const scene = await Scene.start(t);
+  await serveWeb(scene);
+  scene.nodes.stop();
+  const outagesAt = async (ageMs: number, unreadyMs: number) => {
+    scene.laterMs = ageMs;
+    const lastTransitionTime = new Date(scene.context.nowMs - unreadyMs).toISOString();
+    const status = { conditions: [{ type: 'Ready', status: 'False', lastTransitionTime }] };
+    for (const { metadata } of scene.cluster.list('Pod'))
+      await patch(scene, 'Pod', metadata.name, { status });
+    return outagesIn(scene);
+  };
+  t.strictSame(await outagesAt(50_000, 40_000), []);
+  t.strictSame(await outagesAt(DAY_MS, 28_000), []);
+  t.strictSame(await outagesAt(DAY_MS, 30_000), [inDefault('Service', 'web')]);
+  t.match(scene.problems()[0], {
+    reason: 'SlowStart',
+    cause: /^Service default\/web has no ready pod: Pod \S+ is starting on node/,
+    remedies: [{ command: /describe/ }],
+  });
+});
+
 t.test('why: a Service without pods is an outage only if an Ingress sends to it', async (t) => {
   const scene = await Scene.start(t);
   await serveWeb(scene, { selector: { app: 'web2' } });

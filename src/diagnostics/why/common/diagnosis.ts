@@ -1,6 +1,8 @@
 /** Builds diagnoses, and the evidence that conditions give. */
 
 import type { Evidence, ObjectRef, Remedy, Severity } from '../../../contracts/diagnostics.ts';
+import { findCondition } from '../../../resources/common/conditions.ts';
+import type { Pod } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Diagnosis, WhyContext } from './explainer.ts';
 import { refOf } from './refs.ts';
@@ -64,6 +66,12 @@ export function msSince(
 /** True while controllers may not have got to a new object. */
 export function isNew(world: Pick<WhyContext, 'nowMs'>, { metadata }: KubeObject): boolean {
   return msSince(world, metadata.creationTimestamp) < PATIENCE_MS;
+}
+
+/** For how long a pod that is not ready has been so. */
+export function unreadyMs(world: Pick<WhyContext, 'nowMs'>, pod: Pod): number {
+  const since = findCondition(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp;
+  return msSince(world, since);
 }
 
 /** The `conditions` of a status. That of a custom resource may have any shape. */

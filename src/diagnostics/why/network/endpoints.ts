@@ -13,13 +13,19 @@ import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isServedByNodes } from '../../../resources/core/dns-service.ts';
 import type { Pod, Service, ServicePort } from '../../../resources/generated/kinds.ts';
 import { kubectl, patching, shell } from '../common/commands.ts';
-import { causedBy, type Finding, fine, isNew } from '../common/diagnosis.ts';
+import { causedBy, type Finding, fine, isNew, unreadyMs } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { groupPods, type PodGroup, type Selection } from '../common/selected-pods.ts';
 import { evaluateRefusal } from './refusals.ts';
 import { evaluateSelector } from './selector.ts';
+
+/**
+ * How long pods may start while none serves. With a fail-over before it, an outage is then still
+ * reported within its first minute.
+ */
+const START_PATIENCE_MS = 30_000;
 
 /** The reason is `Serving` if ready pods can be reached. */
 export function* evaluateEndpoints(service: Service, world: World): Steps<Finding> {
@@ -96,13 +102,20 @@ function evaluateSlices(service: Service, world: World): Finding {
 function* evaluateUnready(service: Service, pods: PodGroup, world: World): Steps<Finding> {
   const effect = `${titleOf(service)} has no ready pod`;
   let minor: Finding | undefined;
+  let late: Finding | undefined;
   for (const pod of pods.sample) {
     const root = yield* world.explain(refOf(pod));
     // What is a warning for one pod is an outage if no other serves.
     if (root?.severity === 'warning') minor ??= { ...causedBy(root, effect), severity: 'error' };
     else if (root && root.severity !== 'ok') return causedBy(root, effect);
+    else if (root && root.reason !== 'Finishing' && unreadyMs(world, pod) >= START_PATIENCE_MS) {
+      const remedies = [{ text: 'Follow its Events', command: kubectl('describe', refOf(pod)) }];
+      late ??= { ...causedBy(root, effect), severity: 'error', reason: 'SlowStart', remedies };
+    }
   }
-  return minor ?? fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
+  if (minor) return minor;
+  if (late && !isNew(world, service)) return late;
+  return fine('PodsStarting', `${effect} yet: ${countOf(pods.count, 'pod')} starting`);
 }
 
 function* evaluateTargetPorts(service: Service, pods: readonly Pod[]): Steps<Finding | undefined> {

@@ -3,7 +3,7 @@
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { kubectl } from '../common/commands.ts';
-import { type Finding, fine, msSince } from '../common/diagnosis.ts';
+import { type Finding, fine, msSince, unreadyMs } from '../common/diagnosis.ts';
 import { eventEvidence } from '../common/lookups.ts';
 import { refOf, refTo } from '../common/refs.ts';
 import { explainEnvironment, explainVolumeSource } from './config.ts';
@@ -108,8 +108,7 @@ export function explainStarting(of: PodCase): Finding {
   );
   if (done && !pending)
     return fine('Finishing', `${title} is not ready, because ${done.noun} has completed`);
-  const since = findCondition(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp;
-  const isLate = msSince(world, since) >= START_PATIENCE_MS;
+  const isLate = unreadyMs(world, pod) >= START_PATIENCE_MS;
   const isRunning = pending?.status.state?.running !== undefined;
   const logs = pending && isRunning ? [readLogs(pending)] : [];
   const describe = { text: 'Follow its Events', command: kubectl('describe', refOf(pod)) };
