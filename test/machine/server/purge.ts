@@ -6,7 +6,9 @@ import { deploy } from './application.ts';
 
 /** What a node has on a machine, by kind: commands that print a line for each item. */
 const TRACES = {
-  files: "find / /run -xdev -iname '*skein*' -prune ! -path /srv/skein.deb",
+  // kubectl's own cache has a folder for each API group, so one for skein.io.
+  files:
+    "find / /run -xdev -iname '*skein*' -prune ! -path /srv/skein.deb ! -path '*/.kube/cache/discovery/*'",
   cgroups: "find /sys/fs/cgroup \\( -name 'kubepods*' -o -name 'skein*' \\) -prune",
   units: "systemctl list-units --all --no-legend 'skein*' 'kubepods*'",
   containers: 'docker ps --all --quiet',
