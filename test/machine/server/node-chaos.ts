@@ -91,6 +91,8 @@ export async function chaosOnDisk(t: Test, server: Server): Promise<void> {
 export async function chaosOnPower(t: Test, server: Server): Promise<void> {
   const { guest } = server;
   for (const action of ['reboot', 'power-cut'] as const) {
+    // Until the next boot. Otherwise the kernel saves the file if the cut takes 30 s to come.
+    await guest.run('echo 0 > /proc/sys/vm/dirty_writeback_centisecs');
     await guest.run('rm -f /root/unsynced; sync; echo written > /root/unsynced');
     await create(server, { action });
     await eventually(`the ${action}`, async () => !(await guest.isOn()));
