@@ -127,6 +127,7 @@ t.test('why: a Service waits 30 s for its pods, and a new one for a minute', asy
   t.strictSame(await outagesAt(DAY_MS, 28_000), []);
   t.strictSame(await outagesAt(DAY_MS, 30_000), [inDefault('Service', 'web')]);
   t.match(scene.problems()[0], {
+    subject: inDefault('Deployment', 'web'),
     reason: 'SlowStart',
     cause: /^Service default\/web has no ready pod: Pod \S+ is starting on node/,
     remedies: [{ command: /describe/ }],

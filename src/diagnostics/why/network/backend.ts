@@ -22,7 +22,7 @@ export type Backend = {
 const NOT_YET = ['PodsStarting', 'NoPods', 'SelectorMatchesNothing', 'NoEndpoints'];
 
 /**
- * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods start.
+ * Why nothing answers at a backend, after `effect`: with the severity `ok` while its pods are new.
  * Undefined if nothing is known to be wrong.
  */
 export function* evaluateBackend(
