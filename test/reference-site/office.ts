@@ -33,7 +33,10 @@ export async function ensureOffice({ dir, subnets, switchNetns }: LabPlan) {
   await mkdir(office, { recursive: true, mode: 0o700 });
   const { command, url, credentials } = await prepareSftp(office, address, SFTP_PORT);
   await ensure('sftp', SFTP_PORT, command);
-  await ensure('alerts', WEBHOOK_PORT, [process.execPath, WEBHOOK, address, `${WEBHOOK_PORT}`]);
+  const alertsFile = `${office}/alerts.log`;
+  await writeFile(alertsFile, '', { flag: 'a' });
+  const webhook = [process.execPath, WEBHOOK, address, `${WEBHOOK_PORT}`, alertsFile];
+  await ensure('webhook', WEBHOOK_PORT, webhook);
   const RESTIC_PASSWORD = await passwordIn(`${office}/backup-password`);
   return {
     alerts: `http://${address}:${WEBHOOK_PORT}/`,

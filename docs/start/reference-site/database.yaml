@@ -4,6 +4,7 @@ kind: StorageClass
 metadata: { name: on-replicas }
 provisioner: replicated.skein.io
 volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
 allowedTopologies: # no copy goes to the untrusted worker
   - matchLabelExpressions:
       - { key: node-restriction.kubernetes.io/skein-role, values: [replica] }

@@ -82,6 +82,9 @@ t.test('observer: a replica that still starts is not silent, and hides no other'
     (await terminal.signs()).map((signs) => SIGNS.filter((sign) => signs[sign].length > 0)),
     [[], ['skein status --check', 'skein why']],
   );
+  await terminal.signs();
+  await terminal.signs();
+  await t.rejects(terminal.signs(), /skein why on b gives no answer/, 'unless its start hangs');
 });
 
 t.test('observer: an alert fires until its end, and NoQuorum until a heartbeat', async (t) => {

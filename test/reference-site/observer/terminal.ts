@@ -17,8 +17,9 @@ export type TerminalComponents = {
 
 const DARK = ['no replica runs, which the missing heartbeat tells'];
 
-/** What `skein why` says while the process starts. That is a cause, and no silence. */
+/** What `skein why` says while the process starts. That is a cause, but not for long. */
 const NOT_UP = /no Skein process answers/;
+const NOT_UP_IN_A_ROW_MAX = 3;
 
 /** Reports on the last ten minutes. They neither tell of an outage nor break the silence. */
 const OF_THE_PAST = [
@@ -30,6 +31,7 @@ const isCurrent = (text: string): boolean => !OF_THE_PAST.some((past) => past.te
 
 export class Terminal {
   readonly #site: TerminalComponents;
+  readonly #notUpInARow = new Map<string, number>();
 
   constructor(site: TerminalComponents) {
     this.#site = site;
@@ -91,7 +93,10 @@ export class Terminal {
 
   async #problems(host: string): Promise<Problem[]> {
     const { stdout, stderr } = await this.#site.shell(host, 'skein why -o json');
-    if (NOT_UP.test(stderr)) return [{ reason: 'NotUp', cause: stderr, remedies: [] }];
+    const inARow = NOT_UP.test(stderr) ? (this.#notUpInARow.get(host) ?? 0) + 1 : 0;
+    this.#notUpInARow.set(host, inARow);
+    if (inARow > 0 && inARow <= NOT_UP_IN_A_ROW_MAX)
+      return [{ reason: 'NotUp', cause: stderr, remedies: [] }];
     if (stdout === '') throw new Error(`skein why on ${host} gives no answer: ${stderr}`);
     const { problems } = JSON.parse(stdout) as { problems: Problem[] };
     return problems.filter(({ cause }) => isCurrent(cause));
