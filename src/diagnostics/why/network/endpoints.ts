@@ -18,7 +18,7 @@ import type { Diagnosis, World } from '../common/explainer.ts';
 import { mayReadAll, readable } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
 import { groupPods, type PodGroup, type Selection } from '../common/selected-pods.ts';
-import { sourceOf } from '../pods/pod-case.ts';
+import { sourceOf } from '../common/source.ts';
 import { evaluateRefusal } from './refusals.ts';
 import { evaluateSelector } from './selector.ts';
 

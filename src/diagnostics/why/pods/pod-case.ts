@@ -1,13 +1,12 @@
 /** A pod with all that its explanation reads more than once. */
 
-import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';
 import type { Container, ContainerStatus, Event, Pod } from '../../../resources/generated/kinds.ts';
-import type { KubeObject } from '../../../resources/types.ts';
 import type { Finding } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
-import { eventsOf, lookUp } from '../common/lookups.ts';
-import { refOf, titleOf } from '../common/refs.ts';
+import { eventsOf } from '../common/lookups.ts';
+import { titleOf } from '../common/refs.ts';
+import { sourceOf } from '../common/source.ts';
 
 export type PodCase = {
   readonly world: World;
@@ -57,21 +56,6 @@ export function containerCases(of: PodCase): ContainerCase[] {
       return { ...of, events, spec, status, list, noun: `${noun} ${spec.name}` };
     });
   });
-}
-
-/** The Deployment of a ReplicaSet's pod, the CronJob of a Job; without a controller, the object. */
-export function sourceOf(object: KubeObject, world: World): ObjectRef {
-  const owner = controllerOf(object);
-  const hasTemplate = !['Pod', 'ReplicaSet', 'Job'].includes(object.kind ?? '');
-  // A static pod belongs to its Node, but is written in a file.
-  if (!owner || owner.kind === 'Node' || hasTemplate) return refOf(object);
-  const { apiVersion, kind, name } = owner;
-  const { namespace = '' } = object.metadata;
-  if (object.kind === 'Pod' && (kind === 'ReplicaSet' || kind === 'Job')) {
-    const found = lookUp(world, kind, { namespace, name });
-    if (typeof found !== 'string') return sourceOf(found, world);
-  }
-  return { apiVersion, kind, namespace, name };
 }
 
 /** The newest Event with that reason whose message contains `text`. */

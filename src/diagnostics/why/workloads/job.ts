@@ -8,7 +8,7 @@ import type { Condition, Finding } from '../common/diagnosis.ts';
 import { fine } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
-import { sourceOf } from '../pods/pod-case.ts';
+import { sourceOf } from '../common/source.ts';
 import { replaceJob } from '../pods/remedies.ts';
 import { commonestCause, conditionOf, diagnoseWorkload, explainPods, ownedOf } from './workload.ts';
 

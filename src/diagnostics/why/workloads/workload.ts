@@ -16,8 +16,8 @@ import {
 import type { Diagnosis, World } from '../common/explainer.ts';
 import { eventsOf } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
+import { sourceOf } from '../common/source.ts';
 import { isPodTroubled } from '../pods/pod.ts';
-import { sourceOf } from '../pods/pod-case.ts';
 import { explainRefusal } from './creation.ts';
 
 export type Conditioned = KubeObject & {
