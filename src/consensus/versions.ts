@@ -28,6 +28,10 @@ export const LEVELS: Readonly<
     brings:
       'liveness without the gossiped heartbeat, PodRanges, envelopes with new keys, workers, witnesses, chaos experiments',
   },
+  5: {
+    release: '0.5',
+    brings: 'checksums of the state, generations of the copies of volumes, deleted volumes',
+  },
 };
 
 /** The level from which on values may be encrypted in the log and in snapshots. */
@@ -66,8 +70,11 @@ export const CHAOS_LEVEL = 4;
 /** From this level on every member can lead the controllers of volumes, backups, upgrades and charts. */
 export const OWN_KINDS_LEVEL = 4;
 
+/** From this level on every member checks its state and its copies of volumes against the others'. */
+export const INTEGRITY_LEVEL = 5;
+
 /** The levels that this release supports. */
-export const OUR_LEVELS: LevelRange = { min: 1, max: 4 };
+export const OUR_LEVELS: LevelRange = { min: 1, max: 5 };
 
 /** The levels of a member that does not serve LEVELS_METHOD: the first release had none. */
 export const FIRST_LEVELS: LevelRange = { min: 1, max: 1 };
