@@ -20,7 +20,7 @@ import { type ControllerDeps, controller } from '../common/controller.ts';
 import { type PreinstallOptions, preinstall } from '../common/preinstall.ts';
 
 /** Counts the released changes of the definitions. */
-export const REVISION = 1;
+export const REVISION = 2;
 
 const NAME = 'skein-definitions';
 /** The name of each kind's definition. */

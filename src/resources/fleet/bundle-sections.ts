@@ -33,6 +33,8 @@ export type RevisionAssignment = Ordered & {
   readonly isUndo?: boolean;
   /** True if the site is only to fetch it, and to report the reason Staged when it could begin. */
   readonly staged?: boolean;
+  /** The tokens of the large removals that the site may carry out, or `always`. Default: none. */
+  readonly confirmations?: readonly string[];
 };
 
 /** A Bundle without an assignment is left as it is. */
@@ -55,6 +57,8 @@ export type BundleReport = Ordered & {
   readonly staged?: boolean;
   /** True if a failure says nothing about the revision: the site was unready before, or is its cause. */
   readonly excused?: boolean;
+  /** With the reason RemovalHeld: what confirms that removal. */
+  readonly removalToken?: string;
 };
 
 /** `Degraded` has been Ready. `Removed` is reported only to a hub that assigns something older. */
@@ -105,6 +109,7 @@ const isRevision = withFields({
   keepFailed: isFlag,
   isUndo: isFlag,
   staged: isFlag,
+  confirmations: optional(listOf(isName)),
 });
 
 type ListSection<T> = {
@@ -134,6 +139,8 @@ export const BUNDLE_REPORTS: ListSection<BundleReport> = {
       drift: optional(listOf(textOf(DRIFT_CHARACTERS_MAX), DRIFT_MAX)),
       staged: isFlag,
       excused: isFlag,
+      // It becomes part of a command that the hub's users paste.
+      removalToken: optional((value) => typeof value === 'string' && /^r\w{1,63}$/.test(value)),
     }),
     BUNDLES_PER_SITE_MAX,
   ),
@@ -150,5 +157,6 @@ export const BUNDLE_REPORT_SCHEMA = object({
   'message!': text(0, MESSAGE_CHARACTERS_MAX),
   staged: about('Its wave has not begun.', { type: 'boolean' }),
   excused: about('A failure here says nothing about the revision.', { type: 'boolean' }),
+  removalToken: about('Confirms the removal that the site holds.', text(0, 64)),
   drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),
 });
