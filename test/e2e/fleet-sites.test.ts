@@ -81,13 +81,20 @@ await t.test('a site joins with a token, and can narrow the rights of its hub', 
   t.notOk(await hubMay('patch', 'namespace/shop', '-n', 'shop'));
 });
 
-await t.test('a restored hub takes back a site that has restarted since the backup', async (t) => {
+await t.test('a restored hub refuses its site until that is accepted', async (t) => {
   const count = await ratchetReaches(1);
   const restore = await backUp(hub, HUB_HOST);
   await north.kill(SITE_HOST);
   await north.startHost(SITE_HOST);
   await ratchetReaches(count + 1);
+  await north.stopHost(SITE_HOST);
   await restore();
+  await shows(hub, ['site/north', HEALTH], /False HubRestored/);
+  await north.startHost(SITE_HOST);
+  await shows(north, ['hub/hub', HEALTH], /False HubRestored/);
+  t.match((await hub.trySkein(['why'])).stdout, /fleet\s+accept\s+--all/);
+  t.match(await hub.skein(['fleet', 'accept', '--all']), 'Accepted one site');
+  await shows(north, ['hub/hub', HEALTH], /True Connected/);
   await ratchetReaches(count + 1);
   t.notMatch(await hub.kubectl(['get', 'events']), 'CopyDetected');
 });

@@ -243,7 +243,7 @@ export const NAMESPACED_ROLES: readonly NamespacedRole[] = [
   {
     namespace: 'kube-system',
     name: 'system:skein:fleet-hub-controller',
-    rules: 'update core secrets',
+    rules: 'get,update core secrets',
     subjects: ['kube-system/fleet-hub-controller'],
   },
   {
@@ -398,8 +398,8 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     ${FLEET_SERVICES}
     create,update core services
     list,watch skein.io hubs
-    read,create,patch skein.io sites
-    update skein.io sites/status
+    read,create,patch,delete skein.io sites
+    update,patch skein.io sites/status
     list,watch core secrets
     list,watch apiextensions.k8s.io customresourcedefinitions
     ${EVENTS}`,

@@ -43,7 +43,7 @@ export function describeFleet(
   return print([
     ...(hub ? ownBlocks(hub, siteBundles) : []),
     siteTable(sites, nowMs),
-    isOnlySite ? [] : [totals],
+    isOnlySite ? [] : [totals, ...readmissionLines(sites)],
     bundleTable(bundles),
     bundles.flatMap(faultOf),
   ]);
@@ -121,6 +121,14 @@ function siteTable(sites: readonly ReportedSite[], nowMs: number): Lines {
   return [...table([...header, 'LAST BACKUP', 'LAST CONTACT'], rows), ...footnote(sites)];
 }
 
+/** What to do about the first site that a restored hub refuses. */
+function readmissionLines(sites: readonly ReportedSite[]): Lines {
+  const first = sites.find(
+    ({ status }) => status?.readmission === 'Pending' || status?.laterLabels,
+  );
+  return first ? faultOf(first) : [];
+}
+
 function bundleTable(bundles: readonly BundleOutline[]): Lines {
   const rows = bundles.map(({ metadata, status = {} }) => {
     const { phase, revision, waveProgress, progress, sites } = status;
@@ -169,7 +177,7 @@ function conditionLines({ status }: ReportedSite | BundleOutline): Lines {
   );
 }
 
-function faultOf(object: Hub | BundleOutline): Lines {
+function faultOf(object: Hub | ReportedSite | BundleOutline): Lines {
   const healthy = findCondition(object, 'Healthy');
   return healthy?.status === 'False' ? [`${object.metadata.name}: ${healthy.message}`] : [];
 }

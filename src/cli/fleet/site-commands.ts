@@ -1,8 +1,11 @@
 /** `skein fleet revoke`, `accept` and `announce`, by which a hub manages its sites. */
 
 import type { Command } from 'commander';
+import { SkeinError } from '../../lib/errors.ts';
 import { localCommand } from '../arguments.ts';
 import { addLabels, callMembership, type SiteFlags, sayOutcome } from './call-membership.ts';
+
+type AcceptFlags = SiteFlags & { readonly key?: string; readonly all?: boolean };
 
 export function addSiteCommands(fleet: Command): void {
   localCommand(
@@ -12,16 +15,18 @@ export function addSiteCommands(fleet: Command): void {
   ).action(async (site: string, flags: SiteFlags) =>
     sayOutcome(await callMembership(flags, 'revoke', { site })),
   );
-  localCommand(fleet, 'accept <site>', 'let a restored or copied cluster be the site')
+  localCommand(
+    fleet,
+    'accept [site]',
+    'admit a site that is refused since it or the hub was restored',
+  )
+    .option('--all', 'after a restore of the hub: all sites that wait')
     .option(
       '--key <public key>',
       'admit a cluster that has no Site; the events of the hub name its key',
     )
     .option('--label <key=value>', 'with --key: a label of the site; repeatable', addLabels)
-    .action(async (site: string, flags: SiteFlags & { readonly key?: string }) => {
-      const order = { site, key: flags.key, labels: flags.label };
-      sayOutcome(await callMembership(flags, 'accept', order));
-    });
+    .action(accept);
   localCommand(
     fleet,
     'announce <address...>',
@@ -29,4 +34,13 @@ export function addSiteCommands(fleet: Command): void {
   ).action(async (addresses: string[], flags: SiteFlags) =>
     sayOutcome(await callMembership(flags, 'announce', { addresses })),
   );
+}
+
+async function accept(site: string | undefined, flags: AcceptFlags): Promise<void> {
+  const { all, key, label: labels } = flags;
+  if (site !== undefined && !all)
+    return sayOutcome(await callMembership(flags, 'accept', { site, key, labels }));
+  if (!all || (site ?? key ?? labels) !== undefined)
+    throw new SkeinError('config-invalid', 'give the name of a site, or --all alone');
+  sayOutcome(await callMembership(flags, 'readmit', {}));
 }

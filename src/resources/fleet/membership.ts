@@ -49,6 +49,7 @@ export type MembershipCommands = {
   announce(order: { readonly addresses: readonly string[] }): Promise<Outcome>;
   revoke(order: { readonly site: string }): Promise<Outcome>;
   accept(order: AcceptOrder): Promise<Outcome>;
+  readmit(order: object): Promise<Outcome>;
   join(order: JoinOrder): Promise<Outcome>;
   leave(order: object): Promise<Outcome>;
 };

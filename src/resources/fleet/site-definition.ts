@@ -4,6 +4,7 @@ import { AGE_COLUMN, ownDefinition, rootSchema } from '../apiextensions/own-defi
 import {
   about,
   checked,
+  choice,
   int32,
   map,
   object,
@@ -17,6 +18,7 @@ import {
   CONNECTED,
   OFFLINE_TOLERANCE_SECONDS,
   PUBLIC_KEY_PATTERN,
+  READMISSIONS,
   SITE_NAME_PATTERN,
 } from './site.ts';
 
@@ -51,6 +53,11 @@ const STATUS: Schema = {
       'A restored or copied cluster that has the key of this site, and is refused.',
       object({ 'mark!': string, 'address!': string }),
     ),
+    readmission: about(
+      'After a restore of the hub: whether the site may return.',
+      choice(...READMISSIONS),
+    ),
+    laterLabels: about('Those that the Site had in a state that the hub has lost.', map(string)),
     digests: about('Of each report, so that the site need not send it again.', map(string)),
     refusedReports: about('Why the newest report of a section was not stored.', map(string)),
     conditions: CONDITIONS_SCHEMA,

@@ -14,6 +14,9 @@ export type SiteStatus = {
   readonly lastContactTime?: string;
   readonly ratchet?: RatchetPosition;
   readonly copy?: { readonly mark: string; readonly address: string };
+  /** Both are set after a restore of the hub, until the site has connected again. */
+  readonly readmission?: (typeof READMISSIONS)[number];
+  readonly laterLabels?: Readonly<Record<string, string>>;
   readonly digests?: Readonly<Record<string, string>>;
   readonly refusedReports?: Readonly<Record<string, string>>;
   readonly conditions?: readonly Condition[];
@@ -30,6 +33,11 @@ export const SITES = 'sites.skein.io';
 
 /** A cluster that has this Secret is a hub. */
 export const HUB_KEY_SECRET = { namespace: 'kube-system', name: 'skein-fleet-hub' } as const;
+
+/** On that Secret: the hub's state may be older than one that it has acted on. */
+export const HUB_RESTORED = 'skein.io/restored';
+
+export const READMISSIONS = ['Pending', 'Accepted', 'LabelsAccepted'] as const;
 
 /** The condition of a Site, and of a Hub, that follows their connection. */
 export const CONNECTED = 'Connected';

@@ -14,3 +14,9 @@ export const sitesOf = <Reports = unknown>(client: Client): Informer<Site<Report
 /** A site's current policy; undefined once it has left. */
 export const hubOf = (client: Client): Hub | undefined =>
   client.informer(HUB_KIND).get({ name: HUB_NAME }) as Hub | undefined;
+
+/** Merges fields into the status of a Site. */
+export async function patchSiteStatus(client: Client, name: string, status: object): Promise<void> {
+  const patch = { type: 'merge', body: { status } } as const;
+  await client.patch(SITE_KIND, { name }, patch, { subresource: 'status' });
+}

@@ -3,11 +3,11 @@
 import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../../src/client/reconciler.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { BundleReport } from '../../../../src/resources/fleet/bundle-sections.ts';
+import { LABEL_STAMP, labelChangesOf } from '../../../../src/resources/fleet/label-changes.ts';
 import { CONNECTED } from '../../../../src/resources/fleet/site.ts';
 import type { HubContext } from '../common/context.ts';
 import { SITE_KIND, sitesOf } from '../common/site-objects.ts';
 import type { Roster } from './roster.ts';
-import { LABEL_STAMP, labelChangesOf } from './sequence.ts';
 
 /** Resolves once the roster knows all sites; it is kept current until the context ends. */
 export async function watchSites(context: HubContext, roster: Roster): Promise<void> {

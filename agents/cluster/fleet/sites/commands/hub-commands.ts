@@ -1,6 +1,6 @@
 /** The node's side of `skein fleet token`, `announce`, `revoke` and `accept`. */
 
-import type { Client, KindMap } from '../../../../../src/client/types.ts';
+import type { Client } from '../../../../../src/client/types.ts';
 import { isoSeconds } from '../../../../../src/lib/iso-seconds.ts';
 import { formatLabels } from '../../../../../src/resources/common/labels.ts';
 import { ADDRESSES_MAX } from '../../../../../src/resources/fleet/hub.ts';
@@ -11,11 +11,17 @@ import type {
   TokenRow,
 } from '../../../../../src/resources/fleet/membership.ts';
 import { HUB_KEY_SECRET, type Site } from '../../../../../src/resources/fleet/site.ts';
-import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import { patchSiteStatus, SITE_KIND, sitesOf } from '../../common/site-objects.ts';
+import { readmissionFault } from '../hub/decide-readmission.ts';
 import { newSite } from '../hub/enrolment.ts';
-import { becomeHub } from '../hub/hub-identity.ts';
+import {
+  becomeHub,
+  changeIdentity,
+  isMarkedRestored,
+  revocationOf,
+  withRevoked,
+} from '../hub/hub-identity.ts';
 import { findToken, issueToken, tokenIds, tokenSecret } from '../hub/tokens.ts';
-import { secretWith } from '../secret-record.ts';
 import { encodeFleetToken } from '../wire/fleet-token.ts';
 import {
   type CommandComponents,
@@ -49,6 +55,7 @@ export async function createToken(
   checkNameAndLabels(order);
   const given = order.addresses && readAddresses(order.addresses, fleetPort);
   const identity = await becomeHub(client, transport);
+  await awaitDistrust(components);
   for (const id of tokenIds(client)) {
     const expiredForMs = clock.nowMs() - (findToken(client, id)?.expiresMs ?? Infinity);
     if (expiredForMs >= EXPIRED_KEPT_MS) await ifFound(client.delete('Secret', tokenSecret(id)));
@@ -90,20 +97,20 @@ export function listTokens({ client }: CommandComponents): TokenRow[] {
 
 export async function withdrawToken({ client }: CommandComponents, id: string): Promise<Outcome> {
   // The text is not repeated, since it may be a whole token.
-  if (!tokenIds(client).includes(id))
-    throw invalid('no token has that id; see: skein fleet token list');
+  const secret = client.informer('Secret').get(tokenSecret(id));
+  if (secret === undefined) throw invalid('no token has that id; see: skein fleet token list');
   await client.delete('Secret', tokenSecret(id));
+  await ifFound(changeIdentity(client, withRevoked([revocationOf(secret)])));
   return { lines: [`The token ${id} is withdrawn. Sites that have joined with it stay.`] };
 }
 
 export async function announceAddresses(
-  { client, transport, fleetPort }: CommandComponents,
+  { client, fleetPort }: CommandComponents,
   given: readonly string[],
 ): Promise<Outcome> {
   const addresses = readAddresses(given, fleetPort);
-  const secret = await requireHubKey(client);
-  const identity = await becomeHub(client, transport);
-  await client.update('Secret', secretWith(secret.metadata, { ...identity, addresses }));
+  await requireHubKey(client);
+  await changeIdentity(client, (identity) => ({ ...identity, addresses }));
   return {
     lines: [
       `Sites will also dial ${addresses.join(', ')}, and new tokens name these addresses.`,
@@ -130,7 +137,28 @@ export async function revokeSite(components: CommandComponents, name: string): P
   };
 }
 
-/** Moves a Site's ratchet to the mark of its copy; or, with a key, creates a Site. */
+/** Lets all sites return that wait after a restore of the hub. Stale labels still keep one out. */
+export async function readmitSites(components: CommandComponents): Promise<Outcome> {
+  const { client } = components;
+  await requireHubKey(client);
+  await awaitDistrust(components);
+  const sites = sitesOf(client);
+  let count = 0;
+  for (const { name } of [...sites.keys()]) {
+    if (sites.get({ name })?.status?.readmission !== 'Pending') continue;
+    await ifFound(patchSiteStatus(client, name, { readmission: 'Accepted' }));
+    count++;
+  }
+  if (count === 0) return { lines: ['No site waits to be accepted after a restore of the hub.'] };
+  return {
+    lines: [
+      `Accepted ${count === 1 ? 'one site' : `${count} sites`}. Each connects within five minutes, unless its labels are stale.`,
+      'Follow that with: skein fleet status --unhealthy',
+    ],
+  };
+}
+
+/** Ends the refusal that a Site shows, of itself or its copy; or, with a key, creates a Site. */
 export async function acceptSite(
   components: CommandComponents,
   order: AcceptOrder,
@@ -138,6 +166,7 @@ export async function acceptSite(
   const { client } = components;
   const { site: name, key, labels } = order;
   const soon = 'It connects within five minutes.';
+  await awaitDistrust(components);
   if (key !== undefined) {
     checkNameAndLabels(order);
     await requireHubKey(client);
@@ -150,19 +179,21 @@ export async function acceptSite(
   }
   if (labels !== undefined)
     throw invalid('--label needs --key; use kubectl label for a Site that exists');
-  const { copy, ratchet } = (await requireSite(components, name)).status ?? {};
+  const site = await requireSite(components, name);
+  const { copy, ratchet, readmission: before } = site.status ?? {};
+  if (readmissionFault(site) !== undefined) {
+    const readmission = before === 'Pending' ? 'Accepted' : 'LabelsAccepted';
+    await patchSiteStatus(client, name, { readmission });
+    const next = readmissionFault({ ...site, status: { ...site.status, readmission } });
+    return { lines: [`The site ${name} is accepted. ${next?.message ?? soon}`] };
+  }
   if (copy === undefined) {
     throw invalid(
       `no restored or copied cluster has asked to be ${name}; see: skein why site/${name}`,
     );
   }
   const status = { copy: null, ratchet: { count: (ratchet?.count ?? 0) + 1, mark: copy.mark } };
-  await client.patch(
-    SITE_KIND,
-    { name },
-    { type: 'merge', body: { status } },
-    { subresource: 'status' },
-  );
+  await patchSiteStatus(client, name, status);
   return {
     lines: [
       `The cluster at ${copy.address} is now the site ${name}, and any other is refused. ${soon}`,
@@ -170,11 +201,16 @@ export async function acceptSite(
   };
 }
 
-async function requireHubKey(client: Client): Promise<KindMap['Secret']> {
+/** A hub that has just been restored would undo what a command grants. */
+async function awaitDistrust({ client, clock }: CommandComponents): Promise<void> {
+  if (!(await holdsWithin(clock, LEADER_WAIT_MS, () => !isMarkedRestored(client))))
+    throw invalid('this hub was restored, and is still going through its Sites; try again');
+}
+
+async function requireHubKey(client: Client): Promise<void> {
   const secret = await ifFound(client.get('Secret', HUB_KEY_SECRET));
   if (secret === undefined)
     throw invalid('this cluster is no hub; "skein fleet token" makes it one');
-  return secret;
 }
 
 async function requireSite({ client }: CommandComponents, name: string): Promise<Site> {

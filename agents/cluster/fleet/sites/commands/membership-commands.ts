@@ -7,6 +7,7 @@ import {
   announceAddresses,
   createToken,
   listTokens,
+  readmitSites,
   revokeSite,
   withdrawToken,
 } from './hub-commands.ts';
@@ -21,6 +22,7 @@ export function membershipCommands(components: CommandComponents): MembershipCom
     announce: ({ addresses }) => announceAddresses(components, addresses),
     revoke: ({ site }) => revokeSite(components, site),
     accept: (order) => acceptSite(components, order),
+    readmit: () => readmitSites(components),
     join: (order) => joinFleet(components, order),
     leave: () => leaveFleet(components),
   };

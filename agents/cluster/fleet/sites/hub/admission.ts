@@ -20,13 +20,17 @@ import {
   UNKNOWN_SITE,
   type Welcome,
 } from '../wire/protocol.ts';
+import { readmissionFault } from './decide-readmission.ts';
 import { compareRatchet } from './decide-site.ts';
+import type { HubHistory } from './hub-history.ts';
+import { laterLabelsIn, type Receipt } from './receipt.ts';
 import { RefusalEvents } from './refusal-events.ts';
 import type { SitePeer } from './site-peer.ts';
 import type { SiteTable } from './site-table.ts';
 
 type AdmissionComponents = Pick<ControllerContext, 'clock' | 'events'> & {
   readonly table: SiteTable;
+  readonly history: HubHistory;
   readonly transport: FleetTransport;
   readonly key: FleetKey;
 };
@@ -59,7 +63,7 @@ export class Admission {
     sent: Hello,
     signal: AbortSignal,
   ): Promise<Welcome | Refusal> {
-    const { table } = this.#components;
+    const { table, history } = this.#components;
     const { site: name } = sent;
     const protocol = PROTOCOLS.findLast((one) => sent.protocols.includes(one));
     if (protocol === undefined) {
@@ -67,6 +71,7 @@ export class Admission {
       return refusal('VersionUnsupported', message);
     }
     const hello = { ...sent, ticket: await this.#verifiedTicket(sent, connection.peerId) };
+    const receipt = await history.learnFrom(sent.receipt);
     const peer = table.site(name)?.spec.key === connection.peerId ? table.peer(name) : undefined;
     if (peer === undefined) return this.#refuseUnknown(hello, connection.peerId);
     if (peer.throttleMs('hellos') > 0) throw tooOften();
@@ -84,17 +89,23 @@ export class Admission {
     return table.locked(name, async () => {
       if (table.peer(name) !== peer) return this.#refuseUnknown(hello, connection.peerId);
       const verdict = compareRatchet(position(), hello);
+      const doubt = await this.#checkReadmission(name, receipt, verdict === 'ahead');
+      if (doubt !== undefined) return doubt;
       if (verdict === 'copy') return this.#refuseCopy(peer, hello, connection.remoteAddress);
       if (verdict === 'ahead' && hello.ticket) {
         const { count, mark } = hello.ticket;
         await table.write(name, (status) => ({ ...status, ratchet: { count, mark } }));
       }
+      const { readmission, laterLabels } = table.site(name)?.status ?? {};
+      if (readmission || laterLabels)
+        await table.write(name, ({ readmission: _, laterLabels: __, ...status }) => status);
       const ratchet = verdict === 'ahead' ? hello.ticket : position();
       const isHeld = ratchet?.mark === hello.ticket?.mark;
       const ticket = isHeld
         ? hello.ticket
         : ratchet && (await this.#sign(name, connection.peerId, ratchet));
       signal.throwIfAborted();
+      history.throwIfRestored();
       if (table.peer(name) !== peer) return this.#refuseUnknown(hello, connection.peerId);
       peer.connect(connection, hello, ratchet?.mark);
       const stored = table.site(name)?.status?.digests;
@@ -122,6 +133,25 @@ export class Admission {
       session.mark = mark;
       return this.#sign(name, session.connection.peerId, ratchet);
     });
+  }
+
+  /** Refuses a site that a restored hub cannot vouch for. The caller holds the site's lock. */
+  async #checkReadmission(
+    name: string,
+    receipt: Receipt | undefined,
+    isAhead: boolean,
+  ): Promise<Refusal | undefined> {
+    const { table, history } = this.#components;
+    const site = table.site(name);
+    if (site === undefined) return undefined;
+    const { ratchet, readmission } = site.status ?? {};
+    // A Site without a position was made for a cluster that had one before, and proves nothing.
+    if (isAhead && ratchet && !readmission) await history.markRestored();
+    history.throwIfRestored();
+    const laterLabels = laterLabelsIn(receipt, site);
+    if (laterLabels) await table.write(name, (status) => ({ ...status, laterLabels }));
+    const fault = readmissionFault(table.site(name) ?? site);
+    return fault && refusal(fault.reason, fault.message);
   }
 
   async #sign(site: string, siteKey: string, position: RatchetPosition): Promise<Ticket> {

@@ -12,6 +12,7 @@ import {
 import type { Fault } from '../../common/context.ts';
 import { conditionsFor } from '../conditions.ts';
 import { COPY_DETECTED, type RatchetClaim, SECTION_REMEDY } from '../wire/protocol.ts';
+import { readmissionFault } from './decide-readmission.ts';
 
 /** `unseen`: it has not connected to this leader. Ages are by the monotonic clock. */
 export type Presence =
@@ -70,15 +71,17 @@ export function decideSiteStatus(
   const { lastContactTime: _, copy: seen, ...kept } = site.status ?? {};
   const copy = seen && isWithin(facts.copyAgeMs, COPY_FORGOTTEN_MS) ? seen : undefined;
   const wasConnected = findCondition(site, CONNECTED)?.status === 'True';
+  const refusal = readmissionFault(site);
   const isOnline =
     presence.kind === 'connected' ||
-    (wasConnected && isWithin(presence.ageMs, GRACE_MS[presence.kind]));
+    (wasConnected && !refusal && isWithin(presence.ageMs, GRACE_MS[presence.kind]));
   const offline = isOnline ? undefined : describeAbsence(site, presence, nowMs);
   const toleranceMs = (site.spec.offlineToleranceSeconds ?? OFFLINE_TOLERANCE_SECONDS) * 1000;
   const since = offline?.time ?? site.metadata.creationTimestamp ?? '';
   const isOverdue =
     offline && (offline.reason === 'Left' || !isWithin(nowMs - Date.parse(since), toleranceMs));
   const fault =
+    refusal ??
     (copy && copyFault(site.metadata.name, copy.address)) ??
     faultOf('HubNotListening', 'The hub accepts no connections:', facts.listenProblem) ??
     (isOverdue ? offline : undefined) ??

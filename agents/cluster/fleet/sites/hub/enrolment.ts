@@ -18,6 +18,7 @@ import {
   type Refusal,
   refusal,
 } from '../wire/protocol.ts';
+import { changeIdentity, revocationOf, withRevoked } from './hub-identity.ts';
 import { RefusalEvents } from './refusal-events.ts';
 import { decideUse, findToken, hasSecret, saveToken, tokenIds, withBarred } from './tokens.ts';
 
@@ -80,7 +81,10 @@ export class Enrolment {
     const { name, resourceVersion, finalizers: before = [] } = metadata;
     const isDeleted = metadata.deletionTimestamp !== undefined;
     if (before.includes(FINALIZER) !== isDeleted) return;
-    if (isDeleted) await this.#bar(name, spec.key);
+    if (isDeleted) {
+      await this.#bar(name, spec.key);
+      await changeIdentity(this.#context.client, withRevoked([revocationOf({ metadata })]));
+    }
     const finalizers = isDeleted
       ? before.filter((one) => one !== FINALIZER)
       : [...before, FINALIZER];

@@ -1,24 +1,38 @@
 /** The Secret that makes a cluster a hub. */
 
-import { isAlreadyExists } from '../../../../../src/client/errors.ts';
+import { isAlreadyExists, isConflict } from '../../../../../src/client/errors.ts';
 import type { Client } from '../../../../../src/client/types.ts';
 import type { FleetTransport } from '../../../../../src/contracts/fleet-transport.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
-import { isText, optional, withFields } from '../../../../../src/lib/shapes.ts';
-import { HUB_KEY_SECRET } from '../../../../../src/resources/fleet/site.ts';
+import { isAmount, isText, listOf, optional, withFields } from '../../../../../src/lib/shapes.ts';
+import { HUB_KEY_SECRET, HUB_RESTORED } from '../../../../../src/resources/fleet/site.ts';
+import type { KubeObject } from '../../../../../src/resources/types.ts';
 import { recordIn, secretWith } from '../secret-record.ts';
-import { HUB_ADDRESSES } from '../wire/protocol.ts';
+import { digestOf, HUB_ADDRESSES } from '../wire/protocol.ts';
 
 export type HubIdentity = {
   /** The private key, in base64. */
   readonly key: string;
   /** Those that the hub announces to its sites. */
   readonly addresses?: readonly string[];
+  /** The `revocationOf` the Sites and tokens that were revoked last. Default: none. */
+  readonly revoked?: readonly string[];
+  /** Grows with each restore that the hub knows of, to the time in ms. Default: 0. */
+  readonly epoch?: number;
 };
 
 export const DAMAGED_KEY = `the Secret ${HUB_KEY_SECRET.namespace}/${HUB_KEY_SECRET.name} holds no key of a hub; restore its data from a backup, or delete it if there are no Sites`;
 
-const isIdentity = withFields({ key: isText, addresses: optional(HUB_ADDRESSES.shape) });
+/** They are part of each hello, whose size is limited. */
+const REVOKED_MAX = 256;
+const CONFLICTS_MAX = 8;
+
+const isIdentity = withFields({
+  key: isText,
+  addresses: optional(HUB_ADDRESSES.shape),
+  revoked: optional(listOf(isText)),
+  epoch: optional(isAmount),
+});
 
 export const hubIdentityIn = (client: Client): HubIdentity | undefined =>
   recordIn(client.informer('Secret').get(HUB_KEY_SECRET), isIdentity);
@@ -35,4 +49,42 @@ export async function becomeHub(client: Client, transport: FleetTransport): Prom
   const identity = recordIn<HubIdentity>(secret, isIdentity);
   if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
   return identity;
+}
+
+/** True from a restore until the hub has acted on it. */
+export const isMarkedRestored = (client: Client): boolean =>
+  client.informer('Secret').get(HUB_KEY_SECRET)?.metadata.annotations?.[HUB_RESTORED] !== undefined;
+
+/** Stands for a Site, or the Secret of a token, and tells other sites nothing about it. */
+export const revocationOf = ({ metadata }: Pick<KubeObject, 'metadata'>): string =>
+  digestOf(metadata.uid ?? '');
+
+/** The change that records revocations. */
+export const withRevoked =
+  (more: readonly string[]) =>
+  (identity: HubIdentity): HubIdentity => ({
+    ...identity,
+    revoked: [...new Set([...(identity.revoked ?? []), ...more])].slice(-REVOKED_MAX),
+  });
+
+/** Changes the record and, in the same write, the mark of a restore. Default: the mark stays. */
+export async function changeIdentity(
+  client: Client,
+  change: (identity: HubIdentity) => HubIdentity,
+  { isRestored }: { readonly isRestored?: boolean } = {},
+): Promise<void> {
+  for (let conflicts = 0; ; conflicts++) {
+    const secret = await client.get('Secret', HUB_KEY_SECRET);
+    const identity = recordIn<HubIdentity>(secret, isIdentity);
+    if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
+    const { [HUB_RESTORED]: mark, ...annotations } = secret.metadata.annotations ?? {};
+    if (isRestored ?? mark !== undefined) annotations[HUB_RESTORED] = 'true';
+    const metadata = { ...secret.metadata, annotations };
+    try {
+      await client.update('Secret', secretWith(metadata, change(identity)));
+      return;
+    } catch (error) {
+      if (!isConflict(error) || conflicts >= CONFLICTS_MAX) throw error;
+    }
+  }
 }

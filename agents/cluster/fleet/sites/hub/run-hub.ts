@@ -17,6 +17,7 @@ import { sleep } from '../../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../../src/lib/backoff.ts';
 import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 import { HUB_KEY_SECRET } from '../../../../../src/resources/fleet/site.ts';
+import { deleteIfPresent } from '../../../../common/writes.ts';
 import type { ControllerContext } from '../../../common/controller.ts';
 import type { FleetPart, HubContext } from '../../common/context.ts';
 import { SITE_KIND, sitesOf } from '../../common/site-objects.ts';
@@ -32,10 +33,13 @@ import {
   isPush,
   type JoinRequest,
   METHODS,
+  RECEIPT,
 } from '../wire/protocol.ts';
 import { Admission } from './admission.ts';
 import { Enrolment } from './enrolment.ts';
-import { DAMAGED_KEY, hubIdentityIn } from './hub-identity.ts';
+import { HubHistory } from './hub-history.ts';
+import { DAMAGED_KEY, hubIdentityIn, isMarkedRestored, revocationOf } from './hub-identity.ts';
+import { issueReceipt } from './receipt.ts';
 import { storeReport } from './reports.ts';
 import { SiteTable } from './site-table.ts';
 
@@ -50,7 +54,7 @@ const LISTEN_RETRY = { initialMs: 200, maxMs: 10_000 };
 /** The port may still be closing after an earlier leadership. */
 const QUIET_LISTEN_FAILURES = 5;
 
-/** Resolves when the hub's key is gone or replaced, or the signal has fired. */
+/** Resolves when the hub's key is gone, replaced or marked as restored, or the signal has fired. */
 export async function runHub(
   outer: ControllerContext,
   { transport }: { readonly transport: FleetTransport },
@@ -65,10 +69,12 @@ export async function runHub(
   const identity = hubIdentityIn(client);
   if (identity === undefined) throw new SkeinError('data-damaged', DAMAGED_KEY);
   const key = Buffer.from(identity.key, 'base64');
+  const history = new HubHistory(context);
+  while (isMarkedRestored(client)) await history.distrustAll();
 
   const table = new SiteTable(context, (name) => reconciler.add(name));
   const channels = new FleetChannels((name) => table.peer(name)?.session?.connection);
-  const admission = new Admission({ ...context, table, transport, key });
+  const admission = new Admission({ ...context, table, history, transport, key });
   const hub = { ...context, table, channels, admission, enrolment: new Enrolment(context) };
   channels.serve(METHODS.step, (mark, site) => admission.step(site, expectShape(mark, isMark)));
   channels.serve(METHODS.push, (push, site) => storeReport(table, site, expectShape(push, isPush)));
@@ -87,7 +93,7 @@ export async function runHub(
   };
   const onSecret: Parameters<typeof secrets.subscribe>[0] = (event) => {
     if (formatKey(event.key) !== formatKey(HUB_KEY_SECRET)) return;
-    if (hubIdentityIn(client)?.key === identity.key) requeueAll();
+    if (hubIdentityIn(client)?.key === identity.key && !isMarkedRestored(client)) requeueAll();
     else scope.end();
   };
   scope.onEnd(sites.subscribe(onSite, ['deletionTimestamp'], { changesOnly: true }));
@@ -147,18 +153,31 @@ function handlersOf(
 }
 
 function reconcileSite(
-  { client, table, enrolment }: HubComponents,
+  { client, events, table, enrolment }: HubComponents,
   name: string,
 ): Promise<ReconcileResult> {
   return table.locked(name, async () => {
     const site = sitesOf(client).get({ name });
     if (site !== undefined) await enrolment.reconcileFinalizer(site);
     const peer = table.peer(name);
-    if (peer === undefined) return { kind: 'done' };
+    const identity = hubIdentityIn(client);
+    if (!site || !peer || !identity) return { kind: 'done' };
+    if (identity.revoked?.includes(revocationOf(site))) {
+      await deleteIfPresent(client, SITE_KIND, site);
+      events.event(
+        site,
+        'Normal',
+        'RevokedAgain',
+        'The site was revoked before the hub was restored.',
+      );
+      return { kind: 'done' };
+    }
     if (peer.session?.mark !== table.site(name)?.status?.ratchet?.mark) {
       peer.disconnect('another cluster was accepted as this site');
     }
-    const addresses = hubIdentityIn(client)?.addresses;
+    const receipt = issueReceipt(identity, site);
+    if (receipt !== undefined) peer.outbox.set(RECEIPT.name, receipt);
+    const { addresses } = identity;
     if (addresses !== undefined) peer.outbox.set(HUB_ADDRESSES.name, addresses);
     const afterMs = await table.write(name);
     return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };

@@ -30,6 +30,8 @@ export type TokenRecord = TokenTerms & {
   readonly recent: readonly string[];
   /** Digests of the names and of the keys of the sites that were revoked since it was issued. */
   readonly barred: readonly string[];
+  /** The hub was restored, so it may have been used or withdrawn. */
+  readonly isVoid?: boolean;
 };
 
 const NAMESPACE = 'kube-system';
@@ -100,6 +102,7 @@ export function decideUse(
   if ([site, key].some((one) => record.barred.includes(digestOf(one)))) {
     return refuse('was issued before this site was revoked');
   }
+  if (record.isVoid) return refuse('was issued before the hub was restored');
   if (nowMs >= record.expiresMs) return refuse(`expired at ${isoSeconds(record.expiresMs)}`);
   if ((record.site ?? site) !== site) return refuse(`is only for the name ${record.site}`);
   const fixed = record.labels;

@@ -22,7 +22,7 @@ import type { FleetPart, SiteContext } from '../../common/context.ts';
 import { HUB_KIND, hubOf } from '../../common/site-objects.ts';
 import { conditionsFor, recordHealth } from '../conditions.ts';
 import { RoleScope } from '../role-scope.ts';
-import { HUB_ADDRESSES, LEFT } from '../wire/protocol.ts';
+import { HUB_ADDRESSES, LEFT, RECEIPT } from '../wire/protocol.ts';
 import { decideHubStatus, NO_TOKEN } from './decide-hub-status.ts';
 import { newMark } from './ratchet.ts';
 import {
@@ -168,8 +168,10 @@ function openSession(
       if (token?.hubKey !== identity.hubKey) return undefined;
       return { id: token.id, secret: token.secret, labels: hubOf(client)?.spec.labels ?? {} };
     },
+    receipt: () => identityIn(client)?.receipt,
     onChange,
   });
+  session.context.onAssignment(RECEIPT, (receipt) => save({ receipt }));
   session.context.onAssignment(HUB_ADDRESSES, (announcedAddresses) => save({ announcedAddresses }));
   return session;
 }

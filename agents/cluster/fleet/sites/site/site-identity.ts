@@ -18,6 +18,7 @@ export type SiteIdentity = {
   readonly clusterId: string;
   readonly ratchet: RatchetClaim;
   readonly announcedAddresses?: readonly string[];
+  readonly receipt?: string;
 };
 
 export type SitePorts = { readonly transport: FleetTransport; readonly clusterId: string };

@@ -52,6 +52,8 @@ type SessionOptions = {
   addresses(): readonly string[];
   /** The token and labels to present if the hub does not know the site. */
   invitation(): Omit<JoinRequest, 'site'> | undefined;
+  /** The one that the hub gave last. Default: none. */
+  receipt?(): string | undefined;
   /** Called when `state` or `reportProblem` may have changed. Default: nothing is. */
   onChange?(): void;
 };
@@ -210,6 +212,7 @@ export class SiteSession {
       site: this.#options.site,
       version: VERSION,
       instance: this.#instance,
+      receipt: this.#options.receipt?.(),
       digests: Object.fromEntries([...this.#inboxes].map(([name, { digest }]) => [name, digest])),
     };
     const options = { deadlineMs: REQUEST_DEADLINE_MS };

@@ -55,6 +55,8 @@ export type Hello = RatchetClaim & {
   readonly version: string;
   /** Random, and the same until the site's controller starts again. */
   readonly instance: string;
+  /** The last value of the section RECEIPT. */
+  readonly receipt?: string | undefined;
   readonly digests: Digests;
 };
 
@@ -137,6 +139,7 @@ export const isHello = withFields({
   digests: textsOf(SECTIONS_MAX),
   ticket: optional(isTicket),
   nextMark: optional(isMark),
+  receipt: optional(isText),
 });
 export const isPush = withFields({ name: isText, text: optional(isText) });
 
@@ -162,6 +165,9 @@ export const HUB_ADDRESSES: Section<readonly string[]> = {
   name: 'addresses',
   shape: listOf(isAddress, ADDRESSES_MAX),
 };
+
+/** What the site is to bring back in each hello, unread. */
+export const RECEIPT: Section<string> = { name: 'receipt', shape: matching(/^[ -~]{1,12000}$/) };
 
 export const refusal = (reason: string, message: string): Refusal => ({
   kind: 'refused',

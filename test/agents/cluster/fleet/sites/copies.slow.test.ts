@@ -115,21 +115,22 @@ for (const method of [METHODS.join, METHODS.hello, METHODS.step]) {
 t.test(
   'copies: a restored hub takes back the sites of its backup, and names the later ones',
   async (t) => {
-    const { fleet, site, note, atHub, atSite, run } = await startFixture(t);
+    const { fleet, site, note, atHub, run } = await startFixture(t);
     await fleet.join('north');
-    await fleet.join('revoked');
     const restore = backUp(fleet, 'hub');
     const late = await fleet.join('late');
-    await run('hub', (at) => at.revoke({ site: 'revoked' }));
     await fleet.changeLeader('north');
     await fleet.until('a step', () => fleet.site('north')?.status?.ratchet?.count === 2);
     site('north').report(NOTE, 'after the backup');
     await fleet.until('the report arrives', () => note('north'));
     await restore('hub', 'another id');
+    await run('hub', (at) => at.readmit({}));
     await fleet.pass(REDIAL_MS);
     t.strictSame([atHub('north'), note('north')], [GOOD, 'after the backup']);
-    t.equal(atSite('revoked'), GOOD, 'a later revocation is lost');
-    t.strictSame(warningsOf(fleet), ['UnknownSite']);
+    t.strictSame(
+      warningsOf(fleet).filter((one) => one !== 'HubRestored'),
+      ['UnknownSite'],
+    );
     const key = hubOf(late.client)?.status?.siteKey;
     for (const { metadata } of fleet.hub.list('Event'))
       await fleet.hub.client.delete('Event', metadata);
@@ -151,6 +152,7 @@ t.test('copies: a site finds its hub at an address that was announced', async (t
   await fleet.remove('hub');
   await fleet.changeLeader('north');
   await restore('spare', 'another id');
+  await run('spare', (at) => at.readmit({}));
   await fleet.pass(10_000);
   t.ok(site('north').isConnected());
 });

@@ -11,12 +11,15 @@ import {
   hubOf,
   SITE_KIND,
 } from '../../../../../agents/cluster/fleet/common/site-objects.ts';
+import { stampLabels } from '../../../../../agents/cluster/fleet/rollout/watch-sites.ts';
 import { membershipCommands } from '../../../../../agents/cluster/fleet/sites/commands/membership-commands.ts';
-import type { Client, KindName } from '../../../../../src/client/types.ts';
+import type { Client } from '../../../../../src/client/types.ts';
 import { isText } from '../../../../../src/lib/shapes.ts';
+import { markHub } from '../../../../../src/recovery/mark-hub.ts';
 import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import type { MembershipCommands } from '../../../../../src/resources/fleet/membership.ts';
 import type { KubeObject } from '../../../../../src/resources/types.ts';
+import { putObject } from '../../../../support/stored-definitions.ts';
 import { TestFleet } from '../support.ts';
 
 export const NOTE: Section<string> = {
@@ -25,12 +28,19 @@ export const NOTE: Section<string> = {
   fault: (text) => (text === 'fire' ? { reason: 'Fire', message: 'It burns.' } : undefined),
 };
 
+const BACKED_UP = [
+  { kind: SITE_KIND, group: 'skein.io', plural: 'sites' },
+  { kind: 'Secret', group: '', plural: 'secrets' },
+  { kind: HUB_KIND, group: 'skein.io', plural: 'hubs' },
+] as const;
+
 export async function startFixture(t: Test) {
   let hub: HubContext;
   const sites = new Map<string, SiteContext>();
   const inbox = { values: [] as string[], isFull: false };
   const fleet = await TestFleet.start({
     hubParts: () => [
+      stampLabels,
       async (context) => {
         hub = context;
         context.accept(NOTE);
@@ -61,23 +71,24 @@ export async function startFixture(t: Test) {
   };
 }
 
-/** Returns a function that starts a cluster with the fleet's objects as they are now. */
+/**
+ * Returns a function that starts a cluster with the fleet's objects as they are now: under another
+ * cluster id as `skein restore` does, and under the same one as an image of its disks does.
+ */
 export function backUp(fleet: TestFleet, name: string) {
-  const kinds: KindName[] = [SITE_KIND, 'Secret', HUB_KIND];
-  const saved = kinds.map((kind) => ({
-    kind,
-    objects: fleet.cluster(name).list(kind) as KubeObject[],
-  }));
+  const cluster = fleet.cluster(name);
+  const { clusterId: formerId } = fleet.ports(name);
+  const puts = BACKED_UP.flatMap((resource) =>
+    (cluster.list(resource.kind) as KubeObject[]).map((one) =>
+      putObject({ ...one, metadata: { ...one.metadata, resourceVersion: '' } }, resource),
+    ),
+  );
+  const marks = markHub(cluster.store);
   return async (host: string, clusterId: string): Promise<void> => {
-    const { client } = await fleet.add(host, clusterId);
-    for (const { kind, objects } of saved) {
-      for (const object of structuredClone(objects)) {
-        const { uid: _, resourceVersion: __, ...metadata } = object.metadata;
-        const created = await client.create(kind, { ...object, metadata } as never);
-        if (kind === SITE_KIND)
-          await client.updateStatus(kind, { ...object, metadata: created.metadata } as never);
-      }
-    }
+    const { store } = await fleet.add(host, clusterId);
+    const all = clusterId === formerId ? puts : [...puts, ...marks];
+    const operations = [...new Map(all.map((one) => [one.key, one])).values()];
+    await store.transact({ checks: [], operations });
   };
 }
 
