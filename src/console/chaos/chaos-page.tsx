@@ -161,7 +161,7 @@ function State({ row }: { readonly row: Row }) {
 
 function Targets({ status }: { readonly status: ChaosStatus | undefined }) {
   const records = status?.experiment?.containerRecords ?? [];
-  const more = (status?.targets?.selected ?? records.length) - TARGETS_MAX;
+  const more = Math.max(status?.targets?.selected ?? 0, records.length) - TARGETS_MAX;
   return (
     <>
       {records.slice(0, TARGETS_MAX).map(({ id, selectorKey }) => (

@@ -34,6 +34,10 @@ export type ExperimentRecordSpec = Pick<InjectionSpec, 'addresses'> & {
   /** Set once, so that a leader with a slower clock does not start the experiment again. */
   readonly endedAtMs?: number;
   readonly targets: readonly RecordedTarget[];
+  /** Targets that are gone, or that a guard has taken out of the choice. The latest come first. */
+  readonly former?: readonly RecordedTarget[];
+  /** By selector key, how many more pods a mode with a number may choose. It never rises. */
+  readonly vacancies?: Readonly<Record<string, number>>;
   readonly blocked?: Obstacle;
   /** The sums of ended Injections. */
   readonly counters: Counters;

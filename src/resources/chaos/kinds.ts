@@ -50,6 +50,8 @@ export const PAUSE_ANNOTATION = 'experiment.chaos-mesh.org/pause';
 export const SEED_ANNOTATION = 'skein.io/chaos-seed';
 /** With the value `true`, a PodChaos may break PodDisruptionBudgets. */
 export const IGNORE_BUDGETS_ANNOTATION = 'skein.io/ignore-disruption-budgets';
+/** With the value `true`, another pod takes the place of a chosen one that is gone. */
+export const REPLACE_ANNOTATION = 'skein.io/chaos-replace-targets';
 /** With the value `enabled`, it allows experiments on the pods of a namespace. */
 export const INJECT_ANNOTATION = 'chaos-mesh.org/inject';
 /** The user with whose rights the spec was admitted. Only admission sets it. */

@@ -8,6 +8,7 @@ import {
   apiVersionOf,
   type ExperimentKind,
   IGNORE_BUDGETS_ANNOTATION,
+  REPLACE_ANNOTATION,
   SEED_ANNOTATION,
 } from '../../../../src/resources/chaos/kinds.ts';
 import type { Experiment } from '../../../../src/resources/chaos/status.ts';
@@ -27,6 +28,7 @@ const INHERITED = [
   AUTHOR_ANNOTATION,
   SEED_ANNOTATION,
   IGNORE_BUDGETS_ANNOTATION,
+  REPLACE_ANNOTATION,
   GUARDS_ANNOTATION,
 ];
 const REFUSALS = [400, 403, 422];

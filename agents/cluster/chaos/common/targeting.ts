@@ -18,7 +18,7 @@ export type Plan = {
   /**
    * `instant`: done in a moment, with nothing to undo. `once`: holds for the duration, but does not
    * start again after a pause or a lost lease. For both the first choice of targets is final.
-   * `lasting`: holds for the duration, and follows its targets as they come and go.
+   * `lasting`: holds for the duration, and chooses again as pods come and go.
    */
   readonly course: 'instant' | 'once' | 'lasting';
   /** Undefined: until the experiment is paused or deleted. */
@@ -31,11 +31,11 @@ export type ChoiceRequest<Spec> = {
   readonly experiment: Experiment<Spec>;
   /** The annotation with the seed, or else the experiment's uid. */
   readonly seed: string;
-  /** The last choice, also that of an earlier leader. */
-  readonly chosen: readonly ChosenTarget[];
+  /** The choices so far, also those of earlier leaders. */
+  readonly chosen: Pick<ExperimentRecordSpec, 'targets' | 'former' | 'vacancies'>;
 };
 
-export type Choice = Pick<InjectionSpec, 'addresses'> & {
+export type Choice = Pick<ExperimentRecordSpec, 'addresses' | 'vacancies'> & {
   readonly targets: readonly ChosenTarget[];
   readonly blocked?: Obstacle;
 };

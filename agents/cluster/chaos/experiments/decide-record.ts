@@ -23,6 +23,8 @@ type Moment = { readonly plan: Plan; readonly nowMs: number };
 const WAIT_MS = 60_000;
 /** The record holds a failure for each target, and must stay below the limit on an object's size. */
 export const FAILURE_LENGTH_MAX = 400;
+/** Entries of `containerRecords`, and so of `former`. A counter's change rewrites the status. */
+export const RECORDS_MAX = 200;
 
 /** Identifies a target within its experiment, as the reports of nodes do. */
 export const targetKey = ({ selectorKey, id }: Pick<Target, 'id' | 'selectorKey'>): string =>
@@ -31,6 +33,11 @@ export const targetKey = ({ selectorKey, id }: Pick<Target, 'id' | 'selectorKey'
 /** Indexes reports by `targetKey`. */
 export function reportsByKey(reports: readonly TargetStatus[] = []): Map<string, TargetStatus> {
   return new Map(reports.map((report) => [targetKey(report), report]));
+}
+
+/** Indexes the reports of Injections by node, and then by `targetKey`. */
+export function reportsByNode(all: readonly Injection[]): Map<string, Map<string, TargetStatus>> {
+  return new Map(all.map(({ spec, status }) => [spec.nodeName, reportsByKey(status?.targets)]));
 }
 
 export function sumCounters(all: readonly (Counters | undefined)[]): Counters {
@@ -56,17 +63,43 @@ export function withEnd(record: Record, nowMs: number): Record {
   return record.endedAtMs === undefined ? { ...record, endedAtMs: nowMs } : record;
 }
 
-/** Replaces the choice. Targets that stay keep their history. */
-export function withChoice(record: Record, choice: Choice, { plan, nowMs }: Moment): Record {
-  const identity = (target: Target) => `${targetKey(target)} ${target.pod?.uid}`;
-  const known = new Map(record.targets.map((target) => [identity(target), target]));
-  const targets = choice.targets.map((target) => ({ ...known.get(identity(target)), ...target }));
-  const { blocked: _blocked, addresses: _addresses, ...kept } = record;
-  const next = { ...kept, ...choice, targets };
+/**
+ * Replaces the choice. Every target keeps its history, and those that leave become `former`.
+ * `live` are the Injections that have not ended.
+ */
+export function withChoice(
+  record: Record,
+  choice: Choice,
+  { plan, nowMs, live }: Moment & { readonly live: readonly Injection[] },
+): Record {
+  const { blocked: _blocked, addresses: _addresses, former: earlier = [], ...kept } = record;
+  const known = new Map([...earlier, ...record.targets].map((one) => [identityOf(one), one]));
+  const targets = choice.targets.map((one) => ({ ...known.get(identityOf(one)), ...one }));
+  const present = new Set(targets.map(identityOf));
+  const isAbsent = (target: Target) => !present.has(identityOf(target));
+  const leaving = asFormer(record.targets.filter(isAbsent), live);
+  const former = [...leaving, ...earlier.filter(isAbsent)].slice(0, RECORDS_MAX);
+  const next = { ...kept, ...choice, targets, ...(former.length > 0 && { former }) };
   if (plan.course === 'lasting' || targets.length === 0) return next;
   const { endsAtMs: _endOfWait, ...chosen } = next;
   const durationMs = plan.course === 'instant' ? WAIT_MS : (plan.durationMs ?? plan.limitMs);
   return { ...chosen, chosenAtMs: nowMs, ...endAfter(nowMs, durationMs) };
+}
+
+/** Tells a StatefulSet's pod from its successor. */
+const identityOf = (target: Target): string => `${targetKey(target)} ${target.pod?.uid}`;
+
+/** Counts the present hit now, since a node stops reporting a target that has left. */
+function asFormer(
+  targets: readonly RecordedTarget[],
+  live: readonly Injection[],
+): RecordedTarget[] {
+  const byNode = reportsByNode(live);
+  return targets.map(({ failure: _failure, injectedCount = 0, ...target }) => {
+    const report = byNode.get(target.nodeName ?? '')?.get(targetKey(target));
+    const isHit = report !== undefined && report.phase !== 'Failed';
+    return { ...target, injectedCount: injectedCount + Number(isHit) };
+  });
 }
 
 /** Takes back the choice of nodes that have no Injection. If no target is left, the wait begins anew. */
@@ -85,9 +118,7 @@ export function withoutNodes(
 export function withEnded(record: Record, ended: readonly Injection[], moment: Moment): Record {
   const fresh = ended.filter(({ metadata }) => !record.counted.includes(metadata.uid ?? ''));
   if (fresh.length === 0) return record;
-  const byNode = new Map(
-    fresh.map(({ spec, status }) => [spec.nodeName, reportsByKey(status?.targets)]),
-  );
+  const byNode = reportsByNode(fresh);
   const targets = record.targets.map((target) => {
     const reports = byNode.get(target.nodeName ?? '');
     return reports ? withReport(target, reports.get(targetKey(target)), moment.plan) : target;

@@ -7,13 +7,20 @@ import type {
   RecordedTarget,
 } from '../../../../src/resources/chaos/experiment-record.ts';
 import type { Counters, Injection } from '../../../../src/resources/chaos/injection.ts';
+import { REPLACE_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
 import type {
   ChaosCondition,
   ChaosRecord,
   ChaosStatus,
 } from '../../../../src/resources/chaos/status.ts';
 import type { Plan } from '../common/targeting.ts';
-import { FAILURE_LENGTH_MAX, reportsByKey, sumCounters, targetKey } from './decide-record.ts';
+import {
+  FAILURE_LENGTH_MAX,
+  RECORDS_MAX,
+  reportsByNode,
+  sumCounters,
+  targetKey,
+} from './decide-record.ts';
 
 export type StatusInputs = {
   readonly record: ExperimentRecordSpec;
@@ -39,8 +46,6 @@ type TargetState = {
 
 type Phase = NonNullable<ChaosStatus['phase']>;
 
-/** Entries of `containerRecords`. The status is rewritten whenever a counter changes. */
-const RECORDS_MAX = 200;
 const RECORD_EVENTS_MAX = 3;
 
 export function decideStatus(inputs: StatusInputs): ChaosStatus {
@@ -60,6 +65,7 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
   // As in Chaos Mesh, a kill that has happened stays injected.
   const hasKilled = plan.course === 'instant' && targets.injected > 0;
   const isStopped = !hasKilled && (isPaused || record.endedAtMs !== undefined);
+  const records = containerRecords(withFormer(states, record), inputs);
   const endMs = record.endedAtMs ?? record.endsAtMs;
   return {
     conditions: [
@@ -75,12 +81,12 @@ export function decideStatus(inputs: StatusInputs): ChaosStatus {
     ],
     experiment: {
       desiredPhase: isStopped ? 'Stop' : 'Run',
-      ...(isSelected && { containerRecords: containerRecords(states, inputs) }),
+      ...(records.length > 0 && { containerRecords: records }),
     },
     phase,
     effect,
     message: [
-      summaryOf(phase, targets, plan),
+      summaryOf(phase, targets, inputs),
       record.blocked?.message,
       firstFailure(states),
       effect === 'NoEffect' && isSelected ? 'No effect: nothing was counted.' : undefined,
@@ -106,9 +112,7 @@ function condition(type: ChaosCondition['type'], holds: boolean): ChaosCondition
 }
 
 function statesOf({ record, live, plan, lostNodes }: StatusInputs): TargetState[] {
-  const byNode = new Map(
-    live.map(({ spec, status }) => [spec.nodeName, reportsByKey(status?.targets)]),
-  );
+  const byNode = reportsByNode(live);
   return record.targets.map((target) => {
     const { nodeName = '', injectedCount: earlier = 0 } = target;
     const report = byNode.get(nodeName)?.get(targetKey(target));
@@ -129,6 +133,22 @@ function statesOf({ record, live, plan, lostNodes }: StatusInputs): TargetState[
   });
 }
 
+/** Appends the former targets. Pods that had the same name share an entry. */
+function withFormer(states: readonly TargetState[], record: ExperimentRecordSpec): TargetState[] {
+  const byKey = new Map(states.map((state) => [targetKey(state.target), state]));
+  for (const target of record.former ?? []) {
+    const key = targetKey(target);
+    const state = byKey.get(key) ?? {
+      target,
+      isInjected: false,
+      injectedCount: 0,
+      failure: undefined,
+    };
+    byKey.set(key, { ...state, injectedCount: state.injectedCount + (target.injectedCount ?? 0) });
+  }
+  return [...byKey.values()];
+}
+
 function phaseOf({ record, live, isPaused }: StatusInputs, isAllInjected: boolean): Phase {
   const hasEnded = record.endedAtMs !== undefined;
   if (hasEnded || isPaused) {
@@ -142,12 +162,14 @@ function phaseOf({ record, live, isPaused }: StatusInputs, isAllInjected: boolea
 function summaryOf(
   phase: Phase,
   { selected, injected }: { readonly selected: number; readonly injected: number },
-  { course }: Plan,
+  { plan: { course }, record: { former, blocked } }: StatusInputs,
 ): string {
   const share = `${injected} of ${selected} ${selected === 1 ? 'target' : 'targets'}`;
   switch (phase) {
     case 'Waiting':
-      return 'Waiting for targets.';
+      return former && !blocked
+        ? `The chosen pods are gone. Others take their place only with the annotation ${REPLACE_ANNOTATION}: "true".`
+        : 'Waiting for targets.';
     case 'Injecting':
     case 'Injected':
       return `The fault holds for ${share}.`;
@@ -156,7 +178,7 @@ function summaryOf(
     case 'Paused':
       return 'Paused.';
     case 'Finished':
-      if (selected === 0) return 'Finished without targets.';
+      if (selected === 0 && !former) return 'Finished without targets.';
       return course === 'instant' ? `Hit ${share}.` : 'The fault has ended.';
     default:
       return unreachable(phase);

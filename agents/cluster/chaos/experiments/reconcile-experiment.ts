@@ -72,7 +72,7 @@ export async function reconcileExperiment(run: Run): Promise<{ readonly isFinish
   }
   // The guards are asked again before a node gets a new Injection.
   if (ended.length > 0) timers.invalidateChoice('first');
-  const decided = await decideRecord(run, withEnded(record, ended, momentOf(run)));
+  const decided = await decideRecord(run, withEnded(record, ended, momentOf(run)), live);
   // A choice among many pods takes a while, in which a user may pause or delete the experiment.
   if (hasChanged(run)) {
     timers.invalidateChoice('first');
@@ -120,7 +120,11 @@ function isRunning({ experiment }: Run, record: ExperimentRecordSpec): boolean {
 }
 
 /** Starts or ends the duration, and chooses targets. */
-async function decideRecord(run: Run, known: ExperimentRecordSpec): Promise<ExperimentRecordSpec> {
+async function decideRecord(
+  run: Run,
+  known: ExperimentRecordSpec,
+  live: readonly Injection[],
+): Promise<ExperimentRecordSpec> {
   const { context, targeting, experiment, timers } = run;
   if (known.endedAtMs !== undefined) return known;
   const moment = momentOf(run);
@@ -134,9 +138,9 @@ async function decideRecord(run: Run, known: ExperimentRecordSpec): Promise<Expe
   if (isPaused(experiment) || record.chosenAtMs !== undefined) return record;
   const { annotations, uid = '' } = experiment.metadata;
   const seed = annotations?.[SEED_ANNOTATION] ?? uid;
-  const request = { experiment, seed, chosen: record.targets };
+  const request = { experiment, seed, chosen: record };
   const choice = await timers.maybeChoose(() => targeting.choose(context, request));
-  return choice === undefined ? record : withChoice(record, choice, momentOf(run));
+  return choice === undefined ? record : withChoice(record, choice, { ...momentOf(run), live });
 }
 
 async function orderInjections(

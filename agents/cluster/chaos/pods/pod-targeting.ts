@@ -11,6 +11,7 @@ import {
   hasOptedIn,
   IGNORE_BUDGETS_ANNOTATION,
   type PodFaultKind,
+  REPLACE_ANNOTATION,
 } from '../../../../src/resources/chaos/kinds.ts';
 import type { PodChaosSpec } from '../../../../src/resources/chaos/pod-chaos.ts';
 import {
@@ -25,6 +26,7 @@ import type { Node, Pod } from '../../../common/kinds.ts';
 import type { ControllerContext } from '../../common/controller.ts';
 import { addLabelIndex } from '../../common/pod-index.ts';
 import { addSelectorIndex } from '../../common/selector-index.ts';
+import { recordsOf } from '../common/injections.ts';
 import type { Choice, ChoiceRequest, Targeting, Wake } from '../common/targeting.ts';
 import { choosePods, type PodWorld } from './choose-pods.ts';
 import { matchesMetadata } from './match-pods.ts';
@@ -88,28 +90,40 @@ function* choose(
   const isGuarded =
     kind === 'PodChaos' && metadata.annotations?.[IGNORE_BUDGETS_ANNOTATION] !== 'true';
   const guard = isGuarded ? yield* guardOf(context, metadata.uid ?? '') : undefined;
+  const replaces = metadata.annotations?.[REPLACE_ANNOTATION] === 'true';
+  const earlier = replaces ? chosen.targets : [...chosen.targets, ...(chosen.former ?? [])];
+  const vacancies = { ...chosen.vacancies };
   const targets: ChosenTarget[] = [];
   const addresses: Record<string, string[]> = {};
   let blocked: Choice['blocked'];
   for (const { selectorKey, field, selection } of sidesOf(kind, spec)) {
-    const kept = chosen.filter((target) => target.selectorKey === selectorKey);
+    const kept = earlier.filter((target) => target.selectorKey === selectorKey);
     const choice = yield* choosePods(worldOf(context.client), {
       selection,
       field,
       seed: `${seed} ${selectorKey}`,
-      kept: new Set(kept.map(({ pod }) => pod?.uid ?? '')),
+      kept: new Map(kept.flatMap(({ pod }) => (pod ? [[pod.uid, pod]] : []))),
+      vacancies: replaces ? undefined : vacancies[selectorKey],
       refusal: (pod) => refusalOf(kind, spec, pod),
       guard,
     });
     targets.push(...choice.pods.flatMap((pod) => targetsIn(pod, selectorKey, { kind, spec })));
     addresses[selectorKey] = choice.pods.flatMap(addressesOf);
     blocked ??= choice.blocked;
+    if (choice.vacancies !== undefined) {
+      vacancies[selectorKey] = Math.min(choice.vacancies, vacancies[selectorKey] ?? Infinity);
+    }
   }
   if (JSON.stringify(targets).length > TARGETS_LENGTH_MAX) {
     const message = `The names of ${targets.length} targets are too long to record: select fewer.`;
     return { targets: [], blocked: { reason: 'TooManyTargets', message } };
   }
-  return { targets, ...(kind === 'NetworkChaos' && { addresses }), ...(blocked && { blocked }) };
+  return {
+    targets,
+    vacancies,
+    ...(kind === 'NetworkChaos' && { addresses }),
+    ...(blocked && { blocked }),
+  };
 }
 
 function worldOf(client: Client): PodWorld {
@@ -173,22 +187,24 @@ function watch(
   const budgets = client.informer('PodDisruptionBudget');
   addLabelIndex(client.informer('Pod'));
   addSelectorIndex(budgets);
-  const wakeIn = (namespace = '', isConcerned = (_side: Side) => true) =>
-    wake(({ spec }) =>
-      sidesOf(kind, spec).some(
-        (side) => namespacesOf(side.selection.selector).includes(namespace) && isConcerned(side),
+  const sidesIn = (spec: Spec, namespace = '') =>
+    sidesOf(kind, spec).filter((side) => namespacesOf(side.selection.selector).includes(namespace));
+  const wakeIn = (namespace?: string) => wake(({ spec }) => sidesIn(spec, namespace).length > 0);
+  const isTarget = (experimentKey: string, { metadata: { uid } }: Pod) =>
+    recordsOf(client, kind, experimentKey).some(({ spec }) =>
+      spec.targets.some(({ pod }) => pod?.uid === uid),
+    );
+  const onPod = (event: InformerEvent<Pod>) =>
+    wake((experiment) =>
+      sidesIn(experiment.spec, event.key.namespace).some(({ selection: { selector } }) =>
+        versionsOf(event).some(
+          (pod) => matchesMetadata(selector, pod) || isTarget(keyOf(experiment), pod),
+        ),
       ),
     );
   const changes = [undefined, { changesOnly: true }] as const;
   const ends = [
-    client.informer('Pod').subscribe(
-      (event) => {
-        wakeIn(event.key.namespace, ({ selection: { selector } }) =>
-          versionsOf(event).some((pod) => matchesMetadata(selector, pod)),
-        );
-      },
-      ...changes,
-    ),
+    client.informer('Pod').subscribe(onPod, ...changes),
     client.informer('Namespace').subscribe(({ key }) => wakeIn(key.name), ...changes),
     client.informer('Node').subscribe((event) => wake(() => altersNode(event)), ...changes),
   ];

@@ -10,6 +10,7 @@ import {
   isAdmitted,
   isCarriedOut,
   isPaused,
+  REPLACE_ANNOTATION,
   SEED_ANNOTATION,
 } from '../../../resources/chaos/kinds.ts';
 import { type Review, reviewSpec } from '../../../resources/chaos/review.ts';
@@ -44,6 +45,7 @@ export async function admitObject(request: AdmissionRequest): Promise<void> {
     refuse(request, `only Skein writes ${kind}s: create or delete an experiment instead`);
   }
   if (!isSkein(request) && !request.target.kind.hasStatus) keepStatus(object, old);
+  warnOfUnknownSwitches(request);
   // The schema's validation reports a missing spec.
   if (object.spec === undefined) return;
   // Whoever may update it can pause it, also after the namespace has opted out.
@@ -96,6 +98,13 @@ async function admitSpec(
   }
 }
 
+function warnOfUnknownSwitches({ context, object }: AdmissionRequest): void {
+  for (const name of [IGNORE_BUDGETS_ANNOTATION, REPLACE_ANNOTATION]) {
+    if (['true', 'false', undefined].includes(object.metadata.annotations?.[name])) continue;
+    warnOnce(context, `the annotation ${name} is ignored: its value must be "true" or "false"`);
+  }
+}
+
 /** True if an update resumes the experiment, loosens a guard, or may change its targets. */
 function isUnleashed(object: KubeObject, old: KubeObject | undefined): boolean {
   if (old === undefined) return false;
@@ -106,7 +115,7 @@ function isUnleashed(object: KubeObject, old: KubeObject | undefined): boolean {
   return (
     (isPaused(old) && !isPaused(object)) ||
     // A Schedule resumes what has its mark.
-    [PAUSED_WITH_SCHEDULE, IGNORE_BUDGETS_ANNOTATION].some(isSet) ||
+    [PAUSED_WITH_SCHEDULE, IGNORE_BUDGETS_ANNOTATION, REPLACE_ANNOTATION].some(isSet) ||
     [GUARDS_ANNOTATION, SEED_ANNOTATION].some(isChanged) ||
     // A StatusCheck leaves a child to its parent.
     ownerReferences.some(({ kind, uid }) => !owners.has(`${kind} ${uid}`))

@@ -92,6 +92,9 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
   }
   if (status.phase === 'Finished') return fine('Finished', `${title} has finished: ${said}`);
   if (status.phase === 'Recovering') return warning(CHAOS_REASON, `${title} is being undone`);
+  if (status.phase === 'Waiting' && status.experiment.containerRecords) {
+    return fine('TargetsGone', `${title} disturbs nothing: ${said}`);
+  }
   const end = status.endTime ?? 'it is paused or deleted';
   const verb = status.targets?.injected ? 'disturbs' : 'is to disturb';
   const cause = `${title} ${verb} ${targetsOf(status)} until ${end}`;
@@ -101,7 +104,8 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
 function targetsOf({ experiment, targets }: ChaosStatus): string {
   const ids = experiment.containerRecords?.map(({ id }) => id) ?? [];
   const count = targets?.selected ?? 0;
-  return ids.length === count && count > 0 ? listOf(ids) : countOf(count, 'target');
+  // Former targets follow the present ones.
+  return ids.length >= count && count > 0 ? listOf(ids.slice(0, count)) : countOf(count, 'target');
 }
 
 function overrides(experiment: AnyExperiment, reason: string | undefined): Remedy[] {

@@ -8,7 +8,7 @@ import {
   TARGETS_MAX,
 } from '../../../../agents/cluster/chaos/pods/rank-pods.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
-import { SEED_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
+import { REPLACE_ANNOTATION, SEED_ANNOTATION } from '../../../../src/resources/chaos/kinds.ts';
 import type { PodSelectorSpec, SelectorMode } from '../../../../src/resources/chaos/selector.ts';
 import { optIn } from '../chaos-definitions/install.ts';
 import { pod } from '../support.ts';
@@ -103,11 +103,16 @@ t.test('choice: a seed hits the same places after the pods got other names', asy
   t.not(await run('old', '8'), first);
 });
 
-t.test('choice: it outlasts new pods and leaders, and a pod that goes is replaced', async (t) => {
+t.test('choice: it outlasts new pods and leaders, and replaces a pod on request', async (t) => {
   const chaos = await ChaosCluster.start(t);
   await chaos.addPods('web', names('m', 4));
   await chaos.cluster.lead('chaos');
-  await chaos.create('PodChaos', 'x', { ...FAILURE, mode: 'fixed', value: '2' });
+  await chaos.create(
+    'PodChaos',
+    'x',
+    { ...FAILURE, mode: 'fixed', value: '2' },
+    { [REPLACE_ANNOTATION]: 'true' },
+  );
   await chaos.reach('PodChaos', 'x', 'Injected');
   const [first = '', second] = chaos.hit();
   await chaos.cluster.lead();

@@ -10,6 +10,7 @@ import {
   INJECT_ANNOTATION,
   isAdmitted,
   PAUSE_ANNOTATION,
+  REPLACE_ANNOTATION,
   SEED_ANNOTATION,
 } from '../../../../src/resources/chaos/kinds.ts';
 import { PAUSED_WITH_SCHEDULE } from '../../../../src/resources/chaos/schedule.ts';
@@ -65,6 +66,7 @@ t.test(
       { [PAUSED_WITH_SCHEDULE]: 'true' },
       { [IGNORE_BUDGETS_ANNOTATION]: 'true' },
       { [GUARDS_ANNOTATION]: 'none' },
+      { [REPLACE_ANNOTATION]: 'true' },
       { [SEED_ANNOTATION]: '7' },
     ]) {
       t.match(
