@@ -21,8 +21,10 @@ import {
 import type { KubeObject } from '../../resources/types.ts';
 import { isPrivileged } from '../auth/authorizer.ts';
 import { ceilingOf } from '../auth/ceiling.ts';
+import { sessionWarnings, uncoveredSessions } from '../auth/pod-sessions.ts';
 import { rulesHeld } from '../auth/rbac/authorizer.ts';
 import { RBAC_GROUP, roleKey } from '../auth/rbac/role-index.ts';
+import { warnOnce } from '../objects/context.ts';
 import { forbidden, notFound, subjectOf } from '../status.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 
@@ -43,6 +45,7 @@ export const granting: AdmissionPlugin = {
   handles: ({ kind }, operation) => kind.group === RBAC_GROUP && operation !== 'delete',
   validate(request) {
     const { context, object, old, target } = request;
+    for (const warning of sessionWarnings((object as Role).rules ?? [])) warnOnce(context, warning);
     if (isPrivileged(context.user)) return;
     // The garbage collector must be able to remove ownerReferences from roles that it could not
     // grant.
@@ -98,10 +101,16 @@ function missingRules(request: AdmissionRequest, wanted: readonly PolicyRule[]) 
   if (verbs.permissions === undefined) return [];
   const namespace = object.metadata.namespace ?? '';
   const { roles } = verbs.permissions;
-  const missing = uncoveredRules(rulesHeld(roles, context.user, namespace).rules, wanted);
-  const ceiling = ceilingOf(context.user);
-  if (missing.length > 0 || ceiling === undefined) return missing;
-  return uncoveredRules(rulesHeld(roles, ceiling, namespace).rules, wanted);
+  for (const user of [context.user, ceilingOf(context.user)]) {
+    if (user === undefined) continue;
+    const held = rulesHeld(roles, user, namespace).rules;
+    const missing = uncoveredRules(held, wanted);
+    if (missing.length > 0) return missing;
+    // `get` on `*` covers `get` on `pods/exec`, but allows less.
+    const sessions = uncoveredSessions(held, wanted);
+    if (sessions.length > 0) return sessions;
+  }
+  return [];
 }
 
 function checkHeld(request: AdmissionRequest, rules: readonly PolicyRule[]): void {

@@ -1,7 +1,8 @@
 /** The authorization modes of --authorization-mode, and the authorizers that they create. */
 
 import type { StoreReader } from '../../store/types.ts';
-import { type Authorizer, combineAuthorizers, EVERYTHING } from './authorizer.ts';
+import { type Authorizer, EVERYTHING } from './authorizer.ts';
+import { combineAuthorizers } from './combine-authorizers.ts';
 import { createNodeAuthorizer } from './nodes/authorizer.ts';
 import { createRoleAuthorizer } from './rbac/authorizer.ts';
 import { RoleIndex } from './rbac/role-index.ts';

@@ -6,7 +6,6 @@
 import type { FieldSelector } from '../../resources/common/fields.ts';
 import { type ApiError, failure, forbidden } from '../status.ts';
 import type { UserInfo } from '../types.ts';
-import { ceilingOf } from './ceiling.ts';
 
 /** The attributes of a request for authorization. */
 export type Attributes = {
@@ -33,6 +32,8 @@ export type Decision = {
   readonly allowed: boolean;
   /** The reason, for reviews and 403 messages; may be empty. */
   readonly reason: string;
+  /** For the client of a request that is allowed. */
+  readonly warning?: string;
 };
 
 /** A user's permissions in a namespace, as SelfSubjectRulesReview returns them. */
@@ -67,60 +68,9 @@ export interface Authorizer {
  */
 const PRIVILEGED_GROUPS: readonly string[] = ['system:masters', 'system:skein'];
 
-const PRIVILEGED: Decision = { allowed: true, reason: '' };
-
 /** True for members of a privileged group, who are always authorized. */
 export function isPrivileged(user: Pick<UserInfo, 'groups'>): boolean {
   return user.groups.some((group) => PRIVILEGED_GROUPS.includes(group));
-}
-
-/**
- * Allows what the privileged groups or any of `authorizers` allow, asked in order. A refusal
- * contains all their reasons. A user with a ceiling needs each permission for that as well.
- */
-export function combineAuthorizers(authorizers: readonly Authorizer[]): Authorizer {
-  const any = anyOf(authorizers);
-  return {
-    authorize(attributes) {
-      const decision = any.authorize(attributes);
-      const user = decision.allowed ? ceilingOf(attributes.user) : undefined;
-      if (user === undefined || any.authorize({ ...attributes, user }).allowed) return decision;
-      return { allowed: false, reason: limitedTo(user) };
-    },
-    rulesOf(user, namespace) {
-      const rules = any.rulesOf(user, namespace);
-      const ceiling = ceilingOf(user);
-      return ceiling === undefined ? rules : { ...rules, incomplete: limitedTo(ceiling) };
-    },
-  };
-}
-
-const limitedTo = ({ name }: UserInfo): string => `the user is limited to what ${name} may do`;
-
-function anyOf(authorizers: readonly Authorizer[]): Authorizer {
-  return {
-    authorize(attributes) {
-      if (isPrivileged(attributes.user)) return PRIVILEGED;
-      let reason = '';
-      for (const authorizer of authorizers) {
-        const decision = authorizer.authorize(attributes);
-        if (decision.allowed) return decision;
-        if (decision.reason === '') continue;
-        reason = reason === '' ? decision.reason : `${reason}\n${decision.reason}`;
-      }
-      return { allowed: false, reason };
-    },
-    rulesOf(user, namespace) {
-      if (isPrivileged(user)) return EVERYTHING;
-      const all = authorizers.map((authorizer) => authorizer.rulesOf(user, namespace));
-      const incomplete = all.flatMap((rules) => rules.incomplete ?? []).join(', ');
-      return {
-        resourceRules: all.flatMap(({ resourceRules }) => resourceRules),
-        nonResourceRules: all.flatMap(({ nonResourceRules }) => nonResourceRules),
-        ...(incomplete !== '' && { incomplete }),
-      };
-    },
-  };
 }
 
 /** The 403 for a refused request, with upstream's message. */

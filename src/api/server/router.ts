@@ -308,11 +308,14 @@ export class Router {
     });
   }
 
-  #authorize(attributes: Attributes, { annotate }: Pick<Exchange, 'annotate'>): void {
+  #authorize(attributes: Attributes, { annotate, warnings }: Exchange): void {
     const decision = this.#components.authorizer.authorize(attributes);
     annotate?.('authorization.k8s.io/decision', decision.allowed ? 'allow' : 'forbid');
     annotate?.('authorization.k8s.io/reason', decision.reason);
     if (!decision.allowed) throw refusal(attributes, decision);
+    if (decision.warning === undefined) return;
+    warnings.push(decision.warning);
+    annotate?.('authorization.skein.io/warning', decision.warning);
   }
 }
 

@@ -31,7 +31,11 @@ const FROM_SITE: ReadonlySet<string> = new Set([
   'warning',
   'x-accepted-stream-protocol-versions',
 ]);
-const FROM_SITE_UPGRADED: ReadonlySet<string> = new Set([...OF_UPGRADES, 'sec-websocket-accept']);
+const FROM_SITE_UPGRADED: ReadonlySet<string> = new Set([
+  ...OF_UPGRADES,
+  'sec-websocket-accept',
+  'warning',
+]);
 
 /** Types that no browser runs or renders. No comma: of a list of types, a browser takes the last. */
 const INERT_TYPE =

@@ -3,12 +3,13 @@
  * backpressure.
  */
 
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { SkeinError } from '../../lib/errors.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
+import { addWarnings } from '../http/respond.ts';
 import { badRequest } from '../status.ts';
 
 /** Largest message taken from a client; kubectl sends 32 KiB. */
@@ -17,14 +18,16 @@ const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** High-water mark of the socket's buffer: writers wait above it. */
 const BUFFERED_BYTES_HIGH = 256 * 1024;
 
+/** What the answer to each request for a WebSocket is to say. */
+const handshakes = new WeakMap<IncomingMessage, { protocol: string; headers: string[] }>();
+
 const webSocketServer = new WebSocketServer({
   noServer: true,
   clientTracking: false,
   perMessageDeflate: false,
   maxPayload: MESSAGE_BYTES_MAX,
-  handleProtocols: (_offered, request) =>
-    (request as { chosenProtocol?: string }).chosenProtocol ?? false,
-});
+  handleProtocols: (_offered, request) => handshakes.get(request)?.protocol || false,
+}).on('headers', (headers, request) => headers.push(...(handshakes.get(request)?.headers ?? [])));
 
 /** The requested protocol. Throws 400 for a missing or unknown upgrade. */
 export function upgradeOf(exchange: Exchange): 'websocket' | 'spdy' {
@@ -37,7 +40,8 @@ export function upgradeOf(exchange: Exchange): 'websocket' | 'spdy' {
 /** Takes the connection over from HTTP and sends 101 with the given headers. */
 export function takeConnection(exchange: Exchange, headers: readonly string[]): Duplex {
   const socket = detach(exchange);
-  socket.write(`HTTP/1.1 101 Switching Protocols\r\n${headers.join('\r\n')}\r\n\r\n`);
+  const lines = [...headers, ...warningLines(exchange)];
+  socket.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join('\r\n')}\r\n\r\n`);
   return socket;
 }
 
@@ -45,7 +49,7 @@ export function takeConnection(exchange: Exchange, headers: readonly string[]): 
 export function acceptWebSocket(exchange: Exchange, protocol: string): Promise<WebSocket> {
   const head = exchange.upgrade?.head ?? Buffer.alloc(0);
   const { request } = exchange;
-  if (protocol !== '') Object.assign(request, { chosenProtocol: protocol });
+  handshakes.set(request, { protocol, headers: warningLines(exchange) });
   const socket = detach(exchange);
   return new Promise((resolve, reject) => {
     socket.once('close', () => reject(badRequest('the WebSocket handshake failed')));
@@ -63,6 +67,12 @@ export function connectionSignal(exchange: Exchange, socket: Duplex | WebSocket)
   socket.once('close', abort);
   exchange.signal.addEventListener('abort', abort, { once: true });
   return controller.signal;
+}
+
+function warningLines({ warnings }: Exchange): string[] {
+  const namesAndValues: string[] = [];
+  addWarnings(namesAndValues, warnings);
+  return namesAndValues.filter((_, at) => at % 2 === 1).map((value) => `Warning: ${value}`);
 }
 
 function detach(exchange: Exchange): Duplex {

@@ -1,0 +1,74 @@
+/**
+ * Exec, attach and port-forward need the verb `create`, although a WebSocket begins with a GET.
+ * Otherwise a role that may read `*` could run commands. A rule that names such a subresource with
+ * `get` was written for that purpose, and suffices with a warning.
+ */
+
+import type { PolicyRule } from '../../resources/generated/kinds.ts';
+import { uncoveredRules } from '../../resources/rbac/policy-rules.ts';
+import type { Attributes, Authorizer } from './authorizer.ts';
+import { ruleAllows } from './rbac/role-rules.ts';
+
+const SESSIONS: readonly string[] = ['exec', 'attach', 'portforward'];
+
+/** Makes `get` on a session depend on `create`. Access reviews thus answer as requests do. */
+export function guardPodSessions(inner: Authorizer): Authorizer {
+  return {
+    rulesOf: (user, namespace) => inner.rulesOf(user, namespace),
+    authorize(attributes) {
+      const decision = inner.authorize(attributes);
+      if (!decision.allowed || !opensSession(attributes)) return decision;
+      if (inner.authorize({ ...attributes, verb: 'create' }).allowed) return decision;
+      const resource = `pods/${attributes.subresource}`;
+      const { resourceRules } = inner.rulesOf(attributes.user, attributes.namespace);
+      const named = namedSessions(resourceRules as readonly PolicyRule[], 'get');
+      return named.some((rule) => ruleAllows(rule, attributes))
+        ? { ...decision, warning: warningFor(resource) }
+        : { allowed: false, reason: `it also needs the verb "create" on ${resource}` };
+    },
+  };
+}
+
+/** The sessions that `wanted` opens by `get` and `held` does not open, as rules with `create`. */
+export function uncoveredSessions(
+  held: readonly PolicyRule[],
+  wanted: readonly PolicyRule[],
+): readonly PolicyRule[] {
+  const opened = [...held, ...namedSessions(held, 'create')];
+  return uncoveredRules(opened, namedSessions(wanted, 'create'));
+}
+
+/** A warning for each session that the rules of a role name with `get`, but never with `create`. */
+export function sessionWarnings(rules: readonly PolicyRule[]): string[] {
+  const sessionsOf = (verb: string) =>
+    new Set(rules.filter((rule) => hasCoreVerb(rule, verb)).flatMap(sessionsIn));
+  return [...sessionsOf('get').difference(sessionsOf('create'))].map(warningFor);
+}
+
+function opensSession(asked: Attributes): asked is Extract<Attributes, { resource: string }> {
+  if (asked.resource !== 'pods' || asked.verb !== 'get') return false;
+  return asked.group === '' && SESSIONS.includes(asked.subresource);
+}
+
+/** The part of the rules that allows `get` on a session by its name, with `verb` in its place. */
+function namedSessions(rules: readonly PolicyRule[], verb: string): PolicyRule[] {
+  return rules
+    .filter((rule) => hasCoreVerb(rule, 'get'))
+    .map((rule) => ({ ...rule, apiGroups: [''], resources: sessionsIn(rule), verbs: [verb] }))
+    .filter(({ resources }) => resources.length > 0);
+}
+
+function hasCoreVerb({ apiGroups = [], verbs = [] }: PolicyRule, verb: string): boolean {
+  const has = (list: readonly string[], value: string) =>
+    list.includes(value) || list.includes('*');
+  return has(apiGroups, '') && has(verbs, verb);
+}
+
+function sessionsIn({ resources = [] }: PolicyRule): string[] {
+  const isNamed = (name: string) =>
+    resources.includes(`pods/${name}`) || resources.includes(`*/${name}`);
+  return SESSIONS.filter(isNamed).map((name) => `pods/${name}`);
+}
+
+const warningFor = (resource: string): string =>
+  `the verb get on ${resource} opens a session in the pod: add the verb create to the role, or remove ${resource} if it is only to read`;
