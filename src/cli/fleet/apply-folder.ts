@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { dnsLabelProblems } from '../../resources/common/names-validation.ts';
 import { mergeValues, type RevisionSettings } from '../../resources/fleet/bundle.ts';
 import { packFile } from '../../resources/fleet/bundle-content.ts';
+import { sayAside } from '../output.ts';
 import { invalid } from './bundle-api.ts';
 import { parseFields, parseValue } from './bundle-settings.ts';
 import { carryImages } from './carry-images.ts';
@@ -26,7 +27,11 @@ export async function applyFolder(command: Command, path: string): Promise<void>
     throw invalid(
       `--namespace ${JSON.stringify(flags.namespace)}: give up to 63 lower-case letters, digits and inner hyphens, such as my-shop`,
     );
-  const { manifests, chart, settings } = await readFolder(path, flags.values ?? []);
+  const { manifests, chart, settings, withheld = [] } = await readFolder(path, flags.values ?? []);
+  for (const file of withheld)
+    sayAside(
+      `warning: ${file} is neither used nor sent to the sites, since it may hold the values of all; settings are read only from the fleet.yaml of a folder`,
+    );
   const { name = nameOf(path), namespace } = { ...settings, ...flags };
   const values = await valuesOf(settings, flags);
   const files = await Promise.all(manifests.entries().map((entry) => packFile(...entry)));

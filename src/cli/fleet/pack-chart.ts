@@ -3,21 +3,46 @@
 import { basename, matchesGlob } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { extract, pack } from 'tar-stream';
+import { extract, type Header, pack } from 'tar-stream';
 import { decodeText } from '../../lib/decode-text.ts';
 import { isRecord } from '../../lib/is-record.ts';
 import { readYaml } from '../../lib/read-yaml.ts';
+
+export type ArchiveEntry = {
+  readonly header: Partial<Header> & Pick<Header, 'name'>;
+  readonly bytes: Buffer;
+};
 
 /** Helm's own limit. */
 const ARCHIVE_BYTES_MAX = 100 * 1024 * 1024;
 
 /** `files` by their paths within the chart. */
-export async function packChart(files: ReadonlyMap<string, Buffer>): Promise<Buffer> {
+export function packChart(files: ReadonlyMap<string, Buffer>): Promise<Buffer> {
+  const mtime = new Date(1000);
+  return packEntries(
+    files.entries().map(([name, bytes]) => ({ header: { name: `chart/${name}`, mtime }, bytes })),
+  );
+}
+
+/** True for the name of a gzipped tar archive. */
+export const isArchive = (path: string): boolean => /\.(tgz|tar\.gz)$/i.test(path);
+
+/** Returns a gzipped tar archive. */
+export async function packEntries(entries: Iterable<ArchiveEntry>): Promise<Buffer> {
   const tar = pack();
-  for (const [name, bytes] of files)
-    tar.entry({ name: `chart/${name}`, mtime: new Date(1000) }, bytes);
+  for (const { header, bytes } of entries) tar.entry(header, bytes);
   tar.finalize();
   return gzipSync(await buffer(tar as AsyncIterable<Uint8Array>));
+}
+
+/** Rejects unless it is a whole gzipped tar archive. */
+export async function unpackEntries(archive: Buffer): Promise<ArchiveEntry[]> {
+  const tar = extract();
+  tar.end(gunzipSync(archive, { maxOutputLength: ARCHIVE_BYTES_MAX }));
+  const entries: ArchiveEntry[] = [];
+  for await (const entry of tar)
+    entries.push({ header: entry.header, bytes: await buffer(entry as AsyncIterable<Uint8Array>) });
+  return entries;
 }
 
 /** Rejects, with the remedy, unless it is a whole archive with a chart. */
@@ -25,12 +50,8 @@ export async function chartNameOf(archive: Buffer): Promise<string> {
   const remedy = 'give the output of "helm package" or "helm pull"';
   let chart: unknown;
   try {
-    const entries = extract();
-    entries.end(gunzipSync(archive, { maxOutputLength: ARCHIVE_BYTES_MAX }));
-    for await (const entry of entries) {
-      const bytes = await buffer(entry as AsyncIterable<Uint8Array>);
-      if (/^[^/]+\/Chart\.yaml$/.test(entry.header.name)) chart = readYaml(bytes);
-    }
+    for (const { header, bytes } of await unpackEntries(archive))
+      if (/^[^/]+\/Chart\.yaml$/.test(header.name)) chart = readYaml(bytes);
   } catch (cause) {
     throw new Error(`it cannot be unpacked; ${remedy}`, { cause });
   }

@@ -13,12 +13,15 @@ import {
 import { UNPACKED_BYTES_MAX } from '../../resources/fleet/bundle-content.ts';
 import { invalid } from './bundle-api.ts';
 import { parseSettings, type SettingsFile } from './bundle-settings.ts';
-import { chartNameOf, checkChart, ignoredBy, packChart } from './pack-chart.ts';
+import { chartNameOf, checkChart, ignoredBy, isArchive, packChart } from './pack-chart.ts';
+import { withholdSettings } from './withhold-settings.ts';
 
 export type Folder = {
   /** By file name, decoded. */
   readonly manifests: ReadonlyMap<string, string>;
   readonly chart?: Buffer;
+  /** The copies of settings that were found in the chart, and left out. */
+  readonly withheld?: readonly string[];
   readonly settings: SettingsFile;
 };
 
@@ -52,7 +55,12 @@ export async function readFolder(root: string, valuesFiles: readonly string[]): 
       (name, isFolder) => (isSetting(name) && name !== 'values.yaml') || isIgnored(name, isFolder),
     );
     await readUserFile(join(root, CHART), (bytes) => checkChart(bytes, names));
-    return { settings, manifests: new Map(), chart: await packChart(await readAll(root, names)) };
+    const chart = await packChart(await readAll(root, names));
+    return {
+      settings,
+      manifests: new Map(),
+      ...(await naming(root, () => withholdSettings(chart))),
+    };
   }
   const names = await listFiles(root, isSetting);
   const nested = names.find((name) => isKustomization(name) || basename(name) === CHART);
@@ -80,10 +88,10 @@ export function readUserFile<T>(path: string, parse: (bytes: Buffer) => T): Prom
 
 async function readSingle(path: string): Promise<Omit<Folder, 'settings'>> {
   const [root, name] = [dirname(path), basename(path)];
-  if (/\.(tgz|tar\.gz)$/i.test(name)) {
+  if (isArchive(name)) {
     const chart = await readUserFile(path, (bytes) => bytes);
     await naming(path, () => chartNameOf(chart));
-    return { manifests: new Map(), chart };
+    return { manifests: new Map(), ...(await naming(path, () => withholdSettings(chart))) };
   }
   if (isKustomization(name) || name === CHART || SETTINGS.test(name))
     throw invalid(`${path}: give its folder instead`);
