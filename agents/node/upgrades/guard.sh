@@ -39,6 +39,14 @@ last_words() { tail -n 6 log | tr -s '[:cntrl:] ' ' ' | tail -c 600; }
 allocate() { fallocate --length "$2" "$1" || head -c "$2" /dev/zero >"$1"; }
 is_dpkg_free() { dpkg --set-selections </dev/null >log 2>&1; }
 
+# is_installed <version>
+is_installed() {
+  case "$(field Status) $(field Version)" in
+    *" ok installed $1" | *" ok triggers-"*" $1") ;;
+    *) return 1 ;;
+  esac
+}
+
 # Rebuilds the installed package, whose file is usually long gone, and sets aside room to unpack it.
 # It runs in a process of its own, since a caller that tests its result would turn off `set -e`.
 repack() {
@@ -56,7 +64,8 @@ repack() {
   rm stage/whole
   dpkg-query --status skein >listed
   awk '/^[^ ]/ { keep = !/^(Status|Config-Version|Conffiles|Triggers-[A-Za-z]*):/ } keep' listed >stage/DEBIAN/control
-  for name in $(dpkg-query --control-list skein); do
+  names=$(dpkg-query --control-list skein)
+  for name in $names; do
     cp -p "$(dpkg-query --control-path skein "$name")" "stage/DEBIAN/$name"
   done
   TMPDIR=$PWD dpkg-deb -Zzstd -z1 --threads-max=1 --build stage old.deb
@@ -66,11 +75,24 @@ repack() {
   sync old.deb reserve spare .
 }
 
-# install_package <file>: the node runs on while dpkg unpacks, until postrm stops it.
+# install_package <file> <version>: the node runs on while dpkg unpacks, until postrm stops it.
 # The triggers of other packages wait until the node runs: they are slow, and their failure is not ours.
 install_package() {
   SKEIN_UPGRADE_GUARD=1 timeout --kill-after=10 $DPKG_SECONDS_MAX \
-    dpkg --refuse-unsafe-io --force-confold --no-triggers --install "$1" </dev/null >log 2>&1
+    dpkg --refuse-unsafe-io --force-confold --force-downgrade --no-triggers --install "$1" </dev/null >log 2>&1 || return
+  # dpkg also exits with 0 when a setting of the machine makes it skip the package.
+  is_installed "$2" && return
+  echo "dpkg reported success, but has version $(field Version) as \"$(field Status)\"; see /etc/dpkg/dpkg.cfg.d" >>log
+  return 1
+}
+
+# A node loads most of its files late, so a trial would not miss them. Manuals may be excluded on purpose.
+# dpkg --verify exits with 0 whatever it finds.
+is_program_whole() {
+  found=$(dpkg --verify skein 2>log) || return
+  found=$(echo "$found" | grep -F ' /usr/lib/skein/') || return 0
+  echo "$found" >log
+  return 1
 }
 
 # node_service <start or restart>: a failure shows in the trial.
@@ -108,11 +130,15 @@ save_old() {
 }
 
 install_new() {
-  if install_package new.deb; then
+  install_package new.deb "$to" || {
+    become RollingBack "dpkg could not install version $to (exit code $?): $(last_words)"
+    return
+  }
+  if is_program_whole; then
     start_installed
     become Trial
   else
-    become RollingBack "dpkg could not install version $to (exit code $?): $(last_words)"
+    become RollingBack "files of version $to are missing or damaged after its installation: $(last_words)"
   fi
 }
 
@@ -157,12 +183,12 @@ restore_old() {
 }
 
 install_old() {
-  install_package old.deb && return
+  install_package old.deb "$from" && return
   # dpkg has kept it, or a person has installed it from another file.
-  [ "$(field Status) $(field Version)" != "install ok installed $from" ] || return 0
+  is_installed "$from" && return
   # dpkg lets the scripts of the broken package veto its replacement.
   rm -f /var/lib/dpkg/info/skein.prerm /var/lib/dpkg/info/skein.postrm
-  install_package old.deb
+  install_package old.deb "$from"
 }
 
 count_start() {

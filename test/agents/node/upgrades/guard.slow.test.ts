@@ -34,6 +34,11 @@ const BROKEN: readonly [string, Contents, RegExp][] = [
   ['fails in preinst', { scripts: { preinst: 'exit 1' } }, /pre-installation script/],
   ['fails in postinst', { scripts: { postinst: 'echo oh no; exit 1' } }, /exit code 1.*oh no/],
   ['refuses to go', { scripts: { prerm: 'exit 1', postrm: 'exit 1' } }, /not confirmed/],
+  [
+    'is damaged on the disk',
+    { trial: CONFIRMING, scripts: { postinst: 'echo >>/usr/lib/skein/main' } },
+    /missing or damaged.*skein\/main/,
+  ],
   ['lacks a dependency', { fields: { Depends: 'absent' } }, /dependency problems/],
 ];
 for (const [what, contents, message] of BROKEN) {
@@ -66,6 +71,19 @@ for (const [what, script, message, version] of [
     await machine.shell(`${script}; ${BOOT}`);
     t.match(await machine.guardOf(version).read(), { phase: 'Aborted', message });
     t.equal(await machine.look(), soundAt(version));
+  });
+}
+
+for (const [setting, trial, message] of [
+  ['no-act', CONFIRMING, /reported success, but has version 1/],
+  ['path-exclude=/usr/lib/skein/chunk?2', CONFIRMING, /missing or damaged.*chunk 2/],
+  ['refuse-downgrade', '', /not confirmed/],
+] as const) {
+  await test(`the exit code of a dpkg with ${setting} is not believed`, async (t, machine) => {
+    await machine.begin({ trial });
+    await machine.shell(`echo '${setting}' >/etc/dpkg/dpkg.cfg.d/local; ${BOOT}`);
+    t.match(await machine.guardOf('1').read(), { phase: 'RolledBack', message });
+    t.equal(await machine.look(), soundAt('1'));
   });
 }
 
