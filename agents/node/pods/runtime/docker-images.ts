@@ -42,6 +42,9 @@ const INFO_CACHE_MS = 10_000;
 /** Longer responses are truncated. */
 const ANSWER_CHARS_MAX = 4 * 1024 * 1024;
 
+/** The two empty blocks that end a tar archive. */
+const TAR_END = Buffer.alloc(1024);
+
 class DockerImages implements ImageStore {
   readonly #docker: Docker;
   readonly #containerd = new ContainerdStore();
@@ -110,14 +113,14 @@ class DockerImages implements ImageStore {
     const stream = await call(what, signal, () =>
       this.#stream({ path: `/images/${id}/get`, method: 'GET', abortSignal: signal }),
     );
-    return endingWith(stream, signal);
+    return wholeArchive(stream, signal);
   }
 
   async exportContainer(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
     const stream = await call('exporting the files of an image', signal, () =>
       this.#stream({ path: `/containers/${id}/export`, method: 'GET', abortSignal: signal }),
     );
-    return endingWith(stream, signal);
+    return wholeArchive(stream, signal);
   }
 
   async load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]> {
@@ -137,6 +140,7 @@ class DockerImages implements ImageStore {
         });
         return await this.#loadedNames(
           await textOf(await Promise.race([request, failureOf(body)])),
+          signal,
         );
       } catch (error) {
         // The archive's error is the cause of the request's.
@@ -226,7 +230,7 @@ class DockerImages implements ImageStore {
   }
 
   /** The names in the response to a load. Rejects with runtime-failed and the error it reports. */
-  async #loadedNames(text: string): Promise<readonly string[]> {
+  async #loadedNames(text: string, signal: AbortSignal): Promise<readonly string[]> {
     const names: string[] = [];
     let failure: string | undefined;
     for (const json of text.split('\n')) {
@@ -237,6 +241,9 @@ class DockerImages implements ImageStore {
       failure ??= damaged === undefined ? errorOfLine(line) : stream.trim();
       const name = /^Loaded image(?: ID)?: (\S+)/.exec(stream)?.[1];
       if (name !== undefined) names.push(name);
+    }
+    for (const name of names) {
+      if (!(await this.#inspect(name, signal))) failure ??= `Docker reported ${name}, but lacks it`;
     }
     if (failure === undefined) return names;
     throw new SkeinError('runtime-failed', `the archive cannot be loaded: ${failure}`);
@@ -258,12 +265,21 @@ function named(names: readonly string[] | null | undefined): readonly string[] {
   return (names ?? []).filter((name) => !name.startsWith('<none>'));
 }
 
-async function* endingWith(stream: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+/** Docker has sent its status before it can fail, and tar accepts an archive that lacks its end. */
+async function* wholeArchive(stream: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const onAbort = () => stream.destroy(abortError(signal));
   signal.addEventListener('abort', onAbort, { once: true });
   try {
     if (signal.aborted) onAbort();
-    for await (const chunk of stream) yield chunk as Uint8Array;
+    let tail = Buffer.alloc(0);
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      tail = Buffer.concat([tail, chunk.subarray(-TAR_END.length)]).subarray(-TAR_END.length);
+      yield chunk;
+    }
+    if (!tail.equals(TAR_END)) {
+      const text = 'Docker ended the archive early; journalctl -u docker on the node says why';
+      throw new SkeinError('runtime-failed', text);
+    }
   } finally {
     signal.removeEventListener('abort', onAbort);
     stream.destroy();
