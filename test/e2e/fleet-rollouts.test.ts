@@ -97,6 +97,7 @@ await t.test('fleet: a restored hub downgrades nothing, and its next apply works
   await hub.skein(['reset', '--yes'], HUB_HOST);
   await hub.skein(['restore', ...backup, `--advertise-address=${hub.address(HUB_HOST)}`], HUB_HOST);
   await hub.startHost(HUB_HOST);
+  await hub.skein(['fleet', 'accept', '--all']);
   await hubShows(/2 of the sites got this Bundle from a later state/);
   t.equal(await versions(), 'v2,v2');
   await apply('v3', '--wave=100%');

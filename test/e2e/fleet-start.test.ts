@@ -133,6 +133,7 @@ await t.test('fleet: an older backup deletes and downgrades nothing', async (t) 
   await run([`${restore} --advertise-address=${hub.address(HUB_HOST)}`]);
   t.equal(up, 'skein up --service', 'the lab stands in for systemd');
   await hub.startHost(HUB_HOST);
+  t.match(await run(commands.next()), 'Accepted 2 sites');
   await until(() => run(['skein fleet status bundle/shop']), /^shop-1 +Ahead.*\nshop-2 +Ahead/m);
   t.notMatch(await bundles(), 'motd');
   t.match(await run(commands.next()), '2/2 sites ready');

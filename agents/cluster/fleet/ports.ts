@@ -4,7 +4,7 @@ import type { FleetTransport } from '../../../src/contracts/fleet-transport.ts';
 import type { AccessPorts } from '../../../src/contracts/site-access.ts';
 import type { ArtifactPorts } from './artifacts/ports.ts';
 import type { BundlePorts } from './bundles/grant.ts';
-
+import type { RolloutPorts } from './rollout/bundle-reconciler.ts';
 import type { ServicePorts } from './services/ports.ts';
 import type { SummaryHubPorts } from './summary/summary-hub.ts';
 import type { SummarySitePorts } from './summary/summary-site.ts';
@@ -18,4 +18,5 @@ export type FleetPorts = {
   readonly summary: SummaryHubPorts & SummarySitePorts;
   readonly services: ServicePorts;
   readonly bundles: BundlePorts;
+  readonly rollout: RolloutPorts;
 };

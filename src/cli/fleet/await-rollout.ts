@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { REMOVAL_HELD } from '../../resources/common/removal.ts';
 import {
   type Bundle,
   type BundleStatus,
@@ -19,7 +20,7 @@ const TIMEOUT_SECONDS = 3600;
 /** A hub answers a new spec at once. */
 const ANSWER_MS = 60_000;
 
-/** Rejects if the roll-out or a site fails, if it is paused or replaced, and after the timeout. */
+/** Rejects if the roll-out or a site fails, if it is paused, held or replaced, and after the timeout. */
 export async function awaitRollout(
   api: BundleApi,
   written: Bundle,
@@ -63,7 +64,7 @@ function hasSucceeded({ phase, sites, conditions: [healthy] = [] }: BundleStatus
   const { status, reason, message } = healthy;
   const isOver = phase !== 'Progressing' && !sites?.updating;
   if (
-    ['InvalidSpec', 'NoSites', 'Paused', 'Failed'].includes(reason) ||
+    ['InvalidSpec', 'NoSites', 'Paused', 'Failed', REMOVAL_HELD].includes(reason) ||
     (isOver && status === 'False')
   )
     throw failure(message);

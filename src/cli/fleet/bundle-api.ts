@@ -3,12 +3,21 @@
 import type { Command } from 'commander';
 import { SkeinError } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
+import { CONFIRM_REMOVAL, confirmationsOf } from '../../resources/common/removal.ts';
 import type { Bundle, BundleSpec } from '../../resources/fleet/bundle.ts';
+import { isForSites } from '../../resources/fleet/bundle-confirmations.ts';
 import { canonicalText } from '../../resources/fleet/bundle-content.ts';
 import { BUNDLE_NAME_PATTERN, BUNDLE_NAME_RULE } from '../../resources/fleet/bundle-definition.ts';
 import type { BundleRevision } from '../../resources/fleet/bundle-revision.ts';
 import type { Site } from '../../resources/fleet/site.ts';
 import { askKubectl, type KubeconfigFlags, kubectlFlagsOf } from '../cluster-access.ts';
+
+type WriteOptions = {
+  /** Default: false. */
+  readonly dryRun?: boolean;
+  /** They replace the words that earlier commands have confirmed. Default: those stay. */
+  readonly confirmations?: readonly string[] | undefined;
+};
 
 const GROUP = '/apis/skein.io/v1';
 /** A write conflicts with those of the status. */
@@ -65,26 +74,35 @@ export class BundleApi {
     return sites;
   }
 
-  /** Returns `old` if it has this spec. Rejects if somebody has changed the spec since `old` was read. */
-  async write(old: Bundle | undefined, spec: BundleSpec, { dryRun = false } = {}): Promise<Bundle> {
+  /** Returns `old` if nothing changes. Rejects if somebody has changed the spec since `old` was read. */
+  async write(
+    old: Bundle | undefined,
+    spec: BundleSpec,
+    { dryRun = false, confirmations }: WriteOptions = {},
+  ): Promise<Bundle> {
     const { name } = this;
     const query = dryRun ? '?dryRun=All' : '';
     if (old === undefined)
       return this.#call('create', `bundles${query}`, {
         apiVersion: 'skein.io/v1',
         kind: 'Bundle',
-        metadata: { name },
+        metadata: withConfirmations({ name }, confirmations),
         spec,
       });
     if (old.metadata.deletionTimestamp)
       throw invalid(`Bundle ${name} is being deleted; run this again once it is gone`);
     for (let [current, writes] = [old, 1]; ; writes++) {
-      if (canonicalText(current.spec) === canonicalText(spec)) return current;
+      const next = {
+        ...current,
+        metadata: withConfirmations(current.metadata, confirmations),
+        spec,
+      };
+      if (canonicalText(current) === canonicalText(next)) return current;
       const { generation, resourceVersion } = current.metadata;
       if (generation !== old.metadata.generation)
         throw invalid(`somebody has just changed Bundle ${name}; run this again to override that`);
       try {
-        return await this.#call('replace', `bundles/${name}${query}`, { ...current, spec });
+        return await this.#call('replace', `bundles/${name}${query}`, next);
       } catch (error) {
         current = await this.get();
         if (current.metadata.resourceVersion === resourceVersion || writes === WRITES_MAX)
@@ -98,4 +116,16 @@ export class BundleApi {
     const file = body ? ['--validate=false', '--filename=-'] : [];
     return parseJson(await askKubectl(call, verb, ...file, '--raw', `${GROUP}/${path}`)) as T;
   }
+}
+
+function withConfirmations(
+  metadata: Bundle['metadata'],
+  given: readonly string[] | undefined,
+): Bundle['metadata'] {
+  const before = confirmationsOf(metadata);
+  const words = given ? [...before.filter(isForSites), ...given] : before;
+  if (words.join() === before.join()) return metadata;
+  const { [CONFIRM_REMOVAL]: _, ...annotations } = metadata.annotations ?? {};
+  if (words.length > 0) annotations[CONFIRM_REMOVAL] = words.join();
+  return { ...metadata, annotations };
 }

@@ -2,15 +2,26 @@
 
 import { objectNamesOf } from '../../node/fleet/bundle-preview.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
+import { REMOVAL_HELD } from '../../resources/common/removal.ts';
 import { canonicalName } from '../../resources/core/pod/image-name.ts';
 import type { CarriedImage } from '../../resources/fleet/artifacts.ts';
 import type { Bundle, BundleSpec } from '../../resources/fleet/bundle.ts';
-import type { BundleContent } from '../../resources/fleet/bundle-content.ts';
+import { advanceToken } from '../../resources/fleet/bundle-confirmations.ts';
+import { type BundleContent, canonicalText } from '../../resources/fleet/bundle-content.ts';
 import type { BundleReport } from '../../resources/fleet/bundle-sections.ts';
+import { labelChangesOf } from '../../resources/fleet/label-changes.ts';
 import type { Site } from '../../resources/fleet/site.ts';
 import { chartNameOf } from './pack-chart.ts';
 
 export type Loss = { readonly text: string; readonly needsConsent: boolean };
+
+type Change = {
+  readonly spec: BundleSpec;
+  readonly revision: string;
+  /** The sites that the user was told would lose the Bundle. */
+  readonly dropped: readonly Site[];
+  readonly hasConsent: boolean;
+};
 
 const NAMES_SHOWN_MAX = 5;
 
@@ -56,6 +67,26 @@ export async function lossesOf(old: BundleSpec, next: BundleSpec): Promise<Loss[
         needsConsent: true,
       });
   return losses;
+}
+
+/** The words by which hub and sites learn of the user's consent; undefined if the old ones stay. */
+export function confirmationsFor(
+  old: Bundle | undefined,
+  { spec, revision, dropped, hasConsent }: Change,
+): string[] | undefined {
+  const isSame = canonicalText(old?.spec) === canonicalText(spec);
+  const isHeld = old?.status?.conditions?.some(({ reason }) => reason === REMOVAL_HELD);
+  if (isSame && !(hasConsent && isHeld)) return undefined;
+  // A site that is late may yet have to prune for a revision that was confirmed earlier.
+  if (!hasConsent) return old?.status?.request?.revision === revision ? undefined : [];
+  const generation = Number(old?.metadata.generation ?? 0) + (isSame ? 0 : 1);
+  const tokens = dropped.map((site) =>
+    advanceToken(
+      { name: site.metadata.name, labelChanges: labelChangesOf(site).count },
+      generation,
+    ),
+  );
+  return [revision, ...tokens];
 }
 
 /** The first few, with commas. */

@@ -2,6 +2,8 @@
 
 import { findCondition } from '../../resources/common/conditions.ts';
 import { ageOf } from '../../resources/common/human-duration.ts';
+import { matchesSelector, parseLabelSelector } from '../../resources/common/labels.ts';
+import { REMOVAL_HELD } from '../../resources/common/removal.ts';
 import type { Bundle } from '../../resources/fleet/bundle.ts';
 import type { BundleReport } from '../../resources/fleet/bundle-sections.ts';
 import { roundOf } from '../../resources/fleet/bundle-sequence.ts';
@@ -67,7 +69,7 @@ export function describeSite(site: ReportedSite, nowMs: number): string {
 export function describeBundle(bundle: BundleOutline, sites: readonly ReportedSite[]): string {
   const rows = sites.map((site) => {
     const report = site.status?.bundles?.find(({ name }) => name === bundle.metadata.name);
-    return [markedName(site), ...rolloutCells(bundle, report)];
+    return [markedName(site), ...rolloutCells(bundle, site, report)];
   });
   return print([
     [...table(['SITE', ...REPORT_HEADER], rows), ...footnote(sites)],
@@ -161,11 +163,24 @@ function reportCells(report: BundleReport | undefined): Cell[] {
 }
 
 /** A site's state may be that of another revision than the hub's, and Ready would read as done. */
-function rolloutCells({ status }: BundleOutline, report: BundleReport | undefined): Cell[] {
+function rolloutCells(
+  { status }: BundleOutline,
+  { metadata }: ReportedSite,
+  report: BundleReport | undefined,
+): Cell[] {
   const facts = [report?.applied, driftOf(report)];
   // Without the hub's own count, a round that began after the Bundle was read would seem so.
   if (report && status?.sites?.ahead && roundOf(report.sequence) > (status.round ?? 0))
     return ['Ahead', ...facts, `${report.state}, from a later state of the hub`];
+  const parsed = parseLabelSelector(status?.request?.selector ?? '');
+  const isSelected =
+    parsed.kind !== 'ok' || matchesSelector(parsed.selector, metadata.labels ?? {});
+  if (report?.revision && !isSelected) {
+    const { confirmed = [], admitted = [] } = status?.withdrawal ?? {};
+    return confirmed.includes(metadata.name) || admitted.includes(metadata.name)
+      ? ['Removing', ...facts, 'no longer selected; it removes the Bundle in its wave']
+      : [REMOVAL_HELD, ...facts, 'no longer selected; it keeps the Bundle until that is confirmed'];
+  }
   if (report?.state === 'Ready' && report.revision !== status?.revision)
     return ['Pending', ...facts, 'Ready with another revision'];
   return reportCells(report);
@@ -179,7 +194,8 @@ function conditionLines({ status }: ReportedSite | BundleOutline): Lines {
 
 function faultOf(object: Hub | ReportedSite | BundleOutline): Lines {
   const healthy = findCondition(object, 'Healthy');
-  return healthy?.status === 'False' ? [`${object.metadata.name}: ${healthy.message}`] : [];
+  const faults = healthy?.status === 'False' ? [healthy, findCondition(object, REMOVAL_HELD)] : [];
+  return faults.flatMap((one) => (one ? `${object.metadata.name}: ${one.message}` : []));
 }
 
 function markedName(site: ReportedSite): string {

@@ -36,7 +36,7 @@ export function addRolloutFlags(command: Command): Command {
     .option('--tolerate <sites>', 'how many sites may fail, such as 2 or 10%', share)
     .option('--on-failure <action>', 'undo or stop', oneOf('undo', 'stop'))
     .option('--retry', 'roll out an unchanged revision again')
-    .option('--yes', 'do not ask before sites lose the Bundle, or all its objects or values')
+    .option('--yes', 'confirm that sites lose the Bundle, or most of its objects or values')
     .addOption(
       new Option('--dry-run', 'check and show the change, but write nothing').conflicts('wait'),
     );

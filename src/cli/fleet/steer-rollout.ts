@@ -41,13 +41,15 @@ export async function undoRollout(command: Command, name: string): Promise<void>
     ]);
   const { content, settings } = (await api.revision(target)).spec;
   const { selector, rollout, attempt = 0 } = old.spec;
-  const written = await api.write(old, {
+  const spec = {
     ...(parseJson(settings) as RevisionSettings),
     content,
     selector,
     rollout,
     attempt,
-  });
+  };
+  // To drop what the later revision has added is what an undo asks for.
+  const written = await api.write(old, spec, { confirmations: [target] });
   say(`bundle/${name} returns to ${target}`);
   if (flags.wait) await awaitRollout(api, written, flags);
 }

@@ -14,7 +14,7 @@ import { escapeControls } from '../describe-why.ts';
 import { say, sayAside } from '../output.ts';
 import { awaitRollout } from './await-rollout.ts';
 import { BundleApi, invalid } from './bundle-api.ts';
-import { listSome, lossesOf, sitesWith } from './bundle-losses.ts';
+import { confirmationsFor, listSome, lossesOf, sitesWith } from './bundle-losses.ts';
 import { completeSpec, policyOf, selectorOf } from './bundle-settings.ts';
 import type { RolloutFlags } from './rollout-flags.ts';
 
@@ -52,10 +52,13 @@ export async function submitBundle(
       needsConsent: true,
     });
   const lines = losses.map(({ text }) => escapeControls(text));
-  if (losses.some((one) => one.needsConsent) && !flags.yes && !flags.dryRun) await askToGoOn(lines);
+  const needsConsent = losses.some((one) => one.needsConsent);
+  if (needsConsent && !flags.yes && !flags.dryRun) await askToGoOn(lines);
   else for (const line of lines) say(line);
 
-  const written = await api.write(old, spec, { dryRun: flags.dryRun ?? false });
+  const hasConsent = needsConsent || flags.yes === true;
+  const confirmations = confirmationsFor(old, { spec, revision, dropped, hasConsent });
+  const written = await api.write(old, spec, { dryRun: flags.dryRun ?? false, confirmations });
   const outcome = written === old ? 'unchanged' : old ? 'configured' : 'created';
   say(
     `bundle/${name} ${outcome}${flags.dryRun ? ' (dry run)' : ''}: ${revision} for ${describeSites(selected)}`,

@@ -7,6 +7,7 @@ import type { ClusterImages } from '../agents/cluster-images.ts';
 import type { NodeContext } from '../context.ts';
 import { artifactPorts } from './artifact-ports.ts';
 import { type BundleComponents, bundlePorts } from './bundle-ports.ts';
+import { objectNamesOf } from './bundle-preview.ts';
 import { servicePorts } from './service-ports.ts';
 import { type SummaryComponents, summaryPorts } from './summary-ports.ts';
 
@@ -28,5 +29,6 @@ export function fleetPorts(node: NodeContext, components: FleetComponents): Flee
     summary: { ...summaryPorts(components.summary), instruments: node.shared.metrics.own },
     services: servicePorts(node.config),
     bundles: bundlePorts(components.bundles),
+    rollout: { objectNamesOf },
   };
 }

@@ -116,7 +116,7 @@ export const SETTINGS_FIELDS: Fields = {
 export const BUNDLE_SPEC_SCHEMA = object({
   'content!': CONTENT_SCHEMA,
   'selector!': about(
-    'Of Sites; {} selects all. A site that stops matching loses the objects.',
+    'Of Sites; {} selects all. A site that stops matching loses the objects once that is confirmed.',
     SELECTOR,
   ),
   ...SETTINGS_FIELDS,
@@ -143,6 +143,15 @@ const STATUS = object({
       readyBefore: about('How many sites were ready when it opened.', integer),
       admitted: about('The sites that may apply the revision.', list(string)),
       trimmed: about('The list omits sites that have reported that they apply it.', boolean),
+    }),
+  ),
+  withdrawal: about(
+    'The confirmed removal from sites that the selector no longer matches.',
+    object({
+      'confirmed!': about('The sites that wait for their wave.', list(string)),
+      'admitted!': about('The sites that are told to remove the Bundle.', list(string)),
+      'nextWave!': integer,
+      'reached!': about('How many sites the waves have admitted.', integer),
     }),
   ),
   isUndo: about('The revision is an earlier one.', boolean),

@@ -6,3 +6,5 @@ export const sequenceOf = (round: number, labelChanges: number): number =>
   round * SEQUENCES_PER_ROUND + Math.min(labelChanges, SEQUENCES_PER_ROUND - 1);
 
 export const roundOf = (sequence: number): number => Math.floor(sequence / SEQUENCES_PER_ROUND);
+
+export const labelChangesIn = (sequence: number): number => sequence % SEQUENCES_PER_ROUND;

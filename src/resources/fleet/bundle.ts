@@ -56,6 +56,14 @@ export type WaveState = {
   readonly trimmed?: boolean;
 };
 
+/** The confirmed removal from sites that the selector no longer matches. */
+export type Withdrawal = {
+  readonly confirmed: readonly string[];
+  readonly admitted: readonly string[];
+  readonly nextWave: number;
+  readonly reached: number;
+};
+
 /** All that a new leader needs to go on. */
 export type RolloutState = {
   readonly phase: (typeof BUNDLE_PHASES)[number];
@@ -79,6 +87,7 @@ export type SiteCounts = Record<(typeof SITE_COUNTS)[number], number>;
 
 export type BundleStatus = Partial<RolloutState> & {
   readonly observedGeneration?: number;
+  readonly withdrawal?: Withdrawal | undefined;
   readonly progress?: string;
   readonly waveProgress?: string | undefined;
   readonly sites?: Readonly<SiteCounts>;

@@ -8,7 +8,9 @@ import t, { type Test } from 'tap';
 import { lossesOf } from '../../../src/cli/fleet/bundle-losses.ts';
 import { parseSettings, parseValue } from '../../../src/cli/fleet/bundle-settings.ts';
 import { readFolder } from '../../../src/cli/fleet/read-folder.ts';
+import { CONFIRM_REMOVAL } from '../../../src/resources/common/removal.ts';
 import type { Bundle } from '../../../src/resources/fleet/bundle.ts';
+import { advanceToken } from '../../../src/resources/fleet/bundle-confirmations.ts';
 import { startServer } from '../../api/http/harness.ts';
 import { HUB_DEFINITIONS, sampleSite, storeFleet } from '../../support/sample-fleet.ts';
 import { savedForms } from '../../support/saved-forms.ts';
@@ -139,7 +141,10 @@ t.test('fleet apply: writes only what is right and new', async (t) => {
   );
   await t.rejects(fleet('undo', 'shop'), /no earlier good revision/);
   t.match(JSON.parse(await kubectl('get', 'bundle', 'shop', '-o=json')) as Bundle, {
-    metadata: { generation: 3 },
+    metadata: {
+      generation: 3,
+      annotations: { [CONFIRM_REMOVAL]: advanceToken({ name: 'shop-1', labelChanges: 0 }, 3) },
+    },
     spec: {
       paused: true,
       values: { a: 'y' },

@@ -4,6 +4,7 @@ import type { KindMap, KindName, ReconcileResult } from '../../../../src/client/
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { runInSharedBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
+import { confirmationsOf } from '../../../../src/resources/common/removal.ts';
 import {
   BUNDLES,
   type Bundle,
@@ -11,19 +12,28 @@ import {
   type RolloutState,
   sourceOf,
 } from '../../../../src/resources/fleet/bundle.ts';
+import type { BundleContent } from '../../../../src/resources/fleet/bundle-content.ts';
 import { requestOf } from '../../../../src/resources/fleet/bundle-request.ts';
+import type { ObjectName } from '../../../common/manifests/object-api.ts';
 import { sameStatus } from '../../../common/writes.ts';
 import { withTransitionTimes } from '../../common/transition-times.ts';
 import type { HubContext } from '../common/context.ts';
 import { describeBundle, fault, type Verdict } from './bundle-status.ts';
 import { overdueAtMs } from './census.ts';
 import { decideRequest } from './decide-request.ts';
-import { decideWave, type WaveDecision } from './decide-wave.ts';
+import { decideWave, type WaveDecision, type WaveInput } from './decide-wave.ts';
+import { decideWithdrawal, type WithdrawalDecision } from './decide-withdrawal.ts';
+import { describeHold } from './describe-hold.ts';
 import { decideLosses, type Losses } from './divide-replicas.ts';
 import type { TimedStanding } from './plan.ts';
 import type { Revisions } from './revisions.ts';
 import type { Roster } from './roster.ts';
 import { nextRound } from './sequence.ts';
+
+export type RolloutPorts = {
+  /** Those of the content's files. Rejects if one cannot be read. */
+  objectNamesOf(content: BundleContent): Promise<ObjectName[]>;
+};
 
 /** What a leader remembers of one generation of a Bundle. */
 type Memory = {
@@ -31,23 +41,27 @@ type Memory = {
   readonly request?: RolloutState['request'];
   readonly problem?: Verdict;
   soakSinceMs?: number | undefined;
+  withdrawalSoakSinceMs?: number | undefined;
+  objects?: { readonly revision: string; readonly names: readonly string[] };
 };
 
 export const BUNDLE_KIND = BUNDLES as KindName;
 const FINALIZER = 'skein.io/tombstone';
 /** Absent sites become gone without an event. */
 const WAITING_CHECK_MS = 3_600_000;
+/** How long a deletion waits for the Bundle that may take over its objects. */
+const SUCCESSOR_WAIT_MS = 30_000;
 
 /** One pass serves all reports of this time. It grows with the sites, as the cost of a pass does. */
 export const gatherMs = (sites: number): number => 200 + sites;
 
 export class BundleReconciler {
-  readonly #context: HubContext;
+  readonly #context: HubContext & RolloutPorts;
   readonly #roster: Roster;
   readonly #revisions: Revisions;
   readonly #memories = new Map<string, Memory>();
 
-  constructor(context: HubContext, roster: Roster, revisions: Revisions) {
+  constructor(context: HubContext & RolloutPorts, roster: Roster, revisions: Revisions) {
     this.#context = context;
     this.#roster = roster;
     this.#revisions = revisions;
@@ -61,7 +75,7 @@ export class BundleReconciler {
     const isLive = state !== undefined && state.round > (removedInRound ?? 0);
     const steps =
       bundle && isLive
-        ? this.#roster.follow(name, state, bundle.spec.rollout)
+        ? this.#roster.follow(name, { ...state, ...removalsOf(bundle) }, bundle.spec.rollout)
         : this.#roster.retire(name, removedInRound);
     await runInSharedBudget(this.#context, steps);
     return bundle;
@@ -78,6 +92,7 @@ export class BundleReconciler {
       if (finalizers.includes(FINALIZER)) return this.#advance(bundle);
       await this.#setFinalizers(bundle, [...finalizers, FINALIZER]);
     } else if (finalizers.includes(FINALIZER)) {
+      if (this.#mayBeRenamed(deletionTimestamp)) return { kind: 'again', afterMs: gatherMs(0) };
       await this.#revisions.createTombstone(name, this.#nextRound(bundle));
       await this.#setFinalizers(
         bundle,
@@ -109,21 +124,72 @@ export class BundleReconciler {
     const { rollout: policy, paused: isPaused = false } = bundle.spec;
     const times = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
     const { lostUntil, nextInMs } = this.#losses(stored);
-    const decision =
-      stored &&
-      decideWave({ ...stored, lostUntil }, { ...times, policy, isPaused, standings, soakSinceMs });
+    const input = { ...times, policy, isPaused, standings, soakSinceMs };
+    const decision = stored && decideWave({ ...stored, lostUntil }, input);
+    const {
+      withdrawal,
+      hold,
+      againAtMs = Infinity,
+      ...removal
+    } = await this.#decideRemovals(bundle, memory, input);
     const problem = memory.problem ?? this.#missingRevision(stored);
-    await this.#write(bundle, describeBundle(bundle, { ...times, decision, standings, problem }));
+    const status = describeBundle(bundle, { ...times, decision, standings, hold, problem });
+    await this.#write(bundle, { ...status, withdrawal });
+    memory.withdrawalSoakSinceMs = removal.soakSinceMs;
     memory.soakSinceMs = decision?.soakSinceMs;
     if (decision === undefined) return { kind: 'done' };
-    const hasMoved = !sameStatus(decision.state, stored);
+    const hasMoved = !sameStatus([decision.state, withdrawal], [stored, bundle.status?.withdrawal]);
     if (hasMoved) await this.load(name);
     await this.#revisions.prune(name, decision.state);
     const dueMs = hasMoved
       ? 0
-      : Math.min(nextInMs, nextTimerMs(bundle, { ...decision, standings }, times.monotonicMs));
+      : Math.min(
+          nextInMs,
+          againAtMs - times.monotonicMs,
+          nextTimerMs(bundle, { ...decision, standings }, times.monotonicMs),
+        );
     const afterMs = Math.max(dueMs, gatherMs(standings.length));
     return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
+  }
+
+  async #decideRemovals(
+    bundle: Bundle,
+    memory: Memory,
+    input: WaveInput,
+  ): Promise<WithdrawalDecision & { readonly hold: string | undefined }> {
+    const { name, generation } = bundle.metadata;
+    const { withdrawal, confirmations } = removalsOf(bundle);
+    const decision = decideWithdrawal(withdrawal, {
+      ...input,
+      confirmations,
+      generation: Number(generation),
+      soakSinceMs: memory.withdrawalSoakSinceMs,
+    });
+    const { held } = decision;
+    const revision = held?.sites[0]?.applied ?? '';
+    if (memory.objects?.revision !== revision)
+      memory.objects = { revision, names: await this.#objectsOf(revision) };
+    const holds = { held, objects: memory.objects.names, standings: input.standings };
+    return { ...decision, hold: describeHold(name, holds) };
+  }
+
+  /** Empty if the hub no longer has the revision, or cannot read it. */
+  async #objectsOf(revision: string): Promise<string[]> {
+    const { content, bundle } = this.#revisions.whole(revision)?.spec ?? {};
+    if (content === undefined) return [];
+    const objects = await this.#context.objectNamesOf(content).catch(() => []);
+    const names = objects.map(({ kind, name }) => `${kind} ${name}`);
+    return content.chart ? [`the release of the chart in ${bundle}`, ...names] : names;
+  }
+
+  /** A site hands objects over only to a Bundle that it has been assigned by then. */
+  #mayBeRenamed(deletionTimestamp: string): boolean {
+    const { client, clock } = this.#context;
+    if (Math.abs(clock.nowMs() - Date.parse(deletionTimestamp)) >= SUCCESSOR_WAIT_MS) return false;
+    return (client.informer(BUNDLE_KIND).list() as Bundle[]).some(
+      ({ metadata, status }) =>
+        !metadata.deletionTimestamp && status?.observedGeneration !== metadata.generation,
+    );
   }
 
   /** Checks and hashes the spec once a generation, and sees that its revision exists. */
@@ -200,6 +266,11 @@ export class BundleReconciler {
     await this.#context.client.patch(BUNDLE_KIND, { name }, { type: 'merge', body });
   }
 }
+
+const removalsOf = ({ metadata, status }: Bundle) => ({
+  withdrawal: status?.withdrawal,
+  confirmations: confirmationsOf(metadata),
+});
 
 /** The time until a soak ends or a site is overdue; Infinity if neither is ahead. */
 function nextTimerMs(

@@ -1,5 +1,6 @@
 /** Describes a roll-out to people: counts, some failures, and the condition Healthy. Pure. */
 
+import { REMOVAL_HELD } from '../../../../src/resources/common/removal.ts';
 import type { Bundle, BundleStatus, SiteCounts } from '../../../../src/resources/fleet/bundle.ts';
 import type { Condition } from '../../../../src/resources/generated/kinds.ts';
 import { overdueAtMs } from './census.ts';
@@ -17,6 +18,8 @@ export type Observed = {
   readonly decision: WaveDecision | undefined;
   readonly standings: readonly TimedStanding[];
   readonly monotonicMs: number;
+  /** The message about a removal that waits for its confirmation. */
+  readonly hold: string | undefined;
   /** Takes the place of all other verdicts. */
   readonly problem: Verdict | undefined;
 };
@@ -32,7 +35,7 @@ const fine = (reason: string, message: string): Verdict => ({ isHealthy: true, r
 
 /** The condition lacks its time. A ready site that comes and goes changes nothing here. */
 export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus {
-  const { decision, standings, monotonicMs, problem } = observed;
+  const { decision, standings, monotonicMs, hold, problem } = observed;
   const { waves, deadlineSeconds } = bundle.spec.rollout;
   const sites: SiteCounts = {
     selected: 0,
@@ -62,15 +65,21 @@ export function describeBundle(bundle: Bundle, observed: Observed): BundleStatus
     sites,
     failures,
   };
+  const held = hold === undefined ? undefined : fault(REMOVAL_HELD, hold);
   const { isHealthy, ...words } =
-    problem ?? faultOf(name, status, decision) ?? progressOf(name, status, decision);
+    problem ?? faultOf(name, status, decision) ?? held ?? progressOf(name, status, decision);
   const healthy = {
     type: 'Healthy',
     status: isHealthy ? 'True' : 'False',
     observedGeneration,
     ...words,
   };
-  return { ...status, conditions: [healthy as Condition] };
+  // Another fault must not hide the command that confirms.
+  const hidden =
+    held && words.reason !== REMOVAL_HELD
+      ? [{ ...healthy, type: REMOVAL_HELD, status: 'True', reason: REMOVAL_HELD, message: hold }]
+      : [];
+  return { ...status, conditions: [healthy, ...hidden] as Condition[] };
 }
 
 function countedAs({ state, site }: TimedStanding, isOverdue: boolean): keyof SiteCounts {

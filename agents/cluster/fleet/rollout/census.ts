@@ -24,9 +24,11 @@ type Role =
 const REPORT_MS = 60_000;
 const GONE_AFTER_MS = 86_400_000;
 
-/** The monotonic time from which nothing waits for a site. */
-export const overdueAtMs = ({ sinceMs }: TimedStanding, deadlineSeconds: number): number =>
-  sinceMs + deadlineSeconds * 1000 + REPORT_MS;
+/** The monotonic time from which nothing waits for a site. A person may take any time to confirm. */
+export const overdueAtMs = (
+  { sinceMs, removalToken }: TimedStanding,
+  deadlineSeconds: number,
+): number => (removalToken ? Infinity : sinceMs + deadlineSeconds * 1000 + REPORT_MS);
 
 export function takeCensus(
   standings: readonly TimedStanding[],

@@ -2,13 +2,18 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { matchesSelector } from '../../../../src/resources/common/labels.ts';
+import { ALWAYS, isConfirmed, REMOVAL_HELD } from '../../../../src/resources/common/removal.ts';
 import type {
   BundleAssignment,
   BundleReport,
   ReplicaShare,
   RevisionAssignment,
 } from '../../../../src/resources/fleet/bundle-sections.ts';
-import { roundOf, sequenceOf } from '../../../../src/resources/fleet/bundle-sequence.ts';
+import {
+  labelChangesIn,
+  roundOf,
+  sequenceOf,
+} from '../../../../src/resources/fleet/bundle-sequence.ts';
 import type { Plan, Revision, RolloutPlan, SiteFacts, Standing } from './plan.ts';
 
 export type SiteDecision = { readonly assignment?: BundleAssignment; readonly standing: Standing };
@@ -21,7 +26,7 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
   if (plan.kind === 'removal' || !matchesSelector(plan.selector, site.labels)) {
     if (report === undefined) return undefined;
     if (isAhead) return { standing: { site, state: 'ahead' } };
-    return { assignment: { name, sequence, removed: true }, standing: { site, state: 'removing' } };
+    return decideRemoval(plan, site, report);
   }
   const { revision, gate } = plan;
   const replicas = plan.shares.get(site.name);
@@ -37,6 +42,7 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
   const isAffected = lastGood === undefined || differAt(site, revision, lastGood);
   const isAdmitted =
     (gate === 'open' && isTried) || isReturn || !isAffected || hasHadTurn(plan, site, report);
+  const confirmations = confirmationsAt(site, plan);
   const assign = (given: Revision): RevisionAssignment => ({
     name,
     sequence,
@@ -45,6 +51,7 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
     values: given.valuesFor(site.labels),
     labels: site.labels,
     ...plan.terms,
+    ...(confirmations.length > 0 && { confirmations }),
   });
   const assignment: RevisionAssignment =
     !isAdmitted && lastGood && !lastGood.settings.divide && isNewcomer(plan, report)
@@ -59,6 +66,7 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
           ...(!isAdmitted && { staged: true }),
         };
   const current = report?.sequence === sequence ? report : undefined;
+  const token = current?.removalToken;
   const standing: Standing = {
     site,
     state: isAhead ? 'ahead' : stateOf(current, isAdmitted),
@@ -68,8 +76,39 @@ export function decideSite(name: string, plan: Plan, site: SiteFacts): SiteDecis
     isIdle: replicas?.every((share) => share.replicas === 0) ?? false,
     applied: report?.applied,
     message: current?.message,
+    removalToken: token && !isConfirmed(token, confirmations) ? token : undefined,
   };
   return { assignment, standing };
+}
+
+/** Until it is admitted the site is told nothing, and silence deletes nothing in any release. */
+function decideRemoval(plan: Plan, site: SiteFacts, report: BundleReport): SiteDecision {
+  const { name, applied, revision, staged } = report;
+  const sequence = sequenceOf(plan.round, site.labelChanges);
+  const wasTold = revision === undefined;
+  const hasNothing = staged === true && applied === undefined && site.link === 'up';
+  const isAdmitted =
+    plan.kind === 'removal' || plan.withdrawn.has(site.name) || wasTold || hasNothing;
+  const standing: Standing = { site, state: 'removing', isAdmitted, applied };
+  if (isAdmitted) {
+    const assignment = { name, sequence, removed: true } as const;
+    return { assignment, standing: { ...standing, postponement: postponementOf(report) } };
+  }
+  // In one history, a site stops matching only with a higher sequence.
+  const hasStaleLabels =
+    report.sequence === sequence || labelChangesIn(report.sequence) > site.labelChanges;
+  return { standing: { ...standing, hasStaleLabels } };
+}
+
+/** Who has confirmed a revision has not confirmed what it drops with the values of later labels. */
+function confirmationsAt({ relabelledAt = 0 }: SiteFacts, plan: RolloutPlan): readonly string[] {
+  return plan.isRevisionConfirmed && relabelledAt < plan.round ? [ALWAYS] : plan.confirmations;
+}
+
+/** A site whose pruner holds a removal has begun, and so has postponed nothing. */
+function postponementOf({ state, reason }: BundleReport): Standing['postponement'] {
+  if (state === 'Held' && reason !== REMOVAL_HELD) return 'held';
+  return reason === 'OutsideWindow' ? 'outside-window' : undefined;
 }
 
 /** A site scales what it runs to the shares of a staged revision, so new counts wait for its wave. */
@@ -87,13 +126,18 @@ function stateOf(report: BundleReport | undefined, isAdmitted: boolean): Standin
   const busy = isAdmitted ? 'applying' : 'preparing';
   if (report === undefined) return busy;
   const { state, reason, staged } = report;
-  if (state === 'Held') return 'held';
-  if (reason === 'OutsideWindow') return 'outside-window';
+  const postponement = postponementOf(report);
+  if (postponement !== undefined) return postponement;
   if (isAdmitted && staged) return busy;
   if (state === 'Failed') return 'failed';
   // A site may run the revision already, from an earlier round.
   if (!isAdmitted)
-    return reason === 'Staged' || state === 'Ready' || state === 'Degraded' ? 'staged' : busy;
+    return reason === 'Staged' ||
+      reason === REMOVAL_HELD ||
+      state === 'Ready' ||
+      state === 'Degraded'
+      ? 'staged'
+      : busy;
   if (state === 'Degraded') return 'failed';
   return state === 'Ready' ? 'ready' : busy;
 }
@@ -103,7 +147,7 @@ function hasHadTurn(plan: RolloutPlan, site: SiteFacts, report: BundleReport | u
   if (plan.gate !== 'trimmed' || report === undefined || report.staged) return false;
   return (
     roundOf(report.sequence) === plan.round &&
-    !['Held', 'Waiting', 'Removed'].includes(report.state)
+    (report.reason === REMOVAL_HELD || !['Held', 'Waiting', 'Removed'].includes(report.state))
   );
 }
 

@@ -60,7 +60,8 @@ export function decideWave(state: RolloutState, input: WaveInput): WaveDecision 
   if (input.isPaused) return { state: { ...going, phase: 'Paused' } };
   if (affected.length > 0)
     return stepWave({ ...going, wave }, { all, pool: poolOf(wave, affected, input) }, input);
-  if (standings.some((one) => one.isAdmitted)) return { state: complete(going) };
+  if (standings.some((one) => one.isAdmitted && one.state !== 'removing'))
+    return { state: complete(going) };
   return { state: { ...going, phase: 'Waiting' }, obstacle: 'NoSites' };
 }
 
@@ -103,8 +104,10 @@ function stepWave(
 
   const { soakSinceMs = input.monotonicMs, policy } = input;
   const isSoaking = hasNews && input.monotonicMs < soakSinceMs + policy.soakSeconds * 1000;
-  // A site whose pods have crashed takes a while to call that a failure.
-  if (isSoaking || all.applying.some((one) => one.wasReady)) return { state: next, soakSinceMs };
+  // A site whose pods have crashed takes a while to call that a failure. One that holds a removal
+  // has yet to show what that does.
+  if (isSoaking || all.applying.some((one) => one.wasReady || one.removalToken))
+    return { state: next, soakSinceMs };
   // Staying open delays nobody then, and those who return still go wave by wave.
   if (isThin && all.staged.length === 0) return { ...waiting('SitesAway'), soakSinceMs };
   if (index >= policy.waves.length) return { state: complete(next) };

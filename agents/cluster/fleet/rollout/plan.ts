@@ -26,6 +26,8 @@ export type SiteFacts = {
   readonly name: string;
   readonly labels: Labels;
   readonly labelChanges: number;
+  /** When they last changed, in seconds, as rounds are. Default: never. */
+  readonly relabelledAt?: number;
   readonly reports: readonly BundleReport[];
   /** `unsure`: not connected, but its Site does not say so yet, as after a change of leader. */
   readonly link: 'up' | 'unsure' | 'down';
@@ -44,6 +46,11 @@ export type RolloutPlan = {
   /** Who may apply it: all, the admitted sites, or also those which report that they do. */
   readonly gate: 'open' | 'listed' | 'trimmed';
   readonly admitted: ReadonlySet<string>;
+  /** The sites that are no longer selected, and may remove the Bundle. */
+  readonly withdrawn: ReadonlySet<string>;
+  /** The Bundle's words for its sites, and whether all that this revision drops is confirmed. */
+  readonly confirmations: readonly string[];
+  readonly isRevisionConfirmed: boolean;
   readonly shares: ReadonlyMap<string, readonly ReplicaShare[]>;
   /** Those of `lastGood`, while there are waves. */
   readonly goodShares: ReadonlyMap<string, readonly ReplicaShare[]>;
@@ -70,7 +77,14 @@ export type Standing = {
     | 'failed'
     | 'ahead'
     | 'removing';
+  /** It may apply the revision or, if it is `removing`, remove the Bundle. */
   readonly isAdmitted?: boolean;
+  /** Why it does not carry out a removal. */
+  readonly postponement?: 'held' | 'outside-window' | undefined;
+  /** It got the Bundle with labels that the hub does not know. */
+  readonly hasStaleLabels?: boolean;
+  /** Confirms what its pruner holds. */
+  readonly removalToken?: string | undefined;
   /** The revision differs there from the last good one. */
   readonly isAffected?: boolean;
   /** Its failure would say nothing about the revision. */

@@ -8,6 +8,7 @@ import {
 } from '../../../../src/client/reconciler.ts';
 import type { InformerEvent } from '../../../../src/client/types.ts';
 import { runInSharedBudget } from '../../../../src/lib/event-loop/time-budget.ts';
+import { confirmationsOf } from '../../../../src/resources/common/removal.ts';
 import {
   BUNDLE_ASSIGNMENTS,
   BUNDLE_REPORTS,
@@ -19,14 +20,14 @@ import { HubArtifacts } from '../artifacts/hub-artifacts.ts';
 import type { ArtifactPorts } from '../artifacts/ports.ts';
 import type { HubContext } from '../common/context.ts';
 import { serveRevisions } from '../common/revision-fetch.ts';
-import { BUNDLE_KIND, BundleReconciler, gatherMs } from './bundle-reconciler.ts';
+import { BUNDLE_KIND, BundleReconciler, gatherMs, type RolloutPorts } from './bundle-reconciler.ts';
 import { Revisions } from './revisions.ts';
 import { Roster } from './roster.ts';
 import { stampLabels, watchSites } from './watch-sites.ts';
 
 export async function runRolloutHub(
   context: HubContext,
-  ports: { readonly artifacts: ArtifactPorts },
+  ports: { readonly artifacts: ArtifactPorts; readonly rollout: RolloutPorts },
 ): Promise<void> {
   const { client, clock, signal } = context;
   let queue: Reconciler | undefined;
@@ -58,7 +59,7 @@ export async function runRolloutHub(
   });
   const stored = client.informer(BUNDLE_KIND);
   await stored.whenSynced(signal);
-  const bundles = new BundleReconciler(context, roster, revisions);
+  const bundles = new BundleReconciler({ ...context, ...ports.rollout }, roster, revisions);
   const names = new Set([...stored.keys().map(({ name }) => name), ...revisions.bundles()]);
   for (const name of names) await bundles.load(name);
   await runInSharedBudget(context, roster.open());
@@ -80,6 +81,7 @@ function needsPass(event: InformerEvent<KubeObject>): boolean {
     metadata.generation,
     metadata.deletionTimestamp,
     metadata.finalizers,
+    confirmationsOf(metadata),
   ];
   return !sameStatus(gist(event.object), gist(event.previous));
 }

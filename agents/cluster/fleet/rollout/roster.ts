@@ -8,7 +8,12 @@ import {
   parseLabelSelector,
   type Selector,
 } from '../../../../src/resources/common/labels.ts';
-import type { RolloutPolicy, RolloutState } from '../../../../src/resources/fleet/bundle.ts';
+import type {
+  RolloutPolicy,
+  RolloutState,
+  Withdrawal,
+} from '../../../../src/resources/fleet/bundle.ts';
+import { isForSites } from '../../../../src/resources/fleet/bundle-confirmations.ts';
 import {
   BUNDLES_PER_SITE_MAX,
   type BundleAssignment,
@@ -25,6 +30,12 @@ export type RosterPorts = {
   assign(site: string, assignments: readonly BundleAssignment[]): void;
   /** A site of this Bundle has changed. */
   onChange(bundle: string): void;
+};
+
+/** What is stored of a Bundle's removals. Default: none is confirmed. */
+type Removals = {
+  readonly withdrawal?: Withdrawal | undefined;
+  readonly confirmations?: readonly string[];
 };
 
 type Entry = {
@@ -116,8 +127,8 @@ export class Roster {
   }
 
   /** Brings the sites in line with a stored state. */
-  *follow(bundle: string, state: RolloutState, policy: RolloutPolicy): Steps<void> {
-    const { round, wave, request, goodRevisions, lostUntil } = state;
+  *follow(bundle: string, state: RolloutState & Removals, policy: RolloutPolicy): Steps<void> {
+    const { round, wave, request, goodRevisions, lostUntil, confirmations = [] } = state;
     const revision = this.#ports.revision(state.revision);
     const selector = selectorOf(request.selector);
     if (revision === undefined || selector === undefined)
@@ -136,6 +147,9 @@ export class Roster {
       goodAt: selectorOf(state.formerSelector ?? request.selector) ?? selector,
       gate: wave ? gate : 'open',
       admitted: new Set(wave?.admitted),
+      withdrawn: new Set(state.withdrawal?.admitted),
+      confirmations: confirmations.filter(isForSites),
+      isRevisionConfirmed: confirmations.includes(revision.name),
       shares: divide ? yield* divideReplicas(divide, sites, lostUntil) : new Map(),
       goodShares: goodDivide ? yield* divideReplicas(goodDivide, sites, lostUntil) : new Map(),
       terms: {
@@ -204,7 +218,11 @@ function timed(
   nowMs: number,
 ): TimedStanding {
   const isRelapse = before?.state === 'ready' && standing.state === 'applying';
-  const goesOn = before && before.isAdmitted === standing.isAdmitted && !isRelapse;
+  const goesOn =
+    before &&
+    before.isAdmitted === standing.isAdmitted &&
+    before.removalToken === standing.removalToken &&
+    !isRelapse;
   const wasReady = before?.wasReady || standing.state === 'ready';
   return { ...standing, sinceMs: goesOn ? before.sinceMs : nowMs, wasReady };
 }
@@ -225,9 +243,12 @@ function touchedSites(
 ): Iterable<string> | undefined {
   if (before?.kind !== 'rollout' || after?.kind !== 'rollout')
     return isDeepStrictEqual(before, after) ? [] : undefined;
-  const { admitted, shares, goodShares } = after;
-  if (!isDeepStrictEqual({ ...before, admitted, shares, goodShares }, after)) return undefined;
-  const touched = admitted.symmetricDifference(before.admitted);
+  const { admitted, withdrawn, shares, goodShares } = after;
+  if (!isDeepStrictEqual({ ...before, admitted, withdrawn, shares, goodShares }, after))
+    return undefined;
+  const touched = admitted
+    .symmetricDifference(before.admitted)
+    .union(withdrawn.symmetricDifference(before.withdrawn));
   for (const field of ['shares', 'goodShares'] as const)
     for (const [site, own] of after[field])
       if (!isDeepStrictEqual(own, before[field].get(site))) touched.add(site);

@@ -9,6 +9,9 @@ import type { HubContext } from '../common/context.ts';
 import { SITE_KIND, sitesOf } from '../common/site-objects.ts';
 import type { Roster } from './roster.ts';
 
+/** On a Site: when its labels last changed, in seconds since 1970. */
+const RELABELLED_AT = 'skein.io/relabelled-at';
+
 /** Resolves once the roster knows all sites; it is kept current until the context ends. */
 export async function watchSites(context: HubContext, roster: Roster): Promise<void> {
   const sites = sitesOf<{ bundles: readonly BundleReport[] }>(context.client);
@@ -28,6 +31,7 @@ export async function watchSites(context: HubContext, roster: Roster): Promise<v
       name,
       labels,
       labelChanges,
+      relabelledAt: Number(site.metadata.annotations?.[RELABELLED_AT] ?? 0),
       reports,
       lastContactTime,
       link: context.isConnected(name) ? 'up' : away,
@@ -43,7 +47,7 @@ export async function watchSites(context: HubContext, roster: Roster): Promise<v
 
 /** Resolves when the context has ended. */
 export function stampLabels(context: HubContext): Promise<void> {
-  const { client } = context;
+  const { client, clock } = context;
   return runReconciler({
     ...context,
     name: 'site-labels',
@@ -54,7 +58,10 @@ export function stampLabels(context: HubContext): Promise<void> {
       if (stamp === undefined) return { kind: 'done' };
       const metadata = {
         resourceVersion: site?.metadata.resourceVersion,
-        annotations: { [LABEL_STAMP]: stamp },
+        annotations: {
+          [LABEL_STAMP]: stamp,
+          [RELABELLED_AT]: `${Math.floor(clock.nowMs() / 1000)}`,
+        },
       };
       await client.patch(SITE_KIND, { name }, { type: 'merge', body: { metadata } });
       return { kind: 'done' };

@@ -196,6 +196,9 @@ t.test('rollout: a site counts as ready only by its report of this turn', async 
     admitted: new Set(['a']),
     shares: new Map(),
     goodShares: new Map(),
+    withdrawn: new Set(),
+    confirmations: [],
+    isRevisionConfirmed: false,
     terms: { deadlineSeconds: 600 },
   };
   for (const [report, ...expected] of [

@@ -5,6 +5,10 @@ import {
   decideWave,
   type WaveDecision,
 } from '../../../../../agents/cluster/fleet/rollout/decide-wave.ts';
+import {
+  decideWithdrawal,
+  type WithdrawalDecision,
+} from '../../../../../agents/cluster/fleet/rollout/decide-withdrawal.ts';
 import { type Revision, sharedValues } from '../../../../../agents/cluster/fleet/rollout/plan.ts';
 import { Roster } from '../../../../../agents/cluster/fleet/rollout/roster.ts';
 import { nextRound } from '../../../../../agents/cluster/fleet/rollout/sequence.ts';
@@ -26,6 +30,7 @@ export type ModelSite = {
   readonly name: string;
   labels: Labels;
   labelChanges: number;
+  relabelledAt?: number;
   /** `mute` is connected, but does nothing. */
   mode: 'up' | 'offline' | 'held' | 'closed' | 'mute';
   /** Replaces fields of its report once it has applied a revision. */
@@ -37,12 +42,20 @@ export type ModelSite = {
   report?: BundleReport | undefined;
 };
 
+const POSTPONED = {
+  held: { state: 'Held', reason: 'Held' },
+  closed: { state: 'Waiting', reason: 'OutsideWindow' },
+} as const;
+
 /** A revision whose name begins with `bad` fails, and one with `cuts` takes the site offline. */
 export class Model {
   readonly sites: ModelSite[] = [];
   policy: RolloutPolicy;
   state: RolloutState | undefined;
   decision: WaveDecision | undefined;
+  removal: WithdrawalDecision | undefined;
+  confirmations: readonly string[] = [];
+  generation = 0;
   isPaused = false;
   assignments = 0;
   roster: Roster;
@@ -69,7 +82,10 @@ export class Model {
   set(from: number, to: number, change: Partial<ModelSite>): void {
     for (const site of this.sites.slice(from, to)) {
       Object.assign(site, change);
-      if (change.labels) site.labelChanges++;
+      if (change.labels) {
+        site.labelChanges++;
+        site.relabelledAt = this.#nowMs / 1000;
+      }
       this.#observe(site);
     }
   }
@@ -98,6 +114,7 @@ export class Model {
       artifacts: {},
       valuesFor: sharedValues(settings),
     });
+    this.generation++;
     this.state = decideRequest(this.state, {
       request: { revision: name, attempt: 0, selector },
       round: nextRound(this.state?.round ?? 0, this.roster.reportedRounds('shop'), this.#nowMs),
@@ -132,16 +149,21 @@ export class Model {
     for (let done = 0; done < count; done++) {
       this.#nowMs += 10_000;
       for (const site of this.sites) this.#act(site);
-      this.decision =
-        this.state &&
-        decideWave(this.state, {
-          nowMs: this.#nowMs,
-          monotonicMs: this.#nowMs,
-          policy: this.policy,
-          isPaused: this.isPaused,
-          standings: this.roster.standings('shop'),
-          soakSinceMs: this.decision?.soakSinceMs,
-        });
+      const input = {
+        nowMs: this.#nowMs,
+        monotonicMs: this.#nowMs,
+        policy: this.policy,
+        isPaused: this.isPaused,
+        standings: this.roster.standings('shop'),
+        soakSinceMs: this.decision?.soakSinceMs,
+      };
+      this.decision = this.state && decideWave(this.state, input);
+      this.removal = decideWithdrawal(this.removal?.withdrawal, {
+        ...input,
+        confirmations: this.confirmations,
+        generation: this.generation,
+        soakSinceMs: this.removal?.soakSinceMs,
+      });
       this.state = this.decision?.state;
       this.#follow();
     }
@@ -149,14 +171,16 @@ export class Model {
   }
 
   #follow(): void {
-    if (this.state) atOnce(this.roster.follow('shop', this.state, this.policy));
+    const removals = { withdrawal: this.removal?.withdrawal, confirmations: this.confirmations };
+    if (this.state) atOnce(this.roster.follow('shop', { ...this.state, ...removals }, this.policy));
   }
 
-  #observe({ name, labels, labelChanges, mode, report }: ModelSite): void {
+  #observe({ name, labels, labelChanges, relabelledAt = 0, mode, report }: ModelSite): void {
     this.roster.setSite({
       name,
       labels,
       labelChanges,
+      relabelledAt,
       reports: report ? [report] : [],
       link: mode === 'offline' ? 'down' : 'up',
     });
@@ -167,6 +191,7 @@ export class Model {
     if (mode !== 'offline' && mode !== 'mute') {
       if (told && told.sequence >= (site.stored?.sequence ?? 0)) site.stored = told;
       if (site.stored && 'revision' in site.stored) site.report = this.#run(site, site.stored);
+      else if (site.report && mode !== 'up') site.report = { ...site.report, ...POSTPONED[mode] };
       else Object.assign(site, { runs: undefined, report: undefined });
     }
     this.#observe(site);

@@ -203,6 +203,7 @@ t.test('rollout: what works only at its first sites stops at one of the others',
   const model = piloted();
   model.set(0, 20, { result: { state: 'Failed' } });
   t.same([model.apply('v1').tick().state?.phase, model.running('v1')], ['Failed', 2]);
+  model.confirmations = ['always'];
   model.apply('v1', { selector: 'ring=lab' }).tick();
   t.same([model.state?.phase, model.running('v1')], ['Complete', 1]);
 });

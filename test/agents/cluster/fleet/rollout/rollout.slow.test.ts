@@ -84,6 +84,7 @@ t.test('rollout: only selected sites have a Bundle, or can read it', async (t) =
     fleet,
     client,
     contexts,
+    confirm,
     create,
     change,
     label,
@@ -101,6 +102,7 @@ t.test('rollout: only selected sites have a Bundle, or can read it', async (t) =
     t.rejects(fetchContent(other, download, other.signal), /no such revision/),
     fleet.pass(1000),
   ]);
+  await confirm('always');
   await label('b', 'a');
   await label('a', 'none');
   await until(() => images() === '- v1');
@@ -167,3 +169,35 @@ t.test('rollout: a bad spec is refused or reported, and the history stays bounde
   t.match(await reaches('InvalidSpec', '1/1'), /selector.matchLabels/);
   t.equal(images(), 'v7');
 });
+
+t.test(
+  'rollout: a slip is held with its sites and objects, until its command is run',
+  async (t) => {
+    const { fleet, create, change, label, confirm, reaches, until, images, bundle } =
+      await startRollouts(t, ['a', 'b']);
+    const uids = () =>
+      ['a', 'b'].map((name) => fleet.cluster(name).list('Deployment')[0]?.metadata.uid);
+    await label('b', 'a');
+    await create(region('a'));
+    await reaches('Complete', '2/2');
+    const before = uids();
+    await label('b', 'typo');
+    t.match(await reaches('RemovalHeld', '1/1'), /the site b, which would remove Deployment web/);
+    await fleet.changeLeader('hub');
+    await fleet.pass(60_000);
+    await label('b', 'a');
+    await reaches('Complete', '2/2');
+    await change(region('typo'));
+    const message = await reaches('RemovalHeld', '0/0');
+    await fleet.pass(60_000);
+    t.strictSame(uids(), before);
+    const [, token = ''] = /annotate --overwrite bundle\/shop \S+=(\w+)$/.exec(message ?? '') ?? [];
+    await confirm(token);
+    await until(() => images() === '- v1');
+    await fleet.changeLeader('hub');
+    await fleet.pass(4000);
+    t.equal(images(), '- v1', 'the first wave soaks');
+    await until(() => images() === '- -' && bundle()?.status?.withdrawal === undefined);
+    await reaches('NoSites', '0/0');
+  },
+);

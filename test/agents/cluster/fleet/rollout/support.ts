@@ -5,6 +5,8 @@ import type { SiteContext } from '../../../../../agents/cluster/fleet/common/con
 import { SITE_KIND } from '../../../../../agents/cluster/fleet/common/site-objects.ts';
 import { BUNDLE_KIND } from '../../../../../agents/cluster/fleet/rollout/bundle-reconciler.ts';
 import { runRolloutHub } from '../../../../../agents/cluster/fleet/rollout/rollout-hub.ts';
+import { objectNamesOf } from '../../../../../src/node/fleet/bundle-preview.ts';
+import { CONFIRM_REMOVAL } from '../../../../../src/resources/common/removal.ts';
 import type { Bundle } from '../../../../../src/resources/fleet/bundle.ts';
 import { BUNDLE_DEFINITION } from '../../../../../src/resources/fleet/bundle-definition.ts';
 import {
@@ -26,7 +28,9 @@ export async function startRollouts(t: Test, names: readonly string[]) {
   const fleet = await TestFleet.start({
     controllers: ['deployment', 'replicaset'],
     definitions: [BUNDLE_DEFINITION, BUNDLE_REVISION_DEFINITION, SITE_BUNDLE_DEFINITION],
-    hubParts: () => [(context) => runRolloutHub(context, { artifacts: noArtifacts })],
+    hubParts: () => [
+      (context) => runRolloutHub(context, { artifacts: noArtifacts, rollout: { objectNamesOf } }),
+    ],
     siteParts: (cluster, name) => [
       bundlesPart(cluster),
       async (context) => void contexts.set(name, context),
@@ -67,6 +71,11 @@ export async function startRollouts(t: Test, names: readonly string[]) {
       } as never);
     },
     change: (spec: object) => client.patch(BUNDLE_KIND, SHOP, { type: 'merge', body: { spec } }),
+    confirm: (words: string) =>
+      client.patch(BUNDLE_KIND, SHOP, {
+        type: 'merge',
+        body: { metadata: { annotations: { [CONFIRM_REMOVAL]: words } } },
+      }),
     label: (name: string, region: string) =>
       client.patch(
         SITE_KIND,
