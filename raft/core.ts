@@ -244,6 +244,7 @@ function resolveOptions(options: RaftOptions): Settings {
     pendingReadsMax: options.pendingReadsMax ?? 4096,
     lease: options.lease === undefined ? undefined : resolveLease(options.lease),
     random: options.random,
+    termNonce: options.termNonce ?? (() => new Uint8Array(0)),
     trace: options.trace,
   };
   if (settings.id === '') throw new RangeError('a member has an id');

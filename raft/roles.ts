@@ -58,10 +58,8 @@ export function becomeLeader(core: Core): void {
   }
   aimAtSurvivor(core);
   enterRole(core, 'leader');
-  appendOwn(core, 'empty', [emptyData]);
+  appendOwn(core, 'empty', [core.settings.termNonce()]);
 }
-
-const emptyData = new Uint8Array(0);
 
 /** Resets everything that belongs to a term or a role; a new term frees the vote. */
 function enterTerm(core: Core, term: Term): void {

@@ -71,6 +71,9 @@ export type ConfChange = {
   readonly context: Uint8Array;
 };
 
+/** From `index` on a log is of `term`, whose leader had this `nonce` (0: unknown). */
+export type Epoch = readonly [index: number, term: number, nonce: number];
+
 /** Metadata of a snapshot; its bytes belong to the driver. */
 export type SnapshotMeta = {
   readonly index: LogIndex;
@@ -81,6 +84,8 @@ export type SnapshotMeta = {
    * the first.
    */
   readonly level?: number;
+  /** Set by the driver, and passed on like `level`: the newest terms of the log up to `index`. */
+  readonly epochs?: readonly Epoch[];
 };
 
 type Envelope = { readonly from: NodeId; readonly to: NodeId; readonly term: Term };
@@ -265,6 +270,8 @@ export type RaftOptions = {
   readonly lease?: LeaseOptions;
   /** Seeded source of jitter for election timeouts: a number in [0, 1). */
   readonly random: () => number;
+  /** Returns the data of the entry with which this member begins a term. Default: no bytes. */
+  readonly termNonce?: () => Uint8Array;
   /** Called at each notable event, with plain values; for logs, golden traces and the simulator. */
   readonly trace?: (event: string, facts: Readonly<Record<string, unknown>>) => void;
 };

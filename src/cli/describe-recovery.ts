@@ -55,7 +55,7 @@ export function describeDataDir(report: DataDirReport): string {
     report.intact
       ? 'intact: the node can start from this'
       : 'damaged: the node must not start from this, because it may have forgotten what it acknowledged.\n' +
-        'If the others are a majority: skein remove <node> there, skein reset --yes here, and join anew.\n' +
+        'If the others are a majority: skein remove <node> there, skein reset --yes --keep-pods here, and join anew.\n' +
         'If they are none: see docs/operate/recovery.md.',
   ];
   return lines.filter((text) => text !== undefined).join('\n');

@@ -199,7 +199,13 @@ type StatusFlags = AtNode & AccessFlags & { readonly check?: true; readonly path
 async function showStatus(flags: StatusFlags, command: Command) {
   const isRemote = usesKubeconfig(command, { isOfThisNode: true });
   if (flags.paths !== undefined) return showPaths(flags, isRemote).catch(noteNotRunning);
-  const status = await askStatus(flags, isRemote).catch(noteNotRunning);
+  const status = await askStatus(flags, isRemote)
+    .catch(noteNotRunning)
+    .catch(async (error: unknown) => {
+      const { requireNoRefusal } = await import('../membership/integrity/lasting-refusal.ts');
+      if (!isRemote) await requireNoRefusal(flags.dataDir);
+      throw error;
+    });
   say(flags.output === 'json' ? JSON.stringify(status, null, 2) : describeStatus(status));
   const isUnwell = flags.check ? faultsIn(status).length > 0 : status.health.some(({ ok }) => !ok);
   if (isUnwell) process.exitCode = EXIT_UNWELL;

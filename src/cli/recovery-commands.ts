@@ -146,7 +146,7 @@ function addLostWrites(program: Command): void {
   localCommand(
     program,
     'lost-writes',
-    'list the writes that only this machine had when it returned after skein recover, or print them as manifests',
+    'list the writes that only this machine had when it returned after skein recover or a refusal, or print them as manifests',
   )
     .option(
       '-o, --output <format>',
@@ -175,6 +175,9 @@ async function showLostWrites(flags: LostWritesFlags): Promise<void> {
   }
   const { readLostWrites } = await import('../recovery/returning/lost-writes-file.ts');
   const { describeKeptWrites, manifestsOf, toJson } = await import('./describe-lost-writes.ts');
+  // Until it has joined again there is no list, which must not pass for an empty one.
+  const { requireNoRefusal } = await import('../membership/integrity/lasting-refusal.ts');
+  await requireNoRefusal(dataDir);
   const files = await readLostWrites(dataDir, showSecrets);
   if (output === 'text') return say(describeKeptWrites(files, all));
   const writes = files.flatMap(({ file, writes }) =>

@@ -28,6 +28,8 @@ export type ConsensusComponents = {
   readonly metrics?: Registry;
   /** Called from QUIET_LEVEL on with the leader and the voters, and at each change of them. */
   readonly onRoles?: (roles: Roles) => void;
+  /** Called at each change of the peers whose committed logs differ from this one; see lineage/. */
+  readonly onDiverged?: (peers: readonly string[]) => void;
   /** Default: none, so that a witness is sent nothing. */
   readonly witnessKeys?: WitnessKeys;
   /** Creates the core. Default: raft's own; the simulator wraps it with an observer. */

@@ -1,13 +1,15 @@
 /** Starts a member of the group: recovers its state from storage, and creates its Raft core. */
 
 import { createRaftNode } from '../../raft/raw-node.ts';
+import { crc32c } from '../lib/crc32c.ts';
 import type { ConsensusComponents } from './consensus-options.ts';
 import { type ConsensusOptions, timingOf } from './consensus-options.ts';
+import { NONCE_BYTES } from './lineage/lineage.ts';
 import { Member, type WitnessRole } from './member.ts';
 import { recoverState } from './open-state.ts';
 import type { ConsensusMember } from './types.ts';
 import { VersionedMachine } from './versioned-machine.ts';
-import { OUR_LEVELS } from './versions.ts';
+import { INTEGRITY_LEVEL, OUR_LEVELS } from './versions.ts';
 
 /**
  * Opens the storage, restores the state machine, and joins the group. Rejects with data-damaged if
@@ -46,6 +48,8 @@ export async function startMember(
       heartbeatTicks,
       ...(promiseMs === undefined ? {} : { lease: { promiseMs, tickMs } }),
       random: () => random.float(),
+      termNonce: () =>
+        machine.level >= INTEGRITY_LEVEL ? newNonce(components) : new Uint8Array(0),
     },
     initial,
   );
@@ -57,4 +61,11 @@ export async function startMember(
   );
   member.start();
   return member;
+}
+
+/** Not random: a virtual machine that is restored with its memory would draw the same again. */
+function newNonce({ mesh, clock }: ConsensusComponents): Uint8Array {
+  const nonce = Buffer.alloc(NONCE_BYTES);
+  nonce.writeUInt32LE(crc32c(Buffer.from(`${mesh.self} ${clock.nowMs()}`)));
+  return nonce;
 }

@@ -39,7 +39,7 @@ export type EngineEvents = {
   onApplied(entry: Entry, result: unknown): void;
   onProgress(index: LogIndex, term: Term): void;
   /** A leader's snapshot is installed as the state. `onProgress` follows. */
-  onInstalled(index: LogIndex): void;
+  onInstalled(meta: SnapshotMeta): void;
   onRead(state: ReadState): void;
   /** Called after each turn of the event loop with work. */
   onStatus(status: RaftStatus): void;
@@ -272,7 +272,7 @@ export class Engine {
     this.#raft.applied(meta.index);
     this.#become('running');
     this.#applier.resume(meta.index);
-    this.#events.onInstalled(meta.index);
+    this.#events.onInstalled(reader.meta);
     this.#events.onProgress(meta.index, meta.term);
     this.#deliver(ready);
     this.wake();

@@ -32,6 +32,7 @@ import { encodeGroupCommand } from './group-command.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
 import { LevelKeeper, type LevelReport } from './level-keeper.ts';
+import { ForkGuard } from './lineage/fork-guard.ts';
 import { lostDataError } from './open-state.ts';
 import { Pace } from './pace.ts';
 import { ProposalRouter } from './proposal-router.ts';
@@ -54,6 +55,7 @@ import {
 } from './types.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
 import {
+  INTEGRITY_LEVEL,
   OUR_LEVELS,
   QUIET_LEVEL,
   REMEMBERING_LEVEL,
@@ -88,6 +90,7 @@ export class Member implements ConsensusMember {
   readonly #transfer: SnapshotTransfer;
   readonly #snapshotter: SnapshotKeeper;
   readonly #boundary: WitnessBoundary;
+  readonly #forkGuard: ForkGuard;
   readonly #proposals: Proposals;
   readonly #forwarder: Forwarder;
   readonly #router: ProposalRouter;
@@ -132,9 +135,15 @@ export class Member implements ConsensusMember {
     const timing = timingOf(options);
     this.#silenceNotice = new SilenceNotice(mesh);
     this.#engine = this.#createEngine(snapshotIndex, timing);
+    this.#forkGuard = this.#createForkGuard(initial);
     this.#transport = new Transport(
-      { ...components, anonymous: () => stateMachine.level >= QUIET_LEVEL },
       {
+        ...components,
+        anonymous: () => stateMachine.level >= QUIET_LEVEL,
+        lineage: () => (stateMachine.level >= INTEGRITY_LEVEL ? this.#forkGuard : undefined),
+      },
+      {
+        onLineage: (peer, report) => this.#forkGuard.reported(peer, report),
         onMessage: (message) => this.#receive(message),
         onUnreachable: (peer) => this.#whileRunning((core) => core.reportUnreachable(peer)),
       },
@@ -147,6 +156,7 @@ export class Member implements ConsensusMember {
         raft,
         engine: this.#engine,
         protection: this.#boundary,
+        forkGuard: this.#forkGuard,
         use,
         step: (message) => this.#step(message),
         onFatal: (error) => this.#onFatal(error),
@@ -241,11 +251,30 @@ export class Member implements ConsensusMember {
       send: (message) => this.#send(message),
       onApplied: (entry, result) => this.#onApplied(entry, result),
       onProgress: (index, term) => this.#onProgress(index, term),
-      onInstalled: (index) => this.#snapshotter.installed(index),
+      onInstalled: (meta) => {
+        this.#forkGuard.installed(meta);
+        this.#snapshotter.installed(meta.index);
+      },
       onRead: (state) => this.#barrier.confirmed(state),
       onStatus: (status) => this.#onStatus(this.#shownStatus(status)),
       onFatal: (error) => this.#onFatal(error),
     });
+  }
+
+  #createForkGuard(initial: InitialState): ForkGuard {
+    return new ForkGuard(
+      {
+        ...this.#components,
+        status: this.#coreStatus,
+        isWitness: (peer) => this.#boundary.isWitness(peer),
+        onFork: (peer) => {
+          this.#transport.tellLineage(peer);
+          if (this.#status.leader === peer) this.#whileRunning((core) => core.forgetLeader());
+        },
+        onFatal: (error) => this.#onFatal(error),
+      },
+      initial,
+    );
   }
 
   #createLevelKeeper(): LevelKeeper {
@@ -408,6 +437,7 @@ export class Member implements ConsensusMember {
   }
 
   #step(message: Message): void {
+    if (!this.#forkGuard.admits(message)) return;
     if (this.#boundary.refuses(message, this.#coreStatus)) return;
     const { role, term, confState } = this.#status;
     if (role !== 'leader' || message.term > term) this.#pace.catchUp();
@@ -457,6 +487,7 @@ export class Member implements ConsensusMember {
   #onApplied(entry: Entry, result: unknown): void {
     this.#proposals.applied(entry, entry.kind === 'data' ? result : undefined);
     this.#leadership.applied(entry);
+    this.#forkGuard.applied(entry);
     if (entry.kind === 'config') this.#onMembers();
     this.#snapshotter.count(entry.index, entry.data.length);
   }

@@ -5,10 +5,11 @@
  */
 
 import { Packr } from 'msgpackr';
-import type { Entry, Message, NodeId, SnapshotMeta } from '../../raft/types.ts';
+import type { Entry, Epoch, Message, NodeId, SnapshotMeta } from '../../raft/types.ts';
 import { asIndex, asTerm } from '../../raft/types.ts';
 import { messageOf } from '../lib/errors.ts';
 import { unreachable } from '../lib/invariant.ts';
+import { EPOCHS_MAX, type LineageReport } from './lineage/lineage.ts';
 
 const packr = new Packr({ useRecords: false });
 
@@ -34,6 +35,9 @@ const ENTRY_KINDS = ['data', 'config', 'empty'] as const satisfies readonly Entr
 const NODE_ID_LENGTH_MAX = 256;
 /** Most members of a configuration accepted from the network. */
 const MEMBERS_MAX = 10_000;
+
+/** The first byte of a frame with a lineage; no msgpack value begins with it. */
+const LINEAGE_MARK = 0xc1;
 
 /** Thrown while decoding only; never leaves this file. */
 class Malformed extends Error {}
@@ -64,6 +68,23 @@ export function decodeMessages(
     return list(packr.unpack(frame)).map((raw) => decodeMessage(list(raw), peer, self));
   } catch (error) {
     return messageOf(error);
+  }
+}
+
+/** Encodes the frame that precedes a member's messages; it needs INTEGRITY_LEVEL. */
+export function encodeLineage({ epochs, through, soleVoter }: LineageReport): Buffer {
+  return Buffer.concat([Buffer.of(LINEAGE_MARK), packr.pack([epochs, through, soleVoter ?? null])]);
+}
+
+/** Undefined for any other frame, and for a malformed one, which `decodeMessages` then refuses. */
+export function decodeLineage(frame: Uint8Array): LineageReport | undefined {
+  if (frame[0] !== LINEAGE_MARK) return undefined;
+  try {
+    const [rawEpochs, through, voter] = list(packr.unpack(frame.subarray(1)));
+    const soleVoter = voter === null ? undefined : nodeId(voter);
+    return { epochs: epochs(rawEpochs), through: count(through), soleVoter };
+  } catch {
+    return undefined;
   }
 }
 
@@ -216,6 +237,7 @@ function snapshotMeta(raw: unknown): SnapshotMeta {
     index: asIndex(count(meta['index'])),
     term: asTerm(count(meta['term'])),
     ...(meta['level'] === undefined ? {} : { level: count(meta['level']) }),
+    ...(meta['epochs'] === undefined ? {} : { epochs: epochs(meta['epochs']) }),
     confState: {
       voters: members('voters'),
       votersOutgoing: members('votersOutgoing'),
@@ -226,6 +248,13 @@ function snapshotMeta(raw: unknown): SnapshotMeta {
       ...(confState['witnesses'] === undefined ? {} : { witnesses: members('witnesses') }),
     },
   };
+}
+
+function epochs(raw: unknown): Epoch[] {
+  if (list(raw).length > EPOCHS_MAX) throw new Malformed('too many epochs');
+  return list(raw)
+    .map(list)
+    .map(([index, term, nonce]) => [count(index), count(term), count(nonce)]);
 }
 
 function list(value: unknown): readonly unknown[] {

@@ -120,10 +120,7 @@ export function lostDataError(
 ): SkeinError | undefined {
   if (commit <= lastIndex) return undefined;
   return new SkeinError(
-    'data-damaged',
-    `this member has acknowledged log entries up to ${commit} to ${leader}, and its log ends at ` +
-      `${lastIndex}: its data directory is an older copy, and writes that were acknowledged count on what it lacks. ` +
-      'Put the newest copy back, or make the machine a new member: skein reset --yes, then skein join with a ' +
-      'token (of skein token create on a member); under the same node name it takes the place of its former self',
+    'rolled-back',
+    `it has acknowledged log entries up to ${commit} to ${leader}, and its log ends at ${lastIndex}: its data is an older copy`,
   );
 }

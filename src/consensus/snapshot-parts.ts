@@ -5,13 +5,14 @@ import type { RaftNode } from '../../raft/raw-node.ts';
 import type { LogIndex, Message, NodeId, SnapshotMeta } from '../../raft/types.ts';
 import type { ConsensusComponents, ConsensusOptions } from './consensus-options.ts';
 import type { Engine } from './engine.ts';
+import type { ForkGuard } from './lineage/fork-guard.ts';
 import { atLevel } from './open-state.ts';
 import type { SnapshotVerdict } from './snapshot/receiver.ts';
 import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
 import { SnapshotTransfer } from './snapshot/transfer.ts';
-import type { SnapshotProtection } from './snapshot/wire.ts';
+import { malformed, type SnapshotProtection } from './snapshot/wire.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
-import { FIRST_LEVELS } from './versions.ts';
+import { FIRST_LEVELS, INTEGRITY_LEVEL } from './versions.ts';
 
 /** The RPC method by which a witness has the leader send it a snapshot; the body is the least index. */
 export const SNAPSHOT_METHOD = 'witness.snapshot';
@@ -32,6 +33,7 @@ export type SnapshotKeeper = Pick<
 export type KeeperComponents = ConsensusComponents & {
   readonly protection: SnapshotProtection;
   readonly stateMachine: VersionedMachine;
+  readonly forkGuard: Pick<ForkGuard, 'epochs' | 'admitsSnapshot'>;
   readonly raft: Pick<RaftNode, 'status' | 'snapshotMeta'>;
   readonly engine: Pick<Engine, 'running' | 'installing' | 'applied' | 'whenSettled'>;
   /** Runs an action on the core, unless the member has ended. */
@@ -95,7 +97,7 @@ function createSnapshotter(
       lowestMatchIndex: () => lowestMatchIndex(raft.status()),
       applied: () => (engine.installing ? undefined : engine.applied),
       whenSettled: (action) => engine.whenSettled(action),
-      metaAt: (index) => atLevel(raft.snapshotMeta(index), stateMachine.level),
+      metaAt: (index) => metaAt(components, index),
       retain: () => transfer.oldestNeeded,
       compact: (meta, keepFrom) => use((core) => core.compact(meta, keepFrom)),
       onFatal,
@@ -116,8 +118,17 @@ function createSnapshotter(
   return snapshotter;
 }
 
+function metaAt(
+  { raft, stateMachine, forkGuard }: KeeperComponents,
+  index: LogIndex,
+): SnapshotMeta {
+  const meta = atLevel(raft.snapshotMeta(index), stateMachine.level);
+  const epochs = forkGuard.epochs.filter(([from]) => from <= index);
+  return stateMachine.level >= INTEGRITY_LEVEL && epochs.length > 0 ? { ...meta, epochs } : meta;
+}
+
 function checkSnapshot(
-  { engine, stateMachine, protection, onFatal }: KeeperComponents,
+  { engine, forkGuard, stateMachine, protection, onFatal }: KeeperComponents,
   { meta, peer }: { readonly meta: SnapshotMeta; readonly peer: NodeId },
   keeper: SnapshotKeeper,
 ): SnapshotVerdict {
@@ -129,6 +140,7 @@ function checkSnapshot(
     onFatal(fault);
     return 'busy';
   }
+  if (!forkGuard.admitsSnapshot(peer, meta)) throw malformed('the snapshot is of another history');
   if (keeper.wants?.(meta.index)) return 'wanted';
   return meta.index > engine.applied ? 'wanted' : 'known';
 }

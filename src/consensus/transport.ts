@@ -14,7 +14,9 @@ import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { Mesh, MeshStream } from '../mesh/types.ts';
-import { decodeMessages, encodeMessages } from './message-codec.ts';
+import type { ForkGuard } from './lineage/fork-guard.ts';
+import type { LineageReport } from './lineage/lineage.ts';
+import { decodeLineage, decodeMessages, encodeLineage, encodeMessages } from './message-codec.ts';
 
 /** The stream protocol of Raft messages. */
 export const RAFT_PROTOCOL = '/skein/raft/1';
@@ -26,6 +28,8 @@ export type TransportComponents = {
   readonly logger: Logger;
   /** True if frames may omit the ids; see `encodeMessages`. Default: never. */
   readonly anonymous?: () => boolean;
+  /** Returns the lineage to send ahead of messages; undefined sends none. Default: none. */
+  readonly lineage?: () => Pick<ForkGuard, 'epochs' | 'report'> | undefined;
 };
 
 export type TransportOptions = {
@@ -47,6 +51,8 @@ export type TransportOptions = {
 export type TransportEvents = {
   /** A validated message from a peer. */
   onMessage(message: Message): void;
+  /** The lineage of a peer, before the messages that it sent after it. */
+  onLineage?(peer: NodeId, report: LineageReport): void;
   /** Messages to `peer` were dropped, or its stream has ended. */
   onUnreachable(peer: NodeId): void;
 };
@@ -95,6 +101,11 @@ export class Transport {
     if (peers.some((one) => one.peer === peer && one.connected)) channel.open();
   }
 
+  /** Sends our lineage to a peer that gets no messages, unless it is up to date there. */
+  tellLineage(peer: NodeId): void {
+    if (!this.#stopped) this.#channelTo(peer).retell();
+  }
+
   /** `peer` waits for our state: sends lingering messages now. */
   hurry(peer: NodeId): void {
     this.#channels.get(peer)?.hurry();
@@ -135,6 +146,11 @@ export class Transport {
     this.#inbound.add(stream);
     try {
       for await (const frame of stream.frames) {
+        const report = decodeLineage(frame);
+        if (report !== undefined) {
+          if (!this.#stopped) this.#events.onLineage?.(stream.peer, report);
+          continue;
+        }
         const messages = decodeMessages(frame, stream.peer, mesh.self);
         if (typeof messages === 'string') {
           logger.warn({ peer: stream.peer, reason: messages }, 'refused a malformed raft frame');
@@ -175,6 +191,8 @@ class Channel {
   #linger: Timer | undefined;
   /** The newest acknowledgement sent on this stream. */
   #acknowledged: AppendResponse | undefined;
+  /** The lineage last sent on this stream. */
+  #told: LineageReport | undefined;
 
   constructor(
     peer: NodeId,
@@ -220,7 +238,14 @@ class Channel {
   }
 
   open(): void {
-    void this.#drain(true);
+    if (!this.#sending && this.#pause === undefined) void this.#drain(true);
+  }
+
+  /** The log may have passed the fork within the epoch that was last told. */
+  retell(): void {
+    if (this.#told?.through !== this.#components.lineage?.()?.report().through)
+      this.#told = undefined;
+    this.open();
   }
 
   hurry(): void {
@@ -259,12 +284,13 @@ class Channel {
   async #drain(connectFirst = false): Promise<void> {
     this.#sending = true;
     try {
-      if (connectFirst) await this.#connect();
+      if (connectFirst) await this.#maybeTellLineage(this.#openStream ?? (await this.#connect()));
       // Messages that the core emits in this turn of the event loop share a frame.
       await Promise.resolve();
       while (this.#queue.length + this.#lingering.size > 0 && !this.#shutdown.signal.aborted) {
-        const stream =
-          this.#stream?.closed.aborted === false ? this.#stream : await this.#connect();
+        const stream = this.#openStream ?? (await this.#connect());
+        const telling = this.#maybeTellLineage(stream);
+        if (telling !== undefined) await telling;
         const batch = this.#takeBatch();
         if (batch.length === 0) break;
         await stream.send(encodeMessages(batch, this.#components.anonymous?.()));
@@ -277,7 +303,19 @@ class Channel {
     }
   }
 
+  get #openStream(): MeshStream | undefined {
+    return this.#stream?.closed.aborted === false ? this.#stream : undefined;
+  }
+
+  #maybeTellLineage(stream: MeshStream): Promise<void> | undefined {
+    const lineage = this.#components.lineage?.();
+    if (lineage === undefined || lineage.epochs === this.#told?.epochs) return undefined;
+    this.#told = lineage.report();
+    return stream.send(encodeLineage(this.#told));
+  }
+
   async #connect(): Promise<MeshStream> {
+    this.#told = undefined;
     this.#stream = await this.#components.mesh.openStream(this.#peer, RAFT_PROTOCOL, {
       deadlineMs: this.#options.connectDeadlineMs,
       signal: this.#shutdown.signal,

@@ -30,7 +30,7 @@ export const LEVELS: Readonly<
   },
   5: {
     release: '0.5',
-    brings: 'checksums of the state, generations of the copies of volumes, deleted volumes',
+    brings: 'lineages of logs, generations of the copies of volumes, deleted volumes',
   },
 };
 
@@ -70,7 +70,7 @@ export const CHAOS_LEVEL = 4;
 /** From this level on every member can lead the controllers of volumes, backups, upgrades and charts. */
 export const OWN_KINDS_LEVEL = 4;
 
-/** From this level on every member checks its state and its copies of volumes against the others'. */
+/** From this level on every member checks its log and its copies of volumes against the others'. */
 export const INTEGRITY_LEVEL = 5;
 
 /** The levels that this release supports. */

@@ -59,10 +59,7 @@ export type ClusterFile = ClusterSettings &
      * log.
      */
     readonly settled: boolean;
-    /**
-     * Number of the node's starts with this directory; written before the start is announced.
-     * Default 0.
-     */
+    /** Number of the node's starts that reached a quorum; see `nextStart`. Default 0. */
     readonly starts?: number;
     /** True once the node was removed from the cluster: it cannot return with this identity. */
     readonly removed?: boolean;
@@ -265,7 +262,7 @@ export async function readNodeFile(path: string): Promise<NodeFile | undefined> 
   } catch (cause) {
     throw new SkeinError(
       'data-damaged',
-      `${path} cannot be read (${messageOf(cause)}); remove the node from the cluster, delete its data directory and join again`,
+      `${path} cannot be read (${messageOf(cause)}); put it back, or run skein reset --yes --keep-pods, which keeps the volumes, and join again`,
       { cause },
     );
   }

@@ -94,7 +94,7 @@ export class Keyring implements KeySource {
     if (content === undefined) {
       throw new SkeinError(
         'key-missing',
-        `the cluster has keys of generation ${envelope.generation}, which were not sent to this node (it has generation ${generation}); run skein reset --yes and join again`,
+        `the cluster has keys of generation ${envelope.generation}, which were not sent to this node (it has generation ${generation}); run skein reset --yes --keep-pods and join again`,
       );
     }
     this.#change(JSON.parse(content.toString('utf8')) as ClusterKeys);

@@ -12,6 +12,8 @@ import { clearMachineRecord, readMachineRecord } from '../data-directory/machine
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
+import { holdsLostWrites } from '../recovery/returning/findings.ts';
+import { maybeKeepRefusedLog } from '../recovery/returning/former-files.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { cleanUpHost } from './cleanup.ts';
 import { removeFaults } from './end-faults.ts';
@@ -63,6 +65,7 @@ export async function resetNode(
   try {
     if (keepPods) {
       await removeFaults().catch((error: unknown) => failures.push(messageOf(error)));
+      await maybeKeepRefusedLog(paths);
       await removeEntries(paths.root, KEPT_WITH_PODS);
     } else {
       const started = await withRecordedSettings({ ...config, nodeName });
@@ -86,7 +89,7 @@ export async function resetNode(
 
 async function removeEntries(path: string, except: readonly string[]): Promise<void> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
-    if (except.includes(entry.name)) continue;
+    if (except.includes(entry.name) || holdsLostWrites(path, entry.name)) continue;
     await (entry.isDirectory() ? removeTree : rm)(`${path}/${entry.name}`);
   }
 }

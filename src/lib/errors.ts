@@ -24,6 +24,8 @@ export const ERROR_CODES = {
   'mailbox-full': 'The actor cannot take the message now.',
   'actor-stopped': 'The actor has stopped, or never existed.',
   'data-damaged': 'Stored data fails its checksum, or belongs to another node.',
+  'rolled-back':
+    'The data of this member is an older copy, or of a history that the cluster has lost.',
   'key-missing': 'Stored secrets are encrypted under a key that this node does not have.',
   'version-unsupported':
     'The cluster, or stored data, is of a version that this one does not understand.',

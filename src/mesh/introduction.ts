@@ -35,7 +35,7 @@ export type Refusal = {
 
 /** Our own start, and the checks of other members' starts. */
 export type Introduction = {
-  /** Must be durable before it is sent. */
+  /** See `nextStart`. */
   readonly start: number;
   /** Checks a member's claim; undefined accepts it. */
   readonly check: (peer: PeerId, claim: Claim) => Refusal | undefined;
@@ -54,6 +54,12 @@ export const UNINTRODUCED: Introduction = {
   check: () => undefined,
   onRefused: () => {},
 };
+
+/**
+ * Returns the start that a process claims. It is saved only when a quorum has admitted the process,
+ * right before the cluster records it: otherwise an older copy would catch up by restarting.
+ */
+export const nextStart = ({ starts = 0 }: { readonly starts?: number }): number => starts + 1;
 
 /** Checks `claim` against the member's newest known start. */
 export function checkClaim(

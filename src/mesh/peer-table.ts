@@ -239,6 +239,7 @@ export class PeerTable {
         // A refusal ends this process, which a worker or a witness must not be able to do.
         if (entry.onDemand !== 'worker' && !isWitness(entry.peer))
           this.#options.introduction().onRefused(entry.peer, refusal);
+        else this.#options.log.warn({ peer: entry.peer, ...refusal }, 'a peer refuses this node');
       },
       pace: (remote) => {
         const group = { roles: this.#roles, members: this.#entries.size + 1 };

@@ -3,14 +3,13 @@
  * node without such a history loads none of it, and has no timer for it.
  */
 
-import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { createEventRecorder } from '../client/events.ts';
 import type { Client } from '../client/types.ts';
 import { sleep } from '../lib/async.ts';
 import { messageOf } from '../lib/errors.ts';
 import { readReturnTokens } from '../membership/return-offer.ts';
-import { FORK_FILE } from '../recovery/returning/findings.ts';
+import { awaitsSearch } from '../recovery/returning/findings.ts';
 import type { KeepComponents } from '../recovery/returning/keep-lost-writes.ts';
 import type { NodeContext } from './context.ts';
 
@@ -40,7 +39,7 @@ export async function startAfterRecovery(context: NodeContext, client: Client): 
 
   for (const name of await readdir(paths.root)) {
     const kept = `${paths.root}/${name}`;
-    if (!name.startsWith('replaced-') || !existsSync(`${kept}/${FORK_FILE}`)) continue;
+    if (!awaitsSearch(paths.root, name)) continue;
     void repeat('the search for lost writes', async () => {
       const { keepLostWrites } = await import('../recovery/returning/keep-lost-writes.ts');
       const encrypts = (key: string) => state.encryption.inForce?.encrypts(key) ?? false;

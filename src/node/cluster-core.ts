@@ -16,6 +16,7 @@ import { ofFamily } from '../lib/ip.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
+import { RefusedPeers } from '../membership/integrity/refused-peers.ts';
 import {
   type BootstrapOptions,
   joinCluster,
@@ -70,6 +71,7 @@ export type ClusterCore = OwnAddresses & {
   /** The state behind `store`; for backups, and for the encryption at rest. */
   readonly state: StoreState;
   readonly supersession: Supersession;
+  readonly refusedPeers: RefusedPeers;
   readonly quota: SpaceQuota;
   readonly freeSpace: FreeSpace;
   readonly votersFreeSpace: VotersFreeSpace;
@@ -139,6 +141,8 @@ export async function openCluster(
   followPhase(state, keyring);
   const unfollowKeys = followWitnessKeys(state, keyring, (keys) => thread.tellWitnessKeys(keys));
   const gated = await openStore(components, config, { mesh, consensus, state, directory });
+  const refusedPeers = new RefusedPeers({ store: gated.store, mesh, consensus, clock, log });
+  void consensus.replayed.then(() => thread.followSightings((seen) => refusedPeers.observe(seen)));
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
   return {
@@ -151,9 +155,11 @@ export async function openCluster(
     unfollow: () => {
       unfollowFacts();
       unfollowKeys();
+      refusedPeers.stop();
     },
     state,
     supersession,
+    refusedPeers,
     ...gated,
   };
 }

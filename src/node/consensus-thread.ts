@@ -17,6 +17,7 @@ import { threadPort } from '../lib/event-loop/thread-port.ts';
 import { startWorker } from '../lib/event-loop/worker-thread.ts';
 import type { Family } from '../lib/instruments.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
+import type { Sightings } from '../membership/integrity/refused-peers.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
 import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
 
@@ -45,6 +46,8 @@ export interface ConsensusThread {
     stateMachine: StateMachine,
     settings: ConsensusStart & { readonly isLevelHeld?: () => boolean },
   ): Promise<StartedConsensus>;
+  /** Calls `listener` at each change of the peers that it refuses, and at once if there are any. */
+  followSightings(listener: (sightings: Sightings) => void): void;
   /** Updates the members' zones. */
   tellZones(zones: Zones): void;
   /** Updates the keys for witnesses; see `WitnessKeys`. */
@@ -100,6 +103,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
         calls.call('start.consensus', [settings]),
       );
     },
+    followSightings: collectSightings(calls),
     tellZones: (zones) => calls.tell('zones', zones),
     tellWitnessKeys: (keys) => calls.tell('witness-keys', keys),
     metrics: async () => (await calls.call('metrics', [])) as Family[],
@@ -111,5 +115,25 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
       calls.end();
       await worker.stop();
     },
+  };
+}
+
+/** Peers connect before there is a store, and so before there is a listener. */
+function collectSightings(calls: ThreadCalls): ConsensusThread['followSightings'] {
+  const olderCopies = new Map<string, number>();
+  let diverged: readonly string[] = [];
+  let listener: ((sightings: Sightings) => void) | undefined;
+  const tell = () => listener?.({ olderCopies: [...olderCopies], diverged });
+  calls.listen('mesh.older-copy', ([peer, start]) => {
+    olderCopies.set(peer as string, start as number);
+    tell();
+  });
+  calls.listen('diverged', ([peers]) => {
+    diverged = peers as readonly string[];
+    tell();
+  });
+  return (given) => {
+    listener = given;
+    if (olderCopies.size + diverged.length > 0) tell();
   };
 }

@@ -138,6 +138,7 @@ calls.serve('start.consensus', async ([settings]) => {
           started.followRoles(roles);
           linkReports?.follow(roles.leader);
         },
+        onDiverged: (peers) => calls.tell('diverged', peers),
         witnessKeys: () => witnessKeys,
       },
       {

@@ -10,6 +10,7 @@ import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
 import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
 import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
 import { readWitnesses, WITNESSES_PREFIX } from '../membership/witness-records.ts';
+import { nextStart } from '../mesh/introduction.ts';
 import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
 import { resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
@@ -28,22 +29,24 @@ export function memberFacts(
   offers: ReadonlyMap<string, string>,
 ): MemberFacts {
   const witnesses = [...(cluster.witnesses ?? []), ...readWitnesses(state)];
+  // The highest start counts: during the replay of the log the state is older than the copy.
+  const known = [...cluster.members, ...readMembers(state), ...witnesses].sort(
+    (a, b) => (a.start ?? 0) - (b.start ?? 0),
+  );
   const members = new Map(
-    [...cluster.members, ...readMembers(state), ...witnesses].map(
-      ({ peer, start, incarnation }) => [
-        peer,
-        {
-          ...(start !== undefined && { start }),
-          ...(incarnation !== undefined && { incarnation }),
-        },
-      ],
-    ),
+    known.map(({ peer, start, incarnation }) => [
+      peer,
+      {
+        ...(start !== undefined && { start }),
+        ...(incarnation !== undefined && { incarnation }),
+      },
+    ]),
   );
   const superseded = state.list(SUPERSEDED_PREFIX);
   const records = superseded.kind === 'listed' ? superseded.items : [];
   const detail = cluster.clusterId;
   return {
-    start: cluster.starts ?? 0,
+    start: nextStart(cluster),
     starts: [...members],
     nonMembers: records.map(({ object }) => {
       const { peer } = object as SupersededRecord;

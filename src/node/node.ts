@@ -19,12 +19,13 @@ import { checkPrerequisites } from '../host/prerequisites.ts';
 import { GracefulShutdown, SYSTEMD } from '../host/shutdown/graceful-shutdown.ts';
 import { volumesIn } from '../host/shutdown/volumes.ts';
 import { systemClock } from '../lib/clock.ts';
-import type { SkeinError } from '../lib/errors.ts';
+import { hasCode, type SkeinError } from '../lib/errors.ts';
 import { watchLoop } from '../lib/event-loop/loop-watch.ts';
 import { forbidCoreDumps } from '../lib/linux/core-dumps.ts';
 import type { Logger } from '../lib/logger.ts';
 import { createMetrics } from '../lib/metrics.ts';
 import { entropyRandom } from '../lib/random.ts';
+import { maybeSaveRefusal, requireNoRefusal } from '../membership/integrity/lasting-refusal.ts';
 import { apiEndpoint, keepFamily } from '../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 import type { NodeRole, Shared, Starting } from './context.ts';
@@ -103,10 +104,16 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     await cleanUpHost(config, log);
     await lock?.release();
   };
+  const refusal = new AbortController();
+  let ending: Promise<void> | undefined;
+  const onFatal = (error: Error): void => {
+    ending ??= maybeSaveRefusal(shared, config.dataDir, error).then(failed.resolve);
+    // No agent may start on data that is refused.
+    if (hasCode(error, 'rolled-back')) refusal.abort(error);
+  };
   let started: Started;
   try {
-    const either = AbortSignal.any([signal, removal.signal]);
-    const { resolve: onFatal } = failed;
+    const either = AbortSignal.any([signal, removal.signal, refusal.signal]);
     started = await start(config, role, {
       ...options,
       signal: either,
@@ -117,9 +124,10 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     });
     either.throwIfAborted();
   } catch (error) {
+    await ending;
     if (removal.signal.aborted) await endAsRemoved();
     else await stops.run();
-    throw unusable(config.dataDir, error);
+    throw refusal.signal.aborted ? await failed.promise : unusable(config.dataDir, error);
   }
   removal.signal.addEventListener('abort', () => {
     void endAsRemoved().finally(() => failed.resolve(removal.signal.reason));
@@ -169,6 +177,7 @@ async function start(
     shared.log.info({}, START_STEPS[step]);
     return recordStep(paths.root, step);
   };
+  await requireNoRefusal(paths.root);
   await checkPorts(config);
   await begin('cluster');
   const { detectedAddresses, ...parts } = await role.start({ ...starting, config, paths, begin });

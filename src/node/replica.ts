@@ -12,6 +12,7 @@ import { abortableWait } from '../lib/async.ts';
 import { messageOf } from '../lib/errors.ts';
 import { VERSION } from '../lib/version.ts';
 import { isHub } from '../membership/hub-key.ts';
+import { startStateCheck } from '../membership/integrity/state-check.ts';
 import { startMembership } from '../membership/joining/membership.ts';
 import { removeWitness } from '../membership/removal.ts';
 import { serveWitnesses } from '../membership/witnesses.ts';
@@ -78,6 +79,8 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   const group = { ...core, clock, log, clusterId: core.cluster.clusterId };
   const endWitnesses = serveWitnesses({ ...group, remove: (one) => removeWitness(group, one) });
   stops.add('witnesses', async () => endWitnesses());
+  const endStateCheck = startStateCheck(group);
+  stops.add('state check', async () => endStateCheck());
   checkApiAddress(core, config);
   await recordHostChanges(config, core.cluster);
   return {

@@ -152,6 +152,8 @@ export async function recoverNode(root: string, options: RecoverOptions): Promis
       log,
       members: own,
       membersRevision: 0,
+      // An older copy may have learnt of its later starts from the log.
+      starts: Math.max(cluster.starts ?? 0, own[0]?.start ?? 0),
       settled: true,
     };
     onStep('check');

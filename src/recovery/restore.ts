@@ -61,6 +61,7 @@ import {
   REVISION_JUMP,
   writeGroup,
 } from './group-files.ts';
+import { holdsLostWrites } from './returning/findings.ts';
 
 export type RestoreOptions = {
   readonly config: Pick<
@@ -204,7 +205,9 @@ export async function restoreOpened(
 async function refuseFilled({ root }: DataPaths): Promise<void> {
   const attempt = await attemptIn(root);
   const names = await readdir(root);
-  const found = names.find((name) => !HARMLESS.includes(name) && name !== attempt);
+  const found = names.find(
+    (name) => !HARMLESS.includes(name) && name !== attempt && !holdsLostWrites(root, name),
+  );
   if (found === undefined) return;
   throw new SkeinError(
     'config-invalid',

@@ -1,11 +1,12 @@
-/** Compares two states of the store: as watch events, or by digest. */
+/** Compares two states of the store: as watch events, by digest, or by checksum. */
 
 import { crc32c } from '../lib/crc32c.ts';
+import type { Steps } from '../lib/event-loop/time-budget.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { StateImage } from './snapshot.ts';
 import type { SortedReader } from './sorted-map.ts';
 import { deletedVersion } from './stored-version.ts';
-import type { Revision, StoredObject, StoreEvent } from './types.ts';
+import type { Key, Revision, StoredObject, StoreEvent } from './types.ts';
 
 /**
  * Returns events that lead from `before` to `after`, in revision order, all after `span.from`.
@@ -51,6 +52,35 @@ export function digestOf(image: StateImage<SortedReader<StoredObject>>): string 
   parts.push(sum([...changedAt].sort(byName)), sum([sessions, encryption?.since ?? null]));
   const shown = parts.map((part) => part.toString(16).padStart(8, '0'));
   return [revision, appliedIndex, objects.size, ...shown].join('-');
+}
+
+/**
+ * Returns `<revision>-<number of objects>-<checksum>` of `objects` with the versions in `former` in
+ * their place. The bytes are read anew, so that damage in memory shows. Replicas of different releases
+ * compare this text, so it must never change.
+ */
+export function* checksumOf(
+  revision: number,
+  objects: Iterable<StoredObject>,
+  former: ReadonlyMap<Key, StoredObject | undefined>,
+): Steps<string> {
+  let count = 0;
+  let total = 0;
+  const add = (object: StoredObject): void => {
+    const name = Buffer.from(`${object.key} ${object.revision} ${object.createRevision}\n`);
+    // A sum does not depend on the order.
+    total = (total + crc32c(object.bytes, crc32c(name))) >>> 0;
+    count++;
+  };
+  for (const object of objects) {
+    if (!former.has(object.key)) add(object);
+    yield;
+  }
+  for (const object of former.values()) {
+    if (object !== undefined) add(object);
+    yield;
+  }
+  return `${revision}-${count}-${total.toString(16)}`;
 }
 
 function objectsChecksum(objects: SortedReader<StoredObject>): number {

@@ -8,10 +8,11 @@
 
 import type { CommittedEntry, SnapshotSource, StateMachine } from '../consensus/types.ts';
 import type { KeySource } from '../encryption/keyring.ts';
+import type { Steps } from '../lib/event-loop/time-budget.ts';
 import { invariant } from '../lib/invariant.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
 import { type Command, type CommandResult, decodeCommand } from './commands.ts';
-import { digestOf, stateDifference } from './compare.ts';
+import { checksumOf, digestOf, stateDifference } from './compare.ts';
 import { ENCRYPTION_RECORD_KEY, Encryption } from './encryption.ts';
 import { History, type HistoryOptions, listFormer } from './history.ts';
 import { resourcePrefixOf } from './keys.ts';
@@ -119,6 +120,17 @@ export class StoreState implements StateMachine, StoreReader {
    */
   digest(): string {
     return digestOf(this.#image());
+  }
+
+  /**
+   * Returns the steps to the checksum of all objects at `revision`, or at the present one if that is
+   * lower. Later writes do not affect them. Undefined if the history does not reach back so far.
+   */
+  checksumAt(revision: Revision): Steps<string> | undefined {
+    const objects = this.#objects.view().values('/');
+    if (revision >= this.#revision) return checksumOf(this.#revision, objects, new Map());
+    if (revision < this.#history.exactSince) return undefined;
+    return checksumOf(revision, objects, this.#history.overlay(revision, '/'));
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {

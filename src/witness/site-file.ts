@@ -29,7 +29,7 @@ export type SiteFile = WitnessGrant & {
   /** The id of the token with which it joined, which is no secret. */
   readonly tokenId: string;
   readonly settings: SiteSettings;
-  /** Written before the start is announced. */
+  /** Number of its starts that reached a leader; see `nextStart`. */
   readonly starts: number;
   /** True once it has a log: from then on an empty one is a lost one. */
   readonly settled: boolean;

@@ -7,7 +7,7 @@ import { createWitness, type Witness } from '../consensus/witness/witness.ts';
 import type { SiteView } from '../control/witness-types.ts';
 import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
-import { messageOf, SkeinError } from '../lib/errors.ts';
+import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { VERSION } from '../lib/version.ts';
 import { decideSuperseded } from '../membership/joining/superseded.ts';
@@ -19,7 +19,7 @@ import {
   REMOVED_METHOD,
   WITNESS_LEAVE_METHOD,
 } from '../membership/witness-protocol.ts';
-import { checkClaim, type Refusal } from '../mesh/introduction.ts';
+import { checkClaim, nextStart, type Refusal } from '../mesh/introduction.ts';
 import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
 import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
 
@@ -45,12 +45,15 @@ export class SiteRun {
   readonly #mesh: MeshNode;
   readonly #stopping = new AbortController();
   readonly #startMs: number;
+  readonly #start: number;
+  #diverged: readonly string[] = [];
   #witness: Witness | undefined;
 
   private constructor(components: MeshComponents, options: SiteRunOptions, mesh: MeshNode) {
     this.#components = components;
     this.#options = options;
     this.#mesh = mesh;
+    this.#start = nextStart(options.saved.file);
     this.#startMs = components.clock.monotonicMs();
   }
 
@@ -97,14 +100,13 @@ export class SiteRun {
 
   async #open(): Promise<void> {
     const { directory, saved, onEnd } = this.#options;
-    const { clusterId, peer, settled, starts } = saved.file;
+    const { clusterId, peer, settled } = saved.file;
     const mesh = this.#mesh;
     const { log, identity } = sitePaths(directory);
     if (mesh.self !== peer) throw damaged(`${identity} is not the key of ${peer}`);
     if (settled && !(await hasLog(log))) throw damaged(`the log in ${log} is gone`);
-    await saved.save({ starts: starts + 1 });
     mesh.introduce({
-      start: saved.file.starts,
+      start: this.#start,
       check: (from, claim) =>
         checkClaim(
           claim,
@@ -117,8 +119,15 @@ export class SiteRun {
     const stored = new StoredEntries(walDirectory(log), this.#components.clock);
     const storage = createFileStorage({ directory: log, nodeId: peer, clusterId, stored });
     this.#witness = await createWitness(
-      { ...this.#components, mesh, storage, stored, onRoles: (roles) => mesh.followRoles(roles) },
-      { levels: { product: VERSION }, onFatal: (error) => onEnd({ kind: 'failed', error }) },
+      {
+        ...this.#components,
+        mesh,
+        storage,
+        stored,
+        onRoles: (roles) => mesh.followRoles(roles),
+        onDiverged: (peers) => this.#onDiverged(peers),
+      },
+      { levels: { product: VERSION }, onFatal: (error) => onEnd(endFor(error)) },
     );
     // Before any connection, and so before any promise.
     if (!settled && (await hasLog(log))) await saved.save({ settled: true });
@@ -135,7 +144,7 @@ export class SiteRun {
     this.#mesh.serve(PEERS_METHOD, async (body, from) => {
       fromReplica(from);
       const list = parsePeerList(body);
-      if (list.revision <= saved.file.revision) return {};
+      if (list.revision <= saved.file.revision || this.#diverged.includes(from)) return {};
       const written = saved.save(list);
       this.#admit();
       await written.catch((error: unknown) => onEnd({ kind: 'failed', error }));
@@ -163,11 +172,11 @@ export class SiteRun {
     const { clock, random, logger } = this.#components;
     const { signal } = this.#stopping;
     const { incarnation } = this.#mesh;
-    const { starts: start } = this.#options.saved.file;
-    const body = { addresses: this.#mesh.addresses(), start, incarnation };
+    const body = { addresses: this.#mesh.addresses(), start: this.#start, incarnation };
     for (let attempt = 0; !signal.aborted; attempt++) {
       try {
         await sleep(backoffMs(attempt, random, ANNOUNCE_BACKOFF), clock, signal);
+        await this.#countStart();
         await this.#askReplica(ANNOUNCE_METHOD, body);
         logger.info({ addresses: body.addresses }, 'the cluster has recorded this start');
         return;
@@ -175,6 +184,20 @@ export class SiteRun {
         logger.debug({ error: messageOf(error) }, 'this start cannot be announced yet');
       }
     }
+  }
+
+  /** Rejects until a replica that leads has admitted this start. */
+  async #countStart(): Promise<void> {
+    const { leader = this.#mesh.self } = this.#witness?.status() ?? {};
+    if (leader === this.#mesh.self) throw new SkeinError('no-leader', 'no node leads');
+    await this.#options.saved.save({ starts: this.#start });
+  }
+
+  /** The saved list of peers may be of the other history, whose revisions say nothing about ours. */
+  #onDiverged(peers: readonly string[]): void {
+    const { saved, onEnd } = this.#options;
+    this.#diverged = peers;
+    saved.save({ revision: 0 }).catch((error: unknown) => onEnd({ kind: 'failed', error }));
   }
 
   async #askReplica(method: string, body: object): Promise<unknown> {
@@ -201,6 +224,13 @@ export class SiteRun {
     if (decision === 'ignore') return;
     onEnd({ kind: 'refused', why: `its cluster was recovered without it, as cluster ${detail}` });
   }
+}
+
+/** After a restart, another leader would not know what this one has found. */
+function endFor(error: unknown): SiteEnd {
+  return hasCode(error, 'rolled-back')
+    ? { kind: 'refused', why: messageOf(error) }
+    : { kind: 'failed', error };
 }
 
 async function hasLog(log: string): Promise<boolean> {

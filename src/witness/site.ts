@@ -115,7 +115,8 @@ export class Site {
       this.#started.resolve();
       end = await interrupted;
       if (end.kind === 'failed') throw end.error;
-      if (end.kind !== 'restart') await this.#end(end.kind === 'removed' ? REMOVED : end.why);
+      if (end.kind === 'removed') await this.#end(REMOVED);
+      if (end.kind === 'refused') await this.#end(`${end.why}; ${rejoinRemedy(this.id)}`);
     } finally {
       unwatch();
       this.#run = undefined;

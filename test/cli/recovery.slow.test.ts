@@ -50,7 +50,7 @@ t.test('cli: verify prints a report; its exit code is 0 for an intact directory'
   const bad = await skein('verify', node.root);
   t.equal(bad.code, 1);
   t.match(String(bad.out), /^DAMAGED .*000000000001\.wal, byte \d+: /m);
-  t.match(String(bad.out), /skein remove <node> there, skein reset --yes here/);
+  t.match(String(bad.out), /skein remove <node> there, skein reset --yes --keep-pods here/);
 });
 
 t.test('cli: recover prints its plan, asks, and only then acts', async (t) => {

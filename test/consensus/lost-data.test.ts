@@ -6,7 +6,7 @@ import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
 import { MemoryDisk } from './memory-storage.ts';
 
-t.test('lost data: a member with an older copy of its disk stops with the remedy', async (t) => {
+t.test('lost data: a member with an older copy of its disk stops with the reason', async (t) => {
   const cluster = await TestCluster.of(['a', 'b', 'c']);
   t.teardown(() => cluster.stop());
   const write = async (name: string) => {
@@ -26,8 +26,8 @@ t.test('lost data: a member with an older copy of its disk stops with the remedy
   const returned = await cluster.start(name);
   await until(() => returned.fatal.length > 0, 'the leader finds it out');
   t.match(returned.fatal[0], {
-    code: 'data-damaged',
-    message: /older copy.*skein reset --yes.*skein join/,
+    code: 'rolled-back',
+    message: /has acknowledged log entries .* older copy/,
   });
   cluster.kill(name);
   t.strictSame(

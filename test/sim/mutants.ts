@@ -8,6 +8,7 @@ import { clusterMutants } from './agents/mutants.ts';
 import type { ClusterOptions } from './agents/swarm.ts';
 import type { CheckerName } from './checkers/failing.ts';
 import { roleMutants } from './role-mutants.ts';
+import { rollbackMutants } from './rollback/mutants.ts';
 import { rotationMutants } from './rotation-mutants.ts';
 import { volumeMutants } from './volumes/mutants.ts';
 import { witnessMutants } from './witness-mutants.ts';
@@ -18,8 +19,8 @@ import { themeOfElections, themeOfSnapshots } from './world/swarm.ts';
 export type Mutant = {
   readonly name: string;
   readonly edits: readonly Edit[];
-  /** The kind of simulation: a Raft group, a cluster on top of one, or a volume. Default: a group. */
-  readonly world?: 'cluster' | 'volume';
+  /** The kind of simulation: a cluster, a volume, or a disk that goes back. Default: a Raft group. */
+  readonly world?: 'cluster' | 'volume' | 'rollback';
   /** Changes the drawn options, which have no witnesses, so that the fault matters. Default: not. */
   readonly adjust?: (drawn: SwarmOptions) => SwarmOptions;
   /** Likewise for a cluster. */
@@ -480,6 +481,7 @@ export const mutants: readonly Mutant[] = [
   ...rotationMutants.map(amidKeys),
   ...roleMutants.map(amidKeys),
   ...witnessMutants,
+  ...rollbackMutants,
   ...clusterMutants,
   ...volumeMutants,
 ];

@@ -2,6 +2,7 @@
 
 import { runCluster } from './agents/agent-run.ts';
 import type { Mutant } from './mutants.ts';
+import { runRollback } from './rollback/rollback-run.ts';
 import { type Outcome, type RunOptions, runSeed } from './simulation.ts';
 import { switchOff } from './switches.ts';
 import { runVolume, SECONDS } from './volumes/volume-run.ts';
@@ -24,6 +25,7 @@ export type Verdict = {
 const WORLDS: Record<NonNullable<Mutant['world']> | 'group', { run: Run; seconds: number }> = {
   group: { run: runSeed, seconds: 8 },
   cluster: { run: runCluster, seconds: 20 },
+  rollback: { run: runRollback, seconds: 0 },
   volume: { run: runVolume, seconds: SECONDS },
 };
 const withoutWitnesses = switchOff(['witnesses']);

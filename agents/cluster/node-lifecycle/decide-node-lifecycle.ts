@@ -12,7 +12,7 @@ import {
   toleratedSeconds,
 } from '../../common/taints.ts';
 import { deadlineStartMs } from '../../common/times.ts';
-import type { ReportedReadiness } from './protocol.ts';
+import type { LossCause, ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {
   /** No member reaches the node. */
@@ -22,6 +22,8 @@ export type NodeView = {
   /** The leader itself holds a current report of the node. */
   readonly speaking: boolean;
   readonly reported: ReportedReadiness | undefined;
+  /** Why it is silent. Default: not known. */
+  readonly cause?: LossCause | undefined;
 };
 
 /** Enough for a restart or an upgrade of Skein on a slow machine. */
@@ -91,7 +93,8 @@ function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number):
   if (view.silent) {
     // A host that answers again after a gap may have rebooted, and lost its pods.
     const stillUp = view.hostAnswers && isHostUp({ status: { conditions: [condition] } });
-    const news = unknown(stillUp ? SKEIN_DOWN_MESSAGE : UNKNOWN_MESSAGE);
+    const cause = condition.type === 'Ready' && view.cause;
+    const news = { ...unknown(stillUp ? SKEIN_DOWN_MESSAGE : UNKNOWN_MESSAGE), ...cause };
     return condition.message === news.message ? condition : changed(condition, news, nowMs);
   }
   // The grace period after an election is no sign of life: only a report of the node counts.

@@ -128,7 +128,7 @@ class NodeLifecycle {
   readonly #tracker: HeartbeatTracker;
   readonly #defaultTolerationSeconds: number;
   readonly #reconciler: Reconciler;
-  readonly #verdicts = new Map<string, Verdict | 'silent, but its host answers'>();
+  readonly #verdicts = new Map<string, Verdict | 'refused' | 'silent, but its host answers'>();
   readonly #probes: HostProbes;
   readonly #revocations = new Revocations();
   readonly #limiter = new EvictionLimiter();
@@ -198,8 +198,8 @@ class NodeLifecycle {
   }
 
   #evaluate(node: string): void {
-    const { silent, hostAnswers } = this.#view(node);
-    const lost = hostAnswers ? 'silent, but its host answers' : 'silent';
+    const { silent, hostAnswers, cause } = this.#view(node);
+    const lost = cause ? 'refused' : hostAnswers ? 'silent, but its host answers' : 'silent';
     const verdict = silent ? lost : 'heard';
     if (this.#verdicts.get(node) === verdict) return;
     this.#verdicts.set(node, verdict);
@@ -290,6 +290,7 @@ class NodeLifecycle {
       hostAnswers: this.#probes.answers(node),
       speaking: this.#tracker.isSpeaking(node, nowMs),
       reported: this.#tracker.reported(node),
+      cause: this.#tracker.lossCause(node),
     };
   }
 

@@ -17,7 +17,10 @@ export type Presence =
   /** `ready` becomes the Node's Ready condition. Undefined: ready. */
   | { readonly kind: 'present'; readonly ready: ReportedReadiness | undefined }
   | { readonly kind: 'suspect' }
-  | { readonly kind: 'lost' };
+  | { readonly kind: 'lost'; readonly cause?: LossCause };
+
+/** Why the cluster refuses a node, for its conditions. */
+export type LossCause = Pick<ReportedReadiness, 'reason' | 'message'>;
 
 /** The source of presences, from feature level 4 on. */
 export interface NodeLiveness {

@@ -7,6 +7,7 @@
 
 import {
   HEARTBEAT_MS,
+  type LossCause,
   type NodeHeartbeat,
   type NodeLiveness,
   type ReportedReadiness,
@@ -110,6 +111,12 @@ export class HeartbeatTracker {
   reported(node: string): ReportedReadiness | undefined {
     const presence = this.#liveness?.presenceOf(node);
     return presence?.kind === 'present' ? presence.ready : this.#heard.get(node)?.ready;
+  }
+
+  /** Why `node` is lost, if more is known than its silence. */
+  lossCause(node: string): LossCause | undefined {
+    const presence = this.#liveness?.presenceOf(node);
+    return presence?.kind === 'lost' ? presence.cause : undefined;
   }
 
   #isLive(node: string, nowMs: number): boolean {

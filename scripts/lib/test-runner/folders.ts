@@ -5,7 +5,7 @@ const labs = (...names: string[]): string[] => names.map((name) => `e2e/${name}`
 const EVERY_LAB = ['e2e/', 'test/machine/'];
 const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'autonomy');
 const STORED = labs('data-directory', 'keys', 'upgrade', 'two-machines');
-const MEMBERS = labs('membership', 'mesh', 'nat-mesh', 'workers', 'witness');
+const MEMBERS = labs('membership', 'mesh', 'nat-mesh', 'workers', 'witness', 'rolled-back-disks');
 const SPLITS = labs('edge-site', 'relayed-split');
 const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts');
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
@@ -62,7 +62,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/encryption/': [...STORED, 'test/cli/'],
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
-  'src/witness/': [...labs('witness'), ...SPLITS, ...INSTALLED],
+  'src/witness/': [...labs('witness', 'rolled-back-disks'), ...SPLITS, ...INSTALLED],
   'src/workers/': labs('workers', 'upgrade-last'),
 
   'agents/common/': EVERY_LAB,

@@ -165,9 +165,9 @@ export class SnapshotFiles {
 
   #trailer(meta: SnapshotMeta, checksum: number): Buffer {
     const { nodeId, clusterId } = this.#owner;
-    const { index, term, confState, level } = meta;
+    const { index, term, confState, level, epochs } = meta;
     // The first release wrote no level, and ignores it.
-    const optional = level === undefined ? [] : [level];
+    const optional = level === undefined ? [] : [level, ...(epochs ? [epochs] : [])];
     const trailer = packr.pack([nodeId, clusterId, index, term, confState, ...optional]);
     const footer = Buffer.alloc(FOOTER_BYTES);
     footer.writeUInt32LE(checksum, 0);
@@ -198,19 +198,21 @@ export async function inspectSnapshot(path: string): Promise<SnapshotFile> {
     const size = fileBytes - FOOTER_BYTES - trailer.length;
     await handle.read(trailer, 0, trailer.length, Math.max(0, size));
     if (crc32c(trailer) !== footer.readUInt32LE(4)) throw damaged(path, 'its trailer is damaged');
-    const [nodeId, clusterId, index, term, confState, level] = packr.unpack(trailer) as [
+    const [nodeId, clusterId, index, term, confState, level, epochs] = packr.unpack(trailer) as [
       string,
       string,
       number,
       number,
       SnapshotMeta['confState'],
       number?,
+      SnapshotMeta['epochs']?,
     ];
     const meta = {
       index: asIndex(index),
       term: asTerm(term),
       confState,
       ...(level === undefined ? {} : { level }),
+      ...(epochs && { epochs }),
     };
     return {
       meta,

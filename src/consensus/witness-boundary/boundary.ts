@@ -7,6 +7,7 @@ import { isVoter, isWitness } from '../../../raft/quorum.ts';
 import type { ConfState, Entry, Message, NodeId, RaftStatus } from '../../../raft/types.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { NONCE_BYTES } from '../lineage/lineage.ts';
 import type { MembershipOptions } from '../membership.ts';
 import { malformed, type SnapshotHeader, type SnapshotProtection } from '../snapshot/wire.ts';
 import type { SnapshotReader } from '../storage.ts';
@@ -131,7 +132,7 @@ export class WitnessBoundary implements SnapshotProtection {
 
   /** Returns the entry for this member's log, or why it is refused. */
   #accept(entry: Entry): Entry | string {
-    if (entry.kind === 'empty' && entry.data.length === 0) return entry;
+    if (entry.kind === 'empty' && entry.data.length <= NONCE_BYTES) return entry;
     const wrapped = decodeWrapped(entry.data);
     if (wrapped === undefined) return 'an entry is neither encrypted nor signed';
     if (this.#components.witnessing) return entry;

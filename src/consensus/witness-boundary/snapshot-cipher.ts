@@ -107,11 +107,11 @@ async function* blocksOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
   if (pending.length > 0) yield pending;
 }
 
-function placeOf({ index, term, level, confState }: SnapshotMeta): string {
+function placeOf({ index, term, level, confState, epochs = [] }: SnapshotMeta): string {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave, removed, witnesses } =
     confState;
   const members = [voters, votersOutgoing, learners, learnersNext, removed, witnesses];
-  return `snapshot ${JSON.stringify([index, term, level, autoLeave, members])}`;
+  return `snapshot ${JSON.stringify([index, term, level, autoLeave, members, ...epochs])}`;
 }
 
 function blockPlace(head: Buffer, number: number): string {

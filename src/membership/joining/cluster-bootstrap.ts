@@ -1,6 +1,6 @@
 /**
  * This node's membership in a cluster: created with the cluster, granted for a join token, or read
- * from its data directory. Each start is counted before it is announced.
+ * from its data directory.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -21,11 +21,10 @@ import {
   clearMachineRecord,
   type MachineRecord,
   readMachineRecord,
-  writeMachineRecord,
 } from '../../data-directory/machine-record.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { clusterKeyOf } from '../../encryption/key-set.ts';
-import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { requestJoin } from '../../mesh/join.ts';
 import { parseToken } from '../../mesh/join-token.ts';
@@ -34,7 +33,7 @@ import { refuseOtherCidrs } from '../second-family.ts';
 import { rangesOfNewCluster } from '../site-overlaps.ts';
 import { parseGrant, parseWorkerGrant, type WorkerGrant } from './join-grant.ts';
 import { identityFault } from './own-identity.ts';
-import { ownRecord, type RestartOptions, restartMember } from './own-record.ts';
+import { ownRecord, type RestartOptions, recordOnMachine, restartMember } from './own-record.ts';
 
 export type BootstrapComponents = {
   readonly log: Logger;
@@ -48,7 +47,7 @@ const AUTHORITY_EXTENDED =
   "the cluster's CA was made while the clock was not set, and has been extended; replace copies of kubeconfigs with `skein kubeconfig`";
 
 /**
- * Reads, creates or requests this node's membership in a cluster, and counts the start. Rejects with
+ * Reads, creates or requests this node's membership in a cluster. Rejects with
  * role-changed when the cluster has admitted the node as a worker.
  */
 export async function resolveMembership(
@@ -76,7 +75,6 @@ export async function resolveMembership(
     : token === undefined
       ? await createCluster(mesh, components.log, options)
       : await joinCluster(mesh, token, machine, components, options);
-  const starts = (joined.starts ?? 0) + 1;
   const caCertificatePem = await maybeExtendAuthority({
     certificatePem: joined.caCertificatePem,
     keyPem: joined.caKeyPem,
@@ -85,16 +83,10 @@ export async function resolveMembership(
   const cluster = {
     ...joined,
     caCertificatePem,
-    starts,
     secretsKey: clusterKeyOf(joined).toText(),
   };
-  // Both are written before this start is announced: a number must never be announced twice.
   await writeClusterFile(paths.cluster, cluster);
-  const { clusterId, node, peer } = cluster;
-  await writeMachineRecord(paths.machine, { clusterId, node, peer, start: starts }).catch(
-    (error: unknown) =>
-      components.log.warn({ error: messageOf(error) }, 'the machine record could not be written'),
-  );
+  await recordOnMachine(paths, cluster, components.log);
   return cluster;
 }
 

@@ -22,16 +22,25 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { checkClaim, nextStart } from '../../mesh/introduction.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { Store } from '../../store/types.ts';
-import { admitMembers, followMembers, type MemberList, putMember } from '../members.ts';
+import {
+  admitMembers,
+  followMembers,
+  type MemberList,
+  memberOfPeer,
+  putMember,
+  readMemberList,
+} from '../members.ts';
 import { removedError } from '../removal.ts';
 import { parseOffer } from '../return-offer.ts';
 import { currentCidrs, followCidrs } from '../second-family.ts';
 import { REMOVED_METHOD } from '../witness-protocol.ts';
 import { parseMemberList } from './join-grant.ts';
-import { ownRecord } from './own-record.ts';
+import { refusedError } from './own-identity.ts';
+import { ownRecord, recordOnMachine } from './own-record.ts';
 import {
   decideSuperseded,
   type Succession,
@@ -93,7 +102,10 @@ class Membership {
     const saveKeys = () => this.#write({ ...this.#file, ...keyring.keys });
     if (!isDeepStrictEqual(keyring.keys.rotation, cluster.rotation)) saveKeys();
     const unfollowKeys = keyring.onChange(saveKeys);
-    const unfollow = followMembers(store, (list) => this.#follow(list));
+    const unfollow = followMembers(store, (list) => {
+      this.#follow(list);
+      void this.#maybeDropForeignList();
+    });
     const unfollowCidrs = followCidrs(store, () => this.#saveCidrs());
     const unlisten = mesh.onPeer(({ kind, peer }) => {
       if (kind === 'connected') void this.#ask(peer);
@@ -141,6 +153,25 @@ class Membership {
     this.#write({ ...file, ...listed, settled });
   }
 
+  /**
+   * A list that is newer than an up-to-date replica came from a member whose log has diverged. It
+   * would hide every change until the revision has caught up, also the return of that member.
+   */
+  async #maybeDropForeignList(): Promise<void> {
+    const { store } = this.#components.core;
+    const { signal } = this.#stopping;
+    const { membersRevision = 0 } = this.#file;
+    const isAhead = () => membersRevision > readMemberList(store).membersRevision;
+    if (!isAhead()) return;
+    const isCurrent = await store.readBarrier({ signal }).then(
+      () => !signal.aborted,
+      () => false,
+    );
+    if (!isCurrent || !isAhead() || this.#file.membersRevision !== membersRevision) return;
+    this.#file = { ...this.#file, membersRevision: 0 };
+    this.#follow(readMemberList(store));
+  }
+
   /** Saves a second address family for the next start. */
   #saveCidrs(): void {
     const { core, log } = this.#components;
@@ -159,6 +190,7 @@ class Membership {
       const answer = await core.mesh.request(peer, MEMBERS_METHOD, { membersRevision }, options);
       if ((answer as Partial<MemberList> | null)?.members === undefined) return;
       this.#follow(parseMemberList(answer));
+      await this.#maybeDropForeignList();
     } catch (error) {
       // The previous release does not serve this method.
       log.debug({ peer, error: messageOf(error) }, 'a member did not send its list of members');
@@ -175,16 +207,39 @@ class Membership {
       });
   }
 
+  /** Rejects unless the number is durable: it must never be recorded twice. */
+  #countStart(starts: number): Promise<void> {
+    const { paths, log } = this.#components;
+    const file = { ...this.#file, starts };
+    this.#file = file;
+    const counted = this.#writing
+      .then(() => writeClusterFile(paths.cluster, file))
+      .then(() => recordOnMachine(paths, file, log));
+    // The caller gets the failure.
+    this.#writing = counted.catch(() => {});
+    return counted;
+  }
+
   /** Writes our addresses to our member record; retries while there is no quorum. */
   async #announce(attempt: number): Promise<void> {
-    const { core, config, clock, random, log } = this.#components;
+    const { core, config, paths, clock, random, log, onFatal } = this.#components;
     const { store, mesh, cluster, nodeAddresses } = core;
     const { signal } = this.#stopping;
     if (signal.aborted) return;
     try {
       await store.readBarrier({ signal });
+      const start = nextStart(cluster);
+      // The members that admitted us may not have applied our last start by then.
+      const refusal = checkClaim(
+        { start, incarnation: mesh.incarnation },
+        memberOfPeer(store, mesh.self),
+      );
+      if (refusal !== undefined) return onFatal(refusedError(paths.root, 'the cluster', refusal));
+      signal.throwIfAborted();
+      await this.#countStart(start);
+      signal.throwIfAborted();
       const record = {
-        ...ownRecord(mesh, config, cluster.starts),
+        ...ownRecord(mesh, config, start),
         ...(nodeAddresses.length > 1 && { nodeAddresses }),
       };
       // The member that admitted us created our record; only the first node creates its own.

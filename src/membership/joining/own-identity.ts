@@ -31,7 +31,7 @@ export type IdentityFacts = {
 
 /** The remedy: how a machine whose directory is unusable becomes a member again. */
 export const rejoinRemedy = (root: string): string =>
-  `skein reset --yes --data-dir ${root}, then skein join with a token (of skein token create on a member): under the same node name it takes the place of its former self`;
+  `run systemctl stop skein, skein reset --yes --keep-pods --data-dir ${root} (its volumes stay), then skein join with a token (of skein token create on a member): under the same node name it takes the place of its former self`;
 
 /** Returns why a node must not start with this directory, or undefined if it may. */
 export function identityFault(facts: IdentityFacts): SkeinError | undefined {
@@ -69,7 +69,12 @@ export function identityFault(facts: IdentityFacts): SkeinError | undefined {
 /** Returns the error of a node whose hello message was refused by a member. */
 export function refusedError(root: string, by: string, refusal: Refusal): SkeinError {
   const { kind, detail } = refusal;
-  if (kind === 'older-copy') return olderCopy(root, `${by} refused it: ${detail}`);
+  if (kind === 'older-copy') {
+    return new SkeinError(
+      'rolled-back',
+      `${root} is an older copy of this node's data (${by} refused it: ${detail})`,
+    );
+  }
   return damaged(
     `${root} is in use elsewhere: ${by} refused this node, because ${detail}. A data directory is never copied to another machine: put this machine's own directory back, or ${rejoinRemedy(root)}`,
   );

@@ -3,8 +3,14 @@
  * that a worker does not load the libraries that make certificates and tokens.
  */
 
-import type { DataPaths, MemberRecord, NodeFile } from '../../data-directory/data-dir.ts';
-import { SkeinError } from '../../lib/errors.ts';
+import type {
+  ClusterFile,
+  DataPaths,
+  MemberRecord,
+  NodeFile,
+} from '../../data-directory/data-dir.ts';
+import { writeMachineRecord } from '../../data-directory/machine-record.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
@@ -29,6 +35,23 @@ export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number
     api: apiEndpoint(config),
     ...(start === undefined ? {} : { start, incarnation: mesh.incarnation }),
   };
+}
+
+/** Writes the machine's record, after `cluster.json`. A failure is logged: it only weakens a check. */
+export async function recordOnMachine(
+  paths: DataPaths,
+  {
+    clusterId,
+    node,
+    peer,
+    starts = 0,
+  }: Pick<ClusterFile, 'clusterId' | 'node' | 'peer' | 'starts'>,
+  log: Logger,
+): Promise<void> {
+  await writeMachineRecord(paths.machine, { clusterId, node, peer, start: starts }).catch(
+    (error: unknown) =>
+      log.warn({ error: messageOf(error) }, 'the machine record could not be written'),
+  );
 }
 
 /** Returns `file` if it fits this node's key and settings. Throws data-damaged or config-invalid. */

@@ -17,7 +17,7 @@ import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
  * be busy when a peer connects.
  */
 export type MemberFacts = {
-  /** Number of this member's starts; must be durable before it is sent. */
+  /** The start that this member claims. */
   readonly start: number;
   /** The newest known start of each member. */
   readonly starts: readonly (readonly [PeerId, Partial<Claim>])[];
@@ -67,7 +67,14 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     const refusals = new Map(nonMembers);
     mesh.introduce({
       start,
-      check: (peer, claim) => checkClaim(claim, recorded.get(peer)),
+      check: (peer, claim) => {
+        const refusal = checkClaim(claim, recorded.get(peer));
+        // A copy on another machine says nothing about a member that is here.
+        const isHere = () => mesh.peers().some((one) => one.peer === peer && one.connected);
+        if (refusal !== undefined && !isHere())
+          calls.tell('mesh.older-copy', peer, recorded.get(peer)?.start);
+        return refusal;
+      },
       nonMemberRefusal: (peer) => refusals.get(peer),
       onRefused: (by, refusal) => calls.tell('mesh.refused', by, refusal),
     });

@@ -26,12 +26,14 @@ export class NodeHealthChecks {
 
   report(): readonly NodeHealth[] {
     const { quota, freeSpace, votersFreeSpace } = this.#core;
+    const integrity = this.#core.refusedPeers.problem();
     // A node without free space still serves reads and deletions.
     return [
       ...this.checks.map(({ name, check }) => ({ check: name, why: check() })),
       { check: 'space', why: quota.problem() },
       { check: 'disk', why: freeSpace.problem() ?? votersFreeSpace.problem() },
       ...agentFindings(this.#core, this.#sources),
+      ...(integrity === undefined ? [] : [{ check: 'integrity', why: integrity }]),
       ...returnFindings(this.#core.store),
     ];
   }

@@ -3,11 +3,11 @@
 import { rm } from 'node:fs/promises';
 import type { Vault } from '../../../agents/node/pods/ports.ts';
 import { readNodeFile, type WorkerFile, writeClusterFile } from '../../data-directory/data-dir.ts';
-import { readMachineRecord, writeMachineRecord } from '../../data-directory/machine-record.ts';
+import { readMachineRecord } from '../../data-directory/machine-record.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
-import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { SkeinError } from '../../lib/errors.ts';
 import { identityFault, refusedError } from '../../membership/joining/own-identity.ts';
-import { ownRecord, restartMember } from '../../membership/joining/own-record.ts';
+import { ownRecord, recordOnMachine, restartMember } from '../../membership/joining/own-record.ts';
 import type { Report } from '../../membership/liveness/protocol.ts';
 import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
@@ -122,11 +122,7 @@ async function readMembership(starting: Starting, mesh: MeshNode): Promise<Worke
   if (fault !== undefined) throw fault;
   restartMember(file, mesh, starting, shared.log);
   if (machine === undefined) {
-    const { clusterId, node, peer } = file;
-    await writeMachineRecord(paths.machine, { clusterId, node, peer, start: WORKER_START }).catch(
-      (error: unknown) =>
-        shared.log.warn({ error: messageOf(error) }, 'the machine record could not be written'),
-    );
+    await recordOnMachine(paths, { ...file, starts: WORKER_START }, shared.log);
   }
   return file;
 }

@@ -1,5 +1,6 @@
 /** What every replica says about returns, from the store: lost writes, and a second recovery. */
 
+import { existsSync } from 'node:fs';
 import { awaitedReturns, type ReturnToken } from '../../membership/return-offer.ts';
 import { internalKey } from '../../store/keys.ts';
 import type { Store, StoreReader } from '../../store/types.ts';
@@ -19,6 +20,14 @@ export type LostWritesRecord = {
 
 /** In `replaced-<time>` until that log has been compared with the cluster's state. */
 export const FORK_FILE = 'fork.json';
+
+/** True for an entry of the data directory `root` with a former log that has yet to be compared. */
+export const awaitsSearch = (root: string, name: string): boolean =>
+  name.startsWith('replaced-') && existsSync(`${root}/${name}/${FORK_FILE}`);
+
+/** True for an entry that may hold the only copy of writes. It outlasts a cluster, as volumes do. */
+export const holdsLostWrites = (root: string, name: string): boolean =>
+  name.startsWith('lost-writes-') || awaitsSearch(root, name);
 
 const AREA = 'lost-writes';
 const PREFIX = `/skein/${AREA}/`;
@@ -42,11 +51,11 @@ export function returnFindings(store: StoreReader) {
 export function describeLostWrites({ node, path, count, names, error }: LostWritesRecord): string {
   const dismiss = 'then skein lost-writes --dismiss';
   if (error !== undefined) {
-    return `${node} returned after a recovery, and its former log could not be searched for writes that only it had (${error}); run skein verify ${path} on ${node}, ${dismiss}`;
+    return `${node} has returned, and its former log could not be searched for writes that only it had (${error}); run skein verify ${path} on ${node}, ${dismiss}`;
   }
   const more = count > names.length ? ` and ${count - names.length} more` : '';
   const what = count === 1 ? '1 write' : `${count} writes`;
-  return `${node} returned after a recovery with ${what} that the cluster lacks (${names.join(', ')}${more}), kept in ${path}; run skein lost-writes on ${node}, ${dismiss}`;
+  return `${node} has returned with ${what} that the cluster lacks (${names.join(', ')}${more}), kept in ${path}; run skein lost-writes on ${node}, ${dismiss}`;
 }
 
 /** Returns `problem; remedy`. */

@@ -13,7 +13,7 @@ import type { Fork } from '../../membership/return-offer.ts';
 import type { Store } from '../../store/types.ts';
 import { readOfflineNode, rebuildState } from '../offline-node.ts';
 import { describeLostWrites, FORK_FILE, type LostWritesRecord, lostWritesKey } from './findings.ts';
-import { commonRevision, findLostWrites } from './lost-writes.ts';
+import { commonRevision, findLostWrites, sharedRevision } from './lost-writes.ts';
 import { nameOf, writeLostWrites } from './lost-writes-file.ts';
 
 export type KeepComponents = {
@@ -55,7 +55,7 @@ export async function keepLostWrites(
     await event('Warning', 'LostWrites', text);
   } else {
     const but = routine > 0 ? ` but ${routine} routine ones, kept in ${path}` : '';
-    const text = `${node} returned after a recovery, with no writes that the cluster lacks${but}`;
+    const text = `${node} has returned, with no writes that the cluster lacks${but}`;
     log.info({ kept }, text);
     await event('Normal', 'Returned', text);
   }
@@ -67,16 +67,19 @@ async function compare(
   kept: string,
   path: string,
 ): Promise<Omit<LostWritesRecord, 'node'> & { readonly routine: number }> {
-  const fork = JSON.parse(await readFile(`${kept}/${FORK_FILE}`, 'utf8')) as Fork;
+  const fork = JSON.parse(await readFile(`${kept}/${FORK_FILE}`, 'utf8')) as Fork | null;
   const { storage, keyring: formerKeys } = await readOfflineNode(kept);
   if (storage.state === undefined) {
     const damage = storage.findings.find(({ kind }) => kind === 'damaged');
     throw new SkeinError('data-damaged', damage?.what ?? 'it cannot be read');
   }
   const { snapshot, entries } = storage.state;
-  const common = commonRevision(fork, [...(snapshot ? [snapshot] : []), ...entries]);
   const former = await rebuildState(storage, 'end', formerKeys);
-  const steps = findLostWrites({ former, current: store }, { common, fork });
+  const states = { former, current: store };
+  const common = fork
+    ? commonRevision(fork, [...(snapshot ? [snapshot] : []), ...entries])
+    : await runYielding(sharedRevision(states), clock);
+  const steps = findLostWrites(states, { common, fork: fork ?? { revision: common } });
   const writes = await runYielding(steps, clock);
   const wasEncrypted = (key: string) => former.encryption.inForce?.encrypts(key) ?? false;
   if (writes.length > 0) {

@@ -21,6 +21,7 @@ export type LostWrite = {
 export type Manifest = {
   readonly kind?: string;
   readonly metadata?: {
+    readonly uid?: string;
     readonly labels?: Readonly<Record<string, string>>;
     readonly annotations?: Readonly<Record<string, string>>;
     readonly finalizers?: readonly string[];
@@ -31,6 +32,7 @@ export type Manifest = {
 };
 
 type State = Pick<StoreReader, 'get' | 'view'>;
+type States = { readonly former: State; readonly current: State };
 type Position = { readonly index: number; readonly term: number };
 
 const ROUTINE_RESOURCES = [
@@ -57,9 +59,26 @@ export function commonRevision(fork: Fork, log: readonly Position[]): number {
   return isPrefix || hasFork ? fork.revision : fork.committedRevision;
 }
 
+/**
+ * The same without a recorded fork, where both histories have used the same revisions: that of the
+ * newest creation which both have. No uid is made twice.
+ */
+export function* sharedRevision({ former, current }: States): Steps<number> {
+  const uidOf = (object: StoredObject) => (object.glance() as Manifest).metadata?.uid;
+  let shared = 0;
+  for (const object of former.view('/').values()) {
+    yield;
+    const now = current.get(object.key);
+    if (object.createRevision <= shared || now?.createRevision !== object.createRevision) continue;
+    const uid = uidOf(object);
+    if (uid !== undefined && uid === uidOf(now)) shared = object.createRevision;
+  }
+  return shared;
+}
+
 /** Returns the writes of `former` after revision `common` that `current` lacks. */
 export function* findLostWrites(
-  states: { readonly former: State; readonly current: State },
+  states: States,
   { common, fork }: { readonly common: number; readonly fork: Pick<Fork, 'revision'> },
 ): Steps<LostWrite[]> {
   const { former, current } = states;

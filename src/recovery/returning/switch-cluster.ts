@@ -1,13 +1,10 @@
 /** Moves the files of a node that has accepted an offer from its former cluster to the recovered one. */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rename, rm } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { rename, rm } from 'node:fs/promises';
 import {
   type ClusterFile,
   type DataPaths,
-  dataPaths,
-  logDirectory,
   readClusterFile,
   writeClusterFile,
 } from '../../data-directory/data-dir.ts';
@@ -17,10 +14,10 @@ import { sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { removePrivateFile, syncDirectory, writePrivateFile } from '../../lib/private-file.ts';
+import { removePrivateFile, syncDirectory } from '../../lib/private-file.ts';
 import { parseOffer, type ReturnOffer } from '../../membership/return-offer.ts';
 import { logName, replacedDirectory } from '../group-files.ts';
-import { FORK_FILE } from './findings.ts';
+import { keepKeys, keepLog } from './former-files.ts';
 
 /** The steps of a return, in order. */
 export type ReturnStep = 'join' | 'keep' | 'commit' | 'finish';
@@ -90,10 +87,7 @@ async function complete(
   onStep?.('join');
   const joined = await joinPatiently(self, join);
   onStep?.('keep');
-  await mkdir(kept, { recursive: true, mode: 0o700 });
-  await writePrivateFile(dataPaths(kept).identity, await readFile(paths.identity));
-  await writeClusterFile(dataPaths(kept).cluster, former);
-  await syncDirectory(paths.root);
+  await keepKeys(paths, kept, former);
   // With the record of the former identity the next start would be refused.
   await clearMachineRecord(paths.machine);
   onStep?.('commit');
@@ -130,15 +124,8 @@ async function joinPatiently(
 /** Each of these steps can be repeated. */
 async function finish({ paths, kept, offer, onStep }: Return): Promise<void> {
   onStep?.('finish');
-  await moveIfPresent(nextIdentity(paths), paths.identity);
-  const former = await readClusterFile(dataPaths(kept).cluster);
-  // Undefined if an operator has deleted the directory meanwhile.
-  if (former !== undefined) {
-    const log = logDirectory(paths, former);
-    await moveIfPresent(log, `${kept}/${basename(log)}`);
-    await writePrivateFile(`${kept}/${FORK_FILE}`, JSON.stringify(offer.fork));
-  }
-  await syncDirectory(paths.root);
+  if (existsSync(nextIdentity(paths))) await rename(nextIdentity(paths), paths.identity);
+  await keepLog(paths, kept, offer.fork);
   await removePrivateFile(returnFilePath(paths.root));
   await syncDirectory(paths.root);
 }
@@ -148,8 +135,4 @@ async function abandon({ paths, kept }: Return): Promise<void> {
   await rm(kept, { recursive: true, force: true });
   await removePrivateFile(nextIdentity(paths));
   await removePrivateFile(returnFilePath(paths.root));
-}
-
-async function moveIfPresent(from: string, to: string): Promise<void> {
-  if (existsSync(from)) await rename(from, to);
 }

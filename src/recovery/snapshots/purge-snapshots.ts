@@ -1,7 +1,7 @@
 /** The snapshots that a disk must not keep: those under a former key, and all of them on a worker. */
 
 import { createReadStream } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import type { DataPaths } from '../../data-directory/data-dir.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -9,6 +9,7 @@ import { exists, ifMissing } from '../../lib/missing-files.ts';
 import { syncDirectory } from '../../lib/private-file.ts';
 import { ENCRYPTION_RECORD_KEY } from '../../store/encryption.ts';
 import type { BackupComponents } from '../backup.ts';
+import { awaitsSearch } from '../returning/findings.ts';
 import { listSnapshots, listUnverified } from './snapshot-files.ts';
 
 /** The paths of this node's snapshots, finished or not, from before the last change of encryption. */
@@ -30,6 +31,12 @@ export async function purgeFormerReplica(
   { snapshotDir, nodeName }: { readonly snapshotDir: string; readonly nodeName: string },
   log: Logger,
 ): Promise<void> {
+  const kept = (await readdir(paths.root)).filter((name) => awaitsSearch(paths.root, name));
+  if (kept.length > 0) {
+    const text =
+      "the log of the former replica holds the cluster's keys, and perhaps lost writes; join as a replica to list those, or delete it";
+    log.warn({ directory: paths.root, kept }, text);
+  }
   if (!(await exists(paths.snapshotPassphrase))) return;
   try {
     // The replica may have had another name. Only a folder elsewhere is shared with other nodes.

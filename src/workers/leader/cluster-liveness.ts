@@ -2,6 +2,8 @@
 
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
 import type { Consensus } from '../../consensus/types.ts';
+import { refusalOfNode, VERDICTS_PREFIX } from '../../membership/integrity/verdicts.ts';
+import type { StoreReader } from '../../store/types.ts';
 import { WorkerWatch, type WorkerWatchComponents } from './worker-watch.ts';
 
 export type ClusterLivenessComponents = Omit<WorkerWatchComponents, 'onChange'> & {
@@ -11,6 +13,8 @@ export type ClusterLivenessComponents = Omit<WorkerWatchComponents, 'onChange'> 
 /** Runs from its creation until `stop`. */
 export class ClusterLiveness implements NodeLiveness {
   readonly #replicas: NodeLiveness;
+  readonly #store: StoreReader;
+  readonly #verdicts: ReturnType<StoreReader['watch']>;
   readonly #listeners = new Set<() => void>();
   readonly #unfollow: () => void;
   #workers: WorkerWatch | undefined;
@@ -20,6 +24,8 @@ export class ClusterLiveness implements NodeLiveness {
     const onChange = () => {
       for (const listener of this.#listeners) listener();
     };
+    this.#store = components.store;
+    this.#verdicts = components.store.watch(VERDICTS_PREFIX, undefined, onChange);
     this.#unfollow = components.consensus.onLeadership(({ kind }) => {
       this.#workers?.stop();
       this.#workers = kind === 'gained' ? new WorkerWatch({ ...components, onChange }) : undefined;
@@ -27,7 +33,9 @@ export class ClusterLiveness implements NodeLiveness {
   }
 
   presenceOf(node: string): Presence | undefined {
-    return this.#replicas.presenceOf(node) ?? this.#workers?.presenceOf(node);
+    const presence = this.#replicas.presenceOf(node);
+    const cause = presence?.kind === 'lost' && refusalOfNode(this.#store, node);
+    return cause ? { kind: 'lost', cause } : (presence ?? this.#workers?.presenceOf(node));
   }
 
   onChange(listener: () => void): () => void {
@@ -41,6 +49,7 @@ export class ClusterLiveness implements NodeLiveness {
 
   stop(): void {
     this.#unfollow();
+    if (this.#verdicts.kind === 'watching') this.#verdicts.watch.close();
     this.#workers?.stop();
   }
 }

@@ -193,11 +193,11 @@ t.test('snapshots: a sender stops when the member already has this one', async (
 
 t.test('snapshots: a newer one on disk whose message was dropped is installed', async (t) => {
   const { applied, world, fatal, sendSnapshot } = await bench(t);
-  await sendSnapshot(10, 5);
+  await sendSnapshot(10, 5, 4);
   await until(() => applied() === 10, 'it is installed');
   t.match(await sendSnapshot(30, 4), [true, ''], 'of a leader whose time is over');
   t.equal(applied(), 10);
-  t.match(await sendSnapshot(20, 5), [true, '']);
+  t.match(await sendSnapshot(20, 5, 4), [true, '']);
   await until(() => applied() > 10 || fatal.length > 0, 'the next one is installed');
   t.strictSame(fatal, []);
   t.equal(applied(), 30);

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import t, { type Test } from 'tap';
@@ -34,17 +35,26 @@ const OWN: MemberRecord = {
 const OTHER: MemberRecord = { ...OWN, peer: 'p2', node: 'node2', api: '10.0.0.2:6443' };
 
 type WorldOptions = Partial<
-  Pick<ClusterFile, 'founder' | 'settled' | 'members' | 'membersRevision'>
+  Pick<ClusterFile, 'founder' | 'settled' | 'members' | 'membersRevision' | 'starts'>
 > & {
+  /** False: no read barrier passes, as on a replica that is behind. Default true. */
+  readonly isCurrent?: boolean;
   readonly records?: readonly MemberRecord[];
 };
 
 async function world(t: Test, options: WorldOptions = {}) {
-  const { founder = false, settled = true, records = [OWN, OTHER], ...known } = options;
+  const {
+    founder = false,
+    settled = true,
+    records = [OWN, OTHER],
+    isCurrent = true,
+    ...known
+  } = options;
   const store = createLocalStore();
   for (const record of records) await putMember(store, record);
   const paths = dataPaths(await mkdtemp(`${tmpdir()}/skein-membership-`));
   t.teardown(() => rm(paths.root, { recursive: true }));
+  t.teardown(() => rm(`${paths.root}-machine`, { recursive: true, force: true }));
   const clock = new VirtualClock();
   const cluster: ClusterFile = {
     clusterId: 'c',
@@ -62,13 +72,14 @@ async function world(t: Test, options: WorldOptions = {}) {
   };
   const admitted: string[] = [];
   const handlers = new Map<string, RequestHandler>();
-  const quorum = { here: true };
+  const quorum = { here: isCurrent };
   const connected = {
     onEvent: (_event: PeerEvent): void => {},
     answer: (_method: string, _body: unknown): unknown => ({}),
   };
   const mesh = {
     self: 'p1',
+    incarnation: 'now',
     addresses: () => OWN.addresses,
     peers: () => readMembers(store).filter(({ peer }) => peer !== 'p1'),
     admit: (members: ReadonlyMap<string, readonly string[]>) =>
@@ -207,7 +218,7 @@ t.test(
     const leader = { ...OTHER, peer: 'p9', node: 'node9' };
     // The grant contains changes that its replica has not applied yet.
     const granted = { members: [OWN, leader], membersRevision: 10, settled: false };
-    const { store, admitted } = await world(t, { ...granted, records: [] });
+    const { store, admitted } = await world(t, { ...granted, records: [], isCurrent: false });
     await putMember(store, OTHER);
     t.strictSame(admitted, [], 'a list without the leader is history');
     while (store.revision() < 10) await putMember(store, { ...OTHER, start: store.revision() });
@@ -217,7 +228,9 @@ t.test(
 );
 
 t.test('membership: a returning node gets the current members from any member', async (t) => {
-  const { store, admitted, connected, handlers, membership, paths } = await world(t);
+  const { store, admitted, connected, handlers, membership, paths } = await world(t, {
+    isCurrent: false,
+  });
   const successor = { ...OTHER, peer: 'p3', node: 'node3' };
   const list = { members: [OWN, OTHER, successor], membersRevision: 1_000 };
   connected.answer = (method) => (method === MEMBERS_METHOD ? list : {});
@@ -233,6 +246,34 @@ t.test('membership: a returning node gets the current members from any member', 
   t.strictSame(await ask(1_000), {}, 'who do not know it yet');
   await membership.stop();
   t.equal((await readClusterFile(paths.cluster))?.membersRevision, 1_000);
+});
+
+t.test('membership: the list of another history does not hide the members', async (t) => {
+  const { admitted } = await world(t, { members: [OWN], membersRevision: 1_000 });
+  await settle();
+  t.match(admitted.at(-1), /p2/);
+});
+
+t.test(
+  'membership: a start is counted only with a quorum, and before it is recorded',
+  async (t) => {
+    const alone = await world(t, { starts: 4, isCurrent: false });
+    await alone.membership.stop();
+    t.equal((await readClusterFile(alone.paths.cluster))?.starts, 4);
+    const { store, paths } = await world(t, { starts: 4 });
+    const onDisk = await new Promise<string>((resolve) =>
+      store.watch('/skein/members/', undefined, () => resolve(readFileSync(paths.cluster, 'utf8'))),
+    );
+    t.equal(JSON.parse(onDisk).starts, 5);
+  },
+);
+
+t.test('membership: an older copy that its peers admitted finds itself out', async (t) => {
+  const records = [{ ...OWN, start: 5, incarnation: 'earlier' }, OTHER];
+  const { store, failed } = await world(t, { starts: 4, records });
+  await until(() => failed.length > 0, 'the node to end');
+  t.match(failed[0], { code: 'rolled-back' });
+  t.strictSame(readMembers(store), records);
 });
 
 t.test('membership: a copy is on disk for the next start', async (t) => {
@@ -253,14 +294,14 @@ t.test('membership: a new address is announced as soon as there is a quorum', as
   const told = () => readMembers(store).find(({ peer }) => peer === 'p1')?.addresses;
   quorum.here = true;
   clock.advance(10_000);
-  await settle();
+  await until(() => readMembers(store)[0]?.start === 1, 'the announcement');
   t.strictSame(told(), OWN.addresses);
 });
 
 t.test('membership: only the first node creates its own record', async (t) => {
   const founder = await world(t, { founder: true, settled: false, records: [] });
-  await settle();
-  t.strictSame(readMembers(founder.store), [OWN]);
+  await until(() => readMembers(founder.store).length > 0, 'the announcement');
+  t.strictSame(readMembers(founder.store), [{ ...OWN, start: 1, incarnation: 'now' }]);
   t.strictSame(founder.removed, []);
 });
 

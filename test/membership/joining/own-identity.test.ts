@@ -91,7 +91,7 @@ for (const [what, facts, message] of FAULTS) {
     const fault = identityFault({ ...WELL, ...facts });
     t.equal(fault?.code, 'data-damaged');
     t.match(fault?.message, message);
-    t.match(fault?.message, /skein reset --yes --data-dir \/data/);
+    t.match(fault?.message, /skein reset --yes (--keep-pods )?--data-dir \/data/);
     t.match(fault?.message, /skein join/);
     t.end();
   });
@@ -105,7 +105,8 @@ t.test('identity: a removed node gets that error, whatever else is wrong', (t) =
 
 t.test('identity: a node refused by a member gets the reason and the remedy', (t) => {
   const older = refusedError('/data', 'p2', { kind: 'older-copy', detail: 'start 2 of 5' });
-  t.match(older.message, /\/data is an older copy.*p2 refused it: start 2 of 5.*skein reset --yes/);
+  t.match(older.message, /\/data is an older copy.*p2 refused it: start 2 of 5/);
+  t.equal(older.code, 'rolled-back', 'which is saved');
   const copy = refusedError('/data', 'p2', { kind: 'in-use', detail: 'another lives at X' });
   t.match(copy.message, /in use elsewhere.*another lives at X.*own directory back/);
   t.end();

@@ -473,7 +473,7 @@ export const behaviours: readonly Behaviour[] = [
       }),
       guard(
         'consensus/lost-data.test.ts',
-        'lost data: a member with an older copy of its disk stops with the remedy',
+        'lost data: a member with an older copy of its disk stops with the reason',
         driver('open-state.ts', 'if (commit <= lastIndex) return undefined;', 'return undefined;'),
       ),
       guard(

@@ -27,6 +27,7 @@ export const checkerNames = [
   'linearizability',
   'durability',
   'liveness',
+  'rollback',
   'one node per pod',
   'containers',
   'one pod per identity',

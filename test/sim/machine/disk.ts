@@ -14,7 +14,7 @@ import type { World } from '../world/world.ts';
 import { CheckFailure } from '../world/world.ts';
 import { damageFiles } from './damage.ts';
 import { DurableView } from './durable-view.ts';
-import { Files } from './files.ts';
+import { type DiskImage, Files } from './files.ts';
 import { failure, mount } from './fs-shim.ts';
 
 type Turn = (action: () => void) => void;
@@ -84,6 +84,13 @@ export class SimDisk {
   /** Corrupts the middle of a file; see damage.ts. Only while no process runs. */
   damage(random: Random): string | undefined {
     return damageFiles(this.files, this.#directory, random);
+  }
+
+  /** Puts an older image back. Only while no process runs. */
+  rollBack(image: DiskImage): void {
+    this.files.restore(image);
+    this.durable.found({ hardState: undefined, snapshot: undefined, entries: [] });
+    this.#world.trace(this.#owner, 'rolled-back', '');
   }
 
   /** Deletes everything. */

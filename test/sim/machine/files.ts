@@ -74,6 +74,8 @@ export class Inode {
   }
 }
 
+export type DiskImage = ReadonlyMap<string, Buffer>;
+
 type NameChange = { readonly path: string; readonly inode: Inode | undefined };
 
 /** The directory entries. */
@@ -127,6 +129,23 @@ export class Files {
       if (inode.crash(random, odds)) torn++;
     }
     return { unsynced, torn };
+  }
+
+  /** Returns what a snapshot of the device would hold now: the durable contents, by path. */
+  image(): DiskImage {
+    return new Map([...this.#stableNames].map(([path, { stable }]) => [path, Buffer.from(stable)]));
+  }
+
+  /** Replaces everything by `image`. */
+  restore(image: DiskImage): void {
+    this.wipe();
+    for (const [path, bytes] of image) {
+      const inode = new Inode();
+      inode.write(bytes, 0);
+      inode.sync();
+      this.#stableNames.set(path, inode);
+    }
+    this.#names = new Map(this.#stableNames);
   }
 
   /** Deletes everything. */

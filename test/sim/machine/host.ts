@@ -34,6 +34,8 @@ export type HostComponents = {
   readonly powerFailed?: () => void;
   /** Called when the member refused its disk as corrupt. Default: disks are not corrupted. */
   readonly gaveUp?: (host: Host) => void;
+  /** Called when the member ends for good because of a rollback. Default: that is a false alarm. */
+  readonly refused?: (process: Process) => void;
 };
 
 type Release = 'old' | 'new';
@@ -231,11 +233,17 @@ export class Host {
   }
 
   #ended(process: Process, error: unknown): void {
-    const { world, random, checkers } = this.#components;
+    const { world, random, checkers, refused } = this.#components;
     const { SkeinError } = world.product;
     const code = error instanceof SkeinError ? error.code : undefined;
     const text = error instanceof Error ? error.message : String(error);
     world.trace(this.id, 'ends', text);
+    if (code === 'rolled-back' && refused !== undefined) {
+      refused(process);
+      this.frozen = true;
+      world.after(0, () => this.crash());
+      return;
+    }
     // A corrupted version number looks like that of a later version.
     if (this.damaged && (code === 'data-damaged' || code === 'version-unsupported')) {
       world.count('disk damage refused');

@@ -16,7 +16,7 @@ import type {
   Ready,
   SnapshotMeta,
 } from '../../../raft/types.ts';
-import { decodeMessages } from '../../../src/consensus/message-codec.ts';
+import { decodeLineage, decodeMessages } from '../../../src/consensus/message-codec.ts';
 import type { Consensus, StateMachine } from '../../../src/consensus/types.ts';
 import type { Keyring } from '../../../src/encryption/keyring.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
@@ -208,7 +208,7 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   }
 
   sends(stream: MeshStream, frame: Uint8Array): void {
-    if (stream.protocol !== RAFT_PROTOCOL) return;
+    if (stream.protocol !== RAFT_PROTOCOL || decodeLineage(frame) !== undefined) return;
     const { checkers, world } = this.#components;
     for (const message of messagesIn(frame, this.id, stream.peer)) {
       checkers.sends(this, message);

@@ -70,6 +70,8 @@ function evaluate(node: Node, world: World): Finding {
   const ready = conditions.find(({ type }) => type === 'Ready');
   if (!ready && isNew(world, node)) return fine('Joining', `Node ${name} is joining the cluster`);
   if (ready?.status === 'False') return notReady(name, ready);
+  if (ready?.reason === 'OlderCopy' || ready?.reason === 'LogDiverged')
+    return refusedData(name, ready);
   if (ready?.status !== 'True') return isHostUp(node) ? processDown(name) : hostDown(node);
   const network = networkFaultOf(node);
   if (network?.status === 'True') return networkFails(name, network);
@@ -115,6 +117,18 @@ function notReady(name: string, { message, reason }: Condition): Finding {
       },
       { text: `On ${name}, check what else it needs`, command: 'skein doctor' },
     ],
+  };
+}
+
+/** The leader writes `cause; remedy`. */
+function refusedData(name: string, { reason = '', message = '' }: Condition): Finding {
+  const [why, remedy] = message.split('; ');
+  const remedies = [{ text: `To make it a member again, ${remedy}` }];
+  return {
+    severity: 'critical',
+    reason,
+    cause: `Node ${name} cannot return by itself: ${why}`,
+    remedies,
   };
 }
 

@@ -1,0 +1,36 @@
+/**
+ * `refusal.json`: why this data must never again be used with its identity. Those who knew may be
+ * away at the next start, or have forgotten it. The file ends with the identity or with the cluster:
+ * by `skein reset`, by `skein recover`, or when the newest directory is put back.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { ifMissing } from '../lib/missing-files.ts';
+import { writePrivateFile } from '../lib/private-file.ts';
+import type { NodeFile } from './data-dir.ts';
+
+type Identity = Pick<NodeFile, 'clusterId' | 'peer'>;
+
+export type RefusalFile = Identity & { readonly why: string; readonly atMs: number };
+
+const pathIn = (root: string): string => `${root}/refusal.json`;
+
+/** Replaces the file durably. */
+export function writeRefusal(root: string, refusal: RefusalFile): Promise<void> {
+  return writePrivateFile(pathIn(root), `${JSON.stringify(refusal, null, 2)}\n`);
+}
+
+/** Returns the refusal of this identity, or undefined. A damaged file is a refusal too. */
+export async function readRefusal(
+  root: string,
+  { clusterId, peer }: Identity,
+): Promise<RefusalFile | undefined> {
+  const text = await readFile(pathIn(root), 'utf8').catch(ifMissing(undefined));
+  if (text === undefined) return undefined;
+  try {
+    const refusal = JSON.parse(text) as RefusalFile;
+    return refusal.clusterId === clusterId && refusal.peer === peer ? refusal : undefined;
+  } catch {
+    return { clusterId, peer, why: `the reason in ${pathIn(root)} cannot be read`, atMs: 0 };
+  }
+}

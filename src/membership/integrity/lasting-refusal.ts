@@ -1,0 +1,54 @@
+/** A node's own side of a refusal: it is saved before the process ends, and ends every later start. */
+
+import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
+import { type RefusalFile, readRefusal, writeRefusal } from '../../data-directory/refusal-file.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { rejoinRemedy } from '../joining/own-identity.ts';
+
+/** Returns the refusal of the node in data directory `root`; undefined if there is none. */
+export async function findRefusal(root: string): Promise<RefusalFile | undefined> {
+  // The start reports a file that cannot be read.
+  const file = await readNodeFile(dataPaths(root).cluster).catch(() => undefined);
+  return file && readRefusal(root, file);
+}
+
+/** Rejects with data-damaged and the remedy if the node in `root` has been refused. */
+export async function requireNoRefusal(root: string): Promise<void> {
+  const refusal = await findRefusal(root);
+  if (refusal !== undefined) throw lastingError(root, refusal.why);
+}
+
+/**
+ * Saves an error with the code rolled-back as the refusal of the node in `root`, and returns it with
+ * the remedy. Returns any other error as it is. Never rejects.
+ */
+export async function maybeSaveRefusal(
+  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  root: string,
+  error: Error,
+): Promise<Error> {
+  if (!hasCode(error, 'rolled-back')) return error;
+  const why = error.message;
+  try {
+    const file = await readNodeFile(dataPaths(root).cluster);
+    if (file === undefined) throw new Error('cluster.json is gone');
+    await writeRefusal(root, {
+      clusterId: file.clusterId,
+      peer: file.peer,
+      why,
+      atMs: clock.nowMs(),
+    });
+  } catch (cause) {
+    log.error({ error: messageOf(cause) }, 'the refusal of this node could not be saved');
+  }
+  return lastingError(root, why);
+}
+
+function lastingError(root: string, why: string): SkeinError {
+  return new SkeinError(
+    'data-damaged',
+    `this node is refused, and will be at every start: ${why}. Replace ${root} by a newer copy if there is one, or ${rejoinRemedy(root)}. After that skein lost-writes lists what only this node had. If the others have no quorum without it, first run skein recover on one of them; if they are lost, run that here instead`,
+  );
+}

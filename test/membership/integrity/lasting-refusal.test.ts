@@ -1,0 +1,47 @@
+import { readdir, writeFile } from 'node:fs/promises';
+import t, { type Test } from 'tap';
+import { dataPaths } from '../../../src/data-directory/data-dir.ts';
+import { systemClock as clock } from '../../../src/lib/clock.ts';
+import { SkeinError } from '../../../src/lib/errors.ts';
+import { silentLogger as log } from '../../../src/lib/logger.ts';
+import {
+  maybeSaveRefusal,
+  requireNoRefusal,
+} from '../../../src/membership/integrity/lasting-refusal.ts';
+import { recoverNode } from '../../../src/recovery/recover.ts';
+import { holdsLostWrites } from '../../../src/recovery/returning/findings.ts';
+import { maybeKeepRefusedLog } from '../../../src/recovery/returning/former-files.ts';
+import { verifyDataDir } from '../../../src/recovery/verify.ts';
+import { nodeFiles } from '../../support/data-dir.ts';
+
+async function endedBy(t: Test, code: 'rolled-back' | 'disk-failed'): Promise<string> {
+  const { root } = await nodeFiles(t, { writes: 3 });
+  await maybeSaveRefusal({ clock, log }, root, new SkeinError(code, 'the cause'));
+  return root;
+}
+
+t.test('refusal: it ends every start until a recovery, and no other failure does', async (t) => {
+  await t.resolves(requireNoRefusal(await endedBy(t, 'disk-failed')));
+  const root = await endedBy(t, 'rolled-back');
+  await t.rejects(requireNoRefusal(root), /the cause.*reset --yes --keep-pods.*skein join/);
+  await recoverNode(root, { nowMs: 0 });
+  await t.resolves(requireNoRefusal(root));
+});
+
+t.test('refusal: damage to its file does not end it', async (t) => {
+  const root = await endedBy(t, 'rolled-back');
+  await writeFile(`${root}/refusal.json`, '{');
+  await t.rejects(requireNoRefusal(root), /is refused/);
+});
+
+t.test('refusal: a reset keeps the log of a refused node only, also when repeated', async (t) => {
+  const keptIn = async (root: string) => {
+    await maybeKeepRefusedLog(dataPaths(root));
+    return (await readdir(root)).filter((name) => holdsLostWrites(root, name));
+  };
+  t.strictSame(await keptIn(await endedBy(t, 'disk-failed')), []);
+  const root = await endedBy(t, 'rolled-back');
+  const [kept] = await keptIn(root);
+  t.strictSame(await keptIn(root), [kept]);
+  t.match(await verifyDataDir(`${root}/${kept}`), { intact: true });
+});
