@@ -1,5 +1,6 @@
-/** `skein volume list` and `choose`: the copies of replicated volumes. */
+/** `skein volume`: the copies of replicated volumes. */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { SkeinError } from '../lib/errors.ts';
@@ -11,9 +12,11 @@ import { say } from './output.ts';
 
 type ListFlags = { readonly dataDir: string; readonly output: 'text' | 'json' };
 type ChooseFlags = { readonly dataDir: string; readonly yes?: true; readonly force?: true };
+type ScrubFlags = { readonly dataDir: string; readonly wait: boolean };
 
-/** A choice waits for a quorum. */
-const CHOOSE_DEADLINE_MS = 30_000;
+/** A change waits for a quorum. */
+const DEADLINE_MS = 30_000;
+const SCRUB_POLL_MS = 1000;
 
 /** Adds the commands to `program`. */
 export function addVolumeCommands(program: Command): void {
@@ -23,8 +26,16 @@ export function addVolumeCommands(program: Command): void {
     .action(list);
   localCommand(
     volume,
+    'scrub',
+    'compare the copies of a volume, also while it is in use; fails unless they are equal',
+  )
+    .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
+    .option('--no-wait', 'only start it; skein volume list shows the result')
+    .action(scrub);
+  localCommand(
+    volume,
     'choose',
-    'go on with one copy of a volume that is in doubt or has no usable copy in sync; the other copies are overwritten',
+    'go on with one copy of a volume that is in doubt, has no usable copy in sync, or whose copies differ; the other copies are overwritten',
   )
     .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
     .argument('[node]', 'the node of the copy; without it, only show what each choice would lose')
@@ -41,6 +52,32 @@ async function list({ dataDir, output }: ListFlags): Promise<void> {
   say(output === 'json' ? toJson(answer) : describeVolumes(answer.volumes));
 }
 
+async function scrub(given: string, { dataDir, wait }: ScrubFlags): Promise<void> {
+  const { describeScrub, needsChoice, refuseScrub } = await import(
+    '../resources/storage/replicated/report.ts'
+  );
+  let report = await post(dataDir, '/volumes/scrub', { name: given });
+  const { name } = report;
+  say(`The copies of ${name} are being compared; skein volume list shows the result too`);
+  if (!wait) return;
+  while (report.scrub?.requestedAt) {
+    const obstacle = refuseScrub(report);
+    if (obstacle) throw new SkeinError('runtime-failed', `the scrub goes on later: ${obstacle}`);
+    await delay(SCRUB_POLL_MS);
+    report = await post(dataDir, '/volumes/find', { name });
+  }
+  const result = escapeControls(`${name}: ${describeScrub(report.scrub)}`);
+  if (needsChoice(report))
+    throw new SkeinError('runtime-failed', `${result}; see: skein volume choose ${name}`);
+  if (report.scrub?.failure) throw new SkeinError('runtime-failed', result);
+  say(result);
+}
+
+function post(dataDir: string, path: string, body: object): Promise<VolumeReport> {
+  const request = { method: 'POST', path, body, deadlineMs: DEADLINE_MS } as const;
+  return callControl<VolumeReport>(controlSocketPath(dataDir), request);
+}
+
 async function choose(given: string, node: string | undefined, flags: ChooseFlags): Promise<void> {
   const { dataDir, yes = false, force = false } = flags;
   if (node === undefined && (yes || force)) {
@@ -51,15 +88,7 @@ async function choose(given: string, node: string | undefined, flags: ChooseFlag
   }
   const { adviseChoice, describeChoices } = await import('./describe-volumes.ts');
   const { refuseChoice } = await import('../resources/storage/replicated/report.ts');
-  const socket = controlSocketPath(dataDir);
-  const post = (path: string, body: object) =>
-    callControl<VolumeReport>(socket, {
-      method: 'POST',
-      path,
-      body,
-      deadlineMs: CHOOSE_DEADLINE_MS,
-    });
-  const shown = await post('/volumes/find', { name: given });
+  const shown = await post(dataDir, '/volumes/find', { name: given });
   say(`${describeChoices(shown)}\n`);
   if (node === undefined) return say(adviseChoice(shown));
   const refusal = refuseChoice(shown, node, { force });
@@ -70,7 +99,10 @@ async function choose(given: string, node: string | undefined, flags: ChooseFlag
       'A pod that still has the volume mounted loses that mount, as in a power cut.',
     ]);
   }
-  const { name, resourceVersion } = shown;
-  await post('/volumes/choose', { name, resourceVersion, node, force });
+  // A volume in use gets a new version with each generation, which changes nothing that was shown.
+  const current = await post(dataDir, '/volumes/find', { name: shown.name });
+  const { name, resourceVersion } =
+    describeChoices(current) === describeChoices(shown) ? current : shown;
+  await post(dataDir, '/volumes/choose', { name, resourceVersion, node, force });
   say(`${name} goes on with the copy on ${node}; skein volume list shows the others catching up`);
 }

@@ -19,9 +19,11 @@ import {
   found,
   inSync,
   readVolume,
+  SINCE,
   setCopies,
   VOLUME,
 } from '../support/stored-volumes.ts';
+import { until } from '../support/until.ts';
 
 t.setTimeout(0);
 const cluster = await TestCluster.start();
@@ -45,11 +47,41 @@ t.test('skein volume: it lists each copy, and leaves a usable volume alone', asy
   t.match(await skein('volume list'), 'no replicated volumes');
   await createVolume(client);
   await setCopies(client, [inSync('a'), catchingUp('b', 40)], { primary: { node: 'a' } });
-  t.match(await skein('volume list'), /data +1Gi +Degraded +a +Primary +-\n.* b +CatchingUp +40%/);
+  t.match(
+    await skein('volume list'),
+    /data +1Gi +Degraded +a +Primary +- +never\n.* b +CatchingUp +40%/,
+  );
   await t.rejects(skein('volume choose default/data b --yes --force'), /needs no choice/);
   await t.rejects(skein('volume choose other/data'), /no claim "other\/data"/);
   t.match(await callControl(socket, { method: 'GET', path: '/leave' }), { risk: VOLUME });
 });
+
+t.test(
+  'skein volume scrub: it waits for the result, and fails unless the copies are equal',
+  async (t) => {
+    const copies = [inSync('a'), inSync('b')];
+    const generations = { fromEpoch: 0, branches: [] };
+    const scrubFinding = async (differingBytes: number) => {
+      const command = skein('volume scrub default/data');
+      await until(
+        async () => !!(await readVolume(client)).status?.scrub?.requestedAt,
+        'the request',
+      );
+      const last = { at: SINCE, nodes: ['a', 'b'], differingBytes };
+      await setCopies(client, copies, { generations, scrub: { last } });
+      return command;
+    };
+    await t.rejects(skein('volume scrub default/data'), /needs two copies in sync/);
+    await setCopies(client, copies);
+    await t.rejects(skein('volume scrub default/data'), /needs feature level 5/);
+    await setCopies(client, copies, { generations });
+    t.match(await scrubFinding(0), 'found the copies equal');
+    await t.rejects(scrubFinding(2 ** 18), /differ within 256 KiB; see: skein volume choose/);
+    t.match(await skein('volume list'), /Degraded .* 2026-01-01T00:00:00Z \(copies differ\)/);
+    await skein('volume choose default/data b --yes');
+    t.strictSame(await states(), ['OutOfDate', 'InSync']);
+  },
+);
 
 t.test('skein volume choose: a confirmed choice ends the doubt', async (t) => {
   await setCopies(client, [inSync('a', found(5)), inSync('b', found(8))], { cluster: 'old' });

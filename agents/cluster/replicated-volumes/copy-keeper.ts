@@ -12,6 +12,7 @@ import {
   type ReplicatedVolume,
   type VolumeStatus,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import type { ScrubRequest } from '../../../src/resources/storage/replicated/scrub.ts';
 import { isFailed } from '../../../src/resources/storage/replicated/summary.ts';
 import {
   type ControllerTransition,
@@ -175,6 +176,7 @@ export class CopyKeeper {
       pods: users.map(({ facts }) => facts),
       selectedNode: pendingClaimOf(client, name)?.metadata.annotations?.[SELECTED_NODE],
       sourceNode: cluster === clusterId && !primary?.isClosing ? primary?.node : undefined,
+      hasIntegrityLevel: this.#context.hasIntegrityLevel?.(),
       isBeingCloned: unseededClonesOf(client, name).length > 0,
       isHeld: isHeld(volume, 'backup') || isHeld(volume, 'restore'),
       // After a restore, a volume that looks new may have been in use for long.
@@ -211,7 +213,10 @@ export class CopyKeeper {
     }
   }
 
-  async #transition(volume: Subject, change: ControllerTransition): Promise<boolean> {
+  async #transition(
+    volume: Subject,
+    change: ControllerTransition | ScrubRequest,
+  ): Promise<boolean> {
     const { clock, clusterId, logger } = this.#context;
     const facts = { volume: volume.metadata.name, ...change };
     const next = transition(volume.status, change, {

@@ -6,13 +6,19 @@ import {
   type Copy,
   copyOn,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import { failureOf, isFailed } from '../../../src/resources/storage/replicated/summary.ts';
+import { isDisputed } from '../../../src/resources/storage/replicated/scrub.ts';
+import {
+  FILE_SYSTEM_FAILED,
+  failureOf,
+  isFailed,
+} from '../../../src/resources/storage/replicated/summary.ts';
 import { transition } from '../../../src/resources/storage/replicated/transitions.ts';
 import {
   type Action,
   best,
   isGood,
   isReady,
+  msSince,
   nodeOfPods,
   normal,
   type Situation,
@@ -63,12 +69,15 @@ export function decideOrphan(situation: Situation): Action | undefined {
 /** Allows another attempt with a failed copy that has not been replaced. */
 export function decideRetry(situation: Situation): Action | undefined {
   const { status, nodes, isDue } = situation;
-  const due = status.copies.find(({ node: name, state, failedAt, retries = 0 }) => {
+  const due = status.copies.find(({ node: name, state, failedAt, failure, retries = 0 }) => {
     const node = nodes.get(name);
     if (failedAt === undefined || node?.state !== 'ready') return false;
     const isLastResort =
       state === 'InSync' && (usableNodes(situation).length === 0 || whyNotOpened(situation));
     const failedMs = msSince(situation, failedAt);
+    // Its disk may be sound, and the other copy has taken over and can repair it.
+    const isRepairable = failure === FILE_SYSTEM_FAILED && state === 'OutOfDate' && retries === 0;
+    if (isRepairable) return isDue(failedMs, PROBLEM_MS);
     return isDue(failedMs, retryDelayMs(isLastResort ? 0 : retries, failedMs, node.stateMs));
   });
   if (due === undefined) return undefined;
@@ -122,12 +131,6 @@ function stallMsMax(situation: Situation, copy: Copy): number {
   const scanSeconds = (2 * spec.sizeBytes) / SCAN_BYTES_PER_SECOND;
   const others = Math.max(...status.copies.map(({ node }) => nodes.get(node)?.rebuilds ?? 0));
   return (PERCENT_MS + (throttleSeconds + scanSeconds) * 1000) * (1 + others);
-}
-
-/** A stamp from a clock that is ahead counts from the volume's last change. */
-function msSince({ nowMs, unchangedMs }: Situation, stamp: string): number {
-  const ms = nowMs - Date.parse(stamp);
-  return ms >= 0 ? ms : unchangedMs;
 }
 
 function whyLeaves(situation: Situation, copy: Copy, home: string | undefined): string | undefined {
@@ -199,7 +202,9 @@ function add(situation: Situation, { node, why, isUrgent }: Wish): Action | unde
 }
 
 /** Undefined while the state machine refuses it, as for the primary's copy. */
-function remove({ status, cluster }: Situation, { node }: Copy): Action | undefined {
+function remove({ status, cluster, nodes }: Situation, copy: Copy): Action | undefined {
+  const { node } = copy;
+  if (isDisputed(status, copy) && nodes.get(node)) return undefined;
   const change = { kind: 'remove', node } as const;
   if (transition(status, change, { cluster, now: '' }) === undefined) return undefined;
   return write(change, normal('CopyRemoved', `Removed the copy on ${node}`));

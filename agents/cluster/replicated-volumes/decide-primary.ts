@@ -6,6 +6,7 @@ import {
   type Primary,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { isFailed } from '../../../src/resources/storage/replicated/summary.ts';
+import { canScrub } from './decide-checks.ts';
 import {
   type Action,
   best,
@@ -40,7 +41,8 @@ const BINDING_LAG_MS = 2000;
 export function needsPrimary(facts: VolumeFacts): boolean {
   const { spec, status, pods } = facts;
   const hasPods = pods.some(({ node }) => node !== undefined);
-  return hasPods || hasCopyingToDo(facts) || status.fileSystemBytes < spec.sizeBytes;
+  const isScrubbed = status.scrub?.requestedAt !== undefined && canScrub(facts);
+  return hasPods || isScrubbed || hasCopyingToDo(facts) || status.fileSystemBytes < spec.sizeBytes;
 }
 
 /** A promotion, a rejection or a release, if one is due. */

@@ -2,8 +2,10 @@
 
 import {
   copiesInSync,
+  DIVERGED,
   isInDoubt,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { decideChecks } from './decide-checks.ts';
 import { decideCopies, decideOrphan, decideRetry } from './decide-copies.ts';
 import { decideFirstCopy, decideSelectedNode, decideStartOver } from './decide-new-volume.ts';
 import { decidePods, decidePrimary, needsPrimary } from './decide-primary.ts';
@@ -51,7 +53,10 @@ function decideAction(situation: Situation): Action | undefined {
       status.copies.length > 0
         ? 'Run "skein volume" to see the copies and choose one'
         : 'The volume had no copy then: delete the claim and create it again';
-    const cause = 'The cluster was restored or recovered, and does not know the newest copy';
+    const cause =
+      status.cluster === DIVERGED
+        ? 'A copy has writes of which the cluster has lost the record'
+        : 'The cluster was restored or recovered, and does not know the newest copy';
     return warn('VolumeInDoubt', `${cause}. ${remedy}`);
   }
   if (!isDue(leadingMs, ELECTION_GRACE_MS)) return undefined;
@@ -69,7 +74,8 @@ function decideSeeded(situation: Situation): Action | undefined {
       decidePrimary(situation) ??
       decidePods(situation) ??
       decideCopies(situation) ??
-      decideOrphan(situation)
+      decideOrphan(situation) ??
+      decideChecks(situation)
     );
   }
   const inSync = copiesInSync(status);

@@ -6,6 +6,7 @@ import {
   type VolumeSpec,
   type VolumeStatus,
 } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import type { ScrubRequest } from '../../../src/resources/storage/replicated/scrub.ts';
 import { isFailed, usableCopies } from '../../../src/resources/storage/replicated/summary.ts';
 import type { ControllerTransition } from '../../../src/resources/storage/replicated/transitions.ts';
 
@@ -78,6 +79,8 @@ export type VolumeFacts = {
   readonly isHeld?: boolean;
   /** Until it is provisioned, it has nothing that could not be made again. Default false. */
   readonly mayStartOver?: boolean;
+  /** The cluster has reached the feature level of generations. Default: it never will. */
+  readonly hasIntegrityLevel?: boolean | undefined;
 };
 
 /** An event for the volume's claim. */
@@ -88,7 +91,7 @@ export type Note = {
 };
 
 export type Action = { readonly note?: Note | undefined } & (
-  | { readonly kind: 'write'; readonly change: ControllerTransition }
+  | { readonly kind: 'write'; readonly change: ControllerTransition | ScrubRequest }
   | { readonly kind: 'delete-pods'; readonly pods: readonly string[]; readonly force: boolean }
   /** `reschedule` gives the claim back to the scheduler. `start-over` deletes the volume. */
   | { readonly kind: 'reschedule' | 'start-over' }
@@ -116,6 +119,12 @@ export function progressMark({ primary, copies }: VolumeStatus): string {
 /** True if `node` can complete no write: another has opened the volume, or it was closed in order. */
 export function isFencedFrom({ primary, isDirty }: VolumeStatus, node: string): boolean {
   return primary?.node !== node && (primary?.key !== undefined || !isDirty);
+}
+
+/** The time since `stamp`. One from a clock that is ahead counts from the volume's last change. */
+export function msSince({ nowMs, unchangedMs }: Situation, stamp: string): number {
+  const ms = nowMs - Date.parse(stamp);
+  return ms >= 0 ? ms : unchangedMs;
 }
 
 /** True if the node exists and is ready. */
@@ -175,7 +184,7 @@ export function best<T>(
 }
 
 /** The action that makes a transition. */
-export function write(change: ControllerTransition, note?: Note): Action {
+export function write(change: ControllerTransition | ScrubRequest, note?: Note): Action {
   return { kind: 'write', change, note };
 }
 

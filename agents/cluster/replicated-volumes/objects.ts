@@ -20,6 +20,7 @@ import { addVolumeIndexes } from '../common/volume-index.ts';
 export type Context = ControllerContext & {
   readonly clusterId: string;
   readonly defaultTolerationSeconds: number;
+  readonly hasIntegrityLevel?: () => boolean;
   /** The monotonic time at which this leader's controller started. */
   readonly startedMs: number;
 };

@@ -14,6 +14,8 @@ export type ReplicatedVolumesOptions = {
   readonly clusterId: string;
   /** The tolerationSeconds that admission gives a pod without its own. Default 300. */
   readonly defaultTolerationSeconds?: number;
+  /** True from INTEGRITY_LEVEL on. Default: volumes get no generations and no scrubs. */
+  readonly hasIntegrityLevel?: () => boolean;
 };
 
 const NAMES = {
@@ -39,13 +41,13 @@ const FIRST_USE: readonly Trigger[] = [
 /** Creates the controller. */
 export function createReplicatedVolumesController(
   deps: ControllerDeps,
-  { clusterId, defaultTolerationSeconds = 300 }: ReplicatedVolumesOptions,
+  { defaultTolerationSeconds = 300, ...options }: ReplicatedVolumesOptions,
 ): Controller {
   return controller(deps, NAMES, async (context) => {
     const startedMs = context.clock.monotonicMs();
     await untilAny(context.client, FIRST_USE, context.signal);
     if (context.signal.aborted) return;
     const { reconcileVolumes } = await import('./reconcile-volumes.ts');
-    await reconcileVolumes({ ...context, clusterId, defaultTolerationSeconds, startedMs });
+    await reconcileVolumes({ ...context, ...options, defaultTolerationSeconds, startedMs });
   });
 }

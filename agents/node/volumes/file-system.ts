@@ -129,8 +129,17 @@ export async function runScript(
   input: string,
   args: readonly string[],
 ): Promise<void> {
+  await scriptOutput(what, input, args);
+}
+
+/** As `runScript`, and resolves with what the script prints. */
+export function scriptOutput(
+  what: string,
+  input: string,
+  args: readonly string[],
+): Promise<string> {
   const options = { input, deadlineMs: DEADLINE_MS, env: { PATH: searchPath() }, ownGroup: true };
-  await runCommand('sh', ['-s', ...args], options).catch((cause: Error) => {
+  return runCommand('sh', ['-s', ...args], options).catch((cause: Error) => {
     const output = cause.message.slice(`sh -s ${args.join(' ')}: `.length);
     throw new Error(`cannot ${what}: ${output}`, { cause });
   });

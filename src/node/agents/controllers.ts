@@ -14,7 +14,12 @@ import type { Aggregator } from '../../api/aggregation/aggregator.ts';
 import type { Authorizer } from '../../api/auth/authorizer.ts';
 import type { Client } from '../../client/types.ts';
 import { votersTarget } from '../../consensus/membership.ts';
-import { CHAOS_LEVEL, GATEWAY_LEVEL, OWN_KINDS_LEVEL } from '../../consensus/versions.ts';
+import {
+  CHAOS_LEVEL,
+  GATEWAY_LEVEL,
+  INTEGRITY_LEVEL,
+  OWN_KINDS_LEVEL,
+} from '../../consensus/versions.ts';
 import type { BackupNodes } from '../../contracts/backups.ts';
 import type { ContainerStreams } from '../../contracts/container-streams.ts';
 import type { Explain } from '../../contracts/diagnostics.ts';
@@ -134,6 +139,7 @@ export function startControllers(
     upgrades: { ports: () => upgradePorts({ core, shared }) },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
     replicatedVolumes: {
+      hasIntegrityLevel: () => consensus.levels().level >= INTEGRITY_LEVEL,
       clusterId: cluster.clusterId,
       defaultTolerationSeconds: config.defaultTolerationSeconds,
     },

@@ -31,10 +31,11 @@ type Components = Reader & {
 };
 
 const NAMES_MAX = 3;
+const CONFLICTS_MAX = 5;
 
 const loadReport = () => import('../../resources/storage/replicated/report.ts');
 
-/** Returns the routes. Only a choice needs a quorum. */
+/** Returns the routes. Only those that change a volume need a quorum. */
 export function volumeRoutes(components: Components): ControlRoutes {
   const { store, clock } = components;
   const context = volumeContext(components);
@@ -47,6 +48,7 @@ export function volumeRoutes(components: Components): ControlRoutes {
     'POST /volumes/find': async ({ name }) =>
       (await loadReport()).reportVolume(findVolume(store, String(name)), context),
     'POST /volumes/choose': (request) => choose(components, request),
+    'POST /volumes/scrub': ({ name }) => requestScrub(components, String(name)),
   };
 }
 
@@ -98,6 +100,36 @@ async function choose(
     .updateStatus(REPLICATED_VOLUMES as KindName, { ...volume, status } as KindMap[KindName])
     .catch((error: unknown) => Promise.reject(isConflict(error) ? changed : error));
   return reportVolume(written as unknown as ReplicatedVolume, context);
+}
+
+/** A scrub that waits or runs already serves this request too. */
+async function requestScrub(components: Components, name: string): Promise<VolumeReport> {
+  const { store, client, clock } = components;
+  const { refuseScrub, reportVolume } = await loadReport();
+  const { transition } = await import('../../resources/storage/replicated/transitions.ts');
+  const context = volumeContext(components);
+  for (let conflicts = 0; ; conflicts++) {
+    await store.readBarrier();
+    const volume = findVolume(store, name);
+    const refusal = refuseScrub(reportVolume(volume, context));
+    if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
+    if (volume.status?.generations === undefined) {
+      const why =
+        'a scrub needs feature level 5, which the cluster reaches by itself when every node runs this release';
+      throw new SkeinError('config-invalid', why);
+    }
+    const at = { cluster: context.cluster, now: new Date(clock.nowMs()).toISOString() };
+    const status = transition(volume.status, { kind: 'request-scrub' }, at) ?? volume.status;
+    try {
+      await client.updateStatus(
+        REPLICATED_VOLUMES as KindName,
+        { ...volume, status } as KindMap[KindName],
+      );
+      return reportVolume({ ...volume, status }, context);
+    } catch (error) {
+      if (!isConflict(error) || conflicts === CONFLICTS_MAX) throw error;
+    }
+  }
 }
 
 /** `name` is that of a volume, or `namespace/claim`. Throws config-invalid if there is none. */

@@ -43,7 +43,7 @@ export class Agent {
       yield world.latencyMs();
       const events = this.#events;
       const daemons = this.#countDaemons();
-      const step = world.product.decide(volume, this.#observe());
+      const step = world.product.decide(volume, this.#observe(volume));
       if (step.kind === 'idle' || (step.kind === 'catch-up' && this.#catchUp.isRunning)) {
         yield () =>
           store.current !== volume || this.#events !== events || this.#countDaemons() !== daemons;
@@ -60,12 +60,14 @@ export class Agent {
     return (session?.isRunning ? 1 : 0) + (receiver?.isRunning ? 1 : 0);
   }
 
-  #observe(): Local {
+  #observe({ status }: Version): Local {
     const { name, image, session, receiver } = this.#machine;
+    const { cluster } = this.#cluster.store;
+    const isFound = status.generations?.current && image?.generation?.cluster === cluster;
     return {
       node: name,
-      cluster: this.#cluster.store.cluster,
-      disk: image?.record,
+      cluster,
+      disk: image && { ...image.record, generation: isFound ? image.generation : undefined },
       session: session?.observe(),
       receiver: receiver && {
         ...receiver.peer,
@@ -125,6 +127,9 @@ export class Agent {
       }
       case 'mount':
         return need(session).mount();
+      case 'advance':
+        if (world.mayFail(0.05)) return yield* this.#postpone(step);
+        return yield* need(session).advance(store.cluster, step);
       case 'unmount':
         this.#catchUp.isRunning = false;
         return yield* need(session).unmount();
@@ -228,6 +233,10 @@ export class Agent {
         if (!firstSeenMs.has(link)) firstSeenMs.set(link, world.nowMs);
         const kind = this.#diagnose(session, copy, firstSeenMs.get(link));
         if (kind) yield* store.write(machine, view, { kind, key, link, reason: 'it is slow' });
+      }
+      if (session.advanced && world.mayFail(0.2)) {
+        session.advanced = { ...session.advanced, isOutdated: true };
+        this.#events++;
       }
       // Nothing else ends a step that waits in a fenced session. Safety must not depend on this.
       const { primary, cluster } = store.status;

@@ -31,6 +31,7 @@ export function* runAdversary({ world, store, machines }: Cluster): Task {
     'reject',
     'retry',
     'release',
+    'track-generations',
   ] as const;
   while (!world.calm) {
     const change = { kind: random.pick(kinds), node: random.pick(machines).name };
@@ -58,6 +59,7 @@ export function* runController(cluster: Cluster): Task {
   };
   let pod: Pod | undefined;
   let neededMs = 0;
+  const upgradedMs = world.random.pick([0, 0, 8000]);
   for (;;) {
     pod = nextPod(cluster, pod);
     const view = store.view();
@@ -68,6 +70,7 @@ export function* runController(cluster: Cluster): Task {
       nowMs: world.wallMs,
       leadingMs: unchangedMs('quorum', store.hasQuorum),
       unchangedMs: unchangedMs('status', progressMark(view.status)),
+      hasIntegrityLevel: world.nowMs >= upgradedMs,
       idleMs: world.wallMs - neededMs,
       nodes: new Map(machines.map(factsOf)),
       pods: pod ? [describePod(pod, world.wallMs)] : [],

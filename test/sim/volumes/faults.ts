@@ -1,5 +1,6 @@
 /** The faults of a run. Each seed has its own selection, and its own rate. */
 
+import { isOlder } from '../../../src/resources/storage/replicated/generations.ts';
 import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { Agent } from './agent.ts';
 import type { Machine } from './machine.ts';
@@ -33,6 +34,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     machine.image = undefined;
     return cutPower(cluster, machine);
   },
+  'older image': takeImage,
   'one-way cut': ({ world, machines }, machine) => cut(machine, world.random.pick(machines)),
   'full cut': ({ machines }, machine) =>
     all([
@@ -103,6 +105,22 @@ function cutPower(cluster: Cluster, machine: Machine): () => void {
   return () => {
     machine.isOn = true;
     restart();
+  };
+}
+
+/** At its end the machine boots from the image, unless that is from within the current generation. */
+function takeImage(cluster: Cluster, machine: Machine): () => void {
+  const { world, store, laws } = cluster;
+  const image = machine.image?.snapshot();
+  return () => {
+    const current = store.status.generations?.current;
+    if (image?.generation?.cluster !== store.cluster || !current) return;
+    if (!isOlder(image.generation, current)) return;
+    world.note(machine.name, 'image put back');
+    laws.onRollback(machine);
+    const boot = cutPower(cluster, machine);
+    machine.image = image;
+    boot();
   };
 }
 

@@ -1,5 +1,6 @@
 /** The laws of a replicated volume. They look at the blocks, and throw CheckFailure. */
 
+import { WENT_BACK } from '../../../src/resources/storage/replicated/generations.ts';
 import {
   type Copy,
   copiesInSync,
@@ -19,6 +20,8 @@ const LAWS = {
   durability: 'a copy in sync has every acknowledged flush on its disk',
   'equal copies': 'the copies in sync are equal after a flush',
   'last copy': 'the last good copy is not removed, deleted or overwritten',
+  'older image': 'an image that went back takes no write as a copy in sync',
+  'no false alarm': 'no copy and no status is said to have gone back that did not',
   size: 'a write lies within every copy that gets it',
 } as const;
 
@@ -39,6 +42,7 @@ export class Laws {
   #givenUp = 0;
   #writes = 0;
   #hasLostDisk = false;
+  readonly #rolledBack = new Set<string>();
 
   constructor(world: VolumeWorld, store: Store, machines: readonly Machine[]) {
     this.#world = world;
@@ -71,13 +75,18 @@ export class Laws {
     if (isInDoubt(status, cluster)) return;
     for (const copy of status.copies) {
       const image = copy.state === 'InSync' && this.imageOf(copy);
-      if (image) this.#require('durability', this.isGood(image));
+      if (image && !image.wentBack) this.#require('durability', this.isGood(image));
     }
   }
 
   /** From now on the last good copy may be lost through no fault of the product. */
   onWipe(): void {
     this.#hasLostDisk = true;
+  }
+
+  onRollback({ name }: Machine): void {
+    this.onWipe();
+    this.#rolledBack.add(name);
   }
 
   /** A session that was replaced may still mount its copy, but can complete no write. */
@@ -95,6 +104,8 @@ export class Laws {
     this.#require('size', block < session.image.cached.length);
     for (const { peer, daemon } of session.links) {
       this.#require('size', block < blocksOf(daemon.peer.receiver.sizeBytes));
+      // Only the receiver of a copy that is out of date has digests.
+      this.#require('older image', !daemon.image.wentBack || daemon.digests !== undefined);
       const isCatchingUp = ({ link, state }: Copy) => link === peer.link && state === 'OutOfDate';
       if (this.#store.status.copies.some(isCatchingUp)) this.#world.count('write in a catch-up');
     }
@@ -123,7 +134,8 @@ export class Laws {
       this.#world.count(`flushed with ${copiesInSync(status).length} in sync`);
       const compared = this.#givenUp > 0 ? written : [...blocks.entries()];
       for (const copy of copiesInSync(status)) {
-        const { durable = blocks } = this.imageOf(copy) ?? {};
+        const { durable = blocks, wentBack } = this.imageOf(copy) ?? {};
+        if (wentBack) continue;
         this.#require(
           'equal copies',
           compared.every(([block, value]) => durable[block] === value),
@@ -143,10 +155,15 @@ export class Laws {
     const { status } = this.#store;
     const copy = status.copies.find(({ node }) => 'node' in change && node === change.node);
     const image = copy && this.imageOf(copy);
+    this.#require('no false alarm', change.kind !== 'doubt');
+    if (change.kind === 'report' && change.facts.problem === WENT_BACK) {
+      this.#world.count('older image found');
+      this.#require('no false alarm', this.#rolledBack.has(change.node));
+    }
     if (change.kind === 'open') this.#opened.push(change.key);
     if (change.kind === 'promote') {
       if (before.primary?.isMounted) this.#world.count('failover');
-      if (image) this.#require('stale copy', this.isGood(image));
+      if (image && !image.wentBack) this.#require('stale copy', this.isGood(image));
     }
     if (change.kind === 'remove') {
       const isUsable = (of: VolumeStatus) => copiesInSync(of).some(({ problem }) => !problem);
@@ -154,6 +171,7 @@ export class Laws {
     }
     if (change.kind === 'choose') {
       this.#givenUp = this.#opened.length;
+      if (image) image.wentBack = false;
       this.#world.count(this.isGood(image) ? 'good copy chosen' : 'stale copy chosen');
       if (!this.isGood(image)) this.#promised = [];
     }

@@ -2,7 +2,10 @@
 
 import type { Disk, Peer } from '../../../agents/node/volumes/replicated/decide.ts';
 import type { Random } from '../../../src/lib/random.ts';
-import { SIZE_UNIT_BYTES } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  type Generation,
+  SIZE_UNIT_BYTES,
+} from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { Session } from './session.ts';
 import type { Process } from './world.ts';
 
@@ -27,6 +30,10 @@ export class Image {
   cached: number[] = [];
   /** What is sure to survive a power cut. */
   durable: number[] = [];
+  /** One more block, which is always written through. */
+  generation: (Generation & { readonly cluster: string }) | undefined;
+  /** It was put back to an older state, and has not caught up or been chosen since. */
+  wentBack = false;
 
   constructor(record: Disk) {
     this.record = record;
@@ -39,6 +46,13 @@ export class Image {
       this.cached.push(0);
       this.durable.push(0);
     }
+  }
+
+  /** What a snapshot of the disk would hold. */
+  snapshot(): Image {
+    const { record, generation, durable } = this;
+    const blocks = { cached: [...durable], durable: [...durable] };
+    return Object.assign(new Image(record), { ...blocks, generation, wentBack: true });
   }
 
   sync(): void {

@@ -45,7 +45,9 @@ export const volumeMutants: readonly Mutant[] = [
   ),
   node('a copy is in sync without a catch-up', '!caughtUp.includes(link)', 'false'),
   node('a volume is closed without a flush', "phase === 'new' || phase === 'flushed'", 'true'),
-  node('a wiped disk counts as in sync', 'wasInSync && disk?.id !== copy.diskId', 'false'),
+  node('a wiped disk counts as in sync', '!isSameFile || hasLostFile', 'hasLostFile'),
+  node('an older image counts as in sync', 'isBehind(status, disk?.generation)', 'false'),
+  status('a choice disowns the branches before it', 'fromEpoch: epoch', 'fromEpoch: 0'),
   node('a restored status is obeyed', 'status && isInDoubt(status, local.cluster)', 'false'),
   node(
     'a node deletes a copy that is out of use',

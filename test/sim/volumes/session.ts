@@ -1,6 +1,12 @@
 /** The model of a primary's daemon, with the file system and the application on top of it. */
 
-import type { Graph, Peer, SessionState } from '../../../agents/node/volumes/replicated/decide.ts';
+import type {
+  Advanced,
+  Graph,
+  Peer,
+  SessionState,
+  Step,
+} from '../../../agents/node/volumes/replicated/decide.ts';
 import type { Laws } from './laws.ts';
 import { blocksOf, type Image, type Machine, type ReceiverDaemon } from './machine.ts';
 import type { Task, VolumeWorld } from './world.ts';
@@ -31,6 +37,7 @@ export class Session {
   graph: Graph | undefined;
   links: Link[] = [];
   grownBytes = 0;
+  advanced: Advanced | undefined;
   /** Its own disk returned an error. */
   hasFailed = false;
   readonly #world: VolumeWorld;
@@ -53,6 +60,7 @@ export class Session {
       peers: this.links.map(({ peer }) => peer),
       caughtUp: this.links.filter((link) => link.isCaughtUp).map(({ peer }) => peer.link),
       grownBytes: this.grownBytes,
+      advanced: this.advanced,
     };
   }
 
@@ -71,6 +79,15 @@ export class Session {
     this.#world.spawn(this.#runApplication(), this);
   }
 
+  *advance(cluster: string, { generation, isLast }: Step & { kind: 'advance' }): Task {
+    yield this.#isIdle;
+    const isDone = yield* this.#sendToAll((image) => {
+      image.generation = { ...generation, cluster };
+    });
+    if (isDone)
+      this.advanced = { generation: { ...generation, offset: 0 }, isLast, isOutdated: false };
+  }
+
   *unmount(): Task {
     this.phase = 'running';
     if (yield* this.#flush()) this.phase = 'flushed';
@@ -80,6 +97,10 @@ export class Session {
   *catchUp(link: Link): Task {
     const { digests } = link.daemon;
     if (digests === undefined) throw new Error('a catch-up needs a receiver with digests');
+    yield this.#isIdle;
+    const { generation } = this.image;
+    this.#send(link, (image) => Object.assign(image, { generation, wentBack: false }));
+    yield this.#isIdle;
     for (let block = 0; block < blocksOf(this.graph?.sizeBytes ?? 0); block++) {
       const isEqual = digests[block] === this.image.cached[block];
       yield this.#world.random.int(1, 150);
@@ -94,6 +115,7 @@ export class Session {
       yield this.#isIdle;
     }
     link.isCaughtUp = !link.hasFailed;
+    this.advanced = undefined;
   }
 
   *#runApplication(): Task {

@@ -15,7 +15,9 @@ const SEEDS = 10_000;
 const OCCURRENCES_MIN = 50;
 const TRANSITIONS =
   `add remove promote reject retry release choose seed open abandon announce report
-  mounted close drop fail progress caught-up grow-device grown`.split(/\s+/);
+  mounted close drop fail progress caught-up grow-device grown track-generations branch advanced`.split(
+    /\s+/,
+  );
 
 /** Runs that never reach these prove nothing about them. */
 const EXPECTED = [
@@ -23,6 +25,7 @@ const EXPECTED = [
   ...TRANSITIONS.map((kind) => `commit ${kind}`),
   ...[1, 2, 3].map((copies) => `flushed with ${copies} in sync`),
   ...['failover', 'write by a replaced session', 'link released', 'write landed late'],
+  ...['image put back', 'older image found'],
   ...['write in a catch-up', 'block copied', 'block skipped'],
   ...['flushed in doubt', 'good copy chosen', 'stale copy chosen'],
   ...['step delete', 'step grow-receiver', 'failed allocate', 'failed extend', 'pod deleted'],

@@ -12,6 +12,8 @@ export type Connection = {
 /** The node under the FUSE export, whose child is replaced. */
 const TOP = 'top';
 export const DIGESTS_EXPORT = 'digests';
+/** Followed by the name of a run, it names the export with the digests for that scrub. */
+export const SCRUB_EXPORT = 'scrub-';
 /** No volume is larger. */
 export const SIZE_BYTES_MAX = 2 ** 44;
 

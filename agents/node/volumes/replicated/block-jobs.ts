@@ -33,6 +33,8 @@ type BlockNode = {
 /** Where a session's own NBD server listens, below its directory. */
 export const MARKS_SOCKET = 'sockets/marks';
 const BITMAP = 'marked';
+/** The chunks written since a scrub began. It outlasts jobs, and ends with its graph. */
+const WRITTEN = 'written';
 const POLL_MS = 100;
 /** The nodes that a session adds, without their children. */
 const ADDED_NODE = /^(graph|target|marks)\d+$/;
@@ -89,6 +91,32 @@ export async function markChunks(
     throw new Error(`${bytes} bytes are to be copied, but ${marked} are marked`);
 }
 
+/** Begins anew to track the writes to `node`, for `unwrittenBytes`. */
+export async function trackWrites(daemon: StorageDaemon, node: string): Promise<void> {
+  const bitmap = { node, name: WRITTEN };
+  if (markedBytes(await blockNodes(daemon), node, WRITTEN) !== undefined) {
+    await daemon.execute('block-dirty-bitmap-remove', bitmap);
+  }
+  await daemon.execute('block-dirty-bitmap-add', { ...bitmap, granularity: CHUNK_BYTES });
+}
+
+/** The bytes of the marked chunks of `node` that have not been written since `trackWrites`. Ends the tracking. */
+export async function unwrittenBytes(daemon: StorageDaemon, node: string): Promise<number> {
+  // A write marks its chunks only when all copies have it. A transaction waits for those in flight.
+  const merge = { node, target: BITMAP, bitmaps: [WRITTEN] };
+  await daemon.execute('transaction', {
+    actions: [
+      { type: 'block-dirty-bitmap-disable', data: { node, name: BITMAP } },
+      { type: 'block-dirty-bitmap-merge', data: merge },
+      { type: 'block-dirty-bitmap-disable', data: { node, name: WRITTEN } },
+    ],
+  });
+  const nodes = await blockNodes(daemon);
+  const [either, written] = [markedBytes(nodes, node), markedBytes(nodes, node, WRITTEN)];
+  if (either === undefined || written === undefined) throw new Error('a bitmap has vanished');
+  return either - written;
+}
+
 /** Ends the job, if there is one. A graph cannot be replaced under it. */
 export async function endJob(daemon: StorageDaemon): Promise<void> {
   for (;;) {
@@ -121,7 +149,11 @@ function blockNodes(daemon: StorageDaemon): Promise<readonly BlockNode[]> {
   return daemon.execute('query-named-block-nodes', { flat: true });
 }
 
-function markedBytes(nodes: readonly BlockNode[], node: string): number | undefined {
+function markedBytes(
+  nodes: readonly BlockNode[],
+  node: string,
+  bitmap = BITMAP,
+): number | undefined {
   const bitmaps = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps'];
-  return bitmaps?.find(({ name }) => name === BITMAP)?.count;
+  return bitmaps?.find(({ name }) => name === bitmap)?.count;
 }

@@ -1,24 +1,35 @@
 /** A copy on this node's disk: the file `image`, and `copy.json`, without which it is incomplete. */
 
 import { randomUUID } from 'node:crypto';
-import { chown, constants, open, readFile, stat } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { chown, constants, mkdir, open, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
+import type {
+  Generation,
+  PlacedGeneration,
+} from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { allocate, runScript } from '../file-system.ts';
 import type { Disk, Stamp } from './decide.ts';
+import { readGeneration } from './generation-block.ts';
 import { shareDirectory, USER } from './run-files.ts';
 
-type CopyRecord = Omit<Disk, 'modifiedAt'>;
+type CopyRecord = Omit<Disk, 'modifiedAt' | 'inode' | 'generation'>;
+/** The generation that the status records, and the id of the running cluster. */
+type Expected = PlacedGeneration & { readonly cluster: string };
 
 export const IMAGE = 'image';
+export const MOUNT_POINT = 'mount';
 const RECORD = 'copy.json';
 
 export class CopyFiles {
   readonly image: string;
   readonly #disk: VolumeDisk;
   readonly #directory: string;
+  /** Saves reading an image that has not changed. */
+  #lastRead: { readonly version: string; readonly generation: Generation } | undefined;
 
   constructor(directory: string, disk: VolumeDisk) {
     this.#disk = disk;
@@ -26,13 +37,14 @@ export class CopyFiles {
     this.image = join(directory, IMAGE);
   }
 
-  /** Undefined unless there is a whole copy on a disk that works. */
-  async observe(): Promise<Disk | undefined> {
+  /** Undefined unless there is a whole copy on a disk that works. Without `expected` it has no generation. */
+  async observe(expected?: Expected): Promise<Disk | undefined> {
     const [record, file] = await Promise.all([this.#read(), stat(this.image)]).catch(
       (error: NodeJS.ErrnoException) => (error.code === 'EIO' ? [] : ifMissing([])(error)),
     );
     if (!record || !file || file.size < record.sizeBytes) return undefined;
-    return { ...record, modifiedAt: file.mtime.toISOString() };
+    const generation = expected && (await this.#generation(record, file, expected));
+    return { ...record, modifiedAt: file.mtime.toISOString(), inode: inodeOf(file), generation };
   }
 
   /**
@@ -51,6 +63,7 @@ export class CopyFiles {
     // This record tells what a crash leaves from a copy whose record is damaged.
     await this.#write({});
     try {
+      await this.reserveMountPoint();
       const createdAt = await fill(this.image);
       await allocate(this.image, facts.sizeBytes);
       // The source of a clone may have grown meanwhile.
@@ -72,6 +85,15 @@ export class CopyFiles {
 
   async stamp(stamp: Stamp): Promise<void> {
     await this.#write({ ...(await this.#read()), ...stamp });
+    await this.reserveMountPoint();
+  }
+
+  /** A directory takes a block, which a full disk would not have at the time of the mount. */
+  async reserveMountPoint(): Promise<void> {
+    // With `recursive` it would look into what is mounted there, which may be stalled.
+    await mkdir(join(this.#directory, MOUNT_POINT), 0o700).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error;
+    });
   }
 
   /** Removes what an interrupted `create` has left, and nothing else. */
@@ -85,6 +107,19 @@ export class CopyFiles {
       this.#directory,
     ]);
     this.#disk.changed();
+  }
+
+  async #generation(
+    { volumeUid }: CopyRecord,
+    file: Stats,
+    expected: Expected,
+  ): Promise<Generation | undefined> {
+    const version = JSON.stringify([inodeOf(file), file.ctimeMs, expected]);
+    if (this.#lastRead?.version === version) return this.#lastRead.generation;
+    const { offset, cluster } = expected;
+    const generation = await readGeneration(this.image, offset, { volumeUid, cluster });
+    this.#lastRead = generation && { version, generation };
+    return generation;
   }
 
   async #needRoom(bytes: number): Promise<void> {
@@ -109,6 +144,11 @@ export class CopyFiles {
   #write(record: Partial<CopyRecord>): Promise<void> {
     return writePrivateFile(join(this.#directory, RECORD), JSON.stringify(record));
   }
+}
+
+/** Tells a file from one that has taken its path, for as long as the first is open. */
+export function inodeOf({ dev, ino }: Stats): string {
+  return `${dev}:${ino}`;
 }
 
 /** Gives an image to USER. Resolves with false if its file system has no O_DIRECT. */

@@ -1,28 +1,43 @@
 /** Decides a node's next step for one replicated volume, from its status and what the node has. Pure. */
 
 import {
+  isBehind,
+  isUnrecorded,
+  WENT_BACK,
+} from '../../../../src/resources/storage/replicated/generations.ts';
+import {
   COPIES_WANTED,
   type Copy,
   copiesInSync,
   copyOn,
+  type Found,
+  type Generation,
   isInDoubt,
+  type PlacedGeneration,
   type Receiver,
   type ReplicatedVolume,
   type VolumeSpec,
   type VolumeStatus,
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { isFailed } from '../../../../src/resources/storage/replicated/summary.ts';
+import { isDisputed } from '../../../../src/resources/storage/replicated/scrub.ts';
+import {
+  FILE_SYSTEM_FAILED,
+  isFailed,
+} from '../../../../src/resources/storage/replicated/summary.ts';
 import {
   type CopyTransition,
   type SessionTransition,
   transition,
 } from '../../../../src/resources/storage/replicated/transitions.ts';
+import { decideGeneration } from './decide-generation.ts';
 
 /** What a copy's node last knew of it. */
 export type Stamp = {
   readonly cluster: string;
   readonly epoch: number;
   readonly wasInSync: boolean;
+  /** The uid of its Node, which is new when a machine joins again. Release 0.4 wrote none. */
+  readonly nodeUid?: string | undefined;
 };
 
 /** A copy's file. It counts as present only once it is complete and durable. */
@@ -32,14 +47,30 @@ export type Disk = Stamp & {
   readonly createdAt: string;
   readonly modifiedAt: string;
   readonly sizeBytes: number;
+  /** The device and inode of its image. */
+  readonly inode?: string | undefined;
+  /** What its image holds at the place that the status names. */
+  readonly generation?: Generation | undefined;
 };
+
+/** The generation that a session wrote last. */
+export type Advanced = {
+  readonly generation: PlacedGeneration;
+  /** It followed the last write of the pods. */
+  readonly isLast: boolean;
+  /** It is time for the next. */
+  readonly isOutdated: boolean;
+};
+
+/** The inode of the image that a daemon has open. Unknown if release 0.4 started the daemon. */
+type Opened = Pick<Disk, 'inode'>;
 
 export type Peer = { readonly link: number; readonly receiver: Receiver };
 
 /** Where a session writes: to its own copy and to the receivers of these links. */
 export type Graph = { readonly sizeBytes: number; readonly links: readonly number[] };
 
-export type SessionState = {
+export type SessionState = Opened & {
   readonly key: string;
   /** `new` has not touched the data. `flushed` is unmounted, and all its writes are durable on all links. */
   readonly phase: 'new' | 'running' | 'mounted' | 'flushed' | 'dead';
@@ -50,12 +81,15 @@ export type SessionState = {
   readonly caughtUp: readonly number[];
   /** The size to which this session has grown the file system. */
   readonly grownBytes: number;
+  readonly advanced?: Advanced | undefined;
 };
 
-export type ReceiverState = Peer & { readonly primaryKey: string; readonly isRunning: boolean };
+export type ReceiverState = Peer &
+  Opened & { readonly primaryKey: string; readonly isRunning: boolean };
 
 export type Local = {
   readonly node: string;
+  readonly nodeUid?: string | undefined;
   readonly cluster: string;
   readonly disk: Disk | undefined;
   readonly session: SessionState | undefined;
@@ -83,6 +117,8 @@ export type Step =
   /** Waits for the writes in flight, flushes, and replaces the graph. It ends a catch-up. */
   | { readonly kind: 'connect'; readonly sizeBytes: number; readonly peers: readonly Peer[] }
   | { readonly kind: 'mount' | 'unmount' }
+  /** Writes a generation into the volume, and flushes it to all copies. */
+  | { readonly kind: 'advance'; readonly generation: Generation; readonly isLast: boolean }
   | { readonly kind: 'catch-up'; readonly peer: Peer };
 
 type Situation = Local & {
@@ -93,6 +129,8 @@ type Situation = Local & {
 
 export const MISSING = 'its file is missing, or is not the one that was in sync';
 const FOREIGN = 'a volume of this name from another cluster is in the way';
+const DISPUTED = 'it is kept as it is until a copy is chosen, since a scrub found a difference';
+const REJECTED = 'its node could not open it, so it is compared with the copy that works';
 const IDLE: Step = { kind: 'idle' };
 
 /**
@@ -107,11 +145,17 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
   if (status && isInDoubt(status, local.cluster)) {
     return reportFound(status, isOther ? { ...local, disk: undefined } : local);
   }
+  if (status && disk && !isOther && isUnrecorded(status, disk.generation)) {
+    // If the branch is only newer than `volume`, this write conflicts.
+    return write({ kind: 'doubt', node: local.node, found: foundOf(disk) });
+  }
   if (!volume || !status || !copy || isOther) {
     if (local.session) return { kind: 'stop-session' };
     if (local.receiver) return { kind: 'stop-receiver' };
     // What a restored cluster does not know of may be the newest data.
     if (disk?.cluster !== local.cluster) return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
+    // A machine that has joined again may bring a volume whose creation the cluster has lost.
+    if (!volume && disk.nodeUid !== undefined && disk.nodeUid !== local.nodeUid) return IDLE;
     const sound = copiesInSync(status).filter((one) => !isFailed(one));
     return isOther || sound.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
   }
@@ -129,7 +173,7 @@ export function mayRelease(status: VolumeStatus | undefined, key: string, link: 
   return status.copies.every((copy) => copy.link !== link);
 }
 
-function stopOutdated({ status, copy, session, receiver }: Situation): Step | undefined {
+function stopOutdated({ status, copy, disk, session, receiver }: Situation): Step | undefined {
   const { primary } = status;
   if (session) {
     const isCurrent = session.phase === 'new' || session.key === primary?.key;
@@ -138,9 +182,23 @@ function stopOutdated({ status, copy, session, receiver }: Situation): Step | un
   }
   if (receiver) {
     const isCurrent = receiver.primaryKey === primary?.key && receiver.link === copy.link;
-    if (!isCurrent || !receiver.isRunning) return { kind: 'stop-receiver' };
+    if (!isCurrent || !receiver.isRunning || hasLostFile(receiver, disk))
+      return { kind: 'stop-receiver' };
   }
   return undefined;
+}
+
+/** True if a daemon writes to a file that was deleted, replaced or cut short. */
+function hasLostFile(daemon: Opened | undefined, disk: Disk | undefined): boolean {
+  return daemon?.inode !== undefined && daemon.inode !== disk?.inode;
+}
+
+/** Why the copy must be neither used nor overwritten now. */
+function problemOf({ status, copy, disk, session }: Situation): string | undefined {
+  const isSameFile = disk?.id === copy.diskId;
+  if (copy.state !== 'InSync') return isSameFile && isDisputed(status, copy) ? DISPUTED : undefined;
+  if (!isSameFile || hasLostFile(session, disk)) return MISSING;
+  return isBehind(status, disk?.generation) ? WENT_BACK : undefined;
 }
 
 /** Gives up a volume that is to be closed but has lost its session, and perhaps its file. */
@@ -151,23 +209,28 @@ function abandon({ status: { primary }, session, node }: Situation): Step | unde
 
 /** Undefined once the copy has a file that may be used. */
 function prepareDisk(situation: Situation): Step | undefined {
-  const { spec, status, copy, disk, node, cluster } = situation;
+  const { spec, status, copy, disk, node, cluster, nodeUid = disk?.nodeUid } = situation;
   const wasInSync = copy.state === 'InSync';
-  const isMissing = wasInSync && disk?.id !== copy.diskId;
-  const report = reportProblem(copy, isMissing ? MISSING : undefined);
-  if (report || isMissing) return report ?? IDLE;
+  const problem = problemOf(situation);
+  const report = reportProblem(copy, problem);
+  if (report || problem) return report ?? IDLE;
   if (status.seededAt === undefined) {
     if (disk === undefined) return { kind: 'seed', sizeBytes: spec.sizeBytes };
     const { id: diskId, sizeBytes, createdAt: at } = disk;
     return write({ kind: 'seed', node, diskId, sizeBytes, at });
   }
+  // What is left of a damaged file stays until another copy has proven usable.
+  if (disk === undefined && copy.diskId !== undefined && !status.primary?.isMounted) return IDLE;
   if (disk === undefined || disk.sizeBytes < status.deviceBytes) {
     return { kind: 'allocate', sizeBytes: status.deviceBytes };
   }
   const isStamped =
-    disk.cluster === cluster && disk.epoch === status.epoch && disk.wasInSync === wasInSync;
+    disk.cluster === cluster &&
+    disk.epoch === status.epoch &&
+    disk.wasInSync === wasInSync &&
+    disk.nodeUid === nodeUid;
   if (!isStamped && !situation.postponed.includes('stamp')) {
-    return { kind: 'stamp', stamp: { cluster, epoch: status.epoch, wasInSync } };
+    return { kind: 'stamp', stamp: { cluster, epoch: status.epoch, wasInSync, nodeUid } };
   }
   if (disk.sizeBytes < spec.sizeBytes && !situation.postponed.includes('extend')) {
     return { kind: 'extend', sizeBytes: spec.sizeBytes };
@@ -179,7 +242,8 @@ function asSecondary({ status, copy, disk, receiver: running }: Situation): Step
   const primaryKey = status.primary?.key;
   const { node, link } = copy;
   const isOutOfDate = copy.state === 'OutOfDate';
-  if (primaryKey === undefined || disk === undefined || (isOutOfDate && copy.failedAt)) return IDLE;
+  const awaitsRetry = isOutOfDate && copy.failedAt && copy.reason !== REJECTED;
+  if (primaryKey === undefined || disk === undefined || awaitsRetry) return IDLE;
   if (!running) return { kind: 'start-receiver', link, primaryKey, withDigests: isOutOfDate };
   const { receiver } = running;
   const { sizeBytes } = disk;
@@ -196,13 +260,14 @@ function asPrimary(situation: Situation): Step {
   if (key !== primary?.key) return maybeWrite(situation, { kind: 'open', node, key }) ?? IDLE;
   if (primary.isClosing) {
     const isAtRest = phase === 'new' || phase === 'flushed';
-    return isAtRest ? write({ kind: 'close', key }) : { kind: 'unmount' };
+    if (isAtRest) return write({ kind: 'close', key });
+    return decideGeneration(situation, session) ?? { kind: 'unmount' };
   }
   const linking = connect(situation, session);
   if (linking) return linking;
   if (phase !== 'mounted') return { kind: 'mount' };
-  const growing = grow(situation, session);
-  if (growing) return growing;
+  const upkeep = decideGeneration(situation, session) ?? grow(situation, session);
+  if (upkeep) return upkeep;
   return primary.isMounted ? catchUp(situation, session) : write({ kind: 'mounted', key });
 }
 
@@ -220,11 +285,17 @@ function connect(situation: Situation, session: SessionState): Step | undefined 
     }
     if (copy.state === 'InSync') {
       if (problem) return write({ kind: 'drop', key, link, reason: problem });
+      const isSuspect = copy.failure !== undefined && !session.caughtUp.includes(link);
+      if (isSuspect && status.primary?.isMounted) {
+        return write({ kind: 'drop', key, link, reason: REJECTED });
+      }
       // The link monitor drops a copy that takes too long.
       if (receiver === undefined) return IDLE;
     } else {
       if (receiver === undefined || receiver.sizeBytes < sizeBytes) continue;
       if (!connected && (unreachable.includes(link) || session.phase !== 'mounted')) continue;
+      // An older copy that is whole may be worth more than this one.
+      if (copy.progress === undefined && situation.copy.failure === FILE_SYSTEM_FAILED) continue;
       if (copy.progress === undefined) return write({ kind: 'progress', key, link, percent: 0 });
     }
     peers.push({ link, receiver });
@@ -262,17 +333,21 @@ function reportFound(status: VolumeStatus, { node, cluster, disk }: Local): Step
   const copy = copyOn(status, node);
   const report = copy && reportProblem(copy, disk ? undefined : MISSING);
   if (report) return report;
-  const found = disk && {
-    diskId: disk.id,
-    epoch: disk.epoch,
-    wasInSync: disk.wasInSync,
-    sizeBytes: disk.sizeBytes,
-    modifiedAt: disk.modifiedAt,
-  };
+  const found = disk && foundOf(disk);
   // The time is left out, since a session that still runs keeps changing it.
   const compared = ['diskId', 'epoch', 'wasInSync', 'sizeBytes'] as const;
   if (compared.every((field) => copy?.found?.[field] === found?.[field])) return IDLE;
   return maybeWrite({ status, cluster }, { kind: 'report', node, facts: { found } }) ?? IDLE;
+}
+
+function foundOf({ id, epoch, generation, wasInSync, sizeBytes, modifiedAt }: Disk): Found {
+  return {
+    diskId: id,
+    epoch: Math.max(epoch, generation?.epoch ?? 0),
+    wasInSync,
+    sizeBytes,
+    modifiedAt,
+  };
 }
 
 function reportProblem(copy: Copy, problem: string | undefined): Step | undefined {

@@ -3,11 +3,20 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readMounts } from '../../../../src/lib/linux/mounts.ts';
-import type { VolumeSpec } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { growFileSystem, mountFileSystem, runScript } from '../file-system.ts';
+import type {
+  Generation,
+  PlacedGeneration,
+  VolumeSpec,
+} from '../../../../src/resources/storage/replicated/replicated-volume.ts';
+import { growFileSystem, mountFileSystem, runScript, scriptOutput } from '../file-system.ts';
+import { type Owner, writeGeneration } from './generation-block.ts';
 
-/** Requests: those that wait, and all that have ended. */
-export type Activity = { readonly inFlight: number; readonly completed: number };
+/** Requests: those that wait, all that have ended, and the writes among those. */
+export type Activity = {
+  readonly inFlight: number;
+  readonly completed: number;
+  readonly writes: number;
+};
 
 const RELEASE_POLL_MS = 50;
 const RELEASE_POLLS_MAX = 400;
@@ -53,7 +62,27 @@ export class Device {
   activity(): Activity {
     const fields = readText(`/sys/block/${this.#findLoop()}/stat`).split(/\s+/).map(Number);
     const [reads = 0, , , , writes = 0] = fields;
-    return { inFlight: Number(readText(`${this.file}.waiting`)), completed: reads + writes };
+    return {
+      inFlight: Number(readText(`${this.file}.waiting`)),
+      completed: reads + writes,
+      writes,
+    };
+  }
+
+  /** True if the file system is mounted, but has turned read-only or shut down after an error. */
+  async hasFailed(): Promise<boolean> {
+    if (!(await this.isMounted())) return false;
+    const ext4Options = readText(`/proc/fs/ext4/${this.#findLoop()}/options`);
+    if (ext4Options !== '') return /^(ro|emergency_ro|shutdown)$/m.test(ext4Options);
+    // XFS shows a shutdown only by failing every call.
+    const script = '[ -d "$1" ] && [ -w "$1" ] || echo failed';
+    const output = await scriptOutput('check the file system', script, [this.mountPoint]);
+    return output !== '' && (await this.isMounted());
+  }
+
+  writeGeneration(owner: Owner, generation: Generation): Promise<PlacedGeneration> {
+    const place = { mountPoint: this.mountPoint, device: `/dev/${this.#findLoop()}` };
+    return writeGeneration({ ...owner, ...place }, generation);
   }
 
   /** Only while the daemon serves its `emptyNode`. */
@@ -63,7 +92,9 @@ export class Device {
 
   async mount(spec: VolumeSpec, mayBeSmaller: boolean): Promise<void> {
     // The pod agent applies `ro` to the mounts of containers.
-    const mountOptions = spec.mountOptions?.filter((option) => option !== 'ro');
+    const mountOptions = spec.mountOptions
+      ?.flatMap((options) => options.split(','))
+      .filter((option) => option !== 'ro');
     const fileSystem = { ...spec, mountOptions, image: this.file, mountPoint: this.mountPoint };
     await mountFileSystem(fileSystem, { mayBeSmaller });
   }
@@ -92,7 +123,8 @@ export class Device {
   async #detachFileSystem(): Promise<void> {
     await detach(this.mountPoint);
     // This also unmounts it in other mount namespaces, as in a container that has the host's root.
-    await runScript('unmount', 'rmdir "$1" || true', [this.mountPoint]);
+    // The new directory keeps the room for the next mount.
+    await runScript('unmount', 'rmdir "$1" && mkdir -m 700 "$1" || true', [this.mountPoint]);
   }
 
   #findLoop(): string | undefined {

@@ -1,11 +1,12 @@
 /**
  * A program that reads a whole image, which the node's process must not do.
  *
- *     digest-worker digest <image> <bytes> <digests>               writes the digests
- *     digest-worker compare <image> <bytes> <commands> <digests>   lists the chunks that differ
- *     digest-worker used <image> <bytes> <commands>                lists the chunks ever written
+ *     digest-worker digest <image> <bytes> <rate> <digests>               writes the digests
+ *     digest-worker compare <image> <bytes> <rate> <commands> <digests>   lists the chunks that differ
+ *     digest-worker used <image> <bytes> <rate> <commands>                lists the chunks ever written
  *
  * A list is a command of qemu-io for each run of chunks. The sum of their bytes is printed.
+ * The rate limits the bytes a second. Chunks of zeros do not count, since most are not on the disk.
  */
 
 import { hash } from 'node:crypto';
@@ -18,12 +19,15 @@ const READ_BYTES = 16 * CHUNK_BYTES;
 const RUN_BYTES_MAX = 16 * CHUNK_BYTES;
 const PAGE_BYTES = 4096;
 const SEEK_DATA = 3;
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
 const ZEROS = Buffer.alloc(CHUNK_BYTES);
 const OF_ZEROS = Buffer.alloc(DIGEST_BYTES);
 
-const [task, imagePath = '', size = '', output = '', theirDigests = ''] = process.argv.slice(2);
+const [task, imagePath = '', size = '', rate = '', output = '', theirDigests = ''] =
+  process.argv.slice(2);
 const sizeBytes = Number(size);
 const image = openImage();
+const parent = process.ppid;
 setPriority(Math.max(0, getPriority()));
 if (task === 'digest') writeDigests(openSync(output, 'r+'));
 else list(task === 'used' ? used() : differing(openSync(theirDigests, 'r')));
@@ -75,14 +79,19 @@ function* chunks(): Generator<{ readonly index: number; readonly digest: Buffer 
   const aligned = memory.subarray(PAGE_BYTES - Number(koffi.address(memory) % BigInt(PAGE_BYTES)));
   for (let start = 0; start < sizeBytes; start += READ_BYTES) {
     const part = aligned.subarray(0, Math.min(READ_BYTES, sizeBytes - start));
+    // Nobody waits for the result once the node's process has ended.
+    if (process.ppid !== parent) process.exit(1);
+    let dueMs = performance.now();
     readAll(image, part, start);
     for (let at = 0; at < part.length; at += CHUNK_BYTES) {
       const chunk = part.subarray(at, at + CHUNK_BYTES);
       const digest = chunk.equals(ZEROS)
         ? OF_ZEROS
         : hash('sha256', chunk, 'buffer').subarray(0, DIGEST_BYTES);
+      if (digest !== OF_ZEROS) dueMs += (1000 * CHUNK_BYTES) / Number(rate);
       yield { index: (start + at) / CHUNK_BYTES, digest };
     }
+    Atomics.wait(NEVER_NOTIFIED, 0, 0, dueMs - performance.now());
   }
 }
 

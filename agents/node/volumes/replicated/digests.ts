@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { systemClock, TIMEOUT_MS_MAX } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { Slots } from '../../../../src/lib/slots.ts';
-import { DIGESTS_EXPORT, SIZE_BYTES_MAX, sized } from './block-graph.ts';
+import { DIGESTS_EXPORT, SCRUB_EXPORT, SIZE_BYTES_MAX, sized } from './block-graph.ts';
 import type { Peer } from './decide.ts';
 import { digestsBytes } from './digest-format.ts';
 import { AS_USER, shareFile } from './run-files.ts';
@@ -18,7 +18,11 @@ export type Scan = {
   /** That of the session or receiver. */
   readonly directory: string;
   readonly signal: AbortSignal;
+  /** Default: it is for a catch-up, and reads as fast as it can. */
+  readonly scrub?: ScrubScan;
 };
+
+export type ScrubScan = { readonly run: string; readonly bytesPerSecond: number };
 
 /** `commands` is a file for qemu-io that writes to each of them. The caller removes it. */
 export type Chunks = { readonly commands: string; readonly bytes: number };
@@ -28,11 +32,22 @@ const FETCH_DEADLINE_MS = 600_000;
 
 /** A node that returns has all its copies to read, and one disk. */
 const scans = new Slots(systemClock, { slotsMax: 2, heldMsMax: 600_000 });
+/** Scrubs have their own queue, so that no catch-up waits for one. */
+const scrubs = new Slots(systemClock, { slotsMax: 1, heldMsMax: 6 * 3_600_000 });
+
+/** The export at which a receiver offers the digests of this scan. */
+export function exportOf({ scrub }: Scan): string {
+  return scrub ? SCRUB_EXPORT + scrub.run : DIGESTS_EXPORT;
+}
 
 /** Resolves with the name of a file in `directory`. It is sparse, and stays right if the image grows. */
 export async function writeDigests(scan: Scan): Promise<string> {
   const name = await newDigestFile(scan.directory, SIZE_BYTES_MAX);
-  await scans.run(() => runWorker(scan, 'digest', [join(scan.directory, name)]), scan.signal);
+  const path = join(scan.directory, name);
+  await inTurn(scan, () => runWorker(scan, 'digest', [path])).catch(async (error: unknown) => {
+    await rm(path, { force: true });
+    throw error;
+  });
   return name;
 }
 
@@ -41,13 +56,13 @@ export async function findDifferences(scan: Scan, { link, receiver }: Peer): Pro
   const { directory, sizeBytes, signal } = scan;
   const digests = join(directory, await newDigestFile(directory, sizeBytes));
   const server = { type: 'inet', host: receiver.address, port: String(receiver.port) };
-  const nbd = { driver: 'nbd', server, export: DIGESTS_EXPORT, 'tls-creds': 'key' };
+  const nbd = { driver: 'nbd', server, export: exportOf(scan), 'tls-creds': 'key' };
   const source = `json:${JSON.stringify(sized('digests', nbd, digestsBytes(sizeBytes)))}`;
   const key = `tls-creds-psk,id=key,endpoint=client,dir=${directory}/link-${link}`;
   const fetch = ['qemu-img', 'convert', '-n', '-O', 'raw', '--object', key, source, digests];
   try {
     await runCommand('setpriv', [...AS_USER, ...fetch], { signal, deadlineMs: FETCH_DEADLINE_MS });
-    return await scans.run(() => listChunks(scan, 'compare', digests), signal);
+    return await inTurn(scan, () => listChunks(scan, 'compare', digests));
   } finally {
     await rm(digests, { force: true });
   }
@@ -56,6 +71,10 @@ export async function findDifferences(scan: Scan, { link, receiver }: Peer): Pro
 /** The chunks that may hold other data than zeros. It asks the file system, and reads nothing. */
 export function findUsed(scan: Scan): Promise<Chunks> {
   return listChunks(scan, 'used');
+}
+
+function inTurn<T>({ scrub, signal }: Scan, work: () => Promise<T>): Promise<T> {
+  return (scrub ? scrubs : scans).run(work, signal);
 }
 
 /** Its name is new, since a worker of the node's former process may still write. */
@@ -78,6 +97,7 @@ async function listChunks(scan: Scan, task: string, ...more: string[]): Promise<
 }
 
 function runWorker(scan: Scan, task: string, files: readonly string[]): Promise<string> {
-  const args = [WORKER, task, scan.image, String(scan.sizeBytes), ...files];
+  const rate = String(scan.scrub?.bytesPerSecond ?? Infinity);
+  const args = [WORKER, task, scan.image, String(scan.sizeBytes), rate, ...files];
   return runCommand(process.execPath, args, { signal: scan.signal, deadlineMs: TIMEOUT_MS_MAX });
 }

@@ -7,8 +7,8 @@ import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { shareFile, USER } from './run-files.ts';
 import type { DaemonOptions } from './storage-daemon.ts';
 
-/** The disk behind a link, or this node's. */
-export type FailedDisk = number | 'own';
+/** The disk behind a link, this node's, or the file system, which reads only from this node's. */
+export type FailedDisk = number | 'own' | 'file-system';
 
 const READ_BYTES = 1024 * 1024;
 

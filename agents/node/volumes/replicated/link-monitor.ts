@@ -89,12 +89,16 @@ export class LinkMonitor {
   async recordFailure(volume: ReplicatedVolume | undefined): Promise<boolean> {
     const { api, log } = this.#deps;
     const { key, failed } = this.session;
+    const isOwn = typeof failed === 'string';
     const copy = volume?.status?.copies.find(({ node, link }) =>
-      failed === 'own' ? node === api.node : link === failed,
+      isOwn ? node === api.node : link === failed,
     );
-    if (copy === undefined || (failed === 'own' && copy.failedAt)) return true;
-    const outcome = await api.write(volume, { kind: 'fail', key, link: copy.link });
-    if (outcome === 'written') log.error({ copy: copy.node }, 'a disk of the volume has failed');
+    if (copy === undefined || (isOwn && copy.failedAt)) return true;
+    const kind =
+      failed === 'file-system' && volume?.status?.generations ? 'fail-file-system' : 'fail';
+    const outcome = await api.write(volume, { kind, key, link: copy.link });
+    if (outcome === 'written')
+      log.error({ copy: copy.node, failed }, 'a disk of the volume has failed');
     return outcome !== 'conflict';
   }
 

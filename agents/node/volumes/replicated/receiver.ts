@@ -2,16 +2,17 @@
 
 import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RECEIVER_PORTS } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
-import { DIGESTS_EXPORT, exportName, fileNode, nbdExport, nbdServer } from './block-graph.ts';
-import { IMAGE, prepareImage } from './copy-files.ts';
+import { exportName, fileNode, nbdExport, nbdServer, SCRUB_EXPORT } from './block-graph.ts';
+import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
 import type { ReceiverState, Step } from './decide.ts';
-import { writeDigests } from './digests.ts';
+import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
 import { newKeyPair, writeCredentials } from './keys.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import { makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
+import { trialEnded } from './trial-mount.ts';
 
 export type ReceiverOptions = Extract<Step, { kind: 'start-receiver' }> & {
   readonly address: string;
@@ -51,21 +52,18 @@ export class ReceiverDaemon {
     const directory = this.#directory;
     const keys = newKeyPair();
     const port = randomInt(RECEIVER_PORTS.first, RECEIVER_PORTS.last + 1);
+    const image = join(this.#paths.copy, IMAGE);
+    await trialEnded(image);
+    const inode = inodeOf(await stat(image));
     await makeRunDirectory(this.#paths, directory);
     await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
     await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
-    if (withDigests) {
-      const image = join(this.#paths.copy, IMAGE);
-      const filename = `/run/${await writeDigests({ image, sizeBytes, directory, signal })}`;
-      const node = { driver: 'file', 'node-name': DIGESTS_EXPORT, filename, 'read-only': true };
-      await this.#daemon.execute('blockdev-add', node);
-      const readOnly = nbdExport(DIGESTS_EXPORT, DIGESTS_EXPORT, { writable: false });
-      await this.#daemon.execute('block-export-add', readOnly);
-    }
+    if (withDigests) await this.#offerDigests({ image, sizeBytes, directory, signal });
     await this.#export(sizeBytes);
     this.#saved().update({
       link,
       primaryKey,
+      inode,
       receiver: { key: keys.key, address, port, sizeBytes },
     });
   }
@@ -77,6 +75,19 @@ export class ReceiverDaemon {
     saved.update({ receiver: { ...saved.value.receiver, sizeBytes } });
   }
 
+  /** Reads the copy while writes go on, and offers its digests in place of those of an earlier scrub. */
+  async digest(scrub: ScrubScan, signal: AbortSignal): Promise<void> {
+    const daemon = this.#daemon;
+    for (const { id } of await daemon.execute<{ id: string }[]>('query-block-exports')) {
+      if (!id.startsWith(SCRUB_EXPORT)) continue;
+      await daemon.execute('block-export-del', { id, mode: 'hard' });
+      await daemon.execute('blockdev-del', { 'node-name': id });
+    }
+    const { sizeBytes } = this.#saved().value.receiver;
+    const image = join(this.#paths.copy, IMAGE);
+    await this.#offerDigests({ image, sizeBytes, directory: this.#directory, signal, scrub });
+  }
+
   /** When this resolves, the session that it served is fenced. */
   async stop(): Promise<void> {
     await this.#daemon.kill();
@@ -86,6 +97,16 @@ export class ReceiverDaemon {
   /** Leaves the daemon running. */
   letGo(): void {
     this.#daemon.letGo();
+  }
+
+  async #offerDigests(scan: Scan): Promise<void> {
+    const [name, file] = [exportOf(scan), await writeDigests(scan)];
+    const node = { driver: 'file', 'node-name': name, filename: `/run/${file}`, 'read-only': true };
+    // The daemon keeps the file open, so its memory is freed with the block node.
+    await this.#daemon
+      .execute('blockdev-add', node)
+      .finally(() => rm(join(scan.directory, file), { force: true }));
+    await this.#daemon.execute('block-export-add', nbdExport(name, name, { writable: false }));
   }
 
   async #export(sizeBytes: number): Promise<void> {

@@ -1,7 +1,7 @@
 /** A session of the primary: one run of the daemon that serves the volume and writes to all its copies. */
 
 import { existsSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { exists } from '../../../../src/lib/missing-files.ts';
@@ -25,12 +25,15 @@ import {
   markChunks,
   runBackup,
   tidy,
+  trackWrites,
+  unwrittenBytes,
 } from './block-jobs.ts';
-import { IMAGE, prepareImage } from './copy-files.ts';
-import type { Graph, Peer, SessionState } from './decide.ts';
+import { IMAGE, inodeOf, MOUNT_POINT, prepareImage } from './copy-files.ts';
+import type { Advanced, Graph, Peer, SessionState, Step } from './decide.ts';
 import { Device } from './device.ts';
-import { findDifferences, findUsed } from './digests.ts';
+import { type Chunks, findDifferences, findUsed, type ScrubScan } from './digests.ts';
 import { DiskErrors, type FailedDisk } from './disk-errors.ts';
+import type { Owner } from './generation-block.ts';
 import { cipherPriority, type KeyPair, newKeyPair, writeCredentials } from './keys.ts';
 import { Links } from './links.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
@@ -46,6 +49,7 @@ type SessionRecord = KeyPair & {
   /** The number in the name of the newest block node. */
   readonly serial: number;
   readonly failed?: FailedDisk;
+  readonly inode?: string;
 };
 
 /** The file in the copy's directory to which a clone is written. */
@@ -65,6 +69,9 @@ export class Session {
   #jobs = new AbortController();
   #caughtUp: readonly number[] = [];
   #grownBytes = 0;
+  /** With the device's count of writes just after it. */
+  #advanced: (Advanced & { readonly writes: number }) | undefined;
+  #scrubRun: string | undefined;
 
   /** Starts a daemon that serves no data yet. So a node that could not serve the volume never opens it. */
   static async create(paths: VolumePaths, sizeBytes: number): Promise<Session> {
@@ -91,7 +98,7 @@ export class Session {
     this.image = join(paths.copy, IMAGE);
     this.daemon = new StorageDaemon(paths, directory, 'session');
     this.#errors = new DiskErrors(directory);
-    this.device = new Device(join(directory, `device-${this.key}`), join(paths.copy, 'mount'));
+    this.device = new Device(join(directory, `device-${this.key}`), join(paths.copy, MOUNT_POINT));
     this.links = new Links(paths, directory);
   }
 
@@ -110,6 +117,11 @@ export class Session {
     return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
   }
 
+  /** The scrub since whose beginning the current graph tracks writes. */
+  get scrubRun(): string | undefined {
+    return this.#scrubRun;
+  }
+
   /** Records a failure that the quorum driver does not see. */
   noteFailure(disk: FailedDisk): void {
     this.#saved.update({ failed: this.failed ?? disk });
@@ -125,7 +137,34 @@ export class Session {
       peers: this.links.peers(),
       caughtUp: this.#caughtUp,
       grownBytes: this.#grownBytes,
+      advanced: this.#advanced,
+      inode: this.#saved.value.inode,
     };
+  }
+
+  /** Writes a generation to all copies in the graph. */
+  async advance(owner: Owner, step: Extract<Step, { kind: 'advance' }>): Promise<void> {
+    const { device } = this;
+    const { isLast } = step;
+    if (isLast) await runScript('flush', 'sync -f "$1"', [device.mountPoint]);
+    const generation = await device.writeGeneration(owner, step.generation);
+    this.#assertSound();
+    this.#advanced = { generation, isLast, isOutdated: false, writes: device.activity().writes };
+  }
+
+  /** Asks for a new generation if the volume was written since the last, and then returns true. */
+  maybeOutdateGeneration(): boolean {
+    if (!this.#advanced || this.#advanced.writes === this.device.activity().writes) return false;
+    this.#advanced = { ...this.#advanced, isOutdated: true };
+    return true;
+  }
+
+  /** Notes the failure of a file system that has stopped working although its daemon runs. */
+  async checkFileSystem(): Promise<void> {
+    if (!(await this.device.hasFailed())) return;
+    // A daemon that is just ending fails requests too, which says nothing against the copy.
+    await this.daemon.execute('query-version');
+    this.noteFailure('file-system');
   }
 
   /** Replaces the graph by one with new connections to `peers`. QEMU drains and flushes the old one. */
@@ -135,6 +174,7 @@ export class Session {
     const end = await this.#mutex.take('', signal);
     try {
       this.#saved.update({ phase: 'started' });
+      this.#scrubRun = undefined;
       await endJob(this.daemon);
       const node = this.#newName('graph');
       const own = { file: fileNode(IMAGE, await prepareImage(this.image)), sizeBytes };
@@ -175,7 +215,38 @@ export class Session {
     }).finally(() => rm(differences.commands, { force: true }));
     this.#assertSound();
     this.#caughtUp = [...this.#caughtUp, peer.link];
+    // An image of the copy from the middle of the catch-up has the current generation.
+    this.#advanced = undefined;
     return differences.bytes;
+  }
+
+  /** From now on chunks that are written are left out of the scrub `run`. */
+  beginScrub(run: string, signal: AbortSignal): Promise<void> {
+    return this.#runJob(signal, async ({ node }) => {
+      await trackWrites(this.daemon, node);
+      this.#scrubRun = run;
+    });
+  }
+
+  /** The bytes of the chunks that differ from the digests of `peers`, and were still during the run. */
+  async compare(peers: readonly Peer[], scrub: ScrubScan, signal: AbortSignal): Promise<number> {
+    const { image, daemon } = this;
+    const where = { directory: this.#directory, sizeBytes: this.#graph().sizeBytes };
+    const scan = { ...where, image, signal, scrub };
+    const lists: Chunks[] = [];
+    try {
+      for (const peer of peers) lists.push(await findDifferences(scan, peer));
+      return await this.#runJob(signal, async ({ node: source }) => {
+        if (this.#scrubRun !== scrub.run) throw new Error('the links changed during the scrub');
+        await addBitmap(daemon, source);
+        for (const list of lists) {
+          await markChunks(daemon, list, { ...where, source, marks: this.#newName('marks') });
+        }
+        return unwrittenBytes(daemon, source);
+      });
+    } finally {
+      for (const { commands } of lists) await rm(commands, { force: true });
+    }
   }
 
   /** Writes the volume as it is at one moment to the file `path`. `onStart` is called at that moment. */
@@ -219,6 +290,7 @@ export class Session {
   /** Afterwards all copies in the graph are equal. If that is not certain, the session is dead instead. */
   async unmount(signal: AbortSignal): Promise<void> {
     try {
+      await this.checkFileSystem();
       await this.device.unmount(signal);
       this.#assertSound();
       this.#saved.update({ phase: 'flushed' });
@@ -243,6 +315,7 @@ export class Session {
   async #start(size: number): Promise<void> {
     await makeRunDirectory(this.#paths, this.#directory);
     const file = fileNode(IMAGE, await prepareImage(this.image));
+    const inode = inodeOf(await stat(this.image));
     const empty = this.#newName('graph');
     await this.daemon.start(
       [
@@ -258,7 +331,7 @@ export class Session {
     );
     await this.device.prepare();
     await this.#errors.enable();
-    this.#saved.update({ phase: 'new' });
+    this.#saved.update({ phase: 'new', inode });
   }
 
   /** A link keeps the key of its first receiver, so it can never reach a second one. */
@@ -271,16 +344,16 @@ export class Session {
     await this.daemon.execute('object-add', { ...credentials(link, 'client'), priority });
   }
 
-  async #runJob(
+  async #runJob<T>(
     outer: AbortSignal,
-    job: (graph: NamedGraph, signal: AbortSignal) => Promise<void>,
-  ): Promise<void> {
+    job: (graph: NamedGraph, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const signal = AbortSignal.any([outer, this.#jobs.signal]);
     const end = await this.#mutex.take('', signal);
     try {
       const graph = this.#graph();
       await this.#tidy(graph.node);
-      await job(graph, signal).finally(() => this.#tidy(graph.node));
+      return await job(graph, signal).finally(() => this.#tidy(graph.node));
     } finally {
       end();
     }

@@ -8,7 +8,7 @@ type Subject = Step['kind'] | number;
 type Setback = { readonly message: string; readonly untilMs: number; readonly count: number };
 
 /** The volume works without these steps. */
-const OPTIONAL: readonly Subject[] = ['stamp', 'extend', 'grow-file-system'];
+const OPTIONAL: readonly Subject[] = ['stamp', 'advance', 'extend', 'grow-file-system'];
 const POSTPONED_MS = { step: 30_000, link: 3000 };
 /** Other steps fail now and then because another node was not ready. */
 const QUIET_FAILURES = 2;
@@ -43,6 +43,11 @@ export class Setbacks {
     this.#all.delete(subject);
   }
 
+  /** True if `subject` has failed so often that no passing cause explains it. */
+  keepsFailing(subject: Subject): boolean {
+    return (this.#all.get(subject)?.count ?? 0) > QUIET_FAILURES;
+  }
+
   diskFailed(): void {
     this.#diskFailuresMs = [...this.#diskFailuresMs.slice(-1), this.#clock.monotonicMs()];
   }
@@ -71,7 +76,7 @@ export class Setbacks {
 
   warning(): string | undefined {
     const told = [...this.#all].find(
-      ([subject, { count }]) => OPTIONAL.includes(subject) || count > QUIET_FAILURES,
+      ([subject]) => OPTIONAL.includes(subject) || this.keepsFailing(subject),
     );
     return told?.[1].message.slice(-MESSAGE_LENGTH_MAX);
   }

@@ -12,12 +12,15 @@ import type { ManagedMount } from '../../common/managed-volumes.ts';
 import type { VolumeDisk } from '../../common/volume-disk.ts';
 import { allocate, checkMountable, contentsOf, makeFileSystem } from '../file-system.ts';
 import { CopyFiles } from './copy-files.ts';
+import { CopyWatch, LOOK_INTERVAL_MS } from './copy-watch.ts';
 import { decide, type Local, type Peer, type Step } from './decide.ts';
 import { answers, IDLE_CHECK_MS, LinkMonitor, type MonitorDeps } from './link-monitor.ts';
 import { ReceiverDaemon } from './receiver.ts';
 import type { VolumePaths } from './run-files.ts';
+import { Scrubber } from './scrubber.ts';
 import { Session } from './session.ts';
 import { Setbacks } from './setbacks.ts';
+import { tryMount } from './trial-mount.ts';
 
 export type KeeperDeps = MonitorDeps & {
   readonly disk: VolumeDisk;
@@ -40,6 +43,10 @@ export class VolumeKeeper {
   readonly #files: CopyFiles;
   readonly #receiver: ReceiverDaemon;
   readonly #setbacks: Setbacks;
+  readonly #watch: CopyWatch;
+  readonly #scrubber: Scrubber;
+  /** Pods get a new mount only when its first generation is recorded. */
+  #isWithheld = false;
   #monitor: LinkMonitor | undefined;
   #running: Running | undefined;
 
@@ -50,6 +57,8 @@ export class VolumeKeeper {
     this.#files = new CopyFiles(paths.copy, deps.disk);
     this.#receiver = new ReceiverDaemon(paths);
     this.#setbacks = new Setbacks(deps.clock);
+    this.#watch = new CopyWatch(deps, this.#files);
+    this.#scrubber = new Scrubber(deps, this.#receiver);
     const session = Session.adopt(paths);
     this.#monitor = session && new LinkMonitor(deps, session);
     session?.dropUnfinishedClone().catch((error: unknown) => {
@@ -60,7 +69,7 @@ export class VolumeKeeper {
   /** Performs one step. `gone`: the node has no part in the volume. Calls must not overlap. */
   async step(signal: AbortSignal): Promise<'more' | 'idle' | 'later' | 'gone'> {
     const volume = await this.#deps.api.read();
-    const local = await this.#observe();
+    const local = await this.#observe(volume);
     signal.throwIfAborted();
     const step = decide(volume, local);
     if (step.kind === 'idle') return this.#rest(volume, local);
@@ -85,20 +94,23 @@ export class VolumeKeeper {
     return 'more';
   }
 
-  /** Runs beside `step`. Resolves with the time until its next call; undefined while nothing runs. */
-  async watch(): Promise<number | undefined> {
+  /** Runs beside `step`. Resolves with the time until its next call. */
+  async watch(): Promise<number> {
     const running = this.#running;
     const monitor = this.#monitor;
     const receiver = monitor ? undefined : this.#receiver.observe();
     const isDead = monitor?.session.phase === 'dead';
+    this.#watch.check(monitor?.session);
+    this.#scrubber.check(monitor?.session);
     if (running && LONG_STEPS.includes(running.step.kind)) {
-      const postponed = [...running.local.postponed, 'stamp' as const];
+      const postponed = [...running.local.postponed, 'stamp', 'advance'] as const;
       const next = decide(this.#deps.api.cached(), { ...running.local, postponed });
-      if (isDead || !isDeepStrictEqual(next, running.step)) running.abort.abort();
+      const hasLostFile = running.local.disk && this.#watch.hasChanged;
+      if (isDead || hasLostFile || !isDeepStrictEqual(next, running.step)) running.abort.abort();
     }
     if (isDead || (receiver?.isRunning === false && receiver.link > 0)) this.#deps.wake();
     if (monitor && !isDead) return monitor.check(running !== undefined);
-    return monitor || receiver || running ? IDLE_CHECK_MS : undefined;
+    return monitor || receiver || running ? IDLE_CHECK_MS : LOOK_INTERVAL_MS;
   }
 
   /** Whether a pod can have the volume now. */
@@ -108,7 +120,7 @@ export class VolumeKeeper {
     const session = this.#monitor?.session;
     const isClosing = status?.primary?.isClosing && status.primary.key === session?.key;
     const isMounted = (await session?.observe())?.phase === 'mounted';
-    if (session && isMounted && !isClosing && this.#running?.step.kind !== 'mount') {
+    if (session && isMounted && !isClosing && !this.#isWithheld) {
       return { kind: 'mounted', path: contentsOf(session.device.mountPoint) };
     }
     const copy = copyOn(status, api.node);
@@ -126,16 +138,17 @@ export class VolumeKeeper {
 
   /** Leaves all processes running. */
   letGo(): void {
+    this.#scrubber.stop();
     this.#monitor?.session.daemon.letGo();
     this.#receiver.letGo();
   }
 
-  async #observe(): Promise<Local> {
-    const { node, cluster } = this.#deps.api;
-    const disk = await this.#files.observe();
+  async #observe(volume: ReplicatedVolume | undefined): Promise<Local> {
+    const { node, nodeUid, cluster } = this.#deps.api;
+    const disk = await this.#watch.observe(volume);
     const session = await this.#monitor?.session.observe();
     const receiver = this.#receiver.observe();
-    return { node, cluster, disk, session, receiver, ...this.#setbacks.current() };
+    return { node, nodeUid, cluster, disk, session, receiver, ...this.#setbacks.current() };
   }
 
   async #rest(volume: ReplicatedVolume | undefined, local: Local) {
@@ -164,12 +177,13 @@ export class VolumeKeeper {
     step: Exclude<Step, { kind: 'idle' }>,
     context: Readonly<{ volume: ReplicatedVolume | undefined; local: Local; signal: AbortSignal }>,
   ): Promise<void> {
-    const { api, notify, log } = this.#deps;
+    const { api, log } = this.#deps;
     const { local, signal } = context;
     // Without a volume, `decide` only stops and deletes.
     const volume = context.volume as ReplicatedVolume;
     switch (step.kind) {
       case 'write':
+        if (step.change.kind === 'mounted') this.#offerMount();
         if ((await api.write(volume, step.change)) !== 'refused') return;
         throw new Error(`the transition ${step.change.kind} is not allowed`);
       case 'seed':
@@ -201,13 +215,11 @@ export class VolumeKeeper {
         return (await this.#monitor?.recordFailure(volume)) ? this.#stopSession() : undefined;
       case 'connect':
         return this.#connect(volume, step, signal);
-      case 'mount': {
-        const { fileSystemBytes = 0, deviceBytes = 0 } = volume.status ?? {};
-        await this.#session().device.mount(volume.spec, fileSystemBytes < deviceBytes);
-        this.#running = undefined;
-        this.#setbacks.succeeded('grow-file-system');
-        log.info({}, 'mounted the volume');
-        return notify('mounted');
+      case 'mount':
+        return this.#mount(volume);
+      case 'advance': {
+        const owner = { volumeUid: volume.metadata.uid ?? '', cluster: api.cluster };
+        return this.#session().advance(owner, step);
       }
       case 'grow-file-system':
         return this.#session().growFileSystem(volume.spec, step.sizeBytes);
@@ -218,6 +230,28 @@ export class VolumeKeeper {
       default:
         return unreachable(step);
     }
+  }
+
+  async #mount({ spec, status }: ReplicatedVolume): Promise<void> {
+    const session = this.#session();
+    const { fileSystemBytes = 0, deviceBytes = 0 } = status ?? {};
+    this.#isWithheld = true;
+    await session.device.mount(spec, fileSystemBytes < deviceBytes).catch((error: unknown) => {
+      // After the trial mount, options are the likelier cause, and the other copy has the same.
+      const isOfCopy = this.#setbacks.keepsFailing('mount') && !spec.mountOptions?.length;
+      if (isOfCopy) session.noteFailure('file-system');
+      throw error;
+    });
+    this.#setbacks.succeeded('grow-file-system');
+    this.#setbacks.succeeded('advance');
+    if (status?.primary?.isMounted) this.#offerMount();
+  }
+
+  #offerMount(): void {
+    if (!this.#isWithheld) return;
+    this.#isWithheld = false;
+    this.#deps.log.info({}, 'mounted the volume');
+    this.#deps.notify('mounted');
   }
 
   /** Resolves with the time of the contents. */
@@ -290,7 +324,11 @@ export class VolumeKeeper {
     const { api } = this.#deps;
     if (this.#setbacks.isDiskResting()) throw new Error('its disk keeps returning errors');
     try {
-      await checkMountable(volume.spec.fsType);
+      const { fsType } = volume.spec;
+      const { isProvisioned, isDirty = false } = volume.status ?? {};
+      await checkMountable(fsType);
+      await this.#files.reserveMountPoint();
+      if (isProvisioned) await tryMount(this.#files.image, { fsType, mayWrite: isDirty });
       const session = await Session.create(this.#paths, volume.status?.deviceBytes ?? 0);
       this.#monitor = new LinkMonitor(this.#deps, session);
     } catch (error) {
@@ -304,7 +342,7 @@ export class VolumeKeeper {
     const session = this.#session();
     const isForced = session.phase === 'started' || session.phase === 'dead';
     if (isForced) this.#deps.log.warn({ output: session.daemon.lastOutput() }, 'lost the mount');
-    if (session.failed === 'own') this.#setbacks.diskFailed();
+    if (typeof session.failed === 'string') this.#setbacks.diskFailed();
     await session.stop();
     this.#monitor = undefined;
     if (isForced) this.#deps.notify('lost');

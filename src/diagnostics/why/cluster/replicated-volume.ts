@@ -15,9 +15,12 @@ import {
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import {
   type CopyReport,
+  describeScrub,
+  isUsable,
   reportVolume,
   type VolumeReport,
 } from '../../../resources/storage/replicated/report.ts';
+import { copiesDiffer } from '../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../resources/storage/replicated/summary.ts';
 import { shell } from '../common/commands.ts';
 import { causedBy, diagnose, type Finding, fine, isNew } from '../common/diagnosis.ts';
@@ -42,6 +45,7 @@ export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
     const reported = obstacle ? [{ text: `the controller reports: ${obstacle}` }] : [];
     const evidence = [
       ...copies,
+      ...(report.scrub ? [{ text: describeScrub(report.scrub) }] : []),
       ...reported,
       ...(finding.evidence ?? []),
       ...warningsOf(world, volume),
@@ -158,7 +162,9 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
       return {
         severity: 'error',
         reason: 'VolumeInDoubt',
-        cause: `${title} is in doubt: after a restore or recovery the cluster cannot tell which copy is the newest`,
+        cause: report.hasDiverged
+          ? `${title} is in doubt: a copy has writes of which the cluster has lost the record, as after a machine was put back to an older image`
+          : `${title} is in doubt: after a restore or recovery the cluster cannot tell which copy is the newest`,
         remedies: remediesInDoubt(report),
       };
     case 'Unavailable':
@@ -172,7 +178,13 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
         ],
       };
     case 'Degraded':
-      return yield* evaluateDegraded(title, report, world);
+      if (!copiesDiffer(report)) return yield* evaluateDegraded(title, report, world);
+      return {
+        severity: 'error',
+        reason: 'CopiesDiffer',
+        cause: `${title} has a damaged copy: ${describeScrub(report.scrub)}`,
+        remedies: [{ text: 'Neither is repaired from the other until you choose one', command }],
+      };
     case 'Provisioning':
       return yield* evaluateNew(volume, report, world);
     case 'Healthy': {
@@ -230,7 +242,7 @@ function reportedObstacle({ metadata }: ReplicatedVolume): string | undefined {
 
 function findWarning(volume: ReplicatedVolume): Finding | undefined {
   const copy = volume.status?.copies.find(({ warning }) => warning !== undefined);
-  if (copy === undefined) return undefined;
+  if (copy === undefined) return findFailedScrub(volume);
   return {
     severity: 'warning',
     reason: 'CopyFailing',
@@ -239,8 +251,16 @@ function findWarning(volume: ReplicatedVolume): Finding | undefined {
   };
 }
 
-function isUsable({ state }: CopyReport): boolean {
-  return state === 'Primary' || state === 'InSync';
+function findFailedScrub(volume: ReplicatedVolume): Finding | undefined {
+  const scrub = volume.status?.scrub;
+  if (scrub?.failure === undefined) return undefined;
+  const command = shell('skein', 'volume', 'scrub', volume.metadata.name);
+  return {
+    severity: 'warning',
+    reason: 'ScrubFailed',
+    cause: `${titleOf(volume)} is unchecked: ${describeScrub(scrub)}`,
+    remedies: [{ text: 'Mend that, and compare the copies again', command }],
+  };
 }
 
 function describeState({ node, state, progress }: CopyReport): string {

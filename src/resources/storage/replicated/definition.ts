@@ -10,6 +10,7 @@ import {
   type Schema,
   text,
 } from '../../apiextensions/schema-builders.ts';
+import { BRANCHES_MAX, GENERATION_BYTES } from './generations.ts';
 import { FILE_SYSTEMS, SIZE_BYTES_MAX } from './parameters.ts';
 import { RECEIVER_PORTS, SIZE_UNIT_BYTES } from './replicated-volume.ts';
 import { COPIES_IN_DOUBT_MAX } from './transitions.ts';
@@ -39,6 +40,10 @@ const SPEC = object({
   'replaceAfterSeconds!': about(
     'A copy that is out of use for this long is rebuilt on another node.',
     int32(1),
+  ),
+  scrubIntervalSeconds: about(
+    'The time between two scrubs; 0 for none. Default: a week.',
+    int32(0),
   ),
   source: about('The ReplicatedVolume whose contents this one starts with. Immutable.', name),
   'owner!': about(
@@ -93,6 +98,31 @@ const COPY = object({
   ),
 });
 
+const BRANCH = { 'epoch!': count, 'session!': id };
+
+const GENERATIONS = object({
+  'fromEpoch!': about('Every branch from this epoch on is listed.', count),
+  'branches!': about(
+    'The sessions and epochs in which it was written.',
+    list(object(BRANCH), BRANCHES_MAX),
+  ),
+  current: about(
+    'Every copy in sync has this generation or a later one, at this offset of its image.',
+    object({ ...BRANCH, 'count!': count, 'offset!': { ...bytes, multipleOf: GENERATION_BYTES } }),
+  ),
+});
+
+const SCRUB = object({
+  requestedAt: about('Present while a scrub waits or runs.', time),
+  run: about('Names the current attempt.', id),
+  digested: about('The nodes that have read their copies for it.', list(name, COPIES_IN_DOUBT_MAX)),
+  last: about(
+    'The last scrub that compared the copies.',
+    object({ 'at!': time, 'nodes!': list(name, COPIES_IN_DOUBT_MAX), 'differingBytes!': count }),
+  ),
+  failure: about('A later one that could not.', object({ 'at!': time, 'error!': message })),
+});
+
 const STATUS = object({
   'cluster!': about(
     'The id of the cluster that wrote this. With another, the volume is in doubt.',
@@ -114,6 +144,8 @@ const STATUS = object({
   isProvisioned: about('It has had two copies in sync.', boolean),
   'deviceBytes!': about('Every copy in sync has at least this size.', bytes),
   'fileSystemBytes!': about('The size to which the file system has grown.', bytes),
+  generations: about('The history against which each copy is checked.', GENERATIONS),
+  scrub: about('The comparison of the copies.', SCRUB),
 });
 
 const ROOT = rootSchema(

@@ -5,6 +5,7 @@
 
 import { sameJson } from '../../common/equality.ts';
 import { type Copy, copyOn, type VolumeStatus } from './replicated-volume.ts';
+import type { ScrubProgress } from './scrub.ts';
 import { type CopyTransition, type SessionTransition, transition } from './transitions.ts';
 
 /** `cluster` is the id of the running cluster. */
@@ -19,10 +20,16 @@ export function isTransitionOf(
   const own = copyOn(next, node);
   if (own === undefined) return false;
   const key = old.primary?.node === node ? old.primary.key : undefined;
-  const changes = [...ofCopy(own, next), ...(key === undefined ? [] : ofSession(key, old, next))];
-  const times = next.copies.flatMap(({ since, failedAt }) =>
-    failedAt ? [since, failedAt] : since,
-  );
+  const changes = [
+    ...ofCopy(own, next),
+    ...ofScrub(node, old, next),
+    ...(key === undefined ? [] : ofSession(key, old, next)),
+  ];
+  const times = [
+    ...next.copies.flatMap(({ since, failedAt }) => [since, failedAt]),
+    next.scrub?.last?.at,
+    next.scrub?.failure?.at,
+  ].filter((time) => time !== undefined);
   return changes.some((change) =>
     times.some((now) => sameJson(transition(old, change, { cluster, now }), next)),
   );
@@ -33,6 +40,7 @@ function* ofCopy(own: Copy, next: VolumeStatus): Generator<CopyTransition> {
   const { primary, seededAt: at, deviceBytes: sizeBytes } = next;
   yield { kind: 'report', node, facts: { problem, warning, found } };
   yield { kind: 'abandon', node };
+  if (found) yield { kind: 'doubt', node, found };
   if (primary?.key) yield { kind: 'open', node, key: primary.key };
   if (diskId && at) yield { kind: 'seed', node, diskId, sizeBytes, at };
   if (diskId && receiver) yield { kind: 'announce', node, link, diskId, receiver };
@@ -45,6 +53,10 @@ function* ofSession(
 ): Generator<SessionTransition> {
   yield { kind: 'mounted', key };
   yield { kind: 'close', key };
+  yield { kind: 'branch', key };
+  yield { kind: 'fail-file-system', key };
+  const generation = next.generations?.current;
+  if (generation) yield { kind: 'advanced', key, generation };
   yield { kind: 'grow-device', key, sizeBytes: next.deviceBytes };
   yield { kind: 'grown', key, sizeBytes: next.fileSystemBytes };
   for (const { node, link, receiver } of old.copies) {
@@ -54,4 +66,13 @@ function* ofSession(
     if (progress !== undefined) yield { kind: 'progress', key, link, percent: progress };
     if (receiver) yield { kind: 'caught-up', key, link, receiverKey: receiver.key };
   }
+}
+
+function* ofScrub(node: string, old: VolumeStatus, next: VolumeStatus): Generator<ScrubProgress> {
+  const { run = old.scrub?.run, last, failure } = next.scrub ?? {};
+  if (run === undefined) return;
+  yield { kind: 'begin-scrub', node, run };
+  yield { kind: 'digested', node, run };
+  if (last) yield { kind: 'scrubbed', node, run, differingBytes: last.differingBytes };
+  if (failure) yield { kind: 'scrub-failed', node, run, error: failure.error };
 }

@@ -21,8 +21,8 @@ export const SIZE_BYTES_MIN: Readonly<Record<FileSystemType, number>> = {
 export const FILE_SYSTEMS: readonly FileSystemType[] = ['xfs', 'ext4'];
 
 const CSI_FS_TYPE = 'csi.storage.k8s.io/fstype';
-const PARAMETERS = ['fsType', CSI_FS_TYPE, 'rebuildRate', 'replaceAfter'];
-const REPLACE_AFTER_SECONDS_MAX = 8760 * 3600;
+const PARAMETERS = ['fsType', CSI_FS_TYPE, 'rebuildRate', 'replaceAfter', 'scrubInterval'];
+const DURATION_SECONDS_MAX = 8760 * 3600;
 /** With these, fsync returns before the copies have flushed. */
 const WITHOUT_FLUSHES = /(^|,)(nobarrier|barrier=0)(,|$)/;
 
@@ -34,12 +34,14 @@ export function specFor(claim: PersistentVolumeClaim, storageClass: StorageClass
   const { mountOptions = [] } = storageClass;
   const wantedBytes = requestedBytes(claim);
   const fsType = fsTypeOf(storageClass) ?? defaultFsType(wantedBytes);
+  const scrubInterval = storageClass.parameters?.['scrubInterval'];
   const spec: VolumeSpec = {
     sizeBytes: Math.max(wantedBytes, SIZE_BYTES_MIN[fsType]),
     fsType,
     ...(mountOptions.length > 0 && { mountOptions }),
     rebuildBytesPerSecond: rebuildRateOf(storageClass),
     replaceAfterSeconds: replaceAfterOf(storageClass),
+    ...(scrubInterval !== undefined && { scrubIntervalSeconds: secondsOf(scrubInterval) }),
     owner: { kind: 'PersistentVolumeClaim', namespace, name, uid },
   };
   return { kind: 'spec', spec };
@@ -95,8 +97,14 @@ function parameterError(given: StorageClass, name: string, value: string): Field
     }
     case 'replaceAfter': {
       const seconds = replaceAfterOf(given);
-      const isValid = seconds >= 1 && seconds <= REPLACE_AFTER_SECONDS_MAX;
+      const isValid = seconds >= 1 && seconds <= DURATION_SECONDS_MAX;
       return unless(isValid, 'must be a duration from 1s to 8760h, such as 10m');
+    }
+    case 'scrubInterval': {
+      const seconds = secondsOf(value);
+      const isValid =
+        goDurationMs(value) === 0 || (seconds >= 60 && seconds <= DURATION_SECONDS_MAX);
+      return unless(isValid, 'must be a duration from 1m to 8760h, such as 168h, or 0 for none');
     }
     default:
       return forbidden(
@@ -112,9 +120,13 @@ function rebuildRateOf({ parameters }: StorageClass): number {
   return rate === undefined ? 0 : unitsOf(rate);
 }
 
-/** In whole seconds; 0 if it is malformed. */
 function replaceAfterOf({ parameters }: StorageClass): number {
-  const ms = goDurationMs(parameters?.['replaceAfter'] ?? '10m');
+  return secondsOf(parameters?.['replaceAfter'] ?? '10m');
+}
+
+/** In whole seconds; 0 if it is malformed. */
+function secondsOf(duration: string): number {
+  const ms = goDurationMs(duration);
   return typeof ms === 'number' ? Math.floor(ms / 1000) : 0;
 }
 

@@ -13,6 +13,8 @@ export type VolumeSpec = {
   readonly rebuildBytesPerSecond: number;
   /** A copy that is out of use for this long is rebuilt on another node. */
   readonly replaceAfterSeconds: number;
+  /** The time between two scrubs; 0 for none but those on command. Default: a week. */
+  readonly scrubIntervalSeconds?: number;
   /** The ReplicatedVolume whose contents this one starts with. Default: it starts empty. */
   readonly source?: string;
   /** What it was made for. */
@@ -81,6 +83,43 @@ export type Primary = {
   readonly isClosing?: boolean | undefined;
 };
 
+/** A stretch of the volume's history with one session and one set of links. */
+export type Branch = {
+  readonly epoch: number;
+  /** The beginning of the session's key. */
+  readonly session: string;
+};
+
+/** A point in the volume's history. The primary writes it into the volume, and so to every copy. */
+export type Generation = Branch & { readonly count: number };
+
+/** `offset` is the place of its block in the images, in bytes. */
+export type PlacedGeneration = Generation & { readonly offset: number };
+
+export type Generations = {
+  /** `branches` has every branch from this epoch on. */
+  readonly fromEpoch: number;
+  /** Each is recorded before any copy gets a generation of it. */
+  readonly branches: readonly Branch[];
+  /** Recorded after every copy in sync has got it. */
+  readonly current?: PlacedGeneration | undefined;
+};
+
+export type Scrub = {
+  /** Present while a scrub waits or runs. */
+  readonly requestedAt?: string | undefined;
+  /** Names an attempt. The primary has tracked all writes since before it recorded this. */
+  readonly run?: string | undefined;
+  /** The nodes that offer the digests of their copies for `run`. */
+  readonly digested?: readonly string[] | undefined;
+  /** The last scrub that compared the copies. */
+  readonly last?:
+    | { readonly at: string; readonly nodes: readonly string[]; readonly differingBytes: number }
+    | undefined;
+  /** A later one that could not. */
+  readonly failure?: { readonly at: string; readonly error: string } | undefined;
+};
+
 export type VolumeStatus = {
   /** The id of the cluster that wrote this. A restore or recovery may have lost later changes. */
   readonly cluster: string;
@@ -97,6 +136,9 @@ export type VolumeStatus = {
   /** Every copy in sync has at least this size. */
   readonly deviceBytes: number;
   readonly fileSystemBytes: number;
+  /** Present from feature level 5 on. Without it nodes make only the transitions of release 0.4. */
+  readonly generations?: Generations | undefined;
+  readonly scrub?: Scrub | undefined;
 };
 
 export type ReplicatedVolume = KubeObject & {
@@ -111,6 +153,8 @@ export const REPLICATED_DRIVER = 'replicated.skein.io';
 export const SIZE_UNIT_BYTES = 1024 * 1024;
 /** The TCP ports of receivers, at their node's address in the pod network. */
 export const RECEIVER_PORTS = { first: 27_000, last: 27_999 } as const;
+/** `status.cluster` once a copy has shown that the status lacks transitions. No cluster has this id. */
+export const DIVERGED = 'diverged';
 export const COPIES_WANTED = 2;
 /** One more while a copy moves. */
 export const COPIES_MAX = 3;
@@ -125,7 +169,7 @@ export function copiesInSync(status: VolumeStatus | undefined): readonly Copy[] 
   return status?.copies.filter(({ state }) => state === 'InSync') ?? [];
 }
 
-/** True if the status is from before a restore or recovery of the cluster with the id `cluster`. */
+/** True if the status is DIVERGED, or from before a restore or recovery of the cluster `cluster`. */
 export function isInDoubt(status: VolumeStatus, cluster: string): boolean {
   return status.cluster !== cluster;
 }

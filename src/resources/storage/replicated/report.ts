@@ -1,14 +1,19 @@
 /** What an operator is told of a volume: its copies, and what choosing or losing one costs. Pure. */
 
+import { WENT_BACK } from './generations.ts';
 import {
+  COPIES_WANTED,
   type Copy,
   copiesInSync,
   copyOn,
+  DIVERGED,
   isInDoubt,
   type ReplicatedVolume,
+  type Scrub,
   type VolumeSpec,
   type VolumeStatus,
 } from './replicated-volume.ts';
+import { copiesDiffer, isDisputed } from './scrub.ts';
 import {
   type CopyState,
   copyState,
@@ -39,6 +44,10 @@ export type VolumeReport = Pick<VolumeSpec, 'owner' | 'sizeBytes'> & {
   readonly resourceVersion: string;
   readonly health: VolumeHealth;
   readonly copies: readonly CopyReport[];
+  /** It is in doubt because its copies have separate histories. Default false. */
+  readonly hasDiverged?: boolean;
+  /** Absent before its first scrub. */
+  readonly scrub?: Scrub | undefined;
 };
 
 const HALF_CAUGHT_UP = 'half caught up, and so no valid file system';
@@ -47,6 +56,7 @@ const HALF_CAUGHT_UP = 'half caught up, and so no valid file system';
 export function reportVolume(volume: ReplicatedVolume, context: SummaryContext): VolumeReport {
   const { metadata, spec, status } = volume;
   const health = volumeHealth(status, context);
+  const scrub = status?.scrub;
   const copies = status?.copies.map((copy): CopyReport => {
     const { node, since, progress, found } = copy;
     const isNodeUp = context.isNodeUp?.(node) ?? true;
@@ -55,26 +65,58 @@ export function reportVolume(volume: ReplicatedVolume, context: SummaryContext):
     return {
       ...{ node, state: copyState(status, copy, context), since, progress, found, isNodeUp },
       notes: isNodeUp ? notes : ['its node is down or not in the cluster', ...notes],
-      ...(needsChoice(health) && { prospect: withFaults(assess(copy, status), copy, isNodeUp) }),
+      ...(needsChoice({ health, scrub }) && {
+        prospect: withFaults(assess(copy, status), copy, isNodeUp),
+      }),
     };
   });
   const { name, resourceVersion = '' } = metadata;
   const { owner, sizeBytes } = spec;
-  return { name, resourceVersion, owner, sizeBytes, health, copies: copies ?? [] };
+  return {
+    name,
+    resourceVersion,
+    owner,
+    sizeBytes,
+    health,
+    copies: copies ?? [],
+    ...(scrub && { scrub }),
+    ...(status?.cluster === DIVERGED && { hasDiverged: true }),
+  };
 }
 
 /** True if an operator may choose a copy of a volume in this state. */
-export function needsChoice(health: VolumeHealth): boolean {
-  return health === 'InDoubt' || health === 'Unavailable';
+export function needsChoice({ health, scrub }: Pick<VolumeReport, 'health' | 'scrub'>): boolean {
+  return health === 'InDoubt' || health === 'Unavailable' || copiesDiffer({ scrub });
+}
+
+/** True for a copy in sync that works. */
+export function isUsable({ state }: CopyReport): boolean {
+  return state === 'Primary' || state === 'InSync';
+}
+
+/** Why the copies cannot be compared now, with the remedy; undefined if they can. */
+export function refuseScrub({ name, health, copies }: VolumeReport): string | undefined {
+  if (copies.filter(isUsable).length >= COPIES_WANTED) return undefined;
+  return `${name} is ${health}, and a scrub needs two copies in sync; see: skein why replicatedvolume/${name}`;
+}
+
+/** What the last scrub found and when, as a clause. */
+export function describeScrub({ last, failure }: Scrub = {}): string {
+  if (last?.differingBytes) {
+    const amount = `${Math.ceil(last.differingBytes / 1024)} KiB`;
+    return `the scrub of ${last.at} found that the copies on ${last.nodes.join(' and ')} differ within ${amount}`;
+  }
+  if (failure) return `the scrub of ${failure.at} failed: ${failure.error}`;
+  return last ? `the scrub of ${last.at} found the copies equal` : 'it has not been scrubbed yet';
 }
 
 /** Why the copy on `node` may not be chosen, with the remedy; undefined if it may. */
 export function refuseChoice(
-  { name, health, copies }: VolumeReport,
+  { name, health, copies, scrub }: VolumeReport,
   node: string,
   { force }: { readonly force: boolean },
 ): string | undefined {
-  if (!needsChoice(health)) return `${name} is ${health}, and needs no choice`;
+  if (!needsChoice({ health, scrub })) return `${name} is ${health}, and needs no choice`;
   const prospect = copies.find((copy) => copy.node === node)?.prospect;
   if (prospect === undefined) {
     const nodes = copies.map((copy) => copy.node).join(', ') || 'no node';
@@ -97,7 +139,9 @@ export function dependsOn(
   { cluster, hasNode }: { readonly cluster: string; readonly hasNode: (node: string) => boolean },
 ): boolean {
   const copy = copyOn(status, node);
-  if (!status || !copy || copy.problem || metadata.deletionTimestamp) return false;
+  if (!status || !copy || metadata.deletionTimestamp) return false;
+  if (isDisputed(status, copy)) return true;
+  if (copy.problem) return false;
   if (isInDoubt(status, cluster)) return true;
   if (!status.isProvisioned || copy.state !== 'InSync') return false;
   return !copiesInSync(status).some((one) => one !== copy && !isFailed(one) && hasNode(one.node));
@@ -120,9 +164,13 @@ function notesInDoubt({ state, since, problem, found }: Copy): string[] {
   return [recorded, reported, `its last write was at ${modifiedAt} or later`];
 }
 
-function prospectAfterLoss(copy: Copy): Prospect {
+function prospectAfterLoss(copy: Copy, status: VolumeStatus): Prospect {
   const { state, since, diskId } = copy;
   if (diskId === undefined) return { kind: 'impossible', why: 'it has never got any data' };
+  if (copy.problem === WENT_BACK) return { kind: 'possible', loses: 'all writes since that state' };
+  if (state === 'InSync' && copiesDiffer(status)) {
+    return { kind: 'possible', loses: 'the blocks that differ, if this is the damaged copy' };
+  }
   if (state === 'InSync') return { kind: 'possible', loses: 'nothing, if its file is intact' };
   return prospectBehind(copy, `all writes since ${since}`);
 }
@@ -141,6 +189,10 @@ function prospectInDoubt(copy: Copy, status: VolumeStatus): Prospect {
   const loses = 'all writes since it fell behind';
   // A catch-up may have begun after the status was saved.
   if (!found.wasInSync) return { kind: 'risky', why: `it may be ${HALF_CAUGHT_UP}`, loses };
+  if (status.cluster === DIVERGED) {
+    // The epochs of two histories cannot be compared.
+    return { kind: 'possible', loses: 'whatever was written only to the other copies' };
+  }
   // A node that is down does not learn that its copy is dropped.
   if (copy.state === 'OutOfDate' && found.epoch < copy.link) return prospectBehind(copy, loses);
   const risks = status.copies.flatMap((other) => {

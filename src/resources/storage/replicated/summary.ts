@@ -7,6 +7,7 @@ import {
   isInDoubt,
   type VolumeStatus,
 } from './replicated-volume.ts';
+import { copiesDiffer } from './scrub.ts';
 
 export type CopyState =
   | 'Primary'
@@ -18,7 +19,7 @@ export type CopyState =
   | 'Failed'
   | 'InDoubt';
 
-/** Healthy has two usable copies in sync, Degraded has one, and Unavailable has none. */
+/** Healthy has two usable copies in sync, Degraded one or two that differ, and Unavailable none. */
 export type VolumeHealth = 'Provisioning' | 'Healthy' | 'Degraded' | 'Unavailable' | 'InDoubt';
 
 export type SummaryContext = {
@@ -33,10 +34,13 @@ export const COPIES_ANNOTATION = 'skein.io/copies';
 /** The annotation of a ReplicatedVolume that says what its controller waits for. */
 export const OBSTACLE_ANNOTATION = 'skein.io/obstacle';
 
+/** The `failure` of a copy on which the mounted file system stopped working. */
+export const FILE_SYSTEM_FAILED = 'its file system met an error, and turned read-only or shut down';
+
 /** The state of `copy` in one word. Unreachable is a copy in sync whose node is down. */
 export function copyState(status: VolumeStatus, copy: Copy, context: SummaryContext): CopyState {
   if (isInDoubt(status, context.cluster)) return 'InDoubt';
-  if (isFailed(copy)) return 'Failed';
+  if (isFailed(copy) || cannotOpen(status, copy)) return 'Failed';
   if (status.seededAt === undefined) return 'Creating';
   const isUp = context.isNodeUp?.(copy.node) ?? true;
   if (copy.state === 'OutOfDate') return isUp && copy.receiver ? 'CatchingUp' : 'OutOfDate';
@@ -62,8 +66,10 @@ export function volumeHealth(
 ): VolumeHealth {
   if (status && isInDoubt(status, cluster)) return 'InDoubt';
   if (!status?.isProvisioned) return 'Provisioning';
-  const usable = copiesInSync(status).filter((copy) => !isFailed(copy) && isNodeUp(copy.node));
-  if (usable.length >= COPIES_WANTED) return 'Healthy';
+  const usable = copiesInSync(status).filter(
+    (copy) => !isFailed(copy) && !cannotOpen(status, copy) && isNodeUp(copy.node),
+  );
+  if (usable.length >= COPIES_WANTED && !copiesDiffer(status)) return 'Healthy';
   return usable.length > 0 ? 'Degraded' : 'Unavailable';
 }
 
@@ -77,10 +83,16 @@ export function usableCopies(status: VolumeStatus | undefined): readonly Copy[] 
 /** What happened to the copy at `failedAt`, as a clause; undefined without that. */
 export function failureOf({ failedAt, failure }: Copy): string | undefined {
   if (failedAt === undefined) return undefined;
+  if (failure === FILE_SYSTEM_FAILED) return failure;
   return failure ? `its node could not open it (${failure})` : 'its disk returned an error';
 }
 
 /** True if the copy's node cannot use it, or it has failed and waits for a retry. */
 export function isFailed({ problem, failedAt }: Copy): boolean {
   return problem !== undefined || failedAt !== undefined;
+}
+
+/** The controller marks such a copy as failed only after a while, and only if another is usable. */
+function cannotOpen({ primary }: VolumeStatus, { node, warning }: Copy): boolean {
+  return primary?.node === node && primary.key === undefined && warning !== undefined;
 }

@@ -4,22 +4,28 @@
  */
 
 import { unreachable } from '../../../lib/invariant.ts';
+import { branchOf, hasBranch, isOlder, withBranch } from './generations.ts';
 import {
   COPIES_MAX,
   COPIES_WANTED,
   type Copy,
   copiesInSync,
   copyOn,
+  DIVERGED,
+  type Found,
   isInDoubt,
+  type PlacedGeneration,
   type Receiver,
   type VolumeStatus,
 } from './replicated-volume.ts';
-import { isFailed } from './summary.ts';
+import { copiesDiffer, nextScrub, type ScrubProgress, type ScrubRequest } from './scrub.ts';
+import { FILE_SYSTEM_FAILED, isFailed } from './summary.ts';
 
 /** The controller's. None can lose a write, whenever it is made. */
 export type ControllerTransition =
   | { readonly kind: 'add' | 'remove' | 'promote' | 'reject' | 'retry'; readonly node: string }
-  | { readonly kind: 'release' };
+  | { readonly kind: 'release' }
+  | { readonly kind: 'track-generations' };
 
 /** The operator's: gives up whatever only the other copies have. */
 export type Choice = { readonly kind: 'choose'; readonly node: string };
@@ -34,6 +40,7 @@ export type CopyTransition = { readonly node: string } & (
     }
   | { readonly kind: 'open'; readonly key: string }
   | { readonly kind: 'abandon' }
+  | { readonly kind: 'doubt'; readonly found: Found }
   | {
       readonly kind: 'announce';
       readonly link: number;
@@ -45,7 +52,8 @@ export type CopyTransition = { readonly node: string } & (
 
 /** The primary's. They are refused unless `key` is that of the current session. */
 export type SessionTransition = { readonly key: string } & (
-  | { readonly kind: 'mounted' | 'close' }
+  | { readonly kind: 'mounted' | 'close' | 'branch' | 'fail-file-system' }
+  | { readonly kind: 'advanced'; readonly generation: PlacedGeneration }
   | { readonly kind: 'drop'; readonly link: number; readonly reason: string }
   | { readonly kind: 'fail'; readonly link: number }
   | { readonly kind: 'progress'; readonly link: number; readonly percent: number }
@@ -53,7 +61,13 @@ export type SessionTransition = { readonly key: string } & (
   | { readonly kind: 'grow-device' | 'grown'; readonly sizeBytes: number }
 );
 
-export type Transition = ControllerTransition | Choice | CopyTransition | SessionTransition;
+export type Transition =
+  | ControllerTransition
+  | Choice
+  | CopyTransition
+  | SessionTransition
+  | ScrubRequest
+  | ScrubProgress;
 
 /** `cluster` is the id of the running cluster, `now` an RFC 3339 time. */
 export type TransitionContext = { readonly cluster: string; readonly now: string };
@@ -91,7 +105,21 @@ export function transition(
     case 'reject':
     case 'retry':
     case 'release':
+    case 'track-generations':
       return byController(status, change, now);
+    case 'doubt': {
+      const report = { kind: 'report', node: change.node, facts: { found: change.found } } as const;
+      return status.generations && transition({ ...status, cluster: DIVERGED }, report, context);
+    }
+    case 'request-scrub':
+    case 'cancel-scrub':
+    case 'begin-scrub':
+    case 'digested':
+    case 'scrubbed':
+    case 'scrub-failed': {
+      const scrub = nextScrub(status, change, now);
+      return scrub && { ...status, scrub };
+    }
     case 'seed':
     case 'open':
     case 'abandon':
@@ -112,6 +140,10 @@ function byController(
   if (change.kind === 'release') {
     if (primary === undefined || primary.isClosing) return undefined;
     return { ...status, primary: primary.key ? { ...primary, isClosing: true } : undefined };
+  }
+  if (change.kind === 'track-generations') {
+    if (status.generations) return undefined;
+    return { ...status, generations: { fromEpoch: 0, branches: [] } };
   }
   const { kind, node } = change;
   const copy = copyOn(status, node);
@@ -140,7 +172,7 @@ function byController(
 
 function byNode(
   status: VolumeStatus,
-  change: CopyTransition,
+  change: Exclude<CopyTransition, { kind: 'doubt' }>,
   now: string,
 ): VolumeStatus | undefined {
   const { node } = change;
@@ -184,7 +216,7 @@ function bySession(
   change: SessionTransition,
   now: string,
 ): VolumeStatus | undefined {
-  const { primary } = status;
+  const { primary, generations } = status;
   if (primary?.key !== change.key) return undefined;
   const peers = status.copies.filter(({ node }) => node !== primary.node);
   const peer = peers.find(({ link }) => 'link' in change && link === change.link);
@@ -202,6 +234,21 @@ function bySession(
       if (peer) return drop(status, peer, failed);
       const isOwn = copyOn(status, primary.node)?.link === change.link;
       return isOwn ? edit(status, primary.node, { failedAt: now }) : undefined;
+    }
+    case 'fail-file-system':
+      return (
+        generations && edit(status, primary.node, { failedAt: now, failure: FILE_SYSTEM_FAILED })
+      );
+    case 'branch': {
+      const branch = branchOf(status, change.key);
+      if (!generations || hasBranch(generations, branch)) return undefined;
+      return { ...status, generations: withBranch(generations, branch) };
+    }
+    case 'advanced': {
+      const { generation: current } = change;
+      if (!generations || !hasBranch(generations, current)) return undefined;
+      if (!isOlder(generations.current, current)) return undefined;
+      return { ...status, generations: { ...generations, current } };
     }
     case 'progress':
       if (peer?.state !== 'OutOfDate') return undefined;
@@ -235,10 +282,13 @@ function choose(
   const next = edit(onlyInSync(withoutSession(status), node, others), node, chosen);
   const rankOf = (one: Copy) => (one.node === node ? 0 : one.found ? 1 : 2);
   const kept = next.copies.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, COPIES_MAX);
+  const epoch = Math.max(status.epoch, ...status.copies.map(({ found }) => found?.epoch ?? 0)) + 1;
   return {
     ...next,
     cluster,
-    epoch: Math.max(status.epoch, ...status.copies.map(({ found }) => found?.epoch ?? 0)) + 1,
+    epoch,
+    ...(status.generations && { generations: { fromEpoch: epoch, branches: [] } }),
+    ...(copiesDiffer(status) && { scrub: { requestedAt: now } }),
     copies: next.copies
       .filter((one) => kept.includes(one))
       .map((one) => ({ ...one, found: undefined })),

@@ -10,6 +10,7 @@ import { copyOn, type ReplicatedVolume, type VolumeStatus } from './replicated-v
 
 const NAME = /^(pvc|snapshot)-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const NAME_RULE = 'must be "pvc-" or "snapshot-" and a uid';
+const RUN = /^[0-9a-f]{1,16}$/;
 const KEY = /^[\w-]{1,43}$/;
 
 /** The faults in the name and the spec. `old` is the stored object of an update. */
@@ -40,6 +41,10 @@ export function statusErrors(status: VolumeStatus): FieldError[] {
   const errors = keyErrors('status.primary.key', primary?.key);
   if (primary && copyOn(status, primary.node)?.state !== 'InSync') {
     errors.push(invalid('status.primary.node', primary.node, 'must have a copy that is InSync'));
+  }
+  const run = status.scrub?.run;
+  if (run !== undefined && !RUN.test(run)) {
+    errors.push(invalid('status.scrub.run', run, 'must be up to 16 hexadecimal digits'));
   }
   for (const [index, copy] of copies.entries()) {
     const { node, receiver } = copy;

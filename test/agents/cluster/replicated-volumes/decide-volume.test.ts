@@ -12,6 +12,7 @@ import type {
 } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import {
   describeCopies,
+  FILE_SYSTEM_FAILED,
   volumeHealth,
 } from '../../../../src/resources/storage/replicated/summary.ts';
 import { transition } from '../../../../src/resources/storage/replicated/transitions.ts';
@@ -43,6 +44,12 @@ const UNOPENED = { status: { primary: { node: 'a' } }, copies: { a: { warning: '
 const LARGE = { sizeBytes: 500 * SIZE, unchangedMs: HOUR_MS };
 const RELAPSED = { retries: 1, failedAt: ago(900) };
 const UNFINISHED = { ...LONE_COPY, nodes: { a: dead(10) }, status: { isProvisioned: false } };
+const WEEK_S = 7 * 24 * 3600;
+const scrubbed = (seconds: number, differingBytes = 0) => ({
+  generations: { fromEpoch: 0, branches: [] },
+  scrub: { last: { at: ago(seconds), nodes: ['a', 'b'], differingBytes } },
+});
+const REQUESTED = { ...scrubbed(0), scrub: { requestedAt: ago(WEEK_S) } };
 
 function factsOf(given: Case): VolumeFacts {
   const { sizeBytes = SIZE, source, nodes, copies, status, pods = [{}], ...rest } = given;
@@ -101,6 +108,21 @@ function outcomeOf(given: Case): string {
 
 const CASES: Record<string, readonly [Case, string]> = {
   'a healthy volume needs no timer': [{}, 'rest'],
+  'below feature level 5': [{ hasIntegrityLevel: false }, 'wait 30'],
+  'at feature level 5': [{ hasIntegrityLevel: true }, 'track-generations'],
+  'a scrub is not due': [{ status: scrubbed(WEEK_S - 9) }, 'wait 9'],
+  'a scrub is due': [{ status: scrubbed(WEEK_S) }, 'request-scrub'],
+  'a scrub opens a volume at rest': [
+    { status: { ...REQUESTED, ...CLOSED }, pods: [] },
+    'promote a',
+  ],
+  'a difference waits for an operator': [{ status: scrubbed(WEEK_S, 1) }, 'rest'],
+  'an equal copy is replaced': [{ status: scrubbed(1), copies: { b: BROKEN, c: {} } }, 'remove b'],
+  'one that differs is kept': [{ status: scrubbed(1, 1), copies: { b: BROKEN, c: {} } }, 'rest'],
+  'a copy whose file system failed is repaired soon': [
+    { nodes: ALONE, copies: { b: { ...STALE, failedAt: ago(15), failure: FILE_SYSTEM_FAILED } } },
+    'retry b',
+  ],
   'a short silence': [{ nodes: { a: dead(7) } }, 'wait 3'],
   'a dead primary': [{ nodes: { a: dead(10) } }, 'promote b'],
   'a removed primary': [{ nodes: { a: undefined } }, 'promote b'],

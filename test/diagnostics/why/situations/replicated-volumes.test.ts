@@ -15,6 +15,7 @@ import {
   catchingUp,
   createVolume,
   inSync,
+  SINCE,
   setCopies,
   VOLUME,
   type volumeWith,
@@ -56,6 +57,28 @@ function reportSpace({ client }: Scene, name: string, lacks?: string) {
 }
 
 testSituations([
+  {
+    ...common,
+    name: 'a scrub has found that the copies differ',
+    setUp: having([inSync('a'), inSync('b')], {
+      scrub: { last: { at: SINCE, nodes: ['a', 'b'], differingBytes: 2 ** 18 } },
+    }),
+    subject: claim,
+    reason: 'CopiesDiffer',
+    cause: /the copies on a and b differ within 256 KiB/,
+    command: /skein volume choose pvc-\S+$/,
+  },
+  {
+    ...common,
+    name: 'a scrub has failed',
+    setUp: having([inSync('a'), inSync('b')], {
+      scrub: { failure: { at: SINCE, error: 'on b: EIO' } },
+    }),
+    subject: volume,
+    reason: 'ScrubFailed',
+    cause: /failed: on b: EIO/,
+    command: /skein volume scrub pvc-\S+$/,
+  },
   {
     ...common,
     name: 'a volume has one copy while the other catches up',

@@ -1,5 +1,6 @@
 /** Statuses of a replicated volume, each reached by real transitions. The primary is on node a. */
 
+import { branchOf } from '../../../../src/resources/storage/replicated/generations.ts';
 import {
   copyOn,
   type Found,
@@ -51,6 +52,14 @@ export function broken(node: string, problem = 'it is broken'): Transition {
   return { kind: 'report', node, facts: { problem } };
 }
 
+/** The status after the next generation of the current branch. */
+export function advanced(status: VolumeStatus): VolumeStatus {
+  const { key = '' } = status.primary ?? {};
+  const count = (status.generations?.current?.count ?? 0) + 1;
+  const generation = { ...branchOf(status, key), count, offset: 4096 };
+  return after(status, { kind: 'advanced', key, generation });
+}
+
 function caughtUp(status: VolumeStatus, node: string): VolumeStatus {
   const link = copyOn(status, node)?.link ?? 0;
   return after(status, { kind: 'caught-up', key, link, receiverKey: receiverOn(node).key });
@@ -83,3 +92,14 @@ export const closing = after(healthy, { kind: 'release' });
 export const closed = after(closing, { kind: 'close', key });
 export const primaryFailed = after(healthy, { kind: 'fail', key, link: 2 });
 export const restored: VolumeStatus = { ...healthy, cluster: 'former' };
+export const tracked = after(healthy, { kind: 'track-generations' });
+export const branched = after(tracked, { kind: 'branch', key });
+export const generation = { ...branchOf(branched, key), count: 1, offset: 4096 };
+export const run = 'abc';
+export const scrubbing = after(
+  tracked,
+  { kind: 'request-scrub' },
+  { kind: 'begin-scrub', node: 'a', run },
+);
+export const digested = after(scrubbing, { kind: 'digested', node: 'b', run });
+export const scrubbed = { kind: 'scrubbed', node: 'a', run, differingBytes: 4096 } as const;

@@ -6,16 +6,31 @@ import {
   added,
   after,
   announce,
+  branched,
   broken,
   catchingUp,
   context,
+  digested,
   dropped,
+  generation,
   healthy,
   key,
   promoted,
+  run,
+  scrubbed,
+  scrubbing,
   seed,
+  tracked,
   unseeded,
 } from './histories.ts';
+
+const found = {
+  diskId: 'disk-b',
+  epoch: 9,
+  wasInSync: true,
+  sizeBytes: 1,
+  modifiedAt: context.now,
+};
 
 /** The primary is a, unless b is promoted. Node c has no copy. */
 const CASES: readonly [VolumeStatus, Transition, writers: string][] = [
@@ -30,6 +45,16 @@ const CASES: readonly [VolumeStatus, Transition, writers: string][] = [
   [healthy, { kind: 'add', node: 'c' }, ''],
   [dropped, { kind: 'remove', node: 'b' }, ''],
   [promoted, { kind: 'open', node: 'b', key: 'next' }, 'b'],
+  [healthy, { kind: 'track-generations' }, ''],
+  [tracked, { kind: 'branch', key }, 'a'],
+  [branched, { kind: 'advanced', key, generation }, 'a'],
+  [tracked, { kind: 'fail-file-system', key }, 'a'],
+  [tracked, { kind: 'doubt', node: 'b', found }, 'b'],
+  [tracked, { kind: 'request-scrub' }, ''],
+  [digested, { kind: 'begin-scrub', node: 'a', run: 'def' }, 'a'],
+  [scrubbing, { kind: 'digested', node: 'b', run }, 'b'],
+  [scrubbing, { kind: 'scrub-failed', node: 'b', run, error: 'unreadable' }, 'ab'],
+  [digested, scrubbed, 'a'],
 ];
 
 t.test('replicated volumes: no node promotes itself, or calls its own copy in sync', async (t) => {

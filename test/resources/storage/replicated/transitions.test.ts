@@ -9,23 +9,31 @@ import {
 } from '../../../../src/resources/storage/replicated/transitions.ts';
 import {
   added,
+  advanced,
   after,
   announce,
+  branched,
   broken,
   catchingUp,
   closed,
   closing,
   context,
+  digested,
   dropped,
   found,
+  generation,
   healthy,
   key,
   primaryFailed,
   promoted,
   restored,
+  run,
   SIZE,
+  scrubbed,
+  scrubbing,
   seed,
   three,
+  tracked,
   unseeded,
 } from './histories.ts';
 
@@ -82,6 +90,14 @@ const ALLOWED: readonly [string, VolumeStatus, Transition, string][] = [
 ];
 
 const REFUSED: readonly [string, VolumeStatus, Transition][] = [
+  ['a branch below feature level 5', healthy, { kind: 'branch', key }],
+  ['a scrub below it', healthy, { kind: 'request-scrub' }],
+  ['a generation before its branch', tracked, { kind: 'advanced', key, generation }],
+  ['an earlier generation', advanced(advanced(branched)), { kind: 'advanced', key, generation }],
+  ['a verdict without the digests of a copy', scrubbing, scrubbed],
+  ['a verdict on one copy', after(digested, drop), scrubbed],
+  ['a verdict of another run', digested, { ...scrubbed, run: 'def' }],
+  ['digests of a stale copy', after(scrubbing, drop), { kind: 'digested', node: 'b', run }],
   ['a second copy before the seed', unseeded, on('add', 'b')],
   ['a second copy on a node', healthy, on('add', 'b')],
   ['a fourth copy', three, on('add', 'd')],

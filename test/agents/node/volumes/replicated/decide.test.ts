@@ -15,15 +15,19 @@ import {
 } from '../../../../../src/resources/storage/replicated/replicated-volume.ts';
 import {
   added,
+  advanced,
   after,
   announce,
+  branched,
   broken,
   catchingUp,
   closed,
   closing,
   context,
+  digested,
   dropped,
   found,
+  generation,
   healthy,
   key,
   primaryFailed,
@@ -31,7 +35,9 @@ import {
   receiverOn,
   restored,
   SIZE,
+  scrubbed,
   three,
+  tracked,
   unseeded,
 } from '../../../../resources/storage/replicated/histories.ts';
 
@@ -205,6 +211,58 @@ table('a file is deleted only when it cannot be needed', 'c', [
     'a foreign file stays once it is reported',
     after(three, broken('c', 'a volume of this name from another cluster is in the way')),
     { file: { volumeUid: 'old', cluster: 'former' } },
+    'idle',
+  ],
+]);
+
+const current = advanced(branched);
+const drop = { kind: 'drop', key, link: 3, reason: 'it is slow' } as const;
+const foreign: Given = { file: { generation: { ...generation, session: 'lost' } } };
+const wrote = (more: object = {}): Given => ({
+  ...session({ advanced: { generation, isLast: false, isOutdated: false, ...more } }),
+  file: { generation },
+});
+
+table('a generation is written between two records', 'a', [
+  ['its branch', tracked, session(), 'write branch'],
+  ['the block', branched, session(), 'advance'],
+  ['the generation', branched, wrote(), 'write advanced'],
+  ['none follows without writes', current, wrote(), 'idle'],
+  ['one does with them', current, wrote({ isOutdated: true }), 'advance'],
+  ['and before a close', after(current, { kind: 'release' }), wrote(), 'advance'],
+  ['once', after(current, { kind: 'release' }), wrote({ isLast: true }), 'unmount'],
+  ['a failure stops nothing', branched, { ...session(), postponed: ['advance'] }, 'idle'],
+]);
+
+table('a copy is checked before it is used, overwritten or deleted', 'b', [
+  ['a current one is used', current, { file: { generation } }, 'start-receiver'],
+  ['an older one is not', advanced(current), { file: { generation } }, 'write report'],
+  ['an unrecorded one is not overwritten', after(current, drop), foreign, 'write doubt'],
+  ['nor deleted', current, { ...foreign, node: 'c' }, 'write doubt'],
+  [
+    'nor one from before the node joined',
+    undefined,
+    { file: { nodeUid: 'old' }, nodeUid: 'new' },
+    'idle',
+  ],
+  ['one from since is', undefined, { file: { nodeUid: 'new' }, nodeUid: 'new' }, 'delete'],
+  ['a disputed one is kept', after(digested, scrubbed, drop), {}, 'write report'],
+  [
+    'a damaged one until another is mounted',
+    after(dropped, { kind: 'abandon', node: 'a' }),
+    noDisk,
+    'idle',
+  ],
+  [
+    'a file that was replaced gets no writes',
+    healthy,
+    { ...receiver({ inode: '1' }), file: { inode: '2' } },
+    'stop-receiver',
+  ],
+  [
+    'a failed file system overwrites nothing',
+    after(tracked, drop, announce('b', 4), { kind: 'fail-file-system', key }),
+    { ...alone, node: 'a', file: { id: 'disk-a', wasInSync: true }, postponed: ['advance'] },
     'idle',
   ],
 ]);

@@ -102,8 +102,10 @@ export class TestNode {
     await sh('rm -rf --one-file-system "$1/run" "$1/disk"', this.directory);
   }
 
-  async boot(): Promise<void> {
+  /** `prepare` gets the disk before the agent does. */
+  async boot(prepare?: () => Promise<unknown>): Promise<void> {
     await sh('cd "$1"; mkdir disk; mount -o loop,nouuid disk.img disk', this.directory);
+    await prepare?.();
     await this.start();
   }
 }
@@ -134,6 +136,7 @@ export class TestVolume {
     const spec = { sizeBytes: 300 * MIB, fsType: 'xfs', owner, ...limits, ...more };
     const made = await client.create(VOLUMES, { metadata: { name: this.name }, spec } as never);
     await client.updateStatus(VOLUMES, { ...made, status: initialStatus(CLUSTER) } as never);
+    await this.apply({ kind: 'track-generations' });
     await this.apply({ kind: 'add', node: a.name });
     await this.inSync(a);
     await this.apply({ kind: 'add', node: b.name });
@@ -174,10 +177,31 @@ export class TestVolume {
     return `${directory}/disk/copies/${this.name}/image`;
   }
 
-  /** Closes the volume. Rejects unless its copies are then equal, and a clean file system. */
-  async closeAndCheck(...nodes: TestNode[]): Promise<void> {
+  /** Puts an earlier status back, as a rollback of the cluster's state does. */
+  async revertTo(status: VolumeStatus): Promise<void> {
+    const volume = await this.#api.read();
+    await this.#cluster.client.updateStatus(VOLUMES, { ...volume, status } as never);
+  }
+
+  /** Resolves with the bytes that differ. */
+  async scrub(): Promise<number | undefined> {
+    await this.apply({ kind: 'request-scrub' });
+    await this.until(() => this.status.scrub?.requestedAt === undefined);
+    const { last, failure } = this.status.scrub ?? {};
+    if (failure) throw new Error(failure.error);
+    return last?.differingBytes;
+  }
+
+  async close(): Promise<void> {
     await this.apply({ kind: 'release' });
     await this.until(() => this.status.primary === undefined && !this.status.isDirty);
+    const isIdle = ({ directory }: TestNode) => !existsSync(`${directory}/run/${this.name}`);
+    await this.until(() => this.#nodes.every(isIdle));
+  }
+
+  /** Closes the volume. Rejects unless its copies are then equal, and a clean file system. */
+  async closeAndCheck(...nodes: TestNode[]): Promise<void> {
+    await this.close();
     const check = this.#api.cached()?.spec.fsType === 'xfs' ? 'xfs_repair -n -f' : 'e2fsck -fn';
     const images = nodes.map((node) => this.imageOn(node));
     await sh(`for image; do cmp "$1" "$image" >&2; done; ${check} "$1"`, ...images);
