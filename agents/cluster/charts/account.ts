@@ -3,6 +3,7 @@
 import { isNamespaceTerminating } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { ACCOUNTS_NAMESPACE, type HelmChart } from '../../../src/resources/charts/helm-chart.ts';
+import type { Writer } from '../../common/manifests/object-api.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { createUnlessPresent } from '../common/preinstall.ts';
 
@@ -18,6 +19,7 @@ const TOKEN_SECONDS_MIN = 600;
 
 /** Is cluster-admin for a chart in kube-system, and otherwise admin of the chart's namespace. */
 export class ChartAccount {
+  readonly user: Writer['user'];
   /** Has the account's rights. */
   readonly client: Client;
   /** How to get more rights; undefined if it has all. */
@@ -36,7 +38,8 @@ export class ChartAccount {
     this.#binding = isTrusted
       ? ({ kind: 'ClusterRoleBinding', role: 'cluster-admin', metadata } as const)
       : ({ kind: 'RoleBinding', role: 'admin', metadata: { ...metadata, namespace } } as const);
-    this.client = granter.as(`system:serviceaccount:${ACCOUNTS_NAMESPACE}:${account}`, GROUPS);
+    this.user = { name: `system:serviceaccount:${ACCOUNTS_NAMESPACE}:${account}`, groups: GROUPS };
+    this.client = granter.as(this.user.name, GROUPS);
     this.remedy = isTrusted
       ? undefined
       : `this HelmChart is only admin of ${namespace}, so move it to ${TRUSTED_NAMESPACE} and set targetNamespace, or run: kubectl create clusterrolebinding helm-${account} --clusterrole=cluster-admin --serviceaccount=${ACCOUNTS_NAMESPACE}:${account}`;
@@ -56,7 +59,7 @@ export class ChartAccount {
   }
 
   /** Runs `work` with a token that ends with it, or else after `deadlineMs`. */
-  async withToken(deadlineMs: number, work: (token: string) => Promise<void>): Promise<void> {
+  async withToken<T>(deadlineMs: number, work: (token: string) => Promise<T>): Promise<T> {
     await createUnlessPresent(this.#granter, 'Namespace', {
       metadata: { name: ACCOUNTS_NAMESPACE },
     });
@@ -67,7 +70,7 @@ export class ChartAccount {
         audiences: [],
         expirationSeconds,
       });
-      await work(token);
+      return await work(token);
     } finally {
       await this.revokeTokens();
     }

@@ -7,6 +7,7 @@ import {
   CHART_KINDS,
   type HelmChart,
   type HelmChartStatus,
+  UNINSTALL_FINALIZER,
 } from '../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { sameStatus } from '../../common/writes.ts';
@@ -15,8 +16,6 @@ import { withTransitionTimes } from '../common/transition-times.ts';
 import { type Health, withConditions } from './status.ts';
 
 export const CHARTS = CHART_KINDS.HelmChart as KindName;
-
-const FINALIZER = 'skein.io/uninstall-chart';
 
 /** Writes only what has changed, and nothing to a successor of the same name. */
 export class ChartWriter {
@@ -32,15 +31,15 @@ export class ChartWriter {
 
   /** True if the chart had the finalizer when it was read: only then is the release its own. */
   get ownsRelease(): boolean {
-    return this.#chart.metadata.finalizers?.includes(FINALIZER) ?? false;
+    return this.#chart.metadata.finalizers?.includes(UNINSTALL_FINALIZER) ?? false;
   }
 
   /** Rejects with a conflict if the chart has been written since it was read. */
   async setFinalizer(isWanted: boolean): Promise<void> {
     if (this.ownsRelease === isWanted) return;
     const { metadata } = this.#chart;
-    const others = metadata.finalizers?.filter((one) => one !== FINALIZER) ?? [];
-    const finalizers = isWanted ? [...others, FINALIZER] : others;
+    const others = metadata.finalizers?.filter((one) => one !== UNINSTALL_FINALIZER) ?? [];
+    const finalizers = isWanted ? [...others, UNINSTALL_FINALIZER] : others;
     const body = { metadata: { resourceVersion: metadata.resourceVersion, finalizers } };
     await this.#context.client.patch(CHARTS, metadata, { type: 'merge', body });
   }

@@ -6,12 +6,12 @@ import { API_SERVER } from '../../common/identity.ts';
 import { untilAny } from '../../common/until-any.ts';
 import { type Controller, type ControllerDeps, controller } from '../common/controller.ts';
 import { type PreinstallOptions, preinstall } from '../common/preinstall.ts';
-import type { HelmHost } from './helm/helm.ts';
+import type { ChartPorts } from './run-charts.ts';
 
-export type ChartsOptions = PreinstallOptions & HelmHost;
+export type ChartsOptions = PreinstallOptions & ChartPorts;
 
 /** Counts the released changes of the definitions. */
-export const REVISION = 1;
+export const REVISION = 2;
 
 const NAME = 'charts';
 const FIRST_USE = Object.values(CHART_KINDS).map((kind) => ({

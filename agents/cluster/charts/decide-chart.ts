@@ -6,6 +6,7 @@ import type {
   ChartFault,
   HelmChartStatus,
 } from '../../../src/resources/charts/helm-chart.ts';
+import { isConfirmed } from '../../../src/resources/common/removal.ts';
 import type { Desired } from './desired.ts';
 import type { ReleaseRevision } from './history.ts';
 
@@ -15,6 +16,8 @@ export type ChartFacts = {
   /** The oldest first. */
   readonly revisions: readonly ReleaseRevision[];
   readonly isDeleted: boolean;
+  /** Of large removals. Default: none. */
+  readonly confirmations?: readonly string[];
 };
 
 /** `afterMs`: the step is due once it has been the next one for so long. */
@@ -33,6 +36,8 @@ const RETRY_SECONDS = {
   RollingBack: [5, 30, 300, 3_600],
   RolledBack: [300, 1_200, 3_600, 21_600],
 } as const;
+/** The objects of a held upgrade may have been deleted by hand. */
+const HELD_RECHECK_MS = 3_600_000;
 /** Helm itself may be what ends each leader, by its use of memory. */
 const INTERRUPTIONS_MAX = 3;
 const INTERRUPTED: ChartFault = {
@@ -94,6 +99,11 @@ function resume(facts: ChartFacts, attempt: ChartAttempt): ChartStep {
     case 'RolledBack':
     case 'Failed': {
       if (!isCurrent) return start(facts);
+      if (attempt.held !== undefined) {
+        return isConfirmed(attempt.held.token, facts.confirmations ?? [])
+          ? start(facts)
+          : { ...start(facts, attempt), afterMs: HELD_RECHECK_MS };
+      }
       const { failurePolicy, backOffLimit = Number.POSITIVE_INFINITY } = desired.spec;
       const isAborted =
         failurePolicy === 'abort' &&

@@ -18,7 +18,18 @@ export type ReleaseRevision = {
 /** Helm carries it over to a rollback's revision. */
 export const DIGEST_LABEL = 'skein.io/chart-digest';
 
-type ReleaseRecord = { readonly info?: object; readonly manifest?: string };
+export type ReleaseHook = {
+  readonly manifest?: string;
+  readonly events?: readonly string[];
+  readonly delete_policies?: readonly string[];
+};
+
+/** As helm stores a revision, and as a dry run prints one. */
+export type ReleaseRecord = {
+  readonly info?: object;
+  readonly manifest?: string;
+  readonly hooks?: readonly ReleaseHook[] | null;
+};
 
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -70,13 +81,16 @@ export class History {
     await this.#client.patch(this.#kind, key, { type: 'merge', body });
   }
 
+  async record(revision: number): Promise<ReleaseRecord> {
+    const { data } = await this.#client.get(this.#kind, this.#keyOf(revision));
+    return this.#decode(data?.['release']);
+  }
+
   /** Changes which objects helm takes for those of the revision. */
-  async editManifest(revision: number, edit: (manifest: string) => string): Promise<void> {
+  async edit(revision: number, changes: ReleaseRecord): Promise<void> {
     const key = this.#keyOf(revision);
     const { metadata, data } = await this.#client.get(this.#kind, key);
-    const release = await this.#edited(data?.['release'], ({ manifest = '' }) => ({
-      manifest: edit(manifest),
-    }));
+    const release = await this.#edited(data?.['release'], () => changes);
     const body = { metadata: { resourceVersion: metadata.resourceVersion }, data: { release } };
     await this.#client.patch(this.#kind, key, { type: 'merge', body });
   }
@@ -92,17 +106,20 @@ export class History {
   }
 
   /** A record is JSON, gzipped, in base64; a Secret encodes that once more. */
+  async #decode(text = ''): Promise<ReleaseRecord> {
+    const isSecret = this.#kind === 'Secret';
+    const json = await promisify(gunzip)(Buffer.from(isSecret ? atob(text) : text, 'base64'), {
+      maxOutputLength: RECORD_BYTES_MAX,
+    });
+    return parseJson(json.toString()) as ReleaseRecord;
+  }
+
   async #edited(
     stored: string | undefined,
     changesOf: (record: ReleaseRecord) => ReleaseRecord,
   ): Promise<string> {
-    const isSecret = this.#kind === 'Secret';
-    const text = stored ?? '';
-    const json = await promisify(gunzip)(Buffer.from(isSecret ? atob(text) : text, 'base64'), {
-      maxOutputLength: RECORD_BYTES_MAX,
-    });
-    const record = parseJson(json.toString()) as ReleaseRecord;
+    const record = await this.#decode(stored);
     const packed = await promisify(gzip)(JSON.stringify({ ...record, ...changesOf(record) }));
-    return isSecret ? btoa(packed.toString('base64')) : packed.toString('base64');
+    return this.#kind === 'Secret' ? btoa(packed.toString('base64')) : packed.toString('base64');
   }
 }

@@ -5,25 +5,32 @@ import { formatKey, keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, type ReconcilerWatch, runReconciler } from '../../../src/client/reconciler.ts';
 import type { Client, KindName, ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { PREINSTALLED_LABEL } from '../../../src/resources/apiextensions/preinstalled.ts';
 import {
   CHART_KINDS,
   type ChartFault,
   type HelmChart,
   type HelmChartConfig,
+  PRUNED_ANNOTATION,
   targetNamespaceOf,
 } from '../../../src/resources/charts/helm-chart.ts';
+import { confirmationsOf } from '../../../src/resources/common/removal.ts';
 import { BUNDLE_ANNOTATION } from '../../../src/resources/fleet/site-bundle.ts';
-import type { ControllerContext } from '../common/controller.ts';
+import type { ObjectApi, Writer } from '../../common/manifests/object-api.ts';
+import { CLUSTER_FENCE, type ControllerContext } from '../common/controller.ts';
 import { ChartAccount } from './account.ts';
 import { CHARTS, ChartWriter } from './chart-writer.ts';
 import { type ChartStep, decideChart } from './decide-chart.ts';
 import { type Desired, desiredOf } from './desired.ts';
 import { findHelm, type HelmHost } from './helm/helm.ts';
 import { History } from './history.ts';
+import { ReleaseGuard } from './release-guard.ts';
 import { findRival } from './rivals.ts';
 import { attemptHealth, unhealthy } from './status.ts';
 import { type ChartWork, letGo, perform } from './steps.ts';
+
+export type ChartPorts = HelmHost & { objectApiAs(writer: Writer): ObjectApi };
 
 /** What the leader remembers of one chart. */
 type Memory = {
@@ -32,7 +39,7 @@ type Memory = {
   wait?: { readonly what: string; readonly sinceMs: number } | undefined;
 };
 
-type Pass = ControllerContext & { readonly host: HelmHost; readonly memory: Memory };
+type Pass = ControllerContext & { readonly host: ChartPorts; readonly memory: Memory };
 
 const CONFIGS = CHART_KINDS.HelmChartConfig as KindName;
 const UNMANAGED = 'helmcharts.helm.cattle.io/unmanaged';
@@ -49,7 +56,7 @@ const NO_CONFIGS: ChartFault = {
 const DONE: ReconcileResult = { kind: 'done' };
 
 /** Reconciles until the context's signal fires. */
-export async function runCharts(context: ControllerContext, host: HelmHost): Promise<void> {
+export async function runCharts(context: ControllerContext, host: ChartPorts): Promise<void> {
   const { client, signal } = context;
   const outlines = client.definitionOutlines();
   const read = [client.informer('Secret'), client.informer('ConfigMap')];
@@ -201,14 +208,21 @@ async function reconcileRelease(
       remedy: account.remedy ?? 'check the ClusterRole cluster-admin',
     });
   }
-  const facts = { desired, revisions, isDeleted, status: chart.status ?? {} };
+  const confirmations = confirmationsOf(chart.metadata);
+  const facts = { desired, revisions, isDeleted, confirmations, status: chart.status ?? {} };
   const hasNamespace = namespaces.get({ name: desired.namespace }) !== undefined;
+  const fence = { name: CLUSTER_FENCE, term: pass.term };
+  const objectApi = host.objectApiAs({ user: account.user, fence });
+  const timeBudget = TimeBudget.shared(pass.clock, 'reconcilers');
+  const { name, namespace, annotations = {} } = chart.metadata;
   const work = {
     ...facts,
     ...parts,
     history,
     hasNamespace,
-    keepsData: chart.metadata.annotations?.[BUNDLE_ANNOTATION] !== undefined,
+    guard: new ReleaseGuard({ objectApi, timeBudget, history, signal }, desired.namespace),
+    reference: `helmchart/${name} -n ${namespace}`,
+    keepsData: PRUNED_ANNOTATION in annotations || BUNDLE_ANNOTATION in annotations,
     findHelm: () => findHelm(host, signal),
   };
   return performIfDue(pass, work, decideChart(facts));

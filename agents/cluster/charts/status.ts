@@ -44,6 +44,7 @@ export function attemptHealth(attempt: ChartAttempt, isGivenUp = false): Health 
   const { fault, phase, rollbackTo, rollbackError } = attempt;
   if (fault === undefined)
     return { status: 'Unknown', reason: 'Progressing', message: 'helm is running' };
+  if (attempt.held !== undefined) return unhealthy(fault);
   const next = isGivenUp
     ? 'failurePolicy or backOffLimit allows no further try until the spec changes'
     : 'it will be tried again';

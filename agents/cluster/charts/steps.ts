@@ -3,14 +3,17 @@
 import { hasCode } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { ChartAttempt, ChartFault } from '../../../src/resources/charts/helm-chart.ts';
+import { isConfirmed } from '../../../src/resources/common/removal.ts';
+import { namesOf } from '../../common/manifests/large-removal.ts';
+import { heldFault } from '../../common/manifests/pruner.ts';
 import type { ChartAccount } from './account.ts';
 import type { ChartWriter } from './chart-writer.ts';
 import { afterFailure, type ChartFacts, type ChartStep } from './decide-chart.ts';
-import type { Operation } from './helm/commands.ts';
+import type { Deployment, Operation } from './helm/commands.ts';
 import { errorText } from './helm/error-text.ts';
 import type { Helm } from './helm/helm.ts';
 import type { History } from './history.ts';
-import { markDataAsKept, withoutData } from './keep-data.ts';
+import type { ReleaseGuard } from './release-guard.ts';
 import { attemptHealth, settledHealth } from './status.ts';
 
 /** One chart during one reconcile. */
@@ -19,7 +22,10 @@ export type ChartWork = ChartFacts & {
   readonly account: ChartAccount;
   readonly history: History;
   readonly hasNamespace: boolean;
-  /** True for the chart of a Bundle. */
+  readonly guard: ReleaseGuard;
+  /** The HelmChart as kubectl names it. */
+  readonly reference: string;
+  /** True if an uninstall spares data: for a HelmChart that is pruned, or a Bundle's. */
   readonly keepsData: boolean;
   readonly findHelm: () => Promise<Helm | ChartFault>;
 };
@@ -79,7 +85,7 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
     case 'rollback':
       return withHelm(work, step.attempt, rollBack);
     case 'uninstall':
-      return withHelm(work, step.attempt, (running) => change(running, { kind: 'uninstall' }));
+      return withHelm(work, step.attempt, uninstall);
     default:
       return unreachable(step);
   }
@@ -110,24 +116,21 @@ async function withHelm(
 ): Promise<ChartFault | undefined> {
   const helm = await work.findHelm();
   if ('reason' in helm) return helm;
-  if (work.keepsData) await keepData(work);
   await work.writer.setFinalizer(true);
   await work.writer.report(attemptHealth(attempt), { attempt });
   await act({ ...work, helm, attempt });
   return undefined;
 }
 
-async function keepData({
-  account,
-  desired,
-  history,
-  revisions,
-  isDeleted,
-}: ChartWork): Promise<void> {
+async function uninstall(running: Running): Promise<void> {
+  const { keepsData, guard, revisions } = running;
   const latest = revisions.at(-1);
-  if (latest === undefined) return;
-  if (isDeleted) await history.editManifest(latest.revision, withoutData);
-  else await markDataAsKept(account.client, desired);
+  if (keepsData && latest) noteKept(running, await guard.beforeUninstall(latest.revision));
+  await change(running, { kind: 'uninstall' });
+}
+
+function noteKept({ writer }: Running, kept: readonly string[]): void {
+  if (kept.length > 0) writer.warn('ObjectsKept', `never deleted automatically: ${namesOf(kept)}`);
 }
 
 async function deploy(running: Running, kind: 'install' | 'upgrade'): Promise<void> {
@@ -151,7 +154,48 @@ async function deploy(running: Running, kind: 'install' | 'upgrade'): Promise<vo
     for (const { revision } of failed) await history.forget(revision);
   }
   // With the flag, helm needs the right to create a namespace even if it exists.
-  await change(running, { kind, archive, createNamespace: !running.hasNamespace });
+  const deployment = { kind, archive, createNamespace: !running.hasNamespace };
+  if (revisions.length > 0 || running.guard.mayMeetHookData()) await redeploy(running, deployment);
+  else await change(running, deployment);
+}
+
+/** Deploys over objects that exist, after a dry run has shown which of them helm would delete. */
+async function redeploy(running: Running, deployment: Deployment): Promise<void> {
+  const { account, desired, helm, guard, writer, revisions, confirmations = [] } = running;
+  const { kind } = deployment;
+  const next = await orProblem(
+    running,
+    account.withToken(desired.deadlineMs, (token) => helm.preview(desired, deployment, token)),
+  );
+  if (typeof next === 'string') {
+    // A dry run does not install the chart's definitions. If they are missing, it was never here.
+    const isFirst = kind === 'install' && next.includes('no matches for kind');
+    return isFirst ? void (await change(running, deployment)) : failHelm(running, kind, next);
+  }
+  const hooks = [...(await guard.hooksOf(next, kind)).values()];
+  const endangered = hooks.flat();
+  // Helm can skip only all hooks together.
+  if (endangered.length > 0 && hooks.some((keys) => keys.length === 0)) {
+    return fail(running, {
+      reason: FAILURES[kind].reason,
+      problem: `helm would delete data in order to create it again as a hook: ${namesOf(endangered)}`,
+      remedy: 'make the chart leave out that hook, or delete the object if its data is not needed',
+    });
+  }
+  const plan = await guard.planUpgrade(kind === 'upgrade' ? revisions : [], next);
+  const held = plan.large;
+  if (held !== undefined && !isConfirmed(held.token, confirmations)) {
+    const { inputs, failures } = running.attempt;
+    const fault = heldFault(held, running.reference);
+    const attempt = { inputs, failures, phase: 'Failed', fault, held } as const;
+    return writer.report(attemptHealth(attempt), { attempt });
+  }
+  await guard.beforeUpgrade(plan);
+  noteKept(running, plan.kept);
+  if (!(await change(running, { ...deployment, skipsHooks: endangered.length > 0 }))) return;
+  // Helm 3 only logs a deletion that the API refuses.
+  const left = plan.removed.filter((key) => guard.exists(key));
+  if (left.length > 0) writer.warn('PruneFailed', `helm has left ${namesOf(left)}; delete them`);
 }
 
 function warnOfIgnored({ desired: { spec, ignored }, helm, writer }: Running): void {
@@ -162,25 +206,34 @@ function warnOfIgnored({ desired: { spec, ignored }, helm, writer }: Running): v
   if (fields.length > 0) writer.warn('FieldIgnored', `without effect: ${fields.join(', ')}`);
 }
 
-/** Records only a failure: the next reconcile reads a success from helm's records. */
+/** Records only a failure, and then returns false: the next reconcile reads a success from helm's records. */
 async function change(
   running: Running,
   operation: Exclude<Operation, { kind: 'rollback' }>,
-): Promise<void> {
+): Promise<boolean> {
   const error = await run(running, operation);
-  if (error === undefined) return;
-  const { reason, remedy } = FAILURES[operation.kind];
+  if (error !== undefined) await failHelm(running, operation.kind, error);
+  return error === undefined;
+}
+
+async function failHelm(
+  running: Running,
+  kind: keyof typeof FAILURES,
+  error: string,
+): Promise<void> {
+  const { reason, remedy } = FAILURES[kind];
   // Helm has one exit code for all failures, so only its text tells which advice fits.
   const moreRights = /forbidden: user /i.test(error) ? running.account.remedy : undefined;
   await fail(running, {
     reason,
-    problem: `helm ${operation.kind}: ${error}`,
+    problem: `helm ${kind}: ${error}`,
     remedy: moreRights ?? remedy,
   });
 }
 
 async function rollBack(running: Running): Promise<void> {
   const { rollbackTo = 0, rollbackFailures = 0 } = running.attempt;
+  await running.guard.beforeRollback(running.revisions.at(-1)?.revision ?? 0, rollbackTo);
   const rollbackError = await run(running, { kind: 'rollback', revision: rollbackTo });
   if (rollbackError === undefined) return;
   const attempt = { ...running.attempt, rollbackError, rollbackFailures: rollbackFailures + 1 };
@@ -196,13 +249,22 @@ async function fail(running: Running, fault: ChartFault): Promise<void> {
   });
 }
 
-/** Returns helm's error, if it fails. */
+/** Returns helm's error, unless both its exit code and its records show success. */
 async function run(running: Running, operation: Operation): Promise<string | undefined> {
   const { account, desired, helm } = running;
   const ended = account.withToken(desired.deadlineMs, (token) =>
     helm.run(desired, operation, token),
   );
-  return (await orProblem(running, ended)) ?? undefined;
+  const error = await orProblem(running, ended);
+  if (typeof error === 'string') return error;
+  const latest = (await running.history.readIfAllowed())?.at(-1);
+  const isDone =
+    operation.kind === 'uninstall'
+      ? latest === undefined
+      : latest?.status === 'deployed' && latest.revision !== running.revisions.at(-1)?.revision;
+  return isDone
+    ? undefined
+    : 'it has reported success, which the records of the release do not show';
 }
 
 /** A token that the API refuses counts as a failure of the run, so that its retries back off too. */

@@ -1,4 +1,4 @@
-/** Writes the objects of a file or a Bundle by server-side apply, and deletes those that left it. */
+/** Writes the objects of a file or a Bundle by server-side apply. */
 
 import { isTransient } from '../../../src/client/errors.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
@@ -39,14 +39,6 @@ export type ApplyResult = {
 
 export type Refusal = { readonly object: ManifestObject; readonly error: unknown };
 
-/** Deleting these destroys data, or objects that are in no file. */
-export const NEVER_PRUNED: readonly string[] = [
-  'Namespace',
-  'Node',
-  'CustomResourceDefinition',
-  'PersistentVolume',
-  'PersistentVolumeClaim',
-];
 /** Files from `kubectl get -o yaml` have them; they would act as preconditions. */
 const SERVER_FIELDS = [
   'uid',
@@ -69,7 +61,26 @@ export class Applier {
   constructor(components: ApplierComponents, owner: Owner, objects: readonly ManifestObject[]) {
     this.#components = components;
     this.#owner = owner;
-    this.#objects = objects;
+    this.#objects = objects.filter(({ otherHook }) => !otherHook);
+    const skipped = objects
+      .filter(({ otherHook }) => otherHook)
+      .map(
+        ({ kind, name, otherHook }) => `${kind} ${name}: not applied, since it has ${otherHook}`,
+      );
+    this.#warnings.set('hooks', skipped);
+  }
+
+  /** Those of its objects whose kinds the API serves. */
+  async byKey(): Promise<Map<string, ManifestObject>> {
+    const { timeBudget, objectApi } = this.#components;
+    const found = new Map<string, ManifestObject>();
+    for (const object of this.#objects) {
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+      await objectApi.pending;
+      const key = objectApi.find(object)?.key;
+      if (key !== undefined) found.set(key, object);
+    }
+    return found;
   }
 
   has(key: string): boolean {
@@ -119,32 +130,6 @@ export class Applier {
       }
     }
     return { keys, errors, refusals, changed };
-  }
-
-  /** Deletes those of the objects that still belong to this owner. Returns the ones that stay. */
-  async prune(
-    keys: readonly string[],
-    signal: AbortSignal,
-  ): Promise<{ kept: string[]; errors: string[] }> {
-    const { objectApi, timeBudget } = this.#components;
-    const owner = this.#owner;
-    const kept: string[] = [];
-    const errors: string[] = [];
-    for (const key of keys.toReversed()) {
-      if (timeBudget.isSpent) await timeBudget.yieldNow();
-      const { annotations, uid = '' } = this.#metadataOf(key) ?? {};
-      const target = objectApi.findByKey(key);
-      if (target === undefined || annotations?.[owner.annotation] !== owner.name) continue;
-      if (owner.isClaimedByOther(key)) continue;
-      try {
-        if (NEVER_PRUNED.includes(target.kind)) kept.unshift(key);
-        else await target.delete(uid, signal);
-      } catch (error) {
-        kept.unshift(key);
-        errors.push(`deleting ${key}: ${messageOf(error)}`);
-      }
-    }
-    return { kept, errors };
   }
 
   async #applyOne(

@@ -11,6 +11,8 @@ import type { ObjectApi, ObjectName } from './object-api.ts';
 export type ManifestObject = ObjectName & {
   /** The whole object, which takes less memory as a text. */
   readonly json: string;
+  /** The annotation that makes it a hook for something other than an installation or upgrade. */
+  readonly otherHook?: string;
 };
 
 export type ManifestReader = Pick<ObjectApi, 'decode'> & {
@@ -22,6 +24,10 @@ export type ManifestReader = Pick<ObjectApi, 'decode'> & {
 export const OBJECTS_MAX = 2000;
 /** Others need these to exist. */
 const FIRST = ['Namespace', 'CustomResourceDefinition', 'ServiceAccount'];
+const OTHER_HOOKS = Object.entries({
+  'helm.sh/hook': /^((pre|post)-(delete|rollback)|test(-success|-failure)?)$/i,
+  'argocd.argoproj.io/hook': /^((Pre|Post)Delete|SyncFail)$/i,
+});
 
 /**
  * Returns the objects of YAML documents, JSON and Lists, in the order in which to apply them.
@@ -80,7 +86,8 @@ function objectsIn(
       objectsIn(item, defaultNamespace, { apiVersion, kind: kind.slice(0, -4) }),
     );
   }
-  const { name, namespace } = fieldsOf(metadata);
+  const { name, namespace, annotations } = fieldsOf(metadata);
+  const otherHook = otherHookOf(fieldsOf(annotations));
   return [
     {
       apiVersion,
@@ -91,8 +98,17 @@ function objectsIn(
       ),
       name: required(name, 'metadata.name'),
       json: JSON.stringify(object),
+      ...(otherHook && { otherHook }),
     },
   ];
+}
+
+function otherHookOf(annotations: Record<string, unknown>): string | undefined {
+  for (const [name, other] of OTHER_HOOKS) {
+    const events = String(annotations[name] ?? '').match(/[^\s,]+/g);
+    if (events?.every((event) => other.test(event))) return `${name}: ${events.join()}`;
+  }
+  return undefined;
 }
 
 const fieldsOf = (value: unknown) =>

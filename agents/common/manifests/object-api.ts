@@ -26,6 +26,9 @@ export interface ApiObject {
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** The same without the write. */
   dryRun(body: object, signal: AbortSignal): Promise<void>;
+  /** Sets one annotation, which later applies leave alone. */
+  annotate(name: string, value: string, signal: AbortSignal): Promise<void>;
+  allows(verb: string): boolean;
   /** Deletes it if it has this uid, and its dependents in the background. */
   delete(uid: string, signal: AbortSignal): Promise<void>;
 }
@@ -37,8 +40,8 @@ export type Writer = {
 };
 
 export interface ObjectApi {
-  /** Parses one YAML or JSON document as the API does. Rejects with ApiError 400, or 429 if busy. */
-  decode(document: string): Promise<unknown>;
+  /** Parses one document as the API does, by default strictly. Rejects with ApiError 400, or 429 if busy. */
+  decode(document: string, validation?: 'Strict' | 'Ignore'): Promise<unknown>;
   /** Resolves when the local replica has all earlier writes. Rejects without a quorum. */
   readBarrier(signal: AbortSignal): Promise<void>;
   /** If defined, await it before a lookup of a kind, which would otherwise hold the event loop. */
@@ -49,6 +52,7 @@ export interface ObjectApi {
   findByKey(key: string): ApiObject | undefined;
   /** The object in the local replica, parsed on access. */
   stored(key: string): { readonly revision: number; readonly object: unknown } | undefined;
+  storedBelow(prefix: string): Iterable<{ readonly bytes: Buffer; readonly object: unknown }>;
   /** The part of a key that all objects of its kind share. */
   prefixOf(key: string): string;
   /** Calls `changed` with the keys of the objects written below a prefix. Returns its stop function. */

@@ -13,11 +13,13 @@ import type {
 import type { ManifestCopy, ManifestStatus } from '../../../src/contracts/manifests.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../src/lib/event-loop/time-budget.ts';
+import { confirmationsOf, isConfirmed } from '../../../src/resources/common/removal.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { Applier, type ApplierComponents } from '../../common/manifests/applier.ts';
 import { MANIFEST_KIND, type Manifest, manifestsOf } from '../../common/manifests/claims.ts';
 import { parseManifest } from '../../common/manifests/documents.ts';
 import type { ObjectApi } from '../../common/manifests/object-api.ts';
+import { heldFault, planRemoval, prune } from '../../common/manifests/pruner.ts';
 import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { Builder } from './builder.ts';
@@ -58,6 +60,8 @@ const DRIFT_DELAY_MS = 1000;
 const BACKOFF = { initialMs: 200, maxMs: 15_000 };
 const MESSAGE_CHARACTERS_MAX = 2000;
 const DONE = { kind: 'done' } as const;
+/** The objects of a held removal are not watched, and may be deleted by hand. */
+const RECHECK = { kind: 'again', afterMs: 15_000 } as const;
 const PENDING = { state: 'Pending', message: '', node: '', checksum: '' } as const;
 
 /** Runs until the agent's signal fires. The keys of its queue are the names of Manifests. */
@@ -188,6 +192,8 @@ export class Deployer {
     }
     const { applier, pruneAtMs } = await this.#load(metadata.name, content, file.checksum);
     if (typeof applier === 'string') return { ...status, errors: [applier], next: DONE };
+    const held = await this.#whyHeld({ metadata, status }, applier);
+    if (held !== undefined) return { ...status, errors: [held], next: RECHECK };
     const { keys, errors } = await applier.apply(signal);
     const { warnings } = applier;
     const objects = [...keys];
@@ -199,9 +205,27 @@ export class Deployer {
     if (obsolete.length > 0 && (afterMs > 0 || !isCurrent)) {
       return { objects, obsolete, errors, warnings, next: { kind: 'again', afterMs } };
     }
-    const pruned = await applier.prune(obsolete, signal);
-    const next = pruned.errors.length > 0 ? retry : DONE;
-    return { objects, obsolete: pruned.kept, errors: pruned.errors, warnings, next };
+    const owner = ownerOf(metadata.name, this.#components.manifests);
+    const { kept, left, ...pruned } = await prune(
+      this.#components,
+      { before: obsolete, owner },
+      signal,
+    );
+    const next = left.length > 0 ? retry : DONE;
+    return { objects, obsolete: [...kept, ...left], errors: pruned.errors, warnings, next };
+  }
+
+  /** The message for a content that must not be applied without a confirmation. */
+  async #whyHeld({ metadata, status }: Manifest, applier: Applier): Promise<string | undefined> {
+    const after = await applier.byKey();
+    if (status.objects.every((key) => after.has(key))) return undefined;
+    const before = [...status.obsolete, ...status.objects];
+    const owner = ownerOf(metadata.name, this.#components.manifests);
+    const { large } = await planRemoval(this.#components, { before, after, owner });
+    if (large === undefined || isConfirmed(large.token, confirmationsOf(metadata)))
+      return undefined;
+    const { reason, problem, remedy } = heldFault(large, `manifest/${metadata.name}`);
+    return `${reason}: ${problem.slice(0, MESSAGE_CHARACTERS_MAX / 2)}; ${remedy}`;
   }
 
   async #load(name: string, content: Buffer, checksum: string): Promise<Loaded> {
@@ -275,7 +299,7 @@ function watches(client: Client, inputsOf: (path: string) => string[]): Reconcil
   const manifests = manifestsOf(client);
   const summary = (object: unknown) => {
     const { message: _message, ...rest } = (object as Manifest).status;
-    return rest;
+    return { ...rest, confirmations: confirmationsOf((object as Manifest).metadata) };
   };
   const dependents = () =>
     manifests.list().filter(({ status }) => ['Failed', 'Removed'].includes(status.state));
@@ -315,7 +339,10 @@ function statusAfter(
   const notes = [...errors];
   if (older.length > 0) notes.push(`an older copy on ${older.join(', ')} is ignored`);
   if (errors.length === 0 && obsolete.length > 0) {
-    const fate = next.kind === 'done' ? 'never deleted automatically' : 'about to be pruned';
+    const fate =
+      next.kind === 'done'
+        ? 'never deleted automatically'
+        : 'about to be pruned, unless they are kept';
     notes.push(`${fate}: ${obsolete.join(', ')}`);
   }
   const message = [...notes, ...warnings.map((text) => `warning: ${text}`)]

@@ -52,6 +52,7 @@ export function objectApiPort(components: ObjectApiComponents, grant?: Grant): O
       return at({ kind: serving.kind, name, ...(namespace && { namespace }) });
     },
     stored: (key) => store.get(key),
+    storedBelow: (prefix) => store.view(prefix).values(),
     prefixOf: resourcePrefixOf,
     watch(prefix, changed) {
       const started = store.watch(prefix, undefined, (events) =>
@@ -63,8 +64,11 @@ export function objectApiPort(components: ObjectApiComponents, grant?: Grant): O
 }
 
 /** See `ObjectApi.decode`. */
-export function decodeDocument(document: string): Promise<unknown> {
-  const options = { fieldValidation: 'Strict' as const, warnings: [], duplicates: [] };
+export function decodeDocument(
+  document: string,
+  fieldValidation: 'Strict' | 'Ignore' = 'Strict',
+): Promise<unknown> {
+  const options = { fieldValidation, warnings: [], duplicates: [] };
   return decodePatch(Buffer.from(document), 'apply', options);
 }
 
@@ -100,6 +104,13 @@ function objectAt({ verbs, store }: ObjectApiComponents, target: Named, grant?: 
       const context = { ...contextOf('patch', signal), dryRun: true };
       await verbs.patch(context, target, { type: 'apply', body, force: true });
     },
+    async annotate(name, value, signal) {
+      const context = { ...contextOf('patch', signal), fieldManager: 'skein-pruner' };
+      const body = { metadata: { annotations: { [name]: value } } };
+      await verbs.patch(context, target, { type: 'merge', body });
+    },
+    allows: (verb) =>
+      !grant || grant.authorizer.authorize(attributesOf(grant, verb, target)).allowed,
     async delete(uid, signal) {
       const options = { preconditions: { uid }, propagationPolicy: 'Background' } as const;
       await verbs.delete(contextOf('delete', signal), target, options);
@@ -113,11 +124,16 @@ function ownEntry(stored: StoredObject | undefined): unknown {
   return entries?.find((entry) => (entry as { manager?: string }).manager === FIELD_MANAGER);
 }
 
-/** Throws 403. A Namespace is authorized within itself, as over HTTPS. */
-function authorize({ user, authorizer }: Grant, verb: string, target: Named): void {
+/** A Namespace is authorized within itself, as over HTTPS. */
+function attributesOf({ user }: Grant, verb: string, target: Named) {
   const { group, plural: resource } = target.kind;
   const { name, namespace = group === '' && resource === 'namespaces' ? name : '' } = target;
-  const attributes = { user, verb, group, resource, subresource: '', namespace, name };
-  const decision = authorizer.authorize(attributes);
+  return { user, verb, group, resource, subresource: '', namespace, name };
+}
+
+/** Throws 403. */
+function authorize(grant: Grant, verb: string, target: Named): void {
+  const attributes = attributesOf(grant, verb, target);
+  const decision = grant.authorizer.authorize(attributes);
   if (!decision.allowed) throw refusal(attributes, decision);
 }

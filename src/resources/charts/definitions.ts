@@ -121,6 +121,10 @@ const STATUS = object({
       rollbackTo: int32(1),
       rollbackFailures: int32(0),
       rollbackError: TEXT,
+      held: about(
+        'What the upgrade would delete, until that is confirmed.',
+        object({ 'token!': TEXT, 'objects!': list(TEXT) }),
+      ),
       fault: object({ 'reason!': TEXT, 'problem!': TEXT, 'remedy!': TEXT }),
     }),
   ),

@@ -1,5 +1,6 @@
 /** The kinds HelmChart and HelmChartConfig of k3s. */
 
+import type { HeldRemoval } from '../common/removal.ts';
 import type { KubeObject } from '../types.ts';
 
 type Reference = { readonly name?: string };
@@ -66,6 +67,8 @@ export type ChartAttempt = {
   readonly rollbackError?: string | undefined;
   /** Of the last failure. */
   readonly fault?: ChartFault | undefined;
+  /** What the upgrade would delete, while that waits for its confirmation. */
+  readonly held?: HeldRemoval | undefined;
 };
 
 export type HelmChartStatus = {
@@ -96,6 +99,10 @@ export const CHART_KINDS = {
   HelmChart: 'helmcharts.helm.cattle.io',
   HelmChartConfig: 'helmchartconfigs.helm.cattle.io',
 } as const;
+
+export const UNINSTALL_FINALIZER = 'skein.io/uninstall-chart';
+/** On a HelmChart that the pruner deletes. Its uninstall spares data. */
+export const PRUNED_ANNOTATION = 'skein.io/pruned';
 
 /** Holds the ServiceAccounts of charts, and begins the names of their bindings. */
 export const ACCOUNTS_NAMESPACE = 'skein-charts';

@@ -24,6 +24,8 @@ export type BundleContent = Artifacts & {
   readonly files?: readonly BundleFile[];
   /** The archive in base64. */
   readonly chart?: string;
+  /** Of the chart. Default: the Bundle's name. */
+  readonly releaseName?: string;
 };
 
 /** As canonical JSON. A site keeps that in one Secret. */
@@ -52,6 +54,10 @@ export const CONTENT_SCHEMA = checked(
     ),
     files: about('Manifests.', keyedBy('name', list(FILE, FILES_MAX, 1))),
     chart: about('The archive of a Helm chart, in base64.', BASE64),
+    releaseName: about(
+      "Of the chart. Default: the Bundle's name.",
+      text(1, 53, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'),
+    ),
     ...ARTIFACT_FIELDS,
   }),
   rule(

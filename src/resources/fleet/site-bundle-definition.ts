@@ -38,6 +38,7 @@ const SPEC = object({
       'sequence!': about('An assignment with a lower one is refused.', count),
       release: about('Absent for a removal.', RELEASE),
       isUndo: flag,
+      confirmations: about('The removals that were confirmed at the hub.', list(string)),
       staged: about('It is only fetched, until its wave begins.', flag),
     }),
   ),

@@ -23,6 +23,7 @@ export type StoredAssignment = {
   readonly release?: Release;
   readonly isUndo?: boolean;
   readonly staged?: boolean;
+  readonly confirmations?: readonly string[];
 };
 
 /** What a new leader needs in order to go on. */

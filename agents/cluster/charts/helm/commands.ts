@@ -8,12 +8,18 @@ import type { ChartSource, Desired } from '../desired.ts';
 import { DIGEST_LABEL } from '../history.ts';
 import type { SandboxRun } from './sandbox.ts';
 
+export type Deployment = {
+  readonly kind: 'install' | 'upgrade';
+  readonly archive: Buffer;
+  readonly createNamespace: boolean;
+  /** Only prints the record of the revision. Default false. */
+  readonly isDryRun?: boolean;
+  /** Default false. */
+  readonly skipsHooks?: boolean;
+};
+
 export type Operation =
-  | {
-      readonly kind: 'install' | 'upgrade';
-      readonly archive: Buffer;
-      readonly createNamespace: boolean;
-    }
+  | Deployment
   | { readonly kind: 'rollback'; readonly revision: number }
   | { readonly kind: 'uninstall' };
 
@@ -106,6 +112,9 @@ export function releaseRun(
         labels: `${DIGEST_LABEL}=${desired.digest}`,
         'create-namespace': operation.createNamespace,
         'take-ownership': spec.takeOwnership,
+        'no-hooks': operation.skipsHooks,
+        'dry-run': operation.isDryRun && 'server',
+        output: operation.isDryRun && 'json',
       }),
     );
   }

@@ -6,7 +6,8 @@ import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { findProgram } from '../../../../src/lib/linux/find-program.ts';
 import type { ChartFault } from '../../../../src/resources/charts/helm-chart.ts';
 import type { Desired } from '../desired.ts';
-import { downloadRun, type Operation, releaseRun } from './commands.ts';
+import type { ReleaseRecord } from '../history.ts';
+import { type Deployment, downloadRun, type Operation, releaseRun } from './commands.ts';
 import { runInSandbox } from './sandbox.ts';
 
 export type HelmHost = {
@@ -24,6 +25,8 @@ export type Helm = {
   readonly major: number;
   /** Returns the chart's archive. */
   fetch(desired: Desired): Promise<Buffer>;
+  /** Returns the revision that a run would make. */
+  preview(desired: Desired, deployment: Deployment, token: string): Promise<ReleaseRecord>;
   run(desired: Desired, operation: Operation, token: string): Promise<void>;
 };
 
@@ -66,11 +69,25 @@ export async function findHelm(host: HelmHost, signal: AbortSignal): Promise<Hel
       const env = { ...Object.fromEntries(proxies), ...run.env };
       return Buffer.from(await runInSandbox(program, { ...run, env }, signal), 'base64');
     },
+    async preview(desired, deployment, token) {
+      const kubeconfig = host.kubeconfig(token);
+      const run = releaseRun(desired, { ...deployment, isDryRun: true }, { major, kubeconfig });
+      return parseRecord(await runInSandbox(program, run, signal));
+    },
     async run(desired, operation, token) {
       const kubeconfig = host.kubeconfig(token);
       await runInSandbox(program, releaseRun(desired, operation, { major, kubeconfig }), signal);
     },
   };
+}
+
+/** The parser's own error would quote the output, which has the chart's Secrets. */
+function parseRecord(output: string): ReleaseRecord {
+  try {
+    const record: ReleaseRecord = JSON.parse(output);
+    if (record.info !== undefined) return record;
+  } catch {}
+  throw new SkeinError('command-failed', 'its dry run has printed no release');
 }
 
 async function readArchive({ chartsDir, nodeName }: HelmHost, name: string): Promise<Buffer> {

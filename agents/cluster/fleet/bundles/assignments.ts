@@ -50,8 +50,10 @@ export async function storeAssignment(
     inputsDigest: digestOfText(inputs),
     keepFailed: assignment.keepFailed ?? false,
   };
-  const { isUndo = false, staged = false } = assignment;
-  await store.put(bundle, inputs, () => write({ release, isUndo, staged }));
+  const { isUndo = false, staged = false, confirmations } = assignment;
+  await store.put(bundle, inputs, () =>
+    write({ release, isUndo, staged, ...(confirmations && { confirmations }) }),
+  );
 }
 
 async function create(

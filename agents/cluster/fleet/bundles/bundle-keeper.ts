@@ -12,8 +12,8 @@ import type {
   SiteBundleStatus,
   StoredAssignment,
 } from '../../../../src/resources/fleet/site-bundle.ts';
-import { Applier } from '../../../common/manifests/applier.ts';
 import { manifestsOf } from '../../../common/manifests/claims.ts';
+import { namesOf } from '../../../common/manifests/large-removal.ts';
 import { canonicalJson, sameStatus } from '../../../common/writes.ts';
 import { withTransitionTimes } from '../../common/transition-times.ts';
 import type { SiteArtifacts } from '../artifacts/site-artifacts.ts';
@@ -37,6 +37,7 @@ import type { Grant } from './grant.ts';
 import { bundleOwner } from './ownership.ts';
 import { isValueMissing } from './placeholders.ts';
 import { applyTrouble, type ReleaseComponents, ReleaseObjects } from './release-objects.ts';
+import { awaitHeir, confirmCharts, holdRelease, pruneObsolete, type Remover } from './removals.ts';
 import { render } from './render.ts';
 import { healthyOf, reportOf, type Standing, shorten } from './reports.ts';
 import { Stopwatch } from './stopwatch.ts';
@@ -144,6 +145,12 @@ export class BundleKeeper {
     const objects = await this.#render(pass, applied);
     const unapplied =
       objects instanceof ReleaseObjects ? await this.#apply(pass, objects) : objects;
+    const held = unapplied ? undefined : await confirmCharts(this.#remover(pass), applied);
+    if (held !== undefined) {
+      // No deadline runs while a person is asked.
+      for (const stopwatch of Object.values(this.#since)) stopwatch.reset();
+      return held;
+    }
     const trouble = unapplied ?? (await this.#running?.health());
     const isUnready = trouble !== undefined || phase !== 'Settled';
     const { verdict, changes, afterMs } = assess(applied, this.#status, {
@@ -159,7 +166,9 @@ export class BundleKeeper {
     if (unapplied && (isGood || !lastGood)) await this.#pruneAdmission(pass);
     // An object whose apiVersion is not served has no key, and would look as if it had been dropped.
     const stuck = isGood && !unapplied ? await this.#prune(pass) : undefined;
-    return stuck && verdict.state === 'Ready' ? { ...stuck, state: 'Degraded' } : verdict;
+    return stuck?.state === 'Failed' && verdict.state === 'Ready'
+      ? { ...stuck, state: 'Degraded' }
+      : verdict;
   }
 
   async #apply({ bundle, signal }: Pass, objects: ReleaseObjects): Promise<Trouble | undefined> {
@@ -254,16 +263,17 @@ export class BundleKeeper {
     const denied = await objects.dryRun(pass.signal);
     // Without a good revision there is no return that would prune them.
     if (denied && !this.#status.lastGood) await this.#pruneAdmission(pass);
-    const refused = denied ?? (await this.#activate(release));
-    if (refused !== undefined) {
+    const held = denied ? undefined : await holdRelease(this.#remover(pass), release, objects);
+    const refused = held ? undefined : (denied ?? (await this.#activate(release)));
+    if (held || refused) {
       this.#needsRetry = true;
-      return failed(refused);
+      return refused ? failed(refused) : held;
     }
     const { objects: own = [], obsolete = [], adopted = [] } = this.#status;
     const known = new Set([...own, ...obsolete, ...adopted]);
     await this.#commit(pass, {
       ...begin(release, this.#status),
-      adopted: [...adopted, ...objects.existing().filter((key) => !known.has(key))],
+      adopted: [...adopted, ...(await objects.existing()).filter((key) => !known.has(key))],
       wasUnready: running && running.state !== 'Ready',
       failure: undefined,
     });
@@ -276,6 +286,9 @@ export class BundleKeeper {
     if (applied !== undefined) {
       const postponed = whyPostponed(pass.assignment, this.#status, pass.policy);
       if (postponed !== undefined) return postponed;
+      const awaited = awaitHeir(this.#remover(pass));
+      this.#needsRetry ||= awaited !== undefined;
+      if (awaited !== undefined) return awaited;
       const { report, conditions = [], adopted } = this.#status;
       this.#status = {
         ...(report && { report }),
@@ -291,34 +304,34 @@ export class BundleKeeper {
   }
 
   async #prune(pass: Pass): Promise<Verdict | undefined> {
-    const { kept, errors } = await this.#delete(pass, () => true);
-    const [message] = errors;
-    this.#status = {
-      ...this.#status,
-      obsolete: message === undefined ? [] : kept,
-      adopted: undefined,
-    };
-    if (message !== undefined) {
-      this.#needsRetry = true;
-      return failed({ reason: 'PruneFailed', message, remedy: 'delete it at the site' });
-    }
-    const note = shorten(`never deleted automatically: ${kept.join(', ')}`);
+    const { kept, left, errors } = await pruneObsolete(this.#remover(pass));
+    this.#status = { ...this.#status, obsolete: left, adopted: undefined };
+    const note = shorten(`never deleted automatically: ${namesOf(kept)}`);
     if (kept.length > 0)
       this.#components.context.events.event(pass.bundle, 'Normal', 'ObjectsKept', note);
-    return undefined;
+    if (left.length === 0) return undefined;
+    this.#needsRetry = true;
+    const [message] = errors;
+    return message === undefined
+      ? { state: 'Progressing', reason: 'Pruning', message: `it is deleting ${namesOf(left)}` }
+      : failed({ reason: 'PruneFailed', message, remedy: 'delete it at the site' });
   }
 
   /** An obsolete webhook, policy or quota of a failed revision must not bar the way out of it. */
   async #pruneAdmission(pass: Pass): Promise<void> {
-    await this.#delete(pass, (key) => ADMISSION_KEY.test(key));
+    await pruneObsolete(this.#remover(pass), ADMISSION_KEY);
   }
 
-  /** Deletes the chosen obsolete objects, except those that only a failed release had adopted. */
-  #delete(pass: Pass, isChosen: (key: string) => boolean): ReturnType<Applier['prune']> {
-    const adopted = new Set(this.#status.adopted);
-    const keys = (this.#status.obsolete ?? []).filter((key) => isChosen(key) && !adopted.has(key));
-    const components = this.#releaseComponents(pass);
-    return new Applier(components, components.owner, []).prune(keys, pass.signal);
+  #remover(pass: Pass): Remover {
+    const { store } = this.#components;
+    const { isAdministrator } = pass.grant;
+    return {
+      ...this.#releaseComponents(pass),
+      ...pass,
+      store,
+      isAdministrator,
+      progress: this.#status,
+    };
   }
 
   async #render(pass: Pass, release: Release): Promise<ReleaseObjects | Trouble> {

@@ -10,6 +10,7 @@ import {
 import type { InformerEvent, KindName, ReconcileResult } from '../../../../src/client/types.ts';
 import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
+import { confirmationsOf } from '../../../../src/resources/common/removal.ts';
 import type { BundleContent } from '../../../../src/resources/fleet/bundle-content.ts';
 import {
   BUNDLE_ASSIGNMENTS,
@@ -123,7 +124,11 @@ class SiteBundles {
     await this.#whenSynced();
     this.#assigned = new Map(assignments.map((one) => [one.name, one]));
     const errors: unknown[] = [];
-    for (const { name } of assignments) {
+    // A removal must find the Bundle that takes over its objects.
+    const removalsLast = assignments.toSorted(
+      (one, other) => Number('removed' in one) - Number('removed' in other),
+    );
+    for (const { name } of removalsLast) {
       await this.#storeAssignment(name).catch((error: unknown) => errors.push(error));
       this.#reconciler.add(name);
     }
@@ -210,7 +215,10 @@ function watches(all: () => string[]): ReconcilerWatch[] {
   const changeOf = (part: (object: SiteBundle) => unknown) => (event: InformerEvent<unknown>) =>
     event.type !== 'modified' ||
     !sameStatus(part(event.object as SiteBundle), part(event.previous as SiteBundle));
-  const ofSpec = changeOf(({ metadata }: KubeObject) => metadata.generation);
+  const ofSpec = changeOf(({ metadata }: KubeObject) => [
+    metadata.generation,
+    confirmationsOf(metadata),
+  ]);
   const list: WatchOf<KindName>[] = [
     { kind: SITE_BUNDLE_KIND, keys: OWN_KEY, filter: ofSpec },
     // Another Bundle may wait for an object that this one has given up, or for its definitions.

@@ -16,7 +16,7 @@ import {
   type MaintenanceWindow,
 } from '../../../../src/resources/upgrades/maintenance-window.ts';
 
-export type Verdict = Pick<BundleReport, 'state' | 'reason' | 'message'>;
+export type Verdict = Pick<BundleReport, 'state' | 'reason' | 'message' | 'removalToken'>;
 
 /** Why the applied release is not ready. `isFinal`: waiting will not help. */
 export type Trouble = {

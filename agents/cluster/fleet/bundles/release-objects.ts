@@ -61,12 +61,14 @@ export class ReleaseObjects {
     return this.#applier.has(key) || this.#checked.has(key);
   }
 
+  /** See `Applier.byKey`. */
+  byKey(): Promise<Map<string, ManifestObject>> {
+    return this.#applier.byKey();
+  }
+
   /** The keys of those of its objects that the cluster has now. */
-  existing(): string[] {
-    const { objectApi } = this.#components;
-    return this.#objects
-      .flatMap((object) => objectApi.find(object)?.key ?? [])
-      .filter((key) => objectApi.stored(key) !== undefined);
+  async existing(): Promise<string[]> {
+    return [...(await this.byKey()).keys()].filter((key) => this.#components.objectApi.stored(key));
   }
 
   /** Creates only the namespaces, without which the API would check nothing in them. */

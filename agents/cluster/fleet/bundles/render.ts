@@ -103,11 +103,11 @@ function setReplicas(objects: ManifestObject[], share: Required<ReplicaShare>): 
  */
 function chartObjects(source: RenderSource, values: unknown): ManifestObject[] {
   const { bundle, content, release, isAdministrator } = source;
-  const { chart, namespace: targetNamespace = 'default' } = content;
+  const { chart, namespace: targetNamespace = 'default', releaseName = bundle } = content;
   if (chart === undefined) return [];
   const namespace = isAdministrator ? 'kube-system' : targetNamespace;
   const secretOf = (key: string, text: string): ManifestObject => {
-    const name = `${bundle}-${key}-${hash('sha256', text).slice(0, 10)}`;
+    const name = `${releaseName}-${key}-${hash('sha256', text).slice(0, 10)}`;
     const data = { [key]: Buffer.from(text).toString('base64') };
     return manifestOf({ apiVersion: 'v1', kind: 'Secret', namespace, name }, { data });
   };
@@ -119,6 +119,6 @@ function chartObjects(source: RenderSource, values: unknown): ManifestObject[] {
     timeout: `${Math.min(release.deadlineSeconds, CHART_SECONDS_MAX)}s`,
     ...(release.keepFailed && { failurePolicy: 'abort' }),
   };
-  const id = { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart', namespace, name: bundle };
+  const id = { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart', namespace, name: releaseName };
   return [archive, settings, manifestOf(id, { spec })];
 }

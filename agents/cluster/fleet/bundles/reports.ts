@@ -41,7 +41,7 @@ export function shorten(text: string, lengthMax = MESSAGE_CHARACTERS_MAX): strin
 /** A release that waits must not hide that the running one is broken. */
 export function healthyOf({ verdict, running }: Standing) {
   const fault = [verdict, running].find(
-    (one) => one?.state === 'Failed' || one?.state === 'Degraded',
+    (one) => one?.state === 'Failed' || one?.state === 'Degraded' || one?.removalToken,
   );
   const { state, reason, message } = fault ?? verdict;
   const isOpen = state === 'Progressing' || (state !== 'Removed' && running?.state !== 'Ready');
@@ -53,7 +53,7 @@ export function healthyOf({ verdict, running }: Standing) {
 export function reportOf(
   { id, sequence, release, staged }: StoredAssignment,
   { applied, failure, wasUnready }: BundleProgress,
-  { verdict: { state, reason, message }, running }: Standing,
+  { verdict: { state, reason, message, removalToken }, running }: Standing,
 ): Omit<BundleReport, 'name'> {
   const hasBegun = isSameAttempt(release, applied) || isSameAttempt(release, failure?.release);
   const isUnready = hasBegun ? wasUnready : running && running.state !== 'Ready';
@@ -61,6 +61,7 @@ export function reportOf(
     ...{ sequence, assignment: id, state, reason, message: shorten(message) },
     ...(release && { revision: release.revision }),
     ...(applied && { applied: applied.revision }),
+    ...(removalToken && { removalToken }),
     ...(staged && { staged }),
     ...((isUnready || OWN_FAULTS.includes(reason)) && { excused: true }),
   };

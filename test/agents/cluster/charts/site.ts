@@ -7,8 +7,10 @@ import { createChartsController } from '../../../../agents/cluster/charts/charts
 import { CLUSTER_FENCE } from '../../../../agents/cluster/common/controller.ts';
 import { createCustomResourcesController } from '../../../../agents/cluster/custom-resources/custom-resources-controller.ts';
 import { createRolesController } from '../../../../agents/cluster/roles/roles-controller.ts';
+import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
 import { createActorSystem } from '../../../../src/actors/system.ts';
 import { kubeconfigText } from '../../../../src/api/auth/kubeconfig.ts';
+import { LiveKinds } from '../../../../src/api/custom/live-kinds.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import { createLocalClient } from '../../../../src/client/local-client.ts';
 import type { KindMap, KindName } from '../../../../src/client/types.ts';
@@ -16,6 +18,7 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
+import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
 import { PREINSTALLED_LABEL } from '../../../../src/resources/apiextensions/preinstalled.ts';
 import { CHART_KINDS, type HelmChart } from '../../../../src/resources/charts/helm-chart.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
@@ -47,6 +50,9 @@ export async function startSite(t: Test, helm?: string) {
     tokens.push(token);
     return kubeconfigText({ server: server.url, authorityPem, credentials: { token } });
   };
+  const kinds = new LiveKinds({ store, builtIn: allKinds, logger });
+  const objectApiAs = (writer: Writer) =>
+    objectApiPort({ verbs, kinds, store }, { ...writer, authorizer });
   const clock = new VirtualClock();
   const deps = { client, clock, logger, random };
   const system = createActorSystem({ ...deps, clock: systemClock }, { node: 'test' });
@@ -73,7 +79,7 @@ export async function startSite(t: Test, helm?: string) {
       scope = new AbortController();
       const host = { nodeName: `node${term}`, chartsDir: directory, program, kubeconfig };
       for (const one of [
-        createChartsController(deps, host),
+        createChartsController(deps, { ...host, objectApiAs }),
         createCustomResourcesController(deps),
         createRolesController(deps),
       ]) {

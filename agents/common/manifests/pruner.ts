@@ -1,0 +1,143 @@
+/** Decides on the objects that a file, a Bundle or a chart has dropped, and deletes them in waves. */
+
+import { messageOf } from '../../../src/lib/errors.ts';
+import {
+  type HelmChart,
+  PRUNED_ANNOTATION,
+  targetNamespaceOf,
+} from '../../../src/resources/charts/helm-chart.ts';
+import {
+  confirmCommand,
+  type HeldRemoval,
+  REMOVAL_HELD,
+  removalToken,
+} from '../../../src/resources/common/removal.ts';
+import type { Owner } from './applier.ts';
+import type { ManifestObject } from './documents.ts';
+import { asksToBeKept, CHARTS_PREFIX, holdersOfData, objectAt, type Reader } from './kept.ts';
+import { isLargeRemoval, namesOf, WORKLOAD_KEY } from './large-removal.ts';
+
+export type Change = {
+  /** The keys of the objects until now. */
+  readonly before: readonly string[];
+  /** The objects from now on, by key. Default: none. */
+  readonly after?: ReadonlyMap<string, ManifestObject>;
+  /** Only what is still its alone is removed. Default: all is. */
+  readonly owner?: Owner;
+};
+
+export type RemovalPlan = {
+  readonly removed: readonly string[];
+  readonly kept: readonly string[];
+  /** Defined if the change needs a confirmation. */
+  readonly large: HeldRemoval | undefined;
+};
+
+export type Pruned = {
+  readonly kept: readonly string[];
+  /** Those that a later call has to delete, or to see gone. */
+  readonly left: readonly string[];
+  readonly errors: readonly string[];
+};
+
+/** What workloads and charts need until they have ended. */
+const SUPPORT_KEY =
+  /^\/(core|(rbac\.authorization|networking|storage|scheduling)\.k8s\.io|helm\.cattle\.io\/helmchartconfigs)\//;
+
+/** Observes what a change would do. Writes nothing. */
+export async function planRemoval(reader: Reader, change: Change): Promise<RemovalPlan> {
+  const { objectApi, timeBudget } = reader;
+  const { after = new Map<string, ManifestObject>(), owner } = change;
+  const before = new Set(change.before.filter((key) => objectApi.stored(key)));
+  const holders = await holdersOfData(reader, [...before]);
+  const [removed, kept, staying, uids]: [string[], string[], string[], string[]] = [[], [], [], []];
+  for (const key of before) {
+    if (timeBudget.isSpent) await timeBudget.yieldNow();
+    const object = objectAt(reader, key);
+    if (object === undefined) continue;
+    const { annotations, uid = '' } = object.metadata;
+    const isKept = holders.has(key) || asksToBeKept(object);
+    const stays =
+      after.has(key) ||
+      (owner && (annotations?.[owner.annotation] !== owner.name || owner.isClaimedByOther(key)));
+    if (stays) {
+      // A namespace and its claims are no application.
+      if (!isKept || WORKLOAD_KEY.test(key)) staying.push(key);
+    } else if (isKept) kept.push(key);
+    else {
+      removed.push(key);
+      uids.push(uid);
+    }
+  }
+  const isLarge = isLargeRemoval({
+    removed: removed.filter((key) => !isMovedChart(reader, key, after)),
+    staying,
+    added: [...after.keys()].filter((key) => !before.has(key)),
+  });
+  const token = removalToken(removed, uids.sort().join());
+  return { removed, kept, large: isLarge ? { token, objects: removed } : undefined };
+}
+
+/** What to tell of a held removal. `object` takes the confirmation, and is as kubectl names it. */
+export function heldFault({ token, objects }: HeldRemoval, object: string) {
+  return {
+    reason: REMOVAL_HELD,
+    problem: `the change is held, since it would delete ${namesOf(objects)}`,
+    remedy: `undo it, or confirm it: ${confirmCommand(object, token)}`,
+  };
+}
+
+/**
+ * Deletes the objects of a removal that is small or confirmed. A wave begins when the one before is
+ * gone, so that an operator and its rights outlast the objects that it has to finalize.
+ */
+export async function prune(
+  reader: Reader,
+  change: Omit<Change, 'after'>,
+  signal: AbortSignal,
+): Promise<Pruned> {
+  const { removed, kept } = await planRemoval(reader, change);
+  const errors: string[] = [];
+  const left: string[] = [];
+  let awaitedWave = Infinity;
+  for (const key of removed.toReversed().sort((one, other) => waveOf(one) - waveOf(other))) {
+    if (reader.timeBudget.isSpent) await reader.timeBudget.yieldNow();
+    try {
+      if (waveOf(key) <= awaitedWave && (await remove(reader, key, signal))) continue;
+      awaitedWave = Math.min(awaitedWave, waveOf(key));
+    } catch (error) {
+      errors.push(`deleting ${key}: ${messageOf(error)}`);
+    }
+    left.push(key);
+  }
+  return { kept, left: left.sort(), errors };
+}
+
+/** Custom objects and webhooks; charts and workloads, which may serve those; what these need. */
+function waveOf(key: string): number {
+  if (WORKLOAD_KEY.test(key) || key.startsWith(CHARTS_PREFIX)) return 1;
+  return SUPPORT_KEY.test(key) ? 2 : 0;
+}
+
+/** Resolves with false while the object waits for a finalizer. */
+async function remove(reader: Reader, key: string, signal: AbortSignal): Promise<boolean> {
+  const target = reader.objectApi.findByKey(key);
+  const metadata = objectAt(reader, key)?.metadata;
+  if (target === undefined || metadata === undefined) return true;
+  if (metadata.deletionTimestamp === undefined) {
+    if (key.startsWith(CHARTS_PREFIX)) await target.annotate(PRUNED_ANNOTATION, 'true', signal);
+    await target.delete(metadata.uid ?? '', signal);
+  }
+  return !metadata.finalizers?.length;
+}
+
+/** True for a HelmChart whose release passes to one in another namespace. */
+function isMovedChart(reader: Reader, key: string, after: NonNullable<Change['after']>): boolean {
+  const chart = key.startsWith(CHARTS_PREFIX) && (objectAt(reader, key) as HelmChart | undefined);
+  if (!chart) return false;
+  return after
+    .values()
+    .filter(({ kind, name }) => kind === 'HelmChart' && name === chart.metadata.name)
+    .map(({ json, namespace }) => JSON.parse(json).spec?.targetNamespace || namespace)
+    .some((namespace) => namespace === targetNamespaceOf(chart));
+}
