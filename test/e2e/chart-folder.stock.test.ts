@@ -131,6 +131,9 @@ t.test(
     t.same(await helm('history shop'), before, 'the old file makes no revision');
 
     await put('manifests', 'shop.yaml', '# nothing');
+    const message = () => kubectl('get manifest shop.yaml -o jsonpath={.status.message}');
+    await waitFor('the hold', async () => (await message()).startsWith('RemovalHeld'));
+    await kubectl((await message()).split(': kubectl ')[1] ?? '');
     await waitFor(
       'the HelmChart to go',
       async () => (await kubectl('get hc -A -o name')) === '',

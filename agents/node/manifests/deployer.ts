@@ -337,7 +337,9 @@ function statusAfter(
 ): ManifestStatus {
   const older = status.copies.filter((copy) => copy.checksum !== checksum).map((copy) => copy.node);
   const notes = [...errors];
-  if (older.length > 0) notes.push(`an older copy on ${older.join(', ')} is ignored`);
+  // The command that confirms a removal ends its message.
+  if (older.length > 0 && next !== RECHECK)
+    notes.push(`an older copy on ${older.join(', ')} is ignored`);
   if (errors.length === 0 && obsolete.length > 0) {
     const fate =
       next.kind === 'done'

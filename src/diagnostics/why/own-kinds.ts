@@ -1,6 +1,7 @@
 /** Explains the kinds whose status Skein writes for people: upgrades, backups, charts and others. */
 
 import type { Manifest } from '../../../agents/common/manifests/claims.ts';
+import { REMOVAL_HELD } from '../../resources/common/removal.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { kubectl } from './common/commands.ts';
 import {
@@ -48,6 +49,13 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
       const cause = `The manifest ${file} with ${countOf(objects.length, 'object')} is ${state.toLowerCase()}`;
       const finding = fine(state, message ? `${cause}: ${message}` : cause);
       return diagnose(manifest, { ...finding, evidence });
+    }
+    if (message.startsWith(`${REMOVAL_HELD}: `)) {
+      const held = { reason: REMOVAL_HELD, message: message.slice(REMOVAL_HELD.length + 2) };
+      return diagnose(manifest, {
+        ...failure(manifest, { type: 'Healthy', status: 'False', ...held }),
+        evidence,
+      });
     }
     const text = `Mend that on ${node}, where the file is in the manifests folder, and check`;
     return diagnose(manifest, {

@@ -50,7 +50,7 @@ t.test('charts: the definitions are valid, and a change needs a new revision', a
     await t.resolves(cluster.client.create(CRD, structuredClone(one)));
   t.same(
     [REVISION, hash('sha256', JSON.stringify(CHART_DEFINITIONS)).slice(0, 12)],
-    [1, '2e213c621fe0'],
+    [2, 'ff298e4d1459'],
   );
 });
 

@@ -192,7 +192,11 @@ export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<vo
       () => JSON.stringify(site.chart(SHOP)?.status ?? {}).includes('no further try'),
       500,
     );
-    t.same([site.tokens.length, await history(site)], [3, ['failed', 'failed']]);
+    t.same(
+      [site.tokens.length, await history(site)],
+      [5, ['failed', 'failed']],
+      'each retry has a dry run',
+    );
     t.ok(site.values('web/shop'));
     await site.patch(SHOP, { spec: { values: null } });
     await site.reaches(SHOP, 'Deployed');

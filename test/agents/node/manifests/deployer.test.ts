@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { MANIFESTS } from '../../../../agents/common/identity.ts';
-import { manifestsOf } from '../../../../agents/common/manifests/claims.ts';
+import { MANIFEST_KIND, manifestsOf } from '../../../../agents/common/manifests/claims.ts';
 import { type CallableAgent, nodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import { Deployer } from '../../../../agents/node/manifests/deployer.ts';
 import type { FolderFile } from '../../../../agents/node/manifests/folder-file.ts';
@@ -13,6 +13,7 @@ import { createVerbs } from '../../../../src/api/verbs/index.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 import { objectApiPort } from '../../../../src/node/agents/object-api-port.ts';
+import { CONFIRM_REMOVAL } from '../../../../src/resources/common/removal.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { FakeNodes, node, TestCluster } from '../../cluster/support.ts';
 import { agentDeps, restartsOf } from '../common/agent-deps.ts';
@@ -76,6 +77,10 @@ async function setUp(t: Test) {
       }
       await pass(2000);
     },
+    async confirm(name: string, token: string | undefined) {
+      const body = { metadata: { annotations: { [CONFIRM_REMOVAL]: token } } };
+      await client.patch(MANIFEST_KIND, { name }, { type: 'merge', body });
+    },
     status: (name: string) => manifestsOf(client).get({ name })?.status,
     stored: (name: string) => store.get(`/core/configmaps/default/${name}`)?.object,
   };
@@ -122,6 +127,32 @@ t.test(
   },
 );
 
+t.test(
+  'manifests: a file that loses most objects is held, and a token confirms it once',
+  async (t) => {
+    const { put, pass, stored, status, confirm } = await setUp(t);
+    const present = () => [...'abc'].filter(stored).join('');
+    for (const [text, left] of [
+      ['# nothing', ''],
+      [map('a', 'cut'), 'a'],
+      [map('a', 'cut'), 'a'],
+    ] as const) {
+      await put({ 'a.yaml': map('a') + map('b') + map('c') });
+      await put({ 'a.yaml': text });
+      await pass(6000);
+      t.match(status('a.yaml'), {
+        state: 'Failed',
+        message: /^RemovalHeld: .*configmaps default\/c/,
+      });
+      t.equal(present(), 'abc');
+      t.has(stored('a'), { data: { key: 'one' } });
+      await confirm('a.yaml', status('a.yaml')?.message.split('=').at(-1));
+      await pass(1000);
+      t.strictSame([status('a.yaml')?.state, present()], ['Applied', left]);
+    }
+  },
+);
+
 t.test('manifests: a file that changes while it is applied prunes nothing', async (t) => {
   const { put, pass, stored, ports } = await setUp(t);
   const whole = { 'a.yaml': map('kept') + map('back') };
@@ -162,8 +193,9 @@ t.test(
 );
 
 t.test('manifests: broken, skipped and removed files delete nothing', async (t) => {
-  const { put, pass, stored, status } = await setUp(t);
+  const { put, pass, stored, status, confirm } = await setUp(t);
   await put({ 'a.yaml': map('a') });
+  await confirm('a.yaml', 'always');
   const pool = '{apiVersion: metallb.io/v1, kind: IPAddressPool, metadata: {name: web}}\n';
   for (const [text, message] of [
     ['', /empty/],

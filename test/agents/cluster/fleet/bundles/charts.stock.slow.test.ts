@@ -1,12 +1,17 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the placeholders of Bundles
+
 import t, { type Test } from 'tap';
 import { storeAssignment } from '../../../../../agents/cluster/fleet/bundles/assignments.ts';
-import { BundleStore } from '../../../../../agents/cluster/fleet/bundles/bundle-store.ts';
+import {
+  BundleStore,
+  SITE_BUNDLE_KIND,
+} from '../../../../../agents/cluster/fleet/bundles/bundle-store.ts';
 import type { SiteContext } from '../../../../../agents/cluster/fleet/common/context.ts';
 import { HUB_KIND } from '../../../../../agents/cluster/fleet/common/site-objects.ts';
 import { silentLogger as logger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { isConditionTrue } from '../../../../../src/resources/common/conditions.ts';
+import { CONFIRM_REMOVAL } from '../../../../../src/resources/common/removal.ts';
 import { canonicalText, digestOfText } from '../../../../../src/resources/fleet/bundle-content.ts';
 import { HUB_DEFINITION } from '../../../../../src/resources/fleet/hub-definition.ts';
 import { SITE_BUNDLE_DEFINITION } from '../../../../../src/resources/fleet/site-bundle-definition.ts';
@@ -47,7 +52,7 @@ async function start(
     metadata: { name: 'hub' },
     spec,
   } as never);
-  const text = canonicalText({
+  let text = canonicalText({
     namespace: 'web',
     chart: (await archiveOf(files)).toString('base64'),
   });
@@ -90,6 +95,13 @@ async function start(
         () => status()?.report?.revision === revision && status()?.report?.state === state,
       );
       return status()?.report;
+    },
+    /** Assigns the same chart and release as the Bundle `store`. */
+    async assignHeir() {
+      text = canonicalText({ ...JSON.parse(text), releaseName: name });
+      const heir = { name: 'store', sequence, revision: 'store-1', deadlineSeconds: 3600 };
+      await storeAssignment(context, store, { ...heir, digest: digestOfText(text) });
+      return () => store.bundles.get(heir)?.status?.report?.state;
     },
     remove: () => storeAssignment(context, store, { name, sequence: ++sequence, removed: true }),
   };
@@ -202,4 +214,33 @@ t.test('bundles: an upgrade keeps the namespace and the definition that it drops
   await site.assign({}, 'Ready');
   for (const { kind, metadata } of dropped)
     t.equal((await site.client.get(kind, metadata)).metadata.deletionTimestamp, undefined, kind);
+});
+
+t.test('bundles: the held upgrade of a chart is confirmed by way of its Bundle', async (t) => {
+  const site = await start(t);
+  const items = ['a', 'b'].map((name) => ({
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name },
+    data: { values: '1' },
+  }));
+  await grant(site.client);
+  await site.assign({ extra: { apiVersion: 'v1', kind: 'List', items } }, 'Ready');
+  const report = await site.assign({}, 'Held');
+  t.match(report?.message, 'configmaps web/a');
+  t.equal(site.values('web/a'), 1);
+  const body = { metadata: { annotations: { [CONFIRM_REMOVAL]: report?.removalToken } } };
+  await site.client.patch(SITE_BUNDLE_KIND, { name: 'shop' }, { type: 'merge', body });
+  await site.until(() => site.status()?.report?.state === 'Ready');
+  t.equal(site.values('web/a'), null);
+});
+
+t.test('bundles: a renamed Bundle keeps the release that it names', async (t) => {
+  const site = await start(t);
+  await grant(site.client);
+  await site.assign({}, 'Ready');
+  const state = await site.assignHeir();
+  await site.remove();
+  await site.until(() => state() === 'Ready');
+  t.equal(site.tokens.length, 1, 'helm has not run again');
 });

@@ -2,13 +2,14 @@
 
 import t from 'tap';
 import { bundleOwner } from '../../../../../agents/cluster/fleet/bundles/ownership.ts';
-import { Applier } from '../../../../../agents/common/manifests/applier.ts';
+import { prune } from '../../../../../agents/common/manifests/pruner.ts';
 import { BUNDLE_ANNOTATION } from '../../../../../src/resources/fleet/site-bundle.ts';
 
 /** Differences from a ConfigMap that only `shop` has applied. */
 type Case = {
-  /** False if the API no longer serves it. */
+  /** As group/resource, or false if the API no longer serves it. */
   readonly kind?: string | false;
+  readonly finalizers?: readonly string[];
   readonly holder?: string;
   /** The objects of the Bundle `till`. */
   readonly rival?: readonly string[];
@@ -28,19 +29,18 @@ function ownerOf({ rival = [], file }: Case) {
 }
 
 async function fateOf(given: Case): Promise<string> {
-  const { kind = 'ConfigMap', holder = 'shop' } = given;
+  const { kind = 'core/configmaps', finalizers, holder = 'shop' } = given;
   const uids = new Set(['u']);
-  const metadata = { uid: 'u', annotations: { [BUNDLE_ANNOTATION]: holder } };
+  const metadata = { uid: 'u', finalizers, annotations: { [BUNDLE_ANNOTATION]: holder } };
   const objectApi = {
     stored: () => ({ object: { metadata } }),
+    storedBelow: () => [],
+    prefixOf: () => `/${kind}/`,
     findByKey: () => (kind ? { kind, delete: async (uid: string) => uids.delete(uid) } : undefined),
   };
-  const applier = new Applier(
-    { objectApi, timeBudget: { isSpent: false } } as never,
-    ownerOf(given),
-    [],
-  );
-  const { kept } = await applier.prune([KEY], new AbortController().signal);
+  const reader = { objectApi, timeBudget: { isSpent: false } } as never;
+  const change = { before: [KEY], owner: ownerOf(given) };
+  const { kept } = await prune(reader, change, new AbortController().signal);
   if (uids.size === 0) return 'deleted';
   return kept.includes(KEY) ? 'kept' : 'let go';
 }
@@ -52,6 +52,10 @@ const CASES: Record<string, readonly [Case, string]> = {
   'a file lists it': [{ file: FILE }, 'let go'],
   'a file lists other objects': [{ file: { ...FILE, objects: ['other'] } }, 'deleted'],
   'no node has that file': [{ file: { ...FILE, node: '' } }, 'deleted'],
+  "another controller's chart": [
+    { kind: 'helm.cattle.io/helmcharts', finalizers: ['wrangler.cattle.io/on-helm-chart-remove'] },
+    'kept',
+  ],
   'its kind is gone': [{ kind: false }, 'let go'],
 };
 
@@ -59,11 +63,12 @@ t.test('bundles: pruning deletes only what nobody else has, and never data', asy
   for (const [name, [given, expected]] of Object.entries(CASES))
     t.equal(await fateOf(given), expected, name);
   for (const kind of [
-    'Namespace',
-    'Node',
-    'CustomResourceDefinition',
-    'PersistentVolume',
-    'PersistentVolumeClaim',
+    'core/namespaces',
+    'core/nodes',
+    'apiextensions.k8s.io/customresourcedefinitions',
+    'core/persistentvolumes',
+    'core/persistentvolumeclaims',
+    'snapshot.storage.k8s.io/volumesnapshots',
   ])
     t.equal(await fateOf({ kind }), 'kept', kind);
 });

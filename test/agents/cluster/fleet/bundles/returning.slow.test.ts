@@ -159,7 +159,7 @@ t.test("bundles: a site's own object becomes a Bundle's only with a good revisio
   await site.fleet.changeLeader('north');
   await site.until(() => site.stored()?.status?.phase === 'Settled');
   t.same(site.maps(), { own: 'one' });
-  await site.publish(map('own'));
+  await site.publish(map('own'), { confirmations: ['always'] });
   await site.reaches('Ready');
   site.remove();
   await site.until(() => !site.report());
@@ -182,13 +182,13 @@ t.test('bundles: before any good revision, a dropped policy goes once it bars on
   await site.publish(workload('broken') + POLICY + map('old'));
   await site.until(() => site.images().includes('broken'));
   for (const value of ['two', 'one']) {
-    await site.publish(workload('broken') + map('new', value));
+    await site.publish(workload('broken') + map('new', value), { confirmations: ['always'] });
     await site.until(() => site.maps()['new'] === value);
   }
   await site.fleet.pass(3000);
   t.equal(policies(), 1);
   site.nodes.becomesReady = () => false;
-  await site.publish(workload('v1'));
+  await site.publish(workload('v1'), { confirmations: ['always'] });
   await site.until(() => site.images().includes('v1'));
   t.equal(policies(), 0);
   t.strictSame(site.maps(), { old: 'one', new: 'one' }, 'nothing else is pruned yet');
@@ -198,7 +198,7 @@ t.test('bundles: before any good revision, one that is refused late drops a poli
   const site = await startBundles(t);
   await site.publish(workload('broken') + POLICY);
   await site.until(() => site.images().includes('broken'));
-  await site.publish(REFUSED_LATE);
+  await site.publish(REFUSED_LATE, { confirmations: ['always'] });
   await site.reaches('ApplyFailed');
   t.strictSame(site.north.list('ValidatingAdmissionPolicy'), []);
 });
@@ -210,7 +210,10 @@ t.test("bundles: a refused revision does not remove the good one's policy", asyn
   await site.publish(workload('v2') + POLICY);
   await site.reaches('Ready');
   const [uid] = uids();
-  await site.publish(workload('v2') + REFUSED_LATE, { keepFailed: true });
+  await site.publish(workload('v2') + REFUSED_LATE, {
+    keepFailed: true,
+    confirmations: ['always'],
+  });
   await site.reaches('ApplyFailed');
   await site.publish(workload('v1'));
   await site.reaches('Failed');
@@ -253,7 +256,9 @@ t.test('bundles: a failed revision takes with it only the objects that it has ma
     metadata: { ...key, name: 'adopted' },
     data: { key: 'one' },
   });
-  await site.publish(map('adopted') + map('made') + workload('broken'));
+  await site.publish(map('adopted') + map('made') + workload('broken'), {
+    confirmations: ['always'],
+  });
   await site.reaches('Failed');
   await site.until(() => site.maps()['made'] === undefined);
   t.strictSame(Object.keys(site.maps()).sort(), ['adopted', 'dropped']);
