@@ -28,6 +28,8 @@ export type Task =
   | (Omit<Fill, 'restore'> & {
       readonly kind: 'volume';
       readonly root?: Ownership | undefined;
+      /** As the run has recorded them. */
+      readonly entries?: number | undefined;
       /** The replica that sends the data, if this node may not read the repository. */
       readonly source: string;
       /** False if only `source` may read the repository. Workers never do. */

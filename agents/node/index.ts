@@ -7,6 +7,7 @@ import {
   type AnnouncerOptions,
   createAnnouncerAgent,
 } from './announcer/announcer-agent.ts';
+import type { BackupHost } from './backups/ports.ts';
 import { createChaosAgent } from './chaos/chaos-agent.ts';
 import type { ChaosPorts } from './chaos/ports.ts';
 import { kernelConntrack } from './common/conntrack.ts';
@@ -73,6 +74,7 @@ export type NodeAgents = {
   readonly pods: PodsAgent;
   readonly addresses: AnnouncedAddresses;
   readonly podPaths: NetworkAgent['podPaths'];
+  readonly backupHost: BackupHost;
 };
 
 const NO_ADDRESSES: AnnouncedAddresses = { withdraw: async () => {}, resume: () => {} };
@@ -88,10 +90,8 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const { agent: announcer, addresses } = createAnnouncerAgent(deps, options.announcer);
   const dns = createDnsAgent(deps, options.dns);
   const ingress = createIngressAgent(deps, options.ingress);
-  const disk = new VolumeSpaceReporter({
-    freeBytes: () => freeVolumeBytes(options.volumesDir, options.pods),
-    lacks: missingPrerequisites,
-  });
+  const freeBytes = () => freeVolumeBytes(options.volumesDir, options.pods);
+  const disk = new VolumeSpaceReporter({ freeBytes, lacks: missingPrerequisites });
   const volumes = createVolumesAgent({ ...deps, disk }, options.volumesDir);
   const { agent: copies, mounts: replicated } = createReplicatedAgent(deps, {
     ...options.replicated,
@@ -116,7 +116,8 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   // The network comes before the proxy, whose first ruleset must have the host ports of all pods.
   const first = [network, policy, proxy];
   const { objectApi } = deps;
-  const common = { problems, pods, podPaths: network.podPaths };
+  const backupHost = { freeBytes, containersOf: containerFinder(openPorts) };
+  const common = { problems, pods, backupHost, podPaths: network.podPaths };
   if (objectApi === undefined) {
     return {
       agents: [...first, dns, volumes, copies, chaos, pods, ...housekeeping],
@@ -149,6 +150,15 @@ async function chaosPorts(
   const { runtime, readBarrier } = deps.pods;
   const watchPods = runningPodsOf({ ...deps, runtime, networks: () => sandboxesOf(network) });
   return { readBarrier, watchPods, holdDown };
+}
+
+function containerFinder(openPorts: () => Promise<ChaosPorts>): BackupHost['containersOf'] {
+  return async (pods, signal) => {
+    const asked = new AbortController();
+    const running = (await openPorts()).watchPods(() => {}, asked.signal);
+    const found = await running.find(pods, signal).finally(() => asked.abort());
+    return found.flatMap((pod) => pod?.containers ?? []);
+  };
 }
 
 async function sandboxesOf(network: PodNetworkAgent) {

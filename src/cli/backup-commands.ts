@@ -52,7 +52,7 @@ function addBackup(program: Command): void {
     .option('-o, --output <format>', 'text or json', outputFormat, 'text')
     .addHelpText('after', '\nskein verify <file> checks a backup, skein restore <file> uses it.')
     .action(async (path: string, flags: BackupFlags) => {
-      const { passBackup, refuseExisting, writeBackupFile } = await import(
+      const { passBackup, refuseExisting, verifyBackup, writeBackupFile } = await import(
         '../recovery/backup-file.ts'
       );
       const { passphraseFile, withoutKeys = false, local = false, dataDir } = flags;
@@ -81,6 +81,7 @@ function addBackup(program: Command): void {
       const summary = aside
         ? await passBackup(await begin(), { write: toStandardOutput }, 'the backup')
         : await deferSignals(async (signal) => writeBackupFile(await begin(signal), path));
+      if (!aside) await verifyBackup(path);
       const tell = aside ? sayAside : say;
       tell(
         flags.output === 'json' ? JSON.stringify(summary, null, 2) : describeBackup(path, summary),

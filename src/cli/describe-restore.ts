@@ -55,7 +55,7 @@ export function describeSite(
     ...line('MISSING   not in this run, so their pods wait', volumes.missing),
     ...line('external  not in this run, and left as they are', volumes.external),
     ...line('lost      in no backup', volumes.lost),
-    ...failed.map(({ part, message }) => `FAILED    ${part} was not saved: ${message}`),
+    ...failed.map(({ part, message }) => `FAILED    ${part}: ${message}`),
     `images    ${images} to load`,
     `backups   suspended until ${keepSuspended ? 'you resume them' : 'the restore is complete'}`,
   ];
@@ -68,11 +68,12 @@ export function describeRuns(runs: readonly ListedRun[]): string {
   if (runs.length === 0) return 'the repository has no runs';
   return formatTable(
     ['RUN', 'ID', 'ENDED', 'PARTS', 'SCHEDULE', 'SITE'],
-    runs.map(({ run, index, timeMs, isComplete, schedule, site }) => [
-      run,
+    runs.map(({ run, index, timeMs, isComplete, isUnreadable, schedule, site }) => [
+      run || '?',
       index.slice(0, ID_DIGITS),
-      isoSeconds(timeMs),
-      isComplete ? 'complete' : 'partial',
+      ...(isUnreadable
+        ? ['?', 'unreadable']
+        : [isoSeconds(timeMs), isComplete ? 'complete' : 'partial']),
       schedule,
       site.slice(0, ID_DIGITS),
     ]),

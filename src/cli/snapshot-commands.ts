@@ -1,5 +1,6 @@
 /** `skein snapshots` and `skein snapshot save`: the snapshots of the cluster's state on this node. */
 
+import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { callControl, controlSocketPath } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
@@ -20,9 +21,7 @@ export function addSnapshotCommands(program: Command): void {
     "list and verify this node's snapshots of the cluster's state, also while the node is stopped",
   )
     .option('-o, --output <format>', 'text or json', oneOf('text', 'json'), 'text')
-    .action(async (folder: string | undefined, flags: Flags) =>
-      list(folder ?? (await directoryOf(flags.dataDir)), flags),
-    );
+    .action(async (folder: string | undefined, flags: Flags) => list(folder, flags));
   const snapshot = program
     .command('snapshot')
     .description("take a snapshot of the cluster's state");
@@ -46,7 +45,8 @@ async function directoryOf(dataDir: string): Promise<string> {
   }
 }
 
-async function list(directory: string, { output }: Flags): Promise<void> {
+async function list(folder: string | undefined, { dataDir, output }: Flags): Promise<void> {
+  const directory = folder ?? (await directoryOf(dataDir));
   const { listSnapshots } = await import('../recovery/snapshots/snapshot-files.ts');
   const { verifyBackup } = await import('../recovery/backup-file.ts');
   const files = await listSnapshots(directory).catch((cause: unknown) => {
@@ -59,6 +59,7 @@ async function list(directory: string, { output }: Flags): Promise<void> {
     try {
       const { header, bytes } = await verifyBackup(path);
       snapshots.push({ path, bytes, ...header });
+      if (folder === undefined) await warnIfLocked(path, dataDir);
     } catch (error) {
       const isReplaced = (error as NodeJS.ErrnoException).code === 'ENOENT';
       if (!isReplaced) damaged.push(messageOf(error));
@@ -73,4 +74,19 @@ async function list(directory: string, { output }: Flags): Promise<void> {
     say(formatTable(['FILE', 'REVISION', 'OBJECTS', 'SIZE', 'SECRETS'], rows));
   else sayAside(`${directory} has no snapshot; on a replica, skein snapshot save takes one`);
   if (damaged.length > 0) throw new SkeinError('data-damaged', damaged.join('\n'));
+}
+
+/** An intact snapshot is of no use once its passphrase has been lost or replaced. */
+async function warnIfLocked(path: string, dataDir: string): Promise<void> {
+  const { dataPaths } = await import('../data-directory/data-dir.ts');
+  const { verifyPassphrase } = await import('../recovery/backup-file.ts');
+  const { readPassphrase } = await import('../recovery/passphrase-file.ts');
+  const file = dataPaths(dataDir).snapshotPassphrase;
+  try {
+    await verifyPassphrase(path, readPassphrase(await readFile(file)).text);
+  } catch {
+    sayAside(
+      `warning: ${file} does not open ${path}, which needs the passphrase that its node had then`,
+    );
+  }
 }

@@ -27,17 +27,37 @@ export type HookTask =
     }
   | { readonly action: 'PostHook'; readonly window: string };
 
+/** A pod that uses a claim. */
+export type ClaimUser = { readonly namespace: string; readonly name: string; readonly uid: string };
+
+export type VolumeSource = {
+  readonly volume: VolumeRef;
+  /** Asks for the files of one instant. A writer of release 0.4.0 does not. */
+  readonly instant?: {
+    /** They may be frozen for a copy. Default: no copy is made. */
+    readonly pods?: readonly ClaimUser[];
+    /** The volume is known to change. Default false. */
+    readonly isBusy?: boolean;
+  };
+};
+
 /** What the writer reads from a node. */
-export type BackupSource = { readonly volume: VolumeRef } | { readonly image: string };
+export type BackupSource = VolumeSource | { readonly image: string };
 
 export type RepositoryWork =
   | { readonly action: 'Open'; readonly mayCreate: boolean }
-  | { readonly action: 'State' | 'Verify' }
+  | { readonly action: 'State' }
+  /** `claimBytes` has the sizes of the claims that cannot hold more, by `<namespace>/<name>`. */
+  | { readonly action: 'Verify'; readonly claimBytes?: Readonly<Record<string, number>> }
   | {
       readonly action: 'Volume';
       readonly claim: string;
       readonly volume: VolumeRef;
       readonly from: string;
+      /** As in `VolumeSource`. */
+      readonly pods?: readonly ClaimUser[];
+      /** A pre hook has made the files fit to be read while they change. Default false. */
+      readonly isPrepared?: boolean;
     }
   | { readonly action: 'Image'; readonly image: string; readonly from: string }
   | { readonly action: 'Index'; readonly parts: Omit<RunIndex, keyof RunName> }
@@ -75,6 +95,8 @@ export type BackupReport =
       readonly message?: string;
       /** After `Prune`: the runs of the schedule that remain. */
       readonly kept?: readonly string[];
+      /** After `Prune`: the runs of which the repository has parts, but not all. */
+      readonly incomplete?: readonly string[];
     }
   /** `isFinal`: another attempt would not help. */
   | { readonly kind: 'failed'; readonly message: string; readonly isFinal?: boolean }

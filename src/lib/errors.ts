@@ -26,6 +26,7 @@ export const ERROR_CODES = {
   'data-damaged': 'Stored data fails its checksum, or belongs to another node.',
   'rolled-back':
     'The data of this member is an older copy, or of a history that the cluster has lost.',
+  'files-changed': 'Files were written while they were read, so their copy is not of one instant.',
   'key-missing': 'Stored secrets are encrypted under a key that this node does not have.',
   'version-unsupported':
     'The cluster, or stored data, is of a version that this one does not understand.',

@@ -99,7 +99,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
   const split = watchSplit(context);
   const entrance = new HubEntrance({ ...core, ...shared }, config);
   stops.add('fleet port', () => entrance.stop());
-  const { agents, pods, podPaths, addresses, health } = await createAgents(context, {
+  const { agents, pods, podPaths, addresses, backupHost, health } = await createAgents(context, {
     local,
     actors,
     images,
@@ -139,6 +139,7 @@ export async function startServices(context: NodeContext): Promise<Services> {
     client,
     images,
     streams: pods.streams,
+    backupHost,
     state: clusterStateOf(context),
   });
 

@@ -11,6 +11,7 @@ import { exists } from '../lib/missing-files.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { type SnapshotSurvey, surveySnapshot } from '../store/snapshot.ts';
 import { type BackupHeader, BackupReader } from './backup-format.ts';
+import { decryptKeys } from './backup-keys.ts';
 
 export type BackupSummary = {
   readonly header: BackupHeader;
@@ -138,6 +139,16 @@ export async function verifyBackup(path: string): Promise<BackupReport> {
     'data-damaged',
     `${path} is no intact backup: it says ${header.objects} objects at revision ${header.revision} and holds ${content.objects} at ${content.revision}`,
   );
+}
+
+/** Rejects with config-invalid unless one of `passphrases` opens the keys in a backup file. */
+export async function verifyPassphrase(
+  path: string,
+  ...passphrases: readonly string[]
+): Promise<void> {
+  const content = createReadStream(path);
+  const { keys } = await readBackup(content, path).finally(() => content.destroy());
+  await decryptKeys(keys ?? Buffer.alloc(0), ...passphrases);
 }
 
 const sinkOf = (file: FileHandle): BackupSink => ({

@@ -37,6 +37,8 @@ const VERSION = 1;
 const HEAD_BYTES = 2;
 /** Minimum length of a passphrase. */
 const PASSPHRASE_LENGTH_MIN = 12;
+/** A passphrase in this form may be the result of scrypt for one file. */
+const STRETCHED = /^stretched:([0-9a-f]{64})$/;
 
 const stretch = promisify(scrypt) as (
   passphrase: string,
@@ -79,6 +81,33 @@ export async function decryptKeys(
   encrypted: Buffer,
   ...passphrases: readonly string[]
 ): Promise<BackupKeys> {
+  return (await unlock(encrypted, passphrases)).keys;
+}
+
+/** A passphrase that opens only these keys, and hides the one that fits. Throws as `decryptKeys`. */
+export async function stretchedPassphrase(
+  encrypted: Buffer,
+  passphrases: readonly string[],
+): Promise<string> {
+  return `stretched:${(await unlock(encrypted, passphrases)).key.toString('hex')}`;
+}
+
+async function* candidateKeys(
+  passphrases: readonly string[],
+  salt: Uint8Array,
+  costLog2: number,
+): AsyncGenerator<Buffer> {
+  for (const passphrase of passphrases) {
+    const stretched = STRETCHED.exec(passphrase)?.[1];
+    if (stretched) yield Buffer.from(stretched, 'hex');
+    yield derive(passphrase, salt, costLog2);
+  }
+}
+
+async function unlock(
+  encrypted: Buffer,
+  passphrases: readonly string[],
+): Promise<{ readonly keys: BackupKeys; readonly key: Buffer }> {
   const [version, costLog2 = 0] = encrypted;
   if (version !== VERSION || costLog2 > COST_LOG2_MAX) {
     const text = `keys of version ${version} and cost ${costLog2} cannot be read`;
@@ -86,13 +115,14 @@ export async function decryptKeys(
   }
   const nonceAt = HEAD_BYTES + SALT_BYTES;
   const bodyAt = nonceAt + NONCE_BYTES;
-  for (const passphrase of passphrases) {
-    const key = await derive(passphrase, encrypted.subarray(HEAD_BYTES, nonceAt), costLog2);
+  const salt = encrypted.subarray(HEAD_BYTES, nonceAt);
+  for await (const key of candidateKeys(passphrases, salt, costLog2)) {
     const decipher = createDecipheriv('aes-256-gcm', key, encrypted.subarray(nonceAt, bodyAt));
     decipher.setAuthTag(encrypted.subarray(encrypted.length - TAG_BYTES));
     try {
       const body = decipher.update(encrypted.subarray(bodyAt, encrypted.length - TAG_BYTES));
-      return JSON.parse(Buffer.concat([body, decipher.final()]).toString('utf8')) as BackupKeys;
+      const text = Buffer.concat([body, decipher.final()]).toString('utf8');
+      return { keys: JSON.parse(text) as BackupKeys, key };
     } catch {
       // The tag does not match.
     }

@@ -3,14 +3,13 @@
 import { levelFault, OUR_LEVELS } from '../consensus/versions.ts';
 import { Keyring } from '../encryption/keyring.ts';
 import { systemClock } from '../lib/clock.ts';
-import { SkeinError } from '../lib/errors.ts';
 import { runYielding, type Steps } from '../lib/event-loop/time-budget.ts';
 import { VERSION } from '../lib/version.ts';
 import type { KubeObject } from '../resources/types.ts';
 import { objectKey, parseKey } from '../store/keys.ts';
 import { StoreState } from '../store/state.ts';
-import { readBackup } from './backup-file.ts';
 import { decryptKeys } from './backup-keys.ts';
+import { openRunState } from './run-state.ts';
 
 /** `resource` is `<plural>.<group>`, or `<plural>` in the core group. */
 type Found = { readonly resource: string; readonly object: KubeObject };
@@ -21,12 +20,14 @@ type Found = { readonly resource: string; readonly object: KubeObject };
  */
 export async function readNamespace(
   chunks: AsyncIterable<Uint8Array>,
-  { passphrase, namespace }: { readonly passphrase: string; readonly namespace: string },
+  {
+    passphrases,
+    namespace,
+  }: { readonly passphrases: readonly string[]; readonly namespace: string },
 ): Promise<Found[]> {
-  const { header, keys, data } = await readBackup(chunks, "the run's state");
+  const { header, keys, data, passphrase } = await openRunState(chunks, passphrases);
   const fault = levelFault(header.level, OUR_LEVELS, VERSION);
   if (fault) throw fault;
-  if (keys === undefined) throw new SkeinError('key-missing', "the run's state holds no keys");
   const state = new StoreState({ clusterKey: new Keyring(await decryptKeys(keys, passphrase)) });
   await state.restore(data);
   return runYielding(objectsIn(state, namespace), systemClock);

@@ -135,7 +135,7 @@ t.test(
       put('/secrets/shop/till', { data: SECRET }),
       put('apps/deployments/shop/web'),
     ]);
-    const wanted = { passphrase: PASSPHRASE, namespace: 'shop' };
+    const wanted = { passphrase: PASSPHRASE, passphrases: [PASSPHRASE], namespace: 'shop' };
     const found = await readNamespace(createReadStream(await backup(t, from, wanted)), wanted);
     t.same(
       found.map(({ resource }) => resource),

@@ -82,6 +82,16 @@ t.test("snapshots: the oldest goes whatever the clock says, and nobody else's fi
   );
 });
 
+t.test('snapshots: a damaged one displaces no intact one', async (t) => {
+  const { take, numbers } = await setUp(t);
+  await take();
+  await writeFile(await take(), Buffer.alloc(100));
+  await take();
+  t.strictSame(await numbers(), [1, 2, 3]);
+  await take();
+  t.strictSame(await numbers(), [3, 4]);
+});
+
 t.test('snapshots: without room the old ones stay; without a quorum one is taken', async (t) => {
   const { take, directory } = await setUp(t);
   await take();

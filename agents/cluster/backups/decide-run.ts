@@ -57,7 +57,8 @@ export function afterReport(steps: Steps, step: Step, report: BackupReport): Ste
       return steps;
     case 'done':
       return withChange(steps, step, {
-        state: 'Succeeded',
+        // A torn copy is better than none, and another attempt would tear too.
+        state: report.saved?.isTorn ? 'Failed' : 'Succeeded',
         saved: report.saved,
         message: report.message,
       });
@@ -108,10 +109,9 @@ export function describeSteps(steps: Steps): string {
   if (failed.length > named.length)
     named.push(`status.steps has ${failed.length - named.length} more`);
   const count = (action: Action) => steps.filter((step) => step.action === action).length;
-  return (
-    named.join('. ') ||
-    `Saved the state, ${count('Volume')} volume(s) and ${count('Image')} image(s)`
-  );
+  const saved = `Saved the state, ${count('Volume')} volume(s) and ${count('Image')} image(s)`;
+  const note = steps.find(({ action }) => action === 'Verify')?.message;
+  return named.join('. ') || (note ? `${saved}. The trial restore has ${note}` : saved);
 }
 
 /** What the run's index lists. */

@@ -7,12 +7,15 @@ import {
   failedSteps,
   hasDone,
   isFinished,
+  type RunStatus,
 } from '../../../src/resources/backups/backup-run.ts';
 import type {
   BackupSchedule,
   ScheduleStatus,
 } from '../../../src/resources/backups/backup-schedule.ts';
+import { BACKUP_DAMAGED, type Restore } from '../../../src/resources/backups/restore.ts';
 import { parseSchedule, type Schedule } from '../../../src/resources/batch/schedule.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { goDurationMs } from '../../../src/resources/common/go-duration.ts';
 import type { Condition } from '../../../src/resources/generated/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
@@ -78,6 +81,22 @@ export function decideSchedule(
   };
 }
 
+/** The schedule, marked if a Restore has found damage in its repository since the last trial. */
+export function withDamageFound(
+  schedule: BackupSchedule,
+  restores: readonly Restore[],
+): BackupSchedule {
+  const { metadata, spec, status } = schedule;
+  const readsIt = ({ spec: { repository, schedule: name = metadata.name } }: Restore) =>
+    repository ? repository.url === spec.repository.url : name === metadata.name;
+  const unreadableSince = restores
+    .filter(readsIt)
+    .map((restore) => findCondition(restore, 'Healthy'))
+    .flatMap((health) => (health?.reason === BACKUP_DAMAGED ? health.lastTransitionTime : []))
+    .find((time) => time > (status?.lastVerifiedTime ?? ''));
+  return unreadableSince ? { ...schedule, status: { unreadableSince, ...status } } : schedule;
+}
+
 /** True if the next run is to end with a trial restore. */
 export function isTrialDue(schedule: BackupSchedule, nowMs: number): boolean {
   const everyMs = Number(goDurationMs(schedule.spec.verifyEvery));
@@ -122,9 +141,17 @@ function summarize({ status = {} }: BackupSchedule, [last]: readonly BackupRun[]
     ...status,
     failingSince: isWorthRepeating(last) ? (status.failingSince ?? completionTime) : undefined,
     ...(phase === 'Completed' && { lastSuccessfulTime: startTime }),
-    ...(hadTrial && { lastVerifiedTime: hasDone(steps, 'Verify') ? completionTime : undefined }),
+    ...(hadTrial && afterTrial(status, last.status)),
     ...(hasDone(steps, 'Open') && { knownRepository: repository }),
   };
+}
+
+/** A trial that was known before the damage was found does not clear it. */
+function afterTrial(status: ScheduleStatus, { steps, completionTime }: RunStatus): ScheduleStatus {
+  const { unreadableSince = completionTime, lastVerifiedTime } = status;
+  if (!hasDone(steps, 'Verify')) return { lastVerifiedTime: undefined, unreadableSince };
+  if (lastVerifiedTime === completionTime) return {};
+  return { lastVerifiedTime: completionTime, unreadableSince: undefined };
 }
 
 /** What the plan has refused without an attempt would be refused again. */
@@ -147,7 +174,7 @@ function evaluate(
     nowMs,
   }: { readonly cron: Schedule; readonly last: BackupRun | undefined; readonly nowMs: number },
 ): Verdict {
-  const { metadata, spec, status: { lastSuccessfulTime: time } = {} } = schedule;
+  const { metadata, spec, status: { lastSuccessfulTime: time, unreadableSince } = {} } = schedule;
   const newest = time ? `The last whole backup is of ${time}` : 'There is no whole backup yet';
   if (last?.status && failedSteps(last.status.steps).length > 0) {
     const { phase, steps } = last.status;
@@ -157,6 +184,10 @@ function evaluate(
       reason: phase === 'Completed' ? 'StepFailed' : `Run${phase}`,
       message,
     };
+  }
+  if (unreadableSince !== undefined) {
+    const message = `A run could not be read back at ${unreadableSince}, and later ones may share its damage; find out with "skein backups run ${metadata.name} --verify"`;
+    return { status: 'False', reason: BACKUP_DAMAGED, message };
   }
   const fromMs = sinceMs(schedule, time ?? metadata.creationTimestamp, nowMs);
   const dueMs = time ? (cron.next(fromMs) ?? Infinity) : fromMs;

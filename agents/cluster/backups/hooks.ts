@@ -17,6 +17,9 @@ export function hasHooks(pod: Pod): boolean {
   return (prefixOf(pod, 'pre') ?? prefixOf(pod, 'post')) !== undefined;
 }
 
+/** True if the pod asks for a pre hook, validly or not. */
+export const hasPreHook = (pod: Pod): boolean => prefixOf(pod, 'pre') !== undefined;
+
 /** Throws config-invalid, naming the annotation. */
 export function hooksOf(pod: Pod): { readonly pre?: Hook; readonly post?: Hook } {
   const [pre, post] = [prefixOf(pod, 'pre'), prefixOf(pod, 'post')];

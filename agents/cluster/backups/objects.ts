@@ -27,10 +27,14 @@ export function runsOf(client: Client, schedule?: string): readonly BackupRun[] 
   return all.filter(({ spec }) => schedule === undefined || spec.schedule === schedule);
 }
 
+/** All Restores. */
+export function restoresOf(client: Client): readonly Restore[] {
+  return client.informer(RESTORES as KindName).list() as readonly Restore[];
+}
+
 /** The names of the runs that unfinished Restores read. Those take no lock in the repository. */
 export function runsBeingRestored(client: Client): string[] {
-  const restores = client.informer(RESTORES as KindName).list() as readonly Restore[];
-  return restores.flatMap(({ status }) =>
+  return restoresOf(client).flatMap(({ status }) =>
     status?.run && !status.completionTime ? status.run.name : [],
   );
 }

@@ -2,8 +2,13 @@
 
 import { hash } from 'node:crypto';
 import { isNotFound } from '../../../src/client/errors.ts';
-import { formatKey, parseKey } from '../../../src/client/keys.ts';
-import type { BackupReport, BackupTask, RepositoryWork } from '../../../src/contracts/backups.ts';
+import { formatKey, keyOf, parseKey } from '../../../src/client/keys.ts';
+import type {
+  BackupReport,
+  BackupTask,
+  ClaimUser,
+  RepositoryWork,
+} from '../../../src/contracts/backups.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { credentialsIn, parseAccess } from '../../../src/lib/restic/access.ts';
@@ -11,9 +16,11 @@ import type { BackupRun, Step } from '../../../src/resources/backups/backup-run.
 import type { BackupSchedule } from '../../../src/resources/backups/backup-schedule.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { quantityOf, unitsOf } from '../../../src/resources/common/quantity.ts';
-import { holdReplicated, holdVolume } from '../common/volume-hold.ts';
+import type { PersistentVolumeClaim } from '../../common/kinds.ts';
+import { holdReplicated, holdVolume, volumeRefOf } from '../common/volume-hold.ts';
+import { allUsersOf } from '../common/volume-index.ts';
 import { partsOf, readsSnapshot, siblingOf } from './decide-run.ts';
-import { hooksOf } from './hooks.ts';
+import { hasPreHook, hooksOf } from './hooks.ts';
 import { type Context, runsBeingRestored } from './objects.ts';
 import { snapshotName, takeSnapshot } from './snapshots.ts';
 
@@ -43,8 +50,9 @@ export async function prepareStep(context: StepContext): Promise<Prepared> {
         mayCreate: schedule.status?.knownRepository !== run.status?.repository,
       });
     case 'State':
-    case 'Verify':
       return atWriter(context, { action });
+    case 'Verify':
+      return atWriter(context, { action, claimBytes: enforcedSizes(context) });
     case 'PreHook':
       return preparePreHook(context);
     case 'Snapshot':
@@ -89,8 +97,8 @@ async function prepareVolume(context: StepContext): Promise<Prepared> {
   const { client, run, steps, step } = context;
   const { subject: claim = '', volume: name = '' } = step;
   const persistent = client.informer('PersistentVolume').get({ name });
-  const claimUid = client.informer('PersistentVolumeClaim').get(parseKey(claim))?.metadata.uid;
-  if (!persistent || !claimUid || persistent.spec.claimRef?.uid !== claimUid) {
+  const bound = client.informer('PersistentVolumeClaim').get(parseKey(claim));
+  if (!persistent || !bound || persistent.spec.claimRef?.uid !== bound.metadata.uid) {
     throw new SkeinError('config-invalid', 'it was deleted during the run');
   }
   const snapshot = snapshotName(run, step);
@@ -102,7 +110,40 @@ async function prepareVolume(context: StepContext): Promise<Prepared> {
   if (!isUp(context, from)) return silent(from);
   if (step.action === 'Snapshot')
     return takeSnapshot(client, run, { name: snapshot, source: volume.name });
-  return atWriter(context, { action: 'Volume', claim, volume, from });
+  const means = readsSnapshot(steps, step) ? {} : meansOfConsistency(context, bound);
+  return atWriter(context, { action: 'Volume', claim, volume, from, ...means });
+}
+
+/** A pre hook that has succeeded answers for the live files. Otherwise their pods may be frozen. */
+function meansOfConsistency(
+  { client, schedule, steps }: StepContext,
+  claim: PersistentVolumeClaim,
+): { readonly isPrepared?: true; readonly pods?: readonly ClaimUser[] } {
+  const users = [...allUsersOf(client.informer('Pod'), claim)];
+  const hooked = new Set(users.filter(hasPreHook).map((pod) => keyOf(pod)));
+  const hooks = steps.filter(
+    ({ action, subject = '' }) => action === 'PreHook' && hooked.has(subject),
+  );
+  // A hook that was allowed to fail, and did, has a message.
+  if (hooks.length > 0 && hooks.every(({ message }) => !message)) return { isPrepared: true };
+  if (!schedule.spec.volumes.snapshots) return {};
+  return {
+    pods: users.map(({ metadata: { namespace = '', name, uid = '' } }) => ({
+      namespace,
+      name,
+      uid,
+    })),
+  };
+}
+
+/** The sizes of the run's claims that have a file system of their own. */
+function enforcedSizes({ client, steps }: StepContext): Record<string, number> {
+  const sizes = steps.flatMap(({ subject, volume: name = '' }) => {
+    const volume = client.informer('PersistentVolume').get({ name });
+    if (!volume || volumeRefOf(volume)?.kind === 'directory') return [];
+    return [[subject, unitsOf(quantityOf(volume.spec.capacity?.['storage']))]];
+  });
+  return Object.fromEntries(sizes);
 }
 
 async function atWriter(context: StepContext, work: RepositoryWork): Promise<Prepared> {

@@ -9,8 +9,16 @@ import { RESTORES } from '../../../src/resources/backups/restore.ts';
 import { controllerOf, controllerReference } from '../../common/owners.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { addVolumeIndexes } from '../common/volume-index.ts';
-import { decideSchedule } from './decide-schedule.ts';
-import { type Context, RUNS, runsOf, SCHEDULES, schedulesOf, writeStatus } from './objects.ts';
+import { decideSchedule, withDamageFound } from './decide-schedule.ts';
+import {
+  type Context,
+  RUNS,
+  restoresOf,
+  runsOf,
+  SCHEDULES,
+  schedulesOf,
+  writeStatus,
+} from './objects.ts';
 import { RunDriver } from './run-driver.ts';
 import { releaseUnneeded, VOLUMES } from './snapshots.ts';
 
@@ -36,7 +44,9 @@ export async function reconcileBackups(context: Context): Promise<void> {
     ...context,
     name: KEY,
     timeoutMs: 'none',
-    watches: [SCHEDULES, RUNS].map((kind) => ({ kind, keys: () => [KEY] }) as ReconcilerWatch),
+    watches: [SCHEDULES, RUNS, RESTORES].map(
+      (kind) => ({ kind, keys: () => [KEY] }) as ReconcilerWatch,
+    ),
     async reconcile() {
       // First, so that a new run begins only after its schedule has recorded it.
       const turn = runInTurn(runsOf(client))?.metadata.name;
@@ -65,7 +75,8 @@ async function reconcileSchedule(
   if (deletionTimestamp) return Infinity;
   // Those of a former schedule of this name are about to be collected.
   const runs = runsOf(client, name).filter((run) => (controllerOf(run)?.uid ?? uid) === uid);
-  const decision = decideSchedule(schedule, runs, clock.nowMs());
+  const marked = withDamageFound(schedule, restoresOf(client));
+  const decision = decideSchedule(marked, runs, clock.nowMs());
   const ownerReferences = [controllerReference(schedule, 'skein.io/v1', 'BackupSchedule')];
   await writeStatus(client, schedule, decision.status);
   if (decision.start !== undefined) {

@@ -77,7 +77,10 @@ export class RunDriver {
       images: schedule.spec.images ? await nodes.loadedImages() : [],
       replicas: nodes.replicas(),
       claims: await runInSharedBudget(this.#context, chosenClaims(this.#context, schedule)),
-      verifies: run.spec.verify ?? isTrialDue(schedule, clock.nowMs()),
+      // restic would reuse damaged data, so such a run is not called whole without a trial.
+      verifies:
+        schedule.status?.unreadableSince !== undefined ||
+        (run.spec.verify ?? isTrialDue(schedule, clock.nowMs())),
     });
   }
 
@@ -120,7 +123,7 @@ export class RunDriver {
   }
 
   async #conclude(
-    { client, events, run, steps, step }: StepContext,
+    { client, events, schedule, run, steps, step }: StepContext,
     report: BackupReport,
   ): Promise<readonly Step[]> {
     if (report.kind === 'failed' || report.kind === 'lapsed') {
@@ -133,9 +136,17 @@ export class RunDriver {
     }
     if (step.action === 'Prune' && report.kind === 'done') {
       for (const old of runsOf(client, run.spec.schedule).filter(isFinished)) {
-        const isPruned =
-          hasDone(old.status?.steps, 'Index') && !report.kept?.includes(old.metadata.name);
-        if (isPruned) await deleteIfPresent(client, RUNS, old);
+        const { name } = old.metadata;
+        if (!hasDone(old.status?.steps, 'Index')) continue;
+        const isLost = report.incomplete?.includes(name);
+        if (isLost)
+          events.event(
+            schedule,
+            'Warning',
+            'RunLost',
+            `The repository has lost snapshots of run ${name}; check its disk`,
+          );
+        if (isLost || !report.kept?.includes(name)) await deleteIfPresent(client, RUNS, old);
       }
     }
     return afterReport(steps, step, report);

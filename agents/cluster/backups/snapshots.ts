@@ -56,7 +56,7 @@ export async function takeSnapshot(
   const why = copy ? (copy.problem ?? copy.warning) : obstacle;
   if (why === undefined) return { kind: 'working' };
   const remedy =
-    'The live files are read instead; to accept that, set spec.volumes.snapshots to false';
+    'The live files are read instead; to try no snapshot, set spec.volumes.snapshots to false';
   return { kind: 'waiting', why: `${why}. ${remedy}` };
 }
 

@@ -118,7 +118,8 @@ async function fill(
   }
   const faultsBefore = pass.faults.length;
   const restoreUid = pass.restore.metadata.uid;
-  const task = { ...reading, restoreUid, volume, attempt: attempt.number, root: part?.root };
+  const { root, entries } = part ?? {};
+  const task = { ...reading, restoreUid, volume, attempt: attempt.number, root, entries };
   const done = await pass.order(hold.node, { kind: 'volume', ...task }, subject);
   const message = pass.faults[faultsBefore]?.reason;
   return { ...entry, state: done ? 'Restored' : 'Filling', message };

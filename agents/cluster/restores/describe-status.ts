@@ -3,6 +3,7 @@
 import {
   RESTORING,
   type Restore,
+  type RestoredVolume,
   type RestoreStatus,
 } from '../../../src/resources/backups/restore.ts';
 import type { Fault } from '../../common/restore-orders.ts';
@@ -22,7 +23,11 @@ export function describeStatus(
   status: RestoreStatus,
   { faults, isFinished, now }: Findings,
 ): RestoreStatus {
-  const fault = faults[0] ?? missingVolumes(status) ?? refusedObjects(status);
+  const fault =
+    faults[0] ??
+    missingVolumes(status) ??
+    refusedObjects(status) ??
+    (isFinished ? tornVolumes(status) : undefined);
   const phase = isFinished ? (fault ? 'PartiallyFailed' : 'Completed') : 'Running';
   const progress = { reason: phase, message: progressOf(status) };
   const conditions = [
@@ -62,6 +67,15 @@ function missingVolumes(status: RestoreStatus): Fault | undefined {
   };
 }
 
+function tornVolumes({ run, volumes = [] }: RestoreStatus): Fault | undefined {
+  const claims = claimsIn({ volumes: volumes.filter(({ part }) => part?.isTorn) }, 'Restored');
+  if (claims === '') return undefined;
+  return {
+    reason: 'VolumesInconsistent',
+    message: `the files of ${claims} changed while run ${run?.name} read them; have the application check its data, or restore a complete run`,
+  };
+}
+
 function refusedObjects({ objects }: RestoreStatus): Fault | undefined {
   if (!objects?.refused) return undefined;
   return {
@@ -70,7 +84,7 @@ function refusedObjects({ objects }: RestoreStatus): Fault | undefined {
   };
 }
 
-function claimsIn({ volumes = [] }: RestoreStatus, state: 'Missing' | 'Skipped'): string {
+function claimsIn({ volumes = [] }: RestoreStatus, state: RestoredVolume['state']): string {
   const names = volumes.flatMap((one) =>
     one.state === state ? `${one.namespace}/${one.claim}` : [],
   );

@@ -32,7 +32,9 @@ export class AbandonedLocks {
     if (seen.size === 0) return;
     this.#seen.set(url, seen);
     if (nowMs - Math.max(...seen.values()) >= UNRENEWED_MS_MAX) return restic.unlockAll();
-    const isShared = (await restic.snapshots([])).some((one) => tagValue(one, 'site') !== run.site);
+    const { snapshots, unreadable } = await restic.inventory();
+    const isShared =
+      unreadable.length > 0 || snapshots.some((one) => tagValue(one, 'site') !== run.site);
     if (!isShared) await restic.unlock();
   }
 }

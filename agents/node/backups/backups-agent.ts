@@ -1,10 +1,11 @@
-/** The agent of backups. Until its first order it has read one directory, and no more. */
+/** The agent of backups. Until its first order it has read two directories, and no more. */
 
 import { readdir } from 'node:fs/promises';
 import type { BackupOrder, BackupReport, BackupSource } from '../../../src/contracts/backups.ts';
 import { ifMissing } from '../../../src/lib/missing-files.ts';
 import { type NodeAgent, type NodeAgentDeps, nodeAgent } from '../common/node-agent.ts';
 import { type BackupPorts, type Bytes, hooksDirectory } from './ports.ts';
+import { listScratchVolumes, removeScratchVolume } from './scratch-volume.ts';
 import type { TaskRunner } from './task-runner.ts';
 
 export type BackupsAgent = {
@@ -19,6 +20,9 @@ export type BackupsAgent = {
 export function createBackupsAgent(deps: NodeAgentDeps, ports: BackupPorts): BackupsAgent {
   const agent = nodeAgent(deps, { name: 'backups' }, async (context) => {
     const owed = await readdir(hooksDirectory(ports)).catch(ifMissing([]));
+    // A failed disk of volumes must not keep the node from running the hooks that it owes.
+    const left = await listScratchVolumes(ports).catch(() => []);
+    context.background(Promise.allSettled(left.map(removeScratchVolume)));
     let runner: Promise<TaskRunner> | undefined;
     const load = (): Promise<TaskRunner> => {
       if (runner !== undefined) return runner;
@@ -36,8 +40,8 @@ export function createBackupsAgent(deps: NodeAgentDeps, ports: BackupPorts): Bac
     obey: (order, signal) => agent.ask(async (load) => (await load()).obey(order), signal),
     async *archive(source, signal) {
       if ('image' in source) return yield* ports.saveImage(source.image, signal);
-      const { archiveVolume } = await import('./archive-volume.ts');
-      yield* archiveVolume(ports.volumesDir, source.volume, signal);
+      const { archiveVolume } = await import('./open-volume.ts');
+      yield* archiveVolume(ports, source, signal);
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Decides which runs of a schedule stay in the repository. Pure. */
 
-import type { RunIndex } from '../../../src/lib/restic/layout.ts';
+import type { Part, RunIndex } from '../../../src/lib/restic/layout.ts';
 import type { Retention } from '../../../src/resources/backups/backup-schedule.ts';
 
 export type StoredRun = Pick<RunIndex, 'run' | 'volumes' | 'images' | 'failed'> & {
@@ -46,9 +46,22 @@ export function decideRetention<T extends StoredRun>(
   const kept = new Set([
     ...byPolicy(ordered, terms),
     ...byPolicy(whole, terms),
-    ...lastCopies(ordered),
+    ...lastCopies(ordered, () => true),
+    ...lastCopies(ordered, ({ isTorn }) => !isTorn),
   ]);
   return ordered.filter((run) => kept.has(run) || terms.inUse.includes(run.run));
+}
+
+/** True if a run without an index would stay beside `runs`, were it whole. */
+export function wouldKeep(
+  unknown: Pick<StoredRun, 'run' | 'timeMs'>,
+  runs: readonly StoredRun[],
+  terms: RetentionTerms,
+): boolean {
+  const whole: StoredRun = { ...unknown, volumes: [], images: [], failed: [] };
+  const older = runs.findIndex(({ timeMs }) => timeMs <= whole.timeMs);
+  const all = runs.toSpliced(older < 0 ? runs.length : older, 0, whole);
+  return decideRetention(all, terms).includes(whole);
 }
 
 function byPolicy<T extends StoredRun>(
@@ -72,11 +85,15 @@ function byPolicy<T extends StoredRun>(
 }
 
 /** The newest run with each part that the current one has failed to save. `image *` stands for any. */
-function lastCopies<T extends StoredRun>(runs: readonly T[]): T[] {
+function lastCopies<T extends StoredRun>(
+  runs: readonly T[],
+  counts: (volume: Part) => boolean,
+): T[] {
   const failed = new Set(runs[0]?.failed.map(({ part }) => part));
   const newest = new Map<string, T>();
   for (const run of runs.toReversed()) {
-    for (const { namespace, claim } of run.volumes) newest.set(`volume ${namespace}/${claim}`, run);
+    for (const { namespace, claim } of run.volumes.filter(counts))
+      newest.set(`volume ${namespace}/${claim}`, run);
     for (const name of run.images.flatMap(({ names }) => names)) newest.set(`image ${name}`, run);
   }
   const isMissing = (part: string) => failed.has(part) || failed.has(part.replace(/ .*/, ' *'));

@@ -1,18 +1,32 @@
 /** What the backup agent needs of its node. */
 
-import type { BackupSource } from '../../../src/contracts/backups.ts';
+import type { BackupSource, ClaimUser } from '../../../src/contracts/backups.ts';
 import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
+import type { ContainerProcess } from '../../../src/faults/pods/container-cgroups.ts';
 
 export type Bytes = AsyncIterable<Uint8Array>;
 
 export interface ClusterState {
   /** The file of `skein backup`, with the cluster's keys. */
   read(passphrase: string): Bytes;
-  /** Rejects unless the file at `path` is intact, and the passphrase opens its keys. */
-  verify(path: string, passphrase: string): Promise<void>;
+  /** The `stateKey` of such a file. Rejects with config-invalid if it has another passphrase. */
+  keyOf(file: Bytes, passphrase: string): Promise<string>;
+  /** Loads such a file as a Restore does, and rejects if that fails. */
+  verify(file: Bytes, passphrases: readonly string[]): Promise<void>;
 }
 
-export type BackupPorts = {
+/** What the node's other agents know. */
+export type BackupHost = {
+  /** What can be written to the disk of the volumes before pods are evicted. */
+  freeBytes(): Promise<number>;
+  /** The containers of those pods that run here. */
+  containersOf(
+    pods: readonly ClaimUser[],
+    signal: AbortSignal,
+  ): Promise<readonly ContainerProcess[]>;
+};
+
+export type BackupPorts = BackupHost & {
   /** The agent's own. */
   readonly directory: string;
   readonly volumesDir: string;

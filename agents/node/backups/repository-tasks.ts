@@ -1,9 +1,9 @@
-/** The tasks that use the repository. Each can be repeated: a part that no index names is pruned. */
+/** The tasks that use the repository. Each can be repeated: a part that its run does not name is pruned. */
 
-import { opendir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BackupReport, RepositoryTask } from '../../../src/contracts/backups.ts';
-import { SkeinError } from '../../../src/lib/errors.ts';
+import { hasCode, SkeinError } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { exists } from '../../../src/lib/missing-files.ts';
 import { ResticError } from '../../../src/lib/restic/failure.ts';
@@ -15,11 +15,13 @@ import {
   tagsOf,
   tagValue,
 } from '../../../src/lib/restic/layout.ts';
+import { readStream } from '../../../src/lib/restic/read-part.ts';
 import { Restic } from '../../../src/lib/restic/restic.ts';
-import { volumeDirectory } from '../common/volume-directory.ts';
 import type { AbandonedLocks } from './abandoned-locks.ts';
-import type { BackupPorts, Bytes } from './ports.ts';
-import { completeRun, pruneRuns, snapshotsOf, trialRestore } from './stored-runs.ts';
+import type { BackupPorts, Bytes, ClusterState } from './ports.ts';
+import { saveVolume } from './save-volume.ts';
+import { completeRun, pruneRuns, snapshotsOf } from './stored-runs.ts';
+import { trialRestore } from './trial-restore.ts';
 
 type Writer = BackupPorts & {
   readonly nodeName: string;
@@ -34,23 +36,36 @@ export async function performInRepository(
   task: RepositoryTask,
 ): Promise<BackupReport> {
   const scratchDir = join(writer.directory, 'scratch');
+  // The node's cache would hide from a trial what the repository has lost.
+  const cacheDir = join(task.action === 'Verify' ? scratchDir : writer.directory, 'cache');
+  const ended = new AbortController();
+  await rm(scratchDir, { recursive: true, force: true });
+  const hadCache = await exists(cacheDir);
   const restic = new Restic(task.access, {
     scratchDir,
-    // A cache would hide what the repository has lost.
-    cacheDir: task.action === 'Verify' ? undefined : join(writer.directory, 'cache'),
+    cacheDir,
     uploadKiBps: task.limitKiBps,
     downloadKiBps: task.limitKiBps,
-    signal: writer.signal,
+    signal: AbortSignal.any([writer.signal, ended.signal]),
   });
   try {
-    return await perform({ ...writer, scratchDir }, restic, task);
+    return await perform(writer, restic, task);
+  } catch (error) {
+    const isDamage = hasCode(error, 'data-damaged');
+    const isUnexplained = error instanceof ResticError && error.reason === 'ResticFailed';
+    // The fault may be in the cache alone, which restic 0.14 does not mend.
+    if (isDamage || isUnexplained) await rm(cacheDir, { recursive: true, force: true });
+    if (!isDamage || !hadCache) throw error;
+    const again = task.action === 'Prune' ? { ...task, isRepeated: true } : task;
+    return await perform(writer, restic, again);
   } finally {
+    ended.abort();
     await rm(scratchDir, { recursive: true, force: true });
   }
 }
 
 async function perform(
-  writer: Writer & { readonly scratchDir: string },
+  writer: Writer,
   restic: Restic,
   task: RepositoryTask,
 ): Promise<BackupReport> {
@@ -67,22 +82,16 @@ async function perform(
         file: PART_FILES.state,
       });
     case 'Volume':
-      return saveVolume(writer, restic, task);
+      return saveVolume({ ...writer, restic, task });
     case 'Image':
       return saveImage(writer, restic, task);
     case 'Index':
-      await completeRun(restic, { ...run, ...task.parts });
+      await completeRun(restic, { ...run, ...task.parts }, () => stateKeyOf(state, restic, task));
       return { kind: 'done' };
-    case 'Verify': {
-      const path = join(writer.scratchDir, PART_FILES.state);
-      await trialRestore(restic, run, {
-        path,
-        verifyState: () => state.verify(path, access.password),
-      });
-      return { kind: 'done' };
-    }
+    case 'Verify':
+      return trialRestore({ ...writer, state, restic, task });
     case 'Prune':
-      return { kind: 'done', kept: await pruneRuns(restic, task, writer.locks) };
+      return { kind: 'done', ...(await pruneRuns(restic, task, writer.locks)) };
     default:
       return unreachable(task);
   }
@@ -106,27 +115,21 @@ async function open({ locks }: Writer, restic: Restic, task: Task<'Open'>): Prom
   }
 }
 
-async function saveVolume(
-  writer: Writer,
+/** It is read back from the repository, since no key may pass through the run's status. */
+async function stateKeyOf(
+  state: ClusterState,
   restic: Restic,
-  { run, claim, volume, from }: Task<'Volume'>,
-): Promise<BackupReport> {
-  const tags = tagsOf(run, 'volume', claim);
-  const directory = from === writer.nodeName && (await volumeDirectory(writer.volumesDir, volume));
-  if (!directory || (await isEmpty(directory))) {
-    return saveStream(restic, writer.archiveFrom(from, { volume }, writer.signal), {
-      tags,
-      file: PART_FILES.volume,
-    });
+  { parts, access }: Task<'Index'>,
+): Promise<string> {
+  const file = readStream(restic, parts.state, 'state');
+  try {
+    return await state.keyOf(file, access.password);
+  } catch (cause) {
+    if (!hasCode(cause, 'config-invalid')) throw cause;
+    throw new SkeinError('config-invalid', 'the password was changed during the run', { cause });
+  } finally {
+    await file.return(undefined);
   }
-  const parent = (await snapshotsOf(restic, run)).find(
-    (one) => tagValue(one, 'name') === claim,
-  )?.id;
-  const { snapshot, bytes, root, warning } = await restic.backupDirectory(directory, {
-    tags,
-    parent,
-  });
-  return { kind: 'done', saved: { snapshot, bytes, root }, ...(warning && { message: warning }) };
 }
 
 /** An image never changes, so the snapshot that the last run has of it serves again. */
@@ -138,8 +141,8 @@ async function saveImage(
   const snapshots = await snapshotsOf(restic, run);
   const [last] = runsIn(snapshots);
   const known = snapshots.find((one) => tagValue(one, 'name') === image);
-  const parts = last && known ? (await readIndex(restic, last.index)).images : [];
-  const part = parts.find(({ snapshot }) => known?.id.startsWith(snapshot));
+  const index = last && known && (await readIndex(restic, last.index).catch(() => undefined));
+  const part = index?.images.find(({ snapshot }) => known?.id.startsWith(snapshot));
   if (part) return { kind: 'done', saved: { snapshot: part.snapshot, bytes: part.bytes } };
   return saveStream(restic, writer.archiveFrom(from, { image }, writer.signal), {
     tags: tagsOf(run, 'image', image),
@@ -154,9 +157,4 @@ async function saveStream(
 ): Promise<BackupReport> {
   const { snapshot, bytes } = await restic.backupStream(input, options);
   return { kind: 'done', saved: { snapshot, bytes } };
-}
-
-async function isEmpty(directory: string): Promise<boolean> {
-  const entries = await opendir(directory);
-  return (await entries.read().finally(() => entries.close())) === null;
 }

@@ -1,10 +1,9 @@
-/** The tasks on whole runs in the repository: the index, the trial restore, and the removal of old ones. */
+/** The tasks on whole runs in the repository: the index, and the removal of old ones. */
 
-import { writeFile } from 'node:fs/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { RepositoryTask } from '../../../src/contracts/backups.ts';
-import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { hasCode, SkeinError } from '../../../src/lib/errors.ts';
 import {
-  PART_FILES,
   type Part,
   type RunIndex,
   type RunName,
@@ -15,15 +14,15 @@ import {
 } from '../../../src/lib/restic/layout.ts';
 import type { Restic, Snapshot } from '../../../src/lib/restic/restic.ts';
 import type { AbandonedLocks } from './abandoned-locks.ts';
-import { decideRetention } from './decide-retention.ts';
+import { decideRetention, wouldKeep } from './decide-retention.ts';
 
-export type Trial = {
-  /** Where the state is restored to. */
-  readonly path: string;
-  readonly verifyState: () => Promise<void>;
-};
+type IndexedRun = RunIndex & { readonly snapshot: string; readonly timeMs: number };
+/** As in `BackupReport`. */
+type Pruned = { readonly kept: string[]; readonly incomplete: string[] };
 
-/** The snapshots of a run's site and schedule, newest first. */
+const LOST_PART = { part: 'a snapshot', message: 'the repository has lost it' };
+
+/** The snapshots of a run's site and schedule, newest first. It is cheap, and may lack some. */
 export async function snapshotsOf(
   restic: Restic,
   { site, schedule }: RunName,
@@ -33,60 +32,48 @@ export async function snapshotsOf(
 }
 
 /** Writes a run's index. Rejects with config-invalid unless all its parts are still there. */
-export async function completeRun(restic: Restic, index: RunIndex): Promise<void> {
-  const stored = new Set((await snapshotsOf(restic, index)).map(({ id }) => shortId(id)));
-  const parts = [index.state, ...index.volumes, ...index.images];
-  if (parts.some(({ snapshot }) => !stored.has(shortId(snapshot)))) {
+export async function completeRun(
+  restic: Restic,
+  index: RunIndex,
+  findStateKey: () => Promise<string>,
+): Promise<void> {
+  const { snapshots } = await restic.inventory();
+  if (!hasAllParts(index, idsOf(snapshots))) {
     const remedy =
       'swap no disk during a run, and let no copy of this site and no "restic forget" use it';
     throw new SkeinError('config-invalid', `the repository has lost parts of this run; ${remedy}`);
   }
-  await writeIndex(restic, index);
+  await writeIndex(restic, { ...index, stateKey: await findStateKey() }, snapshots);
 }
 
-/**
- * Finds a run as a restore does, and reads all of it. restic decrypts each block and compares it with
- * its hash. Rejects with data-damaged, naming the part.
- */
-export async function trialRestore(
-  restic: Restic,
-  name: RunName,
-  { path, verifyState }: Trial,
-): Promise<void> {
-  const listed = runsIn(await snapshotsOf(restic, name)).find(({ run }) => run === name.run);
-  if (listed === undefined) throw missingRun(name);
-  const { state, volumes, images } = await readIndex(restic, listed.index);
-  await writeFile(path, restic.dump(state.snapshot, PART_FILES.state), { mode: 0o600 })
-    .then(verifyState)
-    .catch(unreadable('the state'));
-  for (const part of volumes) {
-    const file = part.format === 'tar' ? PART_FILES.volume : undefined;
-    await readPart(restic, part, file).catch(unreadable(`claim ${part.namespace}/${part.claim}`));
-  }
-  for (const part of images) {
-    await readPart(restic, part, PART_FILES.image).catch(unreadable(`image ${part.names[0]}`));
-  }
-}
-
-/** Applies the retention, and removes what interrupted runs have left. Returns the runs that stay. */
+/** Applies the retention, and removes what interrupted runs have left. */
 export async function pruneRuns(
   restic: Restic,
   task: RepositoryTask & { readonly action: 'Prune' },
   locks: AbandonedLocks,
-): Promise<string[]> {
-  const snapshots = await snapshotsOf(restic, task.run);
-  const runs: (RunIndex & { readonly snapshot: string; readonly timeMs: number })[] = [];
-  for (const { index, timeMs } of runsIn(snapshots)) {
-    runs.push({ ...(await readIndex(restic, index)), snapshot: index, timeMs });
-  }
+): Promise<Pruned> {
+  const snapshots = await allSnapshotsOf(restic, task.run);
+  const runs = await readRuns(restic, snapshots);
   if (!runs.some(({ run }) => run === task.run.run)) throw missingRun(task.run);
-  const kept = decideRetention(runs, { ...task, current: task.run.run });
+  const terms = { ...task, current: task.run.run };
+  const kept = decideRetention(runs, terms);
   const needed = new Set(
-    kept
-      .flatMap((run) => [run, run.state, ...run.volumes, ...run.images])
-      .map(({ snapshot }) => shortId(snapshot)),
+    kept.flatMap((run) => [run, ...partsIn(run)]).map(({ snapshot }) => shortId(snapshot)),
   );
-  const spent = snapshots.filter(({ id }) => !needed.has(shortId(id)));
+  const unnamed = Map.groupBy(
+    snapshots.filter(({ id }) => !needed.has(shortId(id))),
+    (one) => tagValue(one, 'run'),
+  );
+  const incomplete = kept.filter(({ failed }) => failed.includes(LOST_PART)).map(({ run }) => run);
+  const spent: Snapshot[] = [];
+  for (const [run, parts] of unnamed) {
+    await yieldToEventLoop();
+    const timeMs = Math.max(...parts.map(({ time }) => Date.parse(time)));
+    const hasIndex = runs.some((one) => one.run === run);
+    // An interrupted run looks like a whole one whose index is missing from the listing.
+    if (!hasIndex && wouldKeep({ run, timeMs }, kept, terms)) incomplete.push(run);
+    else if (!task.inUse.includes(run)) spent.push(...parts);
+  }
   if (spent.length > 0 || task.isRepeated) {
     const isIndex = (snapshot: Snapshot) => tagValue(snapshot, 'part') === 'index';
     await locks.remove(restic, task);
@@ -94,25 +81,47 @@ export async function pruneRuns(
     await restic.forget(spent.filter((one) => !isIndex(one)).map(({ id }) => id));
     await restic.prune();
   }
-  return kept.map(({ run }) => run);
+  return { kept: kept.map(({ run }) => run), incomplete };
+}
+
+/** The error for a run without an index. */
+export const missingRun = ({ run }: RunName): SkeinError =>
+  new SkeinError('data-damaged', `the repository does not list run ${run}`);
+
+/** Rejects if any snapshot cannot be read, since nobody knows what that one needs. */
+async function allSnapshotsOf(restic: Restic, { site, schedule }: RunName): Promise<Snapshot[]> {
+  const { snapshots, unreadable } = await restic.inventory();
+  if (unreadable.length > 0) {
+    const text = `the repository's file snapshots/${unreadable[0]} cannot be read, so nothing is removed; put back a good copy of it, or delete it`;
+    throw new SkeinError('data-damaged', text);
+  }
+  return snapshots.filter(
+    (one) => tagValue(one, 'site') === site && tagValue(one, 'schedule') === schedule,
+  );
+}
+
+/** A run that has lost a part counts as partial, so that it displaces no whole one. */
+async function readRuns(restic: Restic, snapshots: readonly Snapshot[]): Promise<IndexedRun[]> {
+  const stored = idsOf(snapshots);
+  const runs: IndexedRun[] = [];
+  for (const { run, index: snapshot, timeMs } of runsIn(snapshots)) {
+    const index = await readIndex(restic, snapshot).catch((cause: unknown) => {
+      if (!hasCode(cause, 'data-damaged')) throw cause;
+      const text = `the index of run ${run} cannot be read, so nothing is removed; "restic forget ${shortId(snapshot)}" gives the run up: ${cause.message}`;
+      throw new SkeinError('data-damaged', text, { cause });
+    });
+    const failed = hasAllParts(index, stored) ? index.failed : [...index.failed, LOST_PART];
+    runs.push({ ...index, failed, snapshot, timeMs });
+  }
+  return runs;
 }
 
 /** As restic 0.14 reports it. */
 const shortId = (id: string): string => id.slice(0, 8);
 
-async function readPart(restic: Restic, part: Part, file: string | undefined): Promise<void> {
-  let bytes = 0;
-  for await (const chunk of restic.dump(part.snapshot, file)) bytes += chunk.length;
-  if (file !== undefined && bytes !== part.bytes)
-    throw new Error(`it has ${bytes} of ${part.bytes} bytes`);
-}
+const idsOf = (snapshots: readonly Snapshot[]) => new Set(snapshots.map(({ id }) => shortId(id)));
 
-const unreadable =
-  (what: string) =>
-  (cause: unknown): never => {
-    const text = `${what} cannot be read back ("restic check --read-data" finds damage): ${messageOf(cause)}`;
-    throw new SkeinError('data-damaged', text, { cause });
-  };
+const partsIn = ({ state, volumes, images }: RunIndex): Part[] => [state, ...volumes, ...images];
 
-const missingRun = ({ run }: RunName) =>
-  new SkeinError('data-damaged', `the repository does not list run ${run}`);
+const hasAllParts = (index: RunIndex, stored: ReadonlySet<string>): boolean =>
+  partsIn(index).every(({ snapshot }) => stored.has(shortId(snapshot)));

@@ -8,7 +8,7 @@ import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { ResticError } from '../../../src/lib/restic/failure.ts';
-import type { RestoreStatus } from '../../../src/resources/backups/restore.ts';
+import { BACKUP_DAMAGED, type RestoreStatus } from '../../../src/resources/backups/restore.ts';
 import type { Fault, Order, Report } from '../../common/restore-orders.ts';
 
 export type JobsComponents = {
@@ -107,6 +107,14 @@ function faultOf(error: unknown): Fault {
   if (hasCode(error, 'config-invalid', 'version-unsupported'))
     return { reason: 'Refused', message };
   if (hasCode(error, 'prerequisite-missing')) return { reason: 'ProgramMissing', message };
+  if (hasCode(error, 'data-damaged')) {
+    const remedy =
+      'if that lasts, delete this Restore and name another of the runs that skein restore --list shows';
+    return {
+      reason: BACKUP_DAMAGED,
+      message: `the backup cannot be read in full: ${message}; ${remedy}`,
+    };
+  }
   if (error instanceof ResticError && error.reason !== 'ResticFailed') {
     return { reason: error.reason, message };
   }

@@ -7,15 +7,24 @@ import type { Client, KindName } from '../../../src/client/types.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { KeyedMutex } from '../../../src/lib/keyed-mutex.ts';
-import { credentialsIn, parseAccess } from '../../../src/lib/restic/access.ts';
+import {
+  credentialsIn,
+  parseAccess,
+  type RepositoryAccess,
+} from '../../../src/lib/restic/access.ts';
 import { chooseRun } from '../../../src/lib/restic/choose-run.ts';
 import {
   type ImagePart,
   type ListedRun,
   listRuns,
-  PART_FILES,
   readIndex,
 } from '../../../src/lib/restic/layout.ts';
+import {
+  contentsOf,
+  passphrasesOf,
+  readStream,
+  readVolume,
+} from '../../../src/lib/restic/read-part.ts';
 import { Restic } from '../../../src/lib/restic/restic.ts';
 import {
   awaitedRestore,
@@ -25,8 +34,8 @@ import {
   type RestoreStatus,
 } from '../../../src/resources/backups/restore.ts';
 import { type Fill, repositoryOf } from '../../common/restore-orders.ts';
+import { fillVolume, restoreVolume } from '../common/fill-volume.ts';
 import type { Saved } from './decide-objects.ts';
-import { fillVolume } from './fill-volume.ts';
 import { restoreObjects } from './restore-objects.ts';
 
 export type ReaderComponents = {
@@ -35,7 +44,7 @@ export type ReaderComponents = {
   /** Opens a file of `skein backup`. */
   readonly readNamespace: (
     state: AsyncIterable<Uint8Array>,
-    wanted: { readonly passphrase: string; readonly namespace: string },
+    wanted: { readonly passphrases: readonly string[]; readonly namespace: string },
   ) => Promise<readonly Saved[]>;
   /** Loads the unnamed image of an archive, names it and pins it. */
   readonly loadImage: (
@@ -45,7 +54,11 @@ export type ReaderComponents = {
   ) => Promise<void>;
 };
 
-type Session = { readonly restic: Restic; readonly password: string; close(): Promise<void> };
+type Session = {
+  readonly restic: Restic;
+  readonly access: RepositoryAccess;
+  close(): Promise<void>;
+};
 
 /** `restic restore` shows no progress, so only a deadline ends one whose link has stalled. */
 const RESTORE_DEADLINE = { baseMs: 3_600_000, bytesPerMs: 32, maxMs: 14 * 24 * 3_600_000 };
@@ -79,42 +92,44 @@ export class Reader {
     const restore = await this.#restore(name);
     const { run, volumes } = restore.status ?? {};
     if (run === undefined || volumes !== undefined) throw outdated(name);
-    return this.#with(restore.spec, signal, async ({ restic, password: passphrase }) => {
+    return this.#with(restore.spec, signal, async ({ restic, access }) => {
       const index = await readIndex(restic, run.index);
       const read = (namespace: string) =>
-        readNamespace(restic.dump(index.state.snapshot, PART_FILES.state), {
-          passphrase,
+        readNamespace(readStream(restic, index.state, 'state'), {
+          passphrases: passphrasesOf(index, access),
           namespace,
         });
       return restoreObjects({ client, restore, index, read, signal });
     });
   }
 
-  async loadImage(
-    name: string,
-    { snapshot, names }: ImagePart,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async loadImage(name: string, image: ImagePart, signal: AbortSignal): Promise<void> {
     await this.#with((await this.#restore(name)).spec, signal, ({ restic }) =>
-      this.#components.loadImage(restic.dump(snapshot, PART_FILES.image), names, signal),
+      this.#components.loadImage(readStream(restic, image, 'image'), image.names, signal),
     );
   }
 
-  /** Fills a volume of this node. Unlike its archives, restic's own restore keeps hard links. */
+  /** Fills a volume of this node. */
   async fill(
     fill: Fill,
     { node, directory }: { readonly node: string; readonly directory: string },
     signal: AbortSignal,
   ): Promise<void> {
-    const { spec, snapshot, bytes, root } = await this.#allow(fill, node);
+    const { spec, part } = await this.#allow(fill, node);
+    const { bytes, entries, root } = part;
     if (root === undefined) {
-      return fillVolume(directory, { archive: this.archive(fill, node, signal) }, signal);
+      const archive = this.archive(fill, node, signal);
+      await fillVolume(directory, { archive, saved: { entries } }, signal);
+      return;
     }
     const { baseMs, bytesPerMs, maxMs } = RESTORE_DEADLINE;
     const late = AbortSignal.timeout(Math.min(maxMs, baseMs + Math.ceil(bytes / bytesPerMs)));
-    await this.#with(spec, AbortSignal.any([signal, late]), ({ restic }) =>
-      fillVolume(directory, { root, write: (to) => restic.restore(snapshot, to) }, signal),
-    ).catch((error: unknown) => {
+    await this.#with(spec, AbortSignal.any([signal, late]), async ({ restic }) => {
+      const counted = { ...part, ...(await contentsOf(restic, part)) };
+      // Counting may have taken minutes, and the volume is emptied next.
+      await this.#allow(fill, node);
+      await restoreVolume(directory, counted, { restic, signal });
+    }).catch((error: unknown) => {
       if (!late.aborted) throw error;
       throw new SkeinError('deadline-exceeded', `the link carries less than ${bytesPerMs} kB/s`);
     });
@@ -125,10 +140,10 @@ export class Reader {
     const end = await this.#streams.take(node, signal);
     let session: Session | undefined;
     try {
-      const { spec, snapshot, root } = await this.#allow(fill, node);
+      const { spec, part } = await this.#allow(fill, node);
       session = await this.#open(spec, signal);
       let isFirst = true;
-      for await (const chunk of session.restic.dump(snapshot, root ? '' : PART_FILES.volume)) {
+      for await (const chunk of readVolume(session.restic, part)) {
         // The node empties the volume at the first chunk, which may have taken minutes.
         if (isFirst) await this.#allow(fill, node);
         isFirst = false;
@@ -150,7 +165,7 @@ export class Reader {
     const key = { namespace: entry.namespace, name: entry.claim };
     const claim = await this.#components.client.get('PersistentVolumeClaim', key);
     if (awaitedRestore(claim) !== fill.restore) throw outdated(fill.restore);
-    return { spec, ...entry.part };
+    return { spec, part: entry.part };
   }
 
   async #restore(name: string): Promise<Restore> {
@@ -180,7 +195,7 @@ export class Reader {
     const options = { scratchDir, cacheDir: `${scratchDir}/cache` };
     return {
       restic: new Restic(access, { ...options, signal: AbortSignal.any([signal, closed.signal]) }),
-      password: access.password,
+      access,
       async close() {
         closed.abort();
         await rm(scratchDir, { recursive: true, force: true });

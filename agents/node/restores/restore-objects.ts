@@ -190,8 +190,7 @@ function volumeOf(task: ObjectsTask, saved: KubeObject, live: KubeObject): Resto
   }
   const found = partOf(task.index, saved.metadata);
   if (found === undefined) return { ...key, state: 'Missing' };
-  const { snapshot, bytes } = found;
-  const part = { snapshot, bytes, ...(found.format === 'files' && { root: found.root }) };
+  const { namespace: _namespace, claim: _claim, format: _format, ...part } = found;
   return { ...key, state: 'Pending', part };
 }
 

@@ -4,8 +4,8 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import type { RestoreStatus } from '../../../src/resources/backups/restore.ts';
 import type { Fill, Order } from '../../common/restore-orders.ts';
+import { fillVolume } from '../common/fill-volume.ts';
 import { volumeDirectory } from '../common/volume-directory.ts';
-import { fillVolume } from './fill-volume.ts';
 import { Jobs, type JobsComponents } from './jobs.ts';
 import type { Reader } from './reader.ts';
 
@@ -33,12 +33,17 @@ async function perform(
   signal: AbortSignal,
 ): Promise<RestoreStatus> {
   if (task.kind === 'volume') {
-    const { restoreUid, volume, attempt, root, source, mayRead } = task;
+    const { restoreUid, volume, attempt, root, entries, source, mayRead } = task;
     const fill = { restore, restoreUid, volume, attempt };
     const directory = await volumeDirectory(volumesDir, volume);
     if (reader && (mayRead || source === node))
       await reader.fill(fill, { node, directory }, signal);
-    else await fillVolume(directory, { root, archive: archiveFrom(source, fill, signal) }, signal);
+    else
+      await fillVolume(
+        directory,
+        { root, saved: { entries }, archive: archiveFrom(source, fill, signal) },
+        signal,
+      );
     return {};
   }
   if (reader === undefined) {

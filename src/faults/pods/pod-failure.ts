@@ -4,7 +4,7 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Change, Command } from '../types.ts';
 import { type ContainerProcess, cgroupsOf, cgroupWith } from './container-cgroups.ts';
 
@@ -18,6 +18,13 @@ export async function freezing(name: string, container: ContainerProcess): Promi
 export async function isFrozen(container: ContainerProcess): Promise<boolean> {
   const { file, thawed } = await freezerOf(container);
   return (await readFile(file, 'utf8')).trim() !== thawed;
+}
+
+/** True once a freeze has reached every process. One that is in a write first completes it. */
+export async function hasStopped(container: ContainerProcess): Promise<boolean> {
+  const { file, frozen } = await freezerOf(container);
+  const state = frozen === 'FROZEN' ? file : join(dirname(file), 'cgroup.events');
+  return /^(FROZEN|frozen 1)$/m.test(await readFile(state, 'utf8'));
 }
 
 /** Refuses what arrives in the network namespace of `pid`. The kernel would accept connections. */

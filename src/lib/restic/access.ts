@@ -24,11 +24,16 @@ export type RepositoryAccess = {
   readonly url: string;
   /** Also the passphrase of the cluster's keys in the state. */
   readonly password: string;
+  /** For the state of runs whose index lacks its key. Default: none. */
+  readonly formerPasswords?: readonly string[];
   readonly backend: Backend;
 };
 
 /** The keys of a Secret, or the files of a directory, as text. */
 export type Credentials = Readonly<Record<string, string>>;
+
+/** The key of the credentials that has earlier passwords, one in each line. */
+export const FORMER_PASSWORDS = 'FORMER_PASSWORDS';
 
 /** Both keys of S3 are required: without them restic would ask a cloud's metadata service. */
 const KEYS = {
@@ -73,11 +78,13 @@ export function parseAccess(url: string, credentials: Credentials): RepositoryAc
       `RESTIC_PASSWORD protects the cluster's keys: take at least ${PASSWORD_LENGTH_MIN} characters`,
     );
   }
-  if (kind === 'directory') return { url, password, backend: { kind } };
+  const former = credentials[FORMER_PASSWORDS]?.trim();
+  const common = { url, password, ...(former && { formerPasswords: former.split(/\s*\n\s*/) }) };
+  if (kind === 'directory') return { ...common, backend: { kind } };
   if (kind === 's3') {
     const names = Object.keys(credentials).filter((key) => key.startsWith('AWS_'));
     const variables = Object.fromEntries(names.map((key) => [key, line(key)]));
-    return { url, password, backend: { kind, variables, authorityPem: credentials['ca.crt'] } };
+    return { ...common, backend: { kind, variables, authorityPem: credentials['ca.crt'] } };
   }
   const { user = '', host = '', port = '22' } = form?.exec(url)?.groups ?? {};
   const backend: Backend = {
@@ -89,7 +96,7 @@ export function parseAccess(url: string, credentials: Credentials): RepositoryAc
     privateKey: `${credentials['ssh-privatekey']?.trim()}\n`,
     knownHosts: `${credentials['known_hosts']}\n`,
   };
-  return { url, password, backend };
+  return { ...common, backend };
 }
 
 /** Decodes the `data` of a Secret. */
@@ -105,7 +112,7 @@ function checkKeys(kind: Backend['kind'], credentials: Credentials): void {
   if (missing.length > 0) {
     throw invalid(`the credentials of this ${kind} repository lack ${missing.join(' and ')}`);
   }
-  const known: readonly string[] = [...required, ...optional];
+  const known: readonly string[] = [...required, ...optional, FORMER_PASSWORDS];
   const unknown = Object.keys(credentials).find((key) => !known.includes(key));
   if (unknown !== undefined) {
     throw invalid(

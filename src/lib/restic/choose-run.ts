@@ -22,6 +22,11 @@ const REMEDY = 'name one of the runs that skein restore --list shows';
 /** Takes the runs newest first. Throws config-invalid rather than guess among sites. */
 export function chooseRun(runs: readonly ListedRun[], wanted: WantedRun): ListedRun {
   const { run, schedule, site } = wanted;
+  const damaged = runs.find(({ isUnreadable }) => isUnreadable)?.index.slice(0, ID_DIGITS);
+  if (damaged !== undefined && run === undefined) {
+    const text = `snapshot ${damaged} cannot be read, and may be the newest run; ${REMEDY}`;
+    throw new SkeinError('config-invalid', text);
+  }
   const isNamed = (one: ListedRun): boolean =>
     run === undefined || one.run === run || (run.length >= ID_DIGITS && one.index.startsWith(run));
   const named = runs.filter((one) => isNamed(one) && one.schedule === (schedule ?? one.schedule));

@@ -17,7 +17,7 @@ export class ResticError extends SkeinError {
   readonly reason: ResticReason;
 
   constructor(reason: ResticReason, message: string) {
-    super('command-failed', message);
+    super(reason === 'BackupDamaged' ? 'data-damaged' : 'command-failed', message);
     this.reason = reason;
   }
 }
@@ -26,7 +26,7 @@ const CAUSES = [
   {
     reason: 'WrongPassword',
     words: /wrong password or no key found/,
-    remedy: 'RESTIC_PASSWORD does not open it; give the password that it was created with',
+    remedy: 'RESTIC_PASSWORD does not open it; give its present password',
   },
   {
     reason: 'NoRepository',
@@ -52,6 +52,12 @@ const CAUSES = [
     reason: 'AccessDenied',
     words: /Permission denied \(|Access Denied|access key ID|signature we calculated/i,
     remedy: 'the server refuses the credentials; check them and their permissions',
+  },
+  {
+    reason: 'BackupDamaged',
+    words:
+      /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\/\w+>.*(does not exist|no such file)/,
+    remedy: 'it is damaged; "restic check --read-data" shows where',
   },
 ] as const;
 

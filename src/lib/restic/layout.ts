@@ -15,11 +15,18 @@ export type RunName = {
   readonly run: string;
 };
 
-export type Part = { readonly snapshot: string; readonly bytes: number };
+export type Part = {
+  readonly snapshot: string;
+  readonly bytes: number;
+  /** The files, folders and links of a volume. Absent if the run has not counted them. */
+  readonly entries?: number;
+  /** The files of a volume changed while they were read. Default false. */
+  readonly isTorn?: boolean;
+};
 
 export type VolumePart = Part & { readonly namespace: string; readonly claim: string } & (
     | { readonly format: 'files'; readonly root: Ownership }
-    /** The archive has the entry `.`. restic refuses an empty directory, so that is one too. */
+    /** The archive has the entry `.`. */
     | { readonly format: 'tar' }
   );
 
@@ -27,8 +34,10 @@ export type VolumePart = Part & { readonly namespace: string; readonly claim: st
 export type ImagePart = Part & { readonly names: readonly string[] };
 
 export type RunIndex = RunName & {
-  /** A file of `skein backup`, whose passphrase is the repository's password. */
+  /** A file of `skein backup`, whose passphrase is the password that the repository had then. */
   readonly state: Part;
+  /** Another passphrase of that file, which outlasts a new password. Release 0.4.0 wrote none. */
+  readonly stateKey?: string;
   readonly volumes: readonly VolumePart[];
   readonly images: readonly ImagePart[];
   /** What the run should have saved and did not, such as `volume shop/data`. */
@@ -42,6 +51,8 @@ export type ListedRun = RunName & {
   readonly timeMs: number;
   /** No part has failed. */
   readonly isComplete: boolean;
+  /** A damaged snapshot, which may be the index of a run. Only `index` is known of it. */
+  readonly isUnreadable?: true;
 };
 
 /** The one file in the snapshot of a part that was saved as a stream. */
@@ -55,10 +66,11 @@ export const PART_FILES = {
 /** Rises only when a release that knows the former one would restore wrongly. */
 const LAYOUT_VERSION = 1;
 
-const PART = { snapshot: isText, bytes: isAmount };
+const PART = { snapshot: isText, bytes: isAmount, entries: optional(isAmount) };
 const isOwnership = withFields({ uid: isAmount, gid: isAmount, mode: isAmount });
 const isIndex = withFields({
   state: withFields(PART),
+  stateKey: optional(isText),
   volumes: listOf(
     withFields({ ...PART, namespace: isText, claim: isText, root: optional(isOwnership) }),
   ),
@@ -85,12 +97,16 @@ export function tagValue(
 }
 
 /** Orders the indexes. By its time, one of a clock that was ahead would stay the newest for years. */
-const sequenceOf = (index: Snapshot): number => Number(tagValue(index, 'sequence'));
+const sequenceOf = (index: Snapshot): number => Number(tagValue(index, 'sequence')) || 0;
 
-/** Completes a run. Resolves with the snapshot of its index. */
-export async function writeIndex(restic: Restic, index: RunIndex): Promise<string> {
+/** Completes a run. Resolves with the snapshot of its index. `known` is a fresh inventory. */
+export async function writeIndex(
+  restic: Restic,
+  index: RunIndex,
+  known?: readonly Snapshot[],
+): Promise<string> {
   const text = `${JSON.stringify({ version: LAYOUT_VERSION, ...index }, null, 2)}\n`;
-  const earlier = await restic.snapshots(['skein', 'part=index']);
+  const earlier = known ?? (await restic.inventory()).snapshots;
   const sequence = 1 + earlier.reduce((highest, one) => Math.max(highest, sequenceOf(one)), 0);
   const tags = [
     ...tagsOf(index, 'index'),
@@ -118,9 +134,14 @@ export function runsIn(snapshots: readonly Snapshot[]): ListedRun[] {
   return [...byName.values()].flatMap((same) => same.slice(0, 1));
 }
 
-/** The runs of all sites in the repository, newest first. */
+/** The runs of all sites in the repository, newest first, and then what cannot be read. */
 export async function listRuns(restic: Restic): Promise<ListedRun[]> {
-  return runsIn(await restic.snapshots(['skein', 'part=index']));
+  const { snapshots, unreadable } = await restic.inventory();
+  const unknown = { site: '', schedule: '', run: '', timeMs: 0, isComplete: false };
+  return [
+    ...runsIn(snapshots.filter(({ tags }) => tags?.includes('skein'))),
+    ...unreadable.map((index): ListedRun => ({ ...unknown, index, isUnreadable: true })),
+  ];
 }
 
 /** Rejects with version-unsupported or data-damaged if the snapshot is no index of this release. */

@@ -25,10 +25,15 @@ export type Saved = {
 /** Of a saved directory itself: a snapshot has only those of its entries. */
 export type Ownership = { readonly uid: number; readonly gid: number; readonly mode: number };
 
-export type SavedDirectory = Saved & {
-  readonly root: Ownership;
-  /** Set if files were deleted meanwhile. */
-  readonly warning?: string;
+export type SavedDirectory = Saved & { readonly root: Ownership };
+
+/** How much a volume holds, as far as that is known. Its entries are files, folders and links. */
+export type Contents = { readonly bytes?: number; readonly entries?: number | undefined };
+
+export type Inventory = {
+  readonly snapshots: readonly Snapshot[];
+  /** The ids of the snapshots that are there and cannot be read. */
+  readonly unreadable: readonly string[];
 };
 
 type Summary = {
@@ -83,11 +88,10 @@ export class Restic {
       for await (const chunk of this.#run({ args, directory: { path: directory, access: 'ro' } })) {
         output = (output + chunk).slice(-OUTPUT_BYTES_MAX);
       }
-      return { ...savedIn(output), root };
     } catch (error) {
       if (!(error instanceof ResticError && error.reason === 'FilesVanished')) throw error;
-      return { ...savedIn(output), root, warning: error.message };
     }
+    return { ...savedIn(output), root };
   }
 
   /** Saves `input` as the one file of a snapshot. If `input` throws, there is no snapshot. */
@@ -96,17 +100,48 @@ export class Restic {
     { tags, file }: { readonly tags: readonly string[]; readonly file: string },
   ): Promise<Saved> {
     const args = [...BACKUP, ...tagFlags(tags), '--stdin', `--stdin-filename=${file}`];
-    return savedIn(await this.#text({ args, input }));
+    let bytes = 0;
+    async function* counted(): AsyncGenerator<Uint8Array> {
+      for await (const chunk of input) {
+        bytes += chunk.length;
+        yield chunk;
+      }
+    }
+    const saved = savedIn(await this.#text({ args, input: counted() }));
+    if (saved.bytes === bytes) return saved;
+    throw new SkeinError('command-failed', `restic has saved ${saved.bytes} of ${bytes} bytes`);
   }
 
-  /** The snapshots that have all of `tags`. */
+  /** The snapshots that have all of `tags`, without those that restic cannot read: see `inventory`. */
   async snapshots(tags: readonly string[]): Promise<Snapshot[]> {
     const args = ['snapshots', '--no-lock', '--json', ...tagFlags(tags)];
     const text = await this.#text({ args, silenceMsMax: READ_SILENCE_MS });
     return (JSON.parse(text) as Snapshot[] | null) ?? [];
   }
 
-  /** Yields a file of a snapshot; without `file`, all of the snapshot as a tar archive. */
+  /** All snapshots as the repository has them now, whatever the cache holds. */
+  async inventory(): Promise<Inventory> {
+    const ids = await this.#list('snapshots');
+    const snapshots = await this.#withoutCache().snapshots([]);
+    const skipped = new Set(ids).difference(new Set(snapshots.map(({ id }) => id)));
+    // Another site may have forgotten them meanwhile.
+    const left = skipped.size > 0 ? await this.#list('snapshots') : [];
+    return { snapshots, unreadable: left.filter((id) => skipped.has(id)) };
+  }
+
+  /** The files, folders and symbolic links of a snapshot. Rejects if a folder cannot be read. */
+  async countEntries(snapshot: string): Promise<number> {
+    const args = ['ls', '--no-lock', '--json', '--', snapshot];
+    let [entries, rest] = [0, ''];
+    for await (const chunk of this.#run({ args, silenceMsMax: READ_SILENCE_MS })) {
+      const lines = (rest + chunk).split('\n');
+      rest = lines.pop() ?? '';
+      entries += lines.filter((line) => /"type":"(file|dir|symlink)"/.test(line)).length;
+    }
+    return entries;
+  }
+
+  /** Yields a file of a snapshot, or else all as a tar archive. `read-part.ts` checks the result. */
   dump(snapshot: string, file = ''): AsyncGenerator<Buffer> {
     const args = ['dump', '--no-lock', '--quiet', '--', snapshot, `/${file}`];
     return this.#run({ args, silenceMsMax: READ_SILENCE_MS });
@@ -117,17 +152,21 @@ export class Restic {
     return textOf(this.dump(snapshot, file));
   }
 
-  /** Writes the files of a snapshot into `directory`. */
+  /** Writes the files of a snapshot into `directory`, and compares them with their hashes. */
   async restore(snapshot: string, directory: string): Promise<void> {
     // By the directory's own path restic would leave the private mount.
     const target = `--target=/proc/self/cwd/${basename(directory)}`;
-    const args = ['restore', '--no-lock', '--quiet', target, '--', snapshot];
+    const args = ['restore', '--no-lock', '--quiet', '--verify', target, '--', snapshot];
     await this.#text({ args, directory: { path: dirname(directory), access: 'rw' } });
   }
 
   /** Removes snapshots. Their data stays until `prune`. */
   async forget(snapshots: readonly string[]): Promise<void> {
-    if (snapshots.length > 0) await this.#text({ args: ['forget', '--quiet', '--', ...snapshots] });
+    if (snapshots.length === 0) return;
+    await this.#withoutCache().#text({ args: ['forget', '--quiet', '--', ...snapshots] });
+    // restic skips a snapshot that it cannot read, and exits with 0.
+    const [left] = new Set(await this.#list('snapshots')).intersection(new Set(snapshots));
+    if (left) throw new SkeinError('command-failed', `restic has not removed snapshot ${left}`);
   }
 
   async prune(): Promise<void> {
@@ -151,8 +190,17 @@ export class Restic {
   }
 
   /** The ids of the locks. A live restic replaces its lock by a new one every five minutes. */
-  async locks(): Promise<string[]> {
-    const args = ['list', '--no-lock', '--quiet', 'locks'];
+  locks(): Promise<string[]> {
+    return this.#list('locks');
+  }
+
+  #withoutCache(): Restic {
+    return new Restic(this.#access, { ...this.#options, cacheDir: undefined });
+  }
+
+  /** The names of the repository's files of one kind. None of them is opened. */
+  async #list(kind: 'locks' | 'snapshots'): Promise<string[]> {
+    const args = ['list', '--no-lock', '--quiet', kind];
     return (await this.#text({ args, silenceMsMax: PROBE_SILENCE_MS })).match(/^\w{64}$/gm) ?? [];
   }
 

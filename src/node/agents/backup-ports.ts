@@ -1,7 +1,7 @@
 /** Starts the backup agent in either role, and connects it with the leader and with other nodes. */
 
 import { createBackupsAgent } from '../../../agents/node/backups/backups-agent.ts';
-import type { ClusterState } from '../../../agents/node/backups/ports.ts';
+import type { BackupHost, ClusterState } from '../../../agents/node/backups/ports.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { Client } from '../../client/types.ts';
 import type {
@@ -24,6 +24,7 @@ export type BackupParts = {
   readonly client: Client;
   readonly images: ClusterImages;
   readonly streams: ContainerStreams;
+  readonly backupHost: BackupHost;
   /** Absent on a worker. */
   readonly state?: ClusterState;
 };
@@ -43,13 +44,14 @@ const isHookReport = shaped({
 /** Resolves with the port for the controller. */
 export async function startBackups(
   { core: { mesh, store }, config: { nodeName }, paths, shared, stops }: NodeContext<CommonCore>,
-  { actors, client, images, streams, state }: BackupParts,
+  { actors, client, images, streams, backupHost, state }: BackupParts,
 ): Promise<BackupNodes> {
   const { clock } = shared;
   const replicas = () => readMembers(store).map(({ node }) => node);
   const { agent, obey, archive } = createBackupsAgent(
     { ...shared, actors, client, nodeName },
     {
+      ...backupHost,
       directory: `${paths.root}/backups`,
       volumesDir: paths.volumes,
       streams,
@@ -57,7 +59,9 @@ export async function startBackups(
       async *saveImage(id, signal) {
         const image = await images.imageStore.find(id, signal);
         if (image === undefined) throw new SkeinError('runtime-failed', 'it has been removed');
-        yield* await images.imageStore.save(image.id, signal);
+        const { wholeArchive } = await import('../../lib/restic/tar-counter.ts');
+        // Docker has answered with 200 long before it fails to read a layer.
+        yield* wholeArchive(await images.imageStore.save(image.id, signal));
       },
       archiveFrom: (node, request, signal): AsyncIterable<Uint8Array> =>
         node === nodeName

@@ -6,7 +6,6 @@ import type { ControlRoutes } from '../../control/server.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { VERSION } from '../../lib/version.ts';
 import { Backups } from '../../recovery/backup.ts';
-import { decryptKeys } from '../../recovery/backup-keys.ts';
 import { BACKUP_RUNS } from '../../resources/backups/backup-run.ts';
 import { BACKUP_SCHEDULES } from '../../resources/backups/backup-schedule.ts';
 import type { NodeContext } from '../context.ts';
@@ -25,14 +24,13 @@ export function clusterStateOf({ core, shared: { clock } }: NodeContext): Cluste
         end();
       }
     },
-    async verify(path, passphrase) {
-      const { openBackup, verifyBackup } = await import('../../recovery/backup-file.ts');
-      await verifyBackup(path);
-      const { keys, data } = await openBackup(path);
-      // Closes the file.
-      await data.next().finally(() => data.return(undefined));
-      if (keys === undefined) throw new SkeinError('data-damaged', 'it has no keys');
-      await decryptKeys(keys, passphrase);
+    async keyOf(chunks, passphrase) {
+      const { openRunState } = await import('../../recovery/run-state.ts');
+      return (await openRunState(chunks, [passphrase])).passphrase;
+    },
+    async verify(chunks, passphrases) {
+      const { readNamespace } = await import('../../recovery/read-namespace.ts');
+      await readNamespace(chunks, { passphrases, namespace: 'kube-system' });
     },
   };
 }

@@ -92,7 +92,7 @@ async function startWorker(
   const problems = { priority: () => shared.priorityProblem, settings: () => unused };
   health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
   await startAgents(context, { ...agents, images });
-  await startBackups(context, { actors, client: agents.client, images, streams: pods.streams });
+  await startBackups(context, { ...agents, actors, images, streams: pods.streams });
   serveUsage({ mesh, store, clock, random }, config);
   serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
   serveHistory(context, actors);

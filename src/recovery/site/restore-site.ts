@@ -7,18 +7,13 @@ import { join } from 'node:path';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { invariant } from '../../lib/invariant.ts';
 import { isoSeconds } from '../../lib/iso-seconds.ts';
-import { type Credentials, parseAccess } from '../../lib/restic/access.ts';
+import { type Credentials, parseAccess, type RepositoryAccess } from '../../lib/restic/access.ts';
 import { chooseRun, type WantedRun } from '../../lib/restic/choose-run.ts';
-import {
-  type ListedRun,
-  listRuns,
-  PART_FILES,
-  type RunIndex,
-  readIndex,
-} from '../../lib/restic/layout.ts';
+import { type ListedRun, listRuns, type RunIndex, readIndex } from '../../lib/restic/layout.ts';
+import { passphrasesOf, readStream } from '../../lib/restic/read-part.ts';
 import { Restic } from '../../lib/restic/restic.ts';
-import { readBackup } from '../backup-file.ts';
 import { type Restored, type RestoreOptions, restoreOpened } from '../restore.ts';
+import { openRunState } from '../run-state.ts';
 import { prepareSite, type SiteChoices, type SiteVolumes } from './prepare-site.ts';
 
 export type SiteOptions = SiteChoices & WantedRun & Pick<RestoreOptions, 'config' | 'newAuthority'>;
@@ -36,12 +31,13 @@ type Repository = Pick<SiteChoices, 'url' | 'credentials'>;
 
 /** As `restoreBackup`, from a run. The new cluster fetches volumes and images once it has started. */
 export function restoreSite(options: SiteOptions): Promise<RestoredSite> {
-  return withRestic(options, async (restic, passphrase) => {
+  return withRestic(options, async (restic, access) => {
     const runs = await listRuns(restic);
     const run = chooseRun(runs, options);
     const index = await readIndex(restic, run.index);
     const name = `the state of run ${run.run}`;
-    const backup = await readBackup(restic.dump(index.state.snapshot, PART_FILES.state), name);
+    const chunks = readStream(restic, index.state, 'state');
+    const { passphrase, ...backup } = await openRunState(chunks, passphrasesOf(index, access));
     const facts = {
       ...options,
       index,
@@ -86,14 +82,14 @@ export async function readCredentials(directory: string): Promise<Credentials> {
 
 async function withRestic<T>(
   { url, credentials }: Repository,
-  work: (restic: Restic, password: string) => Promise<T>,
+  work: (restic: Restic, access: RepositoryAccess) => Promise<T>,
 ): Promise<T> {
   const access = parseAccess(url, credentials);
   const scratchDir = await mkdtemp(join(tmpdir(), 'skein-restore-'));
   const ended = new AbortController();
   try {
     const options = { scratchDir, cacheDir: join(scratchDir, 'cache'), signal: ended.signal };
-    return await work(new Restic(access, options), access.password);
+    return await work(new Restic(access, options), access);
   } finally {
     ended.abort();
     await rm(scratchDir, { recursive: true, force: true });

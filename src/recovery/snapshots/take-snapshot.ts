@@ -8,11 +8,16 @@ import { SkeinError } from '../../lib/errors.ts';
 import { exists } from '../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../lib/private-file.ts';
 import { type BackupComponents, Backups } from '../backup.ts';
-import { openBackup, verifyBackup, writeBackupFile } from '../backup-file.ts';
-import { decryptKeys } from '../backup-keys.ts';
+import { verifyBackup, verifyPassphrase, writeBackupFile } from '../backup-file.ts';
 import { readPassphrase } from '../passphrase-file.ts';
 import { outdatedSnapshots } from './purge-snapshots.ts';
-import { listSnapshots, listUnverified, snapshotName, unverifiedName } from './snapshot-files.ts';
+import {
+  listSnapshots,
+  listUnverified,
+  type SnapshotFile,
+  snapshotName,
+  unverifiedName,
+} from './snapshot-files.ts';
 
 export type SnapshotOptions = {
   readonly directory: string;
@@ -51,12 +56,13 @@ export async function takeSnapshot(
   const temporary = join(directory, unverifiedName(node));
   try {
     await writeBackupFile(limited(backup.chunks, roomBytes, signal), temporary).finally(backup.end);
-    await verify(temporary, passphrase);
+    await verifyBackup(temporary);
+    await verifyPassphrase(temporary, passphrase);
     const number = (older.at(-1)?.number ?? 0) + 1;
     const path = join(directory, snapshotName({ node, number, takenMs: components.clock.nowMs() }));
     await rename(temporary, path);
     await syncDirectory(directory);
-    for (const old of older.toReversed().slice(retention - 1)) await rm(old.path, { force: true });
+    for (const old of await beyond(retention - 1, older)) await rm(old.path, { force: true });
     for (const old of await outdatedSnapshots(components, directory)) {
       if (old !== path) await rm(old, { force: true });
     }
@@ -98,11 +104,12 @@ async function* limited(
   }
 }
 
-async function verify(path: string, passphrase: string): Promise<void> {
-  await verifyBackup(path);
-  const { keys = Buffer.alloc(0), data } = await openBackup(path);
-  // Only a generator that has begun closes its file.
-  await data.next();
-  await data.return(undefined);
-  await decryptKeys(keys, passphrase);
+/** The files that are older than the newest `count` intact ones: a damaged one displaces none. */
+async function beyond(count: number, files: readonly SnapshotFile[]): Promise<SnapshotFile[]> {
+  const rest = [...files];
+  for (let wanted = count; wanted > 0 && rest.length > 0; ) {
+    const [verdict] = await Promise.allSettled([verifyBackup(rest.pop()?.path ?? '')]);
+    if (verdict.status === 'fulfilled') wanted--;
+  }
+  return rest;
 }

@@ -1,14 +1,13 @@
 /** BackupRun (`skein.io/v1`): one run of a BackupSchedule, with the state of each step. Pure. */
 
+import type { Part } from '../../lib/restic/layout.ts';
 import type { Condition } from '../generated/kinds.ts';
 import type { KubeObject } from '../types.ts';
 
 export type Action = (typeof ACTIONS)[number];
 
 /** A restic snapshot, and the size of its contents. Only one of a directory has `root`. */
-export type SavedPart = {
-  readonly snapshot: string;
-  readonly bytes: number;
+export type SavedPart = Part & {
   readonly root?: { readonly uid: number; readonly gid: number; readonly mode: number };
 };
 

@@ -39,6 +39,8 @@ export type ScheduleStatus = {
   /** The start of the last run that has all its parts. */
   readonly lastSuccessfulTime?: string | undefined;
   readonly lastVerifiedTime?: string | undefined;
+  /** A trial or a Restore has failed to read a run, and no trial has passed since. */
+  readonly unreadableSince?: string | undefined;
   readonly failingSince?: string | undefined;
   /** A digest of the last `spec.repository` that was found or created. It is not created again. */
   readonly knownRepository?: string | undefined;

@@ -36,6 +36,14 @@ export const REPOSITORY = object({
   node: about('The only replica that uses the repository. Required for a directory.', name),
 });
 
+export const PART = object({
+  snapshot: string,
+  bytes: integer,
+  entries: about('The files, folders and links of a volume.', integer),
+  isTorn: about('The files changed while they were read.', boolean),
+  root: map(integer),
+});
+
 const VOLUMES = object({
   namespaces: about('Default: all. An empty list selects no claim.', list(name, 1000)),
   selector: about(
@@ -45,7 +53,10 @@ const VOLUMES = object({
       matchExpressions: list(object({ 'key!': string, 'operator!': string, values: list(string) })),
     }),
   ),
-  snapshots: about('Read replicated volumes from a temporary snapshot.', orElse(true, boolean)),
+  snapshots: about(
+    'Read volumes from a temporary snapshot, or from a copy for which their pods freeze briefly.',
+    orElse(true, boolean),
+  ),
 });
 
 const RETENTION: Schema = {
@@ -79,6 +90,7 @@ const SCHEDULE_STATUS = object({
   lastSuccessfulTime: about('The start of the last run that has all its parts.', time),
   lastVerifiedTime: about('The end of the last trial restore, unless one has failed since.', time),
   failingSince: about('Since then each run has had a step that failed in its attempts.', time),
+  unreadableSince: about('A run could not be read then. Each has a trial until one passes.', time),
   knownRepository: about('A digest of the repository that has been opened.', string),
   conditions: CONDITIONS_SCHEMA,
 });
@@ -103,10 +115,7 @@ const STEP = object({
   failures: integer,
   round: integer,
   message: string,
-  saved: about(
-    'The restic snapshot that it wrote.',
-    object({ snapshot: string, bytes: integer, root: map(integer) }),
-  ),
+  saved: about('The restic snapshot that it wrote.', PART),
 });
 
 const RUN_STATUS = object({

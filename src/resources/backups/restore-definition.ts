@@ -14,7 +14,7 @@ import {
   text,
 } from '../apiextensions/schema-builders.ts';
 import { CONDITIONS_SCHEMA, HEALTHY_COLUMN } from '../common/condition-schema.ts';
-import { REPOSITORY } from './definitions.ts';
+import { PART, REPOSITORY } from './definitions.ts';
 import { VOLUME_STATES } from './restore.ts';
 
 const string: Schema = { type: 'string' };
@@ -67,7 +67,7 @@ const VOLUME = object({
   'namespace!': string,
   'claim!': string,
   'state!': choice(...VOLUME_STATES),
-  part: object({ snapshot: string, bytes: integer, root: map(integer) }),
+  part: PART,
   attempt: object({ number: integer, node: string, volume: string }),
   message: string,
 });

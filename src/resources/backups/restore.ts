@@ -60,6 +60,9 @@ export const RESTORES = 'restores.skein.io';
 /** The Restore with which a rebuilt site starts. */
 export const SITE_RESTORE = 'site';
 
+/** The reason of the condition Healthy if less comes back than the run has saved. */
+export const BACKUP_DAMAGED = 'BackupDamaged';
+
 /** `Missing` is not in the run. `Skipped` is a claim that no longer waits for this Restore. */
 export const VOLUME_STATES = ['Pending', 'Filling', 'Restored', 'Missing', 'Skipped'] as const;
 

@@ -2,7 +2,7 @@
 
 import { readdir, symlink } from 'node:fs/promises';
 import type { Test } from 'tap';
-import { fillVolume } from '../../../agents/node/restores/fill-volume.ts';
+import { fillVolume } from '../../../agents/node/common/fill-volume.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { listRuns, readIndex, tagsOf, writeIndex } from '../../../src/lib/restic/layout.ts';
 import { scratch } from '../../support/data-dir.ts';

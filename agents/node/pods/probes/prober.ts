@@ -3,6 +3,7 @@
 import type { ActorContext } from '../../../../src/actors/types.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Probe } from '../../../common/kinds.ts';
+import { wasFrozen } from '../../common/freeze-marks.ts';
 import { podSubject } from '../common/events.ts';
 import { type AnyContainer, containerSpec } from '../common/pod-spec.ts';
 import type { PodServices } from '../deps.ts';
@@ -100,14 +101,18 @@ export class Prober {
     const ends =
       phase.kind === 'stopping' || lifecycle.kind !== 'active' || shutdown?.kind === 'stopping';
     if (ends && kind !== 'readiness') return undefined;
+    const nowMs = this.#services.clock.monotonicMs();
+    const tookMs = nowMs - (tracked.startedMs.get(kind) ?? nowMs);
+    if (result.kind !== 'success' && wasFrozen(id, tookMs)) {
+      this.#schedule({ name, id, kind, delayMs: nextDelayMs(probe, tookMs) });
+      return undefined;
+    }
     const { state, verdict } = countResult(
       tracked.states.get(kind) ?? NO_RESULTS,
       result.kind,
       probe,
     );
     tracked.states.set(kind, state);
-    const nowMs = this.#services.clock.monotonicMs();
-    const tookMs = nowMs - (tracked.startedMs.get(kind) ?? nowMs);
     this.#count({
       pod: record.pod,
       container: name,

@@ -125,6 +125,8 @@ t.test(
     t.equal((await site.run('trial', { verify: true }))?.phase, 'PartiallyFailed');
     t.match(problem(), 'claim default/near cannot be read back');
     t.equal((await listRuns(site.restic)).length, 2, 'nothing is pruned');
+    const later = await site.run('later', { verify: false });
+    t.equal(later?.phase, 'PartiallyFailed', 'a run that shares the damage is not called whole');
 
     const body = { stringData: { RESTIC_PASSWORD: 'another long password' } };
     await site.cluster.client.patch(

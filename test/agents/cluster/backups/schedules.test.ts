@@ -3,6 +3,7 @@ import {
   decideSchedule,
   isTrialDue,
   repositoryDigest,
+  withDamageFound,
 } from '../../../../agents/cluster/backups/decide-schedule.ts';
 import type { BackupRun, Step } from '../../../../src/resources/backups/backup-run.ts';
 import type {
@@ -195,4 +196,29 @@ t.test('backups: the first run is overdue from the creation of its schedule', as
 
 t.test('backups: verifyEvery 0 turns the trial off, also for a new repository', async (t) => {
   t.notOk(isTrialDue(schedule({}, { verifyEvery: '0s' }), ms('02T02:00')));
+});
+
+t.test('backups: damage that a Restore has found counts until a later trial passes', async (t) => {
+  const conditions = [
+    { type: 'Healthy', reason: 'BackupDamaged', lastTransitionTime: time('02T05:00') },
+  ];
+  const decide = (status: ScheduleStatus, trialEnd: string, ...specs: object[]) => {
+    const restores = specs.map((spec) => ({ spec, status: { conditions } }) as never);
+    const tried = failed(trialEnd, { action: 'Verify', state: 'Succeeded' });
+    return decideSchedule(withDamageFound(schedule(status), restores), [tried], ms('02T09:00'))
+      .status;
+  };
+  const reasonOf = (status: ScheduleStatus) => status.conditions?.[0]?.reason;
+  const sound = decide(RAN, '02T02:10');
+  t.equal(
+    reasonOf(decide(sound, '02T02:10', { schedule: 'x' }, { repository: { url: '/b' } })),
+    'BackedUp',
+  );
+  const marked = decide(sound, '02T02:10', { schedule: 's' });
+  t.equal(
+    reasonOf(decide(marked, '02T02:10')),
+    'BackupDamaged',
+    'also once the Restore is deleted',
+  );
+  t.equal(reasonOf(decide(decide(marked, '02T06:00', {}), '02T06:00', {})), 'BackedUp');
 });

@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -104,11 +104,15 @@ export class Site {
     await this.#agents.get(name)?.agent.stop();
     const state = {
       read: (passphrase: string) => bytesOf(`state under ${passphrase}`),
-      verify: async (path: string) => assert.match(await readFile(path, 'utf8'), /^state/),
+      keyOf: async () => 'key',
+      verify: async (file: AsyncIterable<Uint8Array>) =>
+        assert.match(`${await buffer(file)}`, /^state/),
     };
     const agent = createBackupsAgent(agentDeps(t, this.cluster, name), {
       directory: `${this.root}/${name}/backups`,
       volumesDir: `${this.root}/${name}/volumes`,
+      freeBytes: async () => Infinity,
+      containersOf: async () => [],
       streams: fakeExec(this.commands),
       state: name === 'w' ? undefined : state,
       saveImage: (id) => bytesOf(`image ${id}`),

@@ -162,3 +162,15 @@ t.test('backups: no run is whole while a pending claim waits for its restore', a
     message: 'skein why restore/site',
   });
 });
+
+t.test('backups: a run with a torn copy is not whole', async (t) => {
+  const saved = { snapshot: 's', bytes: 1, isTorn: true };
+  t.match(
+    play({ claims: [chosen('x')] }, { 'Volume:x': { kind: 'done', saved, message: 'changed' } }),
+    {
+      order: /^Snapshot:x Volume:x$/,
+      phase: 'PartiallyFailed',
+      message: 'claim x: changed',
+    },
+  );
+});

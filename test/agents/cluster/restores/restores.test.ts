@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { describeStatus } from '../../../../agents/cluster/restores/describe-status.ts';
 import { consumerOf } from '../../../../agents/cluster/restores/place-claim.ts';
 import type { Order, Restorers } from '../../../../agents/common/restore-orders.ts';
 import { Jobs } from '../../../../agents/node/restores/jobs.ts';
@@ -202,4 +203,14 @@ t.test('restores: a claim whose StatefulSet never reaches its pod is reported', 
   await cluster.pass(300_000);
   await until('AwaitingPod');
   t.match(current().status?.conditions?.[0]?.message, /^claim shop\/data-db-1/);
+});
+
+t.test('restores: one of a torn copy is not called complete', async (t) => {
+  const phaseWith = (isTorn: boolean) => {
+    const part = { snapshot: 's', bytes: 1, isTorn };
+    const volumes = [{ namespace: 'shop', claim: 'data', state: 'Restored', part } as const];
+    const restore = { metadata: { name: 'r' }, spec: {} };
+    return describeStatus(restore, { volumes }, { faults: [], isFinished: true, now: '' }).phase;
+  };
+  t.strictSame([false, true].map(phaseWith), ['Completed', 'PartiallyFailed']);
 });

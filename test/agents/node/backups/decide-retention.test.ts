@@ -62,3 +62,9 @@ t.test('retention: keeps the last copy of an image only while images fail', asyn
   t.equal(kept([old, failing('image *')], { last: 1 }), '03-02 03-01');
   t.equal(kept([old, failing('image other:1')], { last: 1 }), '03-02');
 });
+
+t.test('retention: a torn copy does not displace the last consistent one', async (t) => {
+  const current = run('03-02', 'x', '-x');
+  const torn = { ...current, volumes: current.volumes.map((one) => ({ ...one, isTorn: true })) };
+  t.equal(kept([run('03-01', 'x', '-y'), torn], { last: 1 }), '03-02 03-01');
+});

@@ -19,7 +19,7 @@ const writer = {
   directory: await scratch(t),
   locks: new AbandonedLocks(new VirtualClock()),
   signal: new AbortController().signal,
-  state: { read: () => [Buffer.from('state')], verify: async () => {} },
+  state: { read: () => [Buffer.from('state')], keyOf: async () => 'key', verify: async () => {} },
   archiveFrom: () => [Buffer.from('image')],
 };
 

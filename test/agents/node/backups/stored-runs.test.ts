@@ -1,12 +1,10 @@
 /** What completes, passes and removes runs. `cluster/backups/*.slow.test.ts` run a real restic. */
 
-import t, { type Test } from 'tap';
+import { buffer } from 'node:stream/consumers';
+import t from 'tap';
 import { AbandonedLocks } from '../../../../agents/node/backups/abandoned-locks.ts';
-import {
-  completeRun,
-  pruneRuns,
-  trialRestore,
-} from '../../../../agents/node/backups/stored-runs.ts';
+import { completeRun, pruneRuns } from '../../../../agents/node/backups/stored-runs.ts';
+import { trialRestore } from '../../../../agents/node/backups/trial-restore.ts';
 import {
   listRuns,
   PART_FILES,
@@ -19,6 +17,9 @@ import { VirtualClock } from '../../../support/virtual-clock.ts';
 
 type Task = Parameters<typeof pruneRuns>[1];
 
+const EMPTY_ARCHIVE = '\0'.repeat(1024);
+
+const stateKey = async () => 'key';
 const nameOf = (run: string): RunName => ({ site: 'here', schedule: 'nightly', run });
 const taskOf = (run: string, more: Partial<Task> = {}) =>
   ({
@@ -40,8 +41,7 @@ class Repository {
   #count = 0;
 
   readonly restic = {
-    snapshots: async (tags: readonly string[]) =>
-      [...this.stored.values()].filter((one) => tags.every((tag) => one.tags?.includes(tag))),
+    inventory: async () => ({ snapshots: [...this.stored.values()], unreadable: [] }),
     backupStream: async (input: Buffer[], { tags, file }: { tags: string[]; file: string }) =>
       this.#put(tags, file, input.join('')),
     read: async (id: string, file: string) => this.#read(id, file),
@@ -60,7 +60,7 @@ class Repository {
   /** Saves a part of each format, and no index. */
   saveParts(name: RunName): RunIndex {
     const save = (part: keyof typeof PART_FILES, file: string = PART_FILES[part]) =>
-      this.#put(tagsOf(name, part), file, 'data');
+      this.#put(tagsOf(name, part), file, EMPTY_ARCHIVE);
     const root = { uid: 0, gid: 0, mode: 0o755 };
     return {
       ...name,
@@ -68,7 +68,15 @@ class Repository {
       volumes: [
         { ...save('volume'), namespace: 'shop', claim: 'db', format: 'tar' },
         // The archive of a directory is larger than its files.
-        { ...save('volume', ''), bytes: 1, namespace: 'shop', claim: 'web', format: 'files', root },
+        {
+          ...save('volume', ''),
+          bytes: 0,
+          entries: 0,
+          namespace: 'shop',
+          claim: 'web',
+          format: 'files',
+          root,
+        },
       ],
       images: [{ ...save('image'), names: ['shop:1'] }],
       failed: [],
@@ -76,17 +84,17 @@ class Repository {
   }
 
   async saveRuns(...names: RunName[]): Promise<this> {
-    for (const name of names) await completeRun(this.restic, this.saveParts(name));
+    for (const name of names) await completeRun(this.restic, this.saveParts(name), stateKey);
     return this;
   }
 
-  prune(task: Task): Promise<string[]> {
-    return pruneRuns(this.restic, task, new AbandonedLocks(new VirtualClock()));
+  async prune(task: Task): Promise<string[]> {
+    return (await pruneRuns(this.restic, task, new AbandonedLocks(new VirtualClock()))).kept;
   }
 
   #put(tags: string[], file: string, text: string) {
     const id = String(++this.#count);
-    this.stored.set(id, { id, time: '2030-01-01T00:00:00Z', tags, file, text });
+    this.stored.set(id, { id, time: new Date(this.#count * 1000).toISOString(), tags, file, text });
     return { snapshot: id, bytes: text.length };
   }
 
@@ -97,35 +105,41 @@ class Repository {
   }
 }
 
-const trial = (t: Test, { restic }: Repository, run: string, verifyState = async () => {}) =>
-  trialRestore(restic, nameOf(run), { path: `${t.testdir()}/state`, verifyState });
+/** Without room, so that it writes no files. */
+const trial = ({ restic }: Repository, run: string, verify = buffer) =>
+  trialRestore({
+    restic,
+    task: taskOf(run),
+    state: { verify },
+    freeBytes: async () => -1,
+  } as never);
 
 t.test('stored runs: a run that has lost any part gets no index', async (t) => {
   for (const id of '1234') {
     const repository = new Repository();
     const index = repository.saveParts(nameOf('a'));
     repository.stored.delete(id);
-    await t.rejects(completeRun(repository.restic, index), /has lost parts/);
+    await t.rejects(completeRun(repository.restic, index, stateKey), /has lost parts/);
     t.strictSame(await listRuns(repository.restic), []);
   }
 });
 
 t.test('stored runs: a trial passes only if every part of that run is read in full', async (t) => {
   const whole = await new Repository().saveRuns(nameOf('a'));
-  await t.resolves(trial(t, whole, 'a'));
-  await t.rejects(trial(t, whole, 'b'), /does not list run b/);
+  await t.resolves(trial(whole, 'a'));
+  await t.rejects(trial(whole, 'b'), /does not list run b/);
   await t.rejects(
-    trial(t, whole, 'a', () => Promise.reject(new Error('torn'))),
+    trial(whole, 'a', () => Promise.reject(new Error('torn'))),
     /the state cannot .* torn/,
   );
   for (const [file, damage, expected] of [
-    [PART_FILES.volume, { text: 'da' }, /claim shop\/db .* 2 of 4 bytes/],
-    [PART_FILES.image, { text: 'da' }, /image shop:1 .* 2 of 4 bytes/],
+    [PART_FILES.volume, { text: 'da' }, /claim shop\/db .* 2 of 1024 bytes/],
+    [PART_FILES.image, { text: 'da' }, /image shop:1 .* 2 of 1024 bytes/],
     ['', { file: 'lost' }, /claim shop\/web cannot be read/],
   ] as const) {
     const repository = await new Repository().saveRuns(nameOf('a'));
     for (const one of repository.stored.values()) if (one.file === file) Object.assign(one, damage);
-    await t.rejects(trial(t, repository, 'a'), expected);
+    await t.rejects(trial(repository, 'a'), expected);
   }
 });
 
@@ -141,7 +155,25 @@ t.test('stored runs: pruning takes only spent runs of its schedule, the index fi
     'forget state.backup,volume.tar,files,image.tar',
     'prune',
   ]);
-  for (const run of ['a', 'c']) await t.resolves(trial(t, repository, run));
+  for (const run of ['a', 'c']) await t.resolves(trial(repository, run));
+});
+
+t.test('stored runs: parts without an index stay for as long as a whole run would', async (t) => {
+  const repository = await new Repository().saveRuns(nameOf('a'));
+  const { state } = repository.saveParts(nameOf('b'));
+  const retention = { last: 2 };
+  await repository.saveRuns(nameOf('c'));
+  await repository.prune(taskOf('c', { retention }));
+  t.strictSame(repository.removals, [], 'and they displace no run');
+  await repository.saveRuns(nameOf('d'));
+  await repository.prune(taskOf('d', { retention }));
+  t.notOk(repository.stored.has(state.snapshot));
+});
+
+t.test('stored runs: a run that has lost a part displaces no whole one', async (t) => {
+  const repository = await new Repository().saveRuns(...['a', 'b', 'c'].map(nameOf));
+  repository.stored.delete('7');
+  t.strictSame(await repository.prune(taskOf('c', { retention: { last: 2 } })), ['c', 'b', 'a']);
 });
 
 t.test('stored runs: a repository that lacks the current run is not pruned', async (t) => {

@@ -4,11 +4,20 @@ import { open, readlink, stat } from 'node:fs/promises';
 import { hasCode, SkeinError } from '../../../src/lib/errors.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { withoutLinks } from '../../../src/lib/linux/without-links.ts';
-import type { Ownership } from '../../../src/lib/restic/restic.ts';
+import {
+  contentsOf,
+  readVolume,
+  requireContents,
+  type StoredVolume,
+} from '../../../src/lib/restic/read-part.ts';
+import type { Contents, Ownership, Restic } from '../../../src/lib/restic/restic.ts';
+import { type Survey, surveyFiles } from './survey-files.ts';
 
 export type Content = {
   /** Default: that of the archive's entry `.`. */
   readonly root?: Ownership | undefined;
+  /** What the volume must hold afterwards. Default: unknown. */
+  readonly saved?: Contents;
 } & (
   | { readonly archive: AsyncGenerator<Uint8Array> }
   | { readonly write: (directory: string) => Promise<void> }
@@ -17,7 +26,8 @@ export type Content = {
 /** Sources notice a stalled link much sooner. */
 const DEADLINE_MS = 14 * 24 * 3_600_000;
 /** With `--ignore-zeros` tar reads to the stream's end, where a failure of its source shows. */
-const EXTRACT = [
+export const EXTRACT = [
+  'tar',
   '--extract',
   '--file=-',
   '--ignore-zeros',
@@ -29,12 +39,29 @@ const EXTRACT = [
   '--warning=no-timestamp',
 ];
 
-/** Resolves once all of `content` is durable. An archive that fails at its start changes nothing. */
+/** Fills a volume from the repository. Unlike its archives, restic's own restore keeps hard links. */
+export async function restoreVolume(
+  directory: string,
+  part: StoredVolume,
+  { restic, signal }: { readonly restic: Restic; readonly signal: AbortSignal },
+): Promise<Survey> {
+  const { snapshot, root, entries } = part;
+  const write = (to: string) => restic.restore(snapshot, to);
+  const content = root
+    ? { root, write, saved: await contentsOf(restic, part) }
+    : { archive: readVolume(restic, part), saved: { entries } };
+  return fillVolume(directory, content, signal);
+}
+
+/**
+ * Resolves with what the volume holds, once that is durable. Rejects with data-damaged if it is less
+ * than was saved. An archive that fails at its start changes nothing.
+ */
 export async function fillVolume(
   directory: string,
   content: Content,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<Survey> {
   const run = (command: readonly string[], input: AsyncIterable<Uint8Array> | '' = '') =>
     runCommand('setpriv', ['--pdeathsig', 'KILL', ...command], {
       input,
@@ -54,7 +81,7 @@ export async function fillVolume(
     const input = 'archive' in content ? await begun(content.archive) : '';
     await run(['find', pinned, '-xdev', '-mindepth', '1', '-delete']);
     if ('write' in content) await content.write(directory);
-    else await run([...withoutLinks(directory, 'rw'), 'tar', ...EXTRACT], input);
+    else await run([...withoutLinks(directory, 'rw'), ...EXTRACT], input);
     if (content.root) {
       await handle.chown(content.root.uid, content.root.gid);
       await handle.chmod(content.root.mode);
@@ -62,9 +89,12 @@ export async function fillVolume(
     await run(['sync', '--file-system', pinned]);
     // Older kernels report a journal that has failed only here.
     await handle.sync();
+    const survey = await surveyFiles(directory, signal);
     if ((await stat(directory)).dev !== (await handle.stat()).dev) {
       throw new SkeinError('runtime-failed', 'the volume was mounted anew while it was filled');
     }
+    requireContents(survey, content.saved ?? {});
+    return survey;
   } finally {
     // Not awaited: it queues behind a read that may have stalled.
     if ('archive' in content) content.archive.return(undefined).catch(() => {});

@@ -1,6 +1,6 @@
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { fillVolume } from '../../../../agents/node/restores/fill-volume.ts';
+import { fillVolume } from '../../../../agents/node/common/fill-volume.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { unmountBelow } from '../../../../src/lib/linux/remove-tree.ts';
 import { scratch } from '../../../support/data-dir.ts';

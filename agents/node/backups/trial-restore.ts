@@ -1,0 +1,102 @@
+/** Restores a run for a trial, with the functions that a Restore uses. */
+
+import type { BackupReport, RepositoryTask } from '../../../src/contracts/backups.ts';
+import { hasCode, messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { listRuns, type RunIndex, readIndex, writeIndex } from '../../../src/lib/restic/layout.ts';
+import {
+  passphrasesOf,
+  readStream,
+  readVolume,
+  type StoredVolume,
+} from '../../../src/lib/restic/read-part.ts';
+import type { Restic } from '../../../src/lib/restic/restic.ts';
+import { restoreVolume } from '../common/fill-volume.ts';
+import type { Bytes, ClusterState } from './ports.ts';
+import {
+  createScratchVolume,
+  type Disk,
+  hasRoomFor,
+  removeScratchVolume,
+} from './scratch-volume.ts';
+import { missingRun } from './stored-runs.ts';
+
+type Trial = Disk & {
+  readonly state: ClusterState;
+  readonly signal: AbortSignal;
+  readonly restic: Restic;
+  readonly task: RepositoryTask & { readonly action: 'Verify' };
+};
+
+/** Its name among the failures of an index. */
+const TRIAL = 'the trial restore';
+const AFTER_DAMAGE =
+  'later runs share the damage, so set spec.repository.url to a new repository, or repair this one';
+
+/**
+ * Rejects, naming the part. The verdict goes into the run's index, so that neither a restore nor
+ * the retention takes a run for whole that has failed.
+ */
+export async function trialRestore(trial: Trial): Promise<BackupReport> {
+  const { restic, task } = trial;
+  const runs = await listRuns(restic);
+  const listed = runs.find(({ site, run }) => site === task.run.site && run === task.run.run);
+  if (listed === undefined) throw missingRun(task.run);
+  const index = await readIndex(restic, listed.index);
+  const failed = index.failed.filter(({ part }) => part !== TRIAL);
+  const hasFailedBefore = failed.length < index.failed.length;
+  const unwritten = await restoreParts(trial, index).catch(async (error: unknown) => {
+    const marked = { ...index, failed: [...failed, { part: TRIAL, message: messageOf(error) }] };
+    // If the repository takes no write either, the first error is the one to report.
+    if (!hasFailedBefore) await writeIndex(restic, marked).catch(() => {});
+    throw error;
+  });
+  if (hasFailedBefore) await writeIndex(restic, { ...index, failed });
+  const message = `read and counted but not written, for lack of room: ${unwritten.join(', ')}`;
+  return { kind: 'done', ...(unwritten.length > 0 && { message }) };
+}
+
+/** Resolves with the claims for which this node's disk has no room. */
+async function restoreParts(trial: Trial, index: RunIndex): Promise<string[]> {
+  const { restic, state, task } = trial;
+  await state
+    .verify(readStream(restic, index.state, 'state'), passphrasesOf(index, task.access))
+    .catch(unreadable('the state'));
+  const unwritten: string[] = [];
+  for (const part of index.volumes) {
+    const claim = `${part.namespace}/${part.claim}`;
+    const fits = await hasRoomFor(trial, part);
+    if (!fits) unwritten.push(claim);
+    const tried = fits
+      ? tryVolume(trial, part, task.claimBytes?.[claim])
+      : discard(readVolume(restic, part));
+    await tried.catch(unreadable(`claim ${claim}`));
+  }
+  for (const part of index.images) {
+    await discard(readStream(restic, part, 'image')).catch(unreadable(`image ${part.names[0]}`));
+  }
+  return unwritten;
+}
+
+async function tryVolume(trial: Trial, part: StoredVolume, claimBytes = Infinity): Promise<void> {
+  const directory = await createScratchVolume(trial);
+  try {
+    const { diskBytes } = await restoreVolume(directory, part, trial);
+    if (diskBytes <= claimBytes) return;
+    const text = `its files take ${diskBytes} bytes, and the claim has ${claimBytes}; expand the claim`;
+    throw new SkeinError('store-full', text);
+  } finally {
+    await removeScratchVolume(directory);
+  }
+}
+
+async function discard(bytes: Bytes): Promise<void> {
+  for await (const _ of bytes);
+}
+
+const unreadable =
+  (what: string) =>
+  (cause: unknown): never => {
+    const remedy = hasCode(cause, 'data-damaged') ? ` (${AFTER_DAMAGE})` : '';
+    const text = `${what} cannot be read back${remedy}: ${messageOf(cause)}`;
+    throw new SkeinError('data-damaged', text, { cause });
+  };

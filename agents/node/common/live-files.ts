@@ -1,0 +1,60 @@
+/** Runs find, tar and cp on files that a pod may be changing. */
+
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
+import { SkeinError } from '../../../src/lib/errors.ts';
+import { searchPath } from '../../../src/lib/linux/find-program.ts';
+import { startProgram } from '../../../src/lib/linux/program.ts';
+
+export type LiveOptions = {
+  /** Default: none. */
+  readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  readonly signal: AbortSignal;
+};
+
+/** What these programs say of an entry that has changed under them. A survey finds such changes. */
+const CHANGED =
+  /(No such file or directory|Not a directory|levels of symbolic links|we read it|padding with zeros|while being copied|socket ignored|previous errors)$/;
+const QUOTE_CHARACTERS_MAX = 500;
+
+/** Yields the command's output. Throws command-failed if it fails for another cause than a change. */
+export async function* readLiveFiles(
+  command: readonly string[],
+  { input = [], signal }: LiveOptions,
+): AsyncGenerator<Buffer> {
+  signal.throwIfAborted();
+  const options = { env: { PATH: searchPath() }, ownGroup: true, endsWithOutput: true };
+  const running = startProgram('setpriv', ['--pdeathsig', 'KILL', ...command], options);
+  const source = Readable.from(input);
+  const stop = (): void => {
+    running.kill();
+    running.stdout.destroy();
+    source.destroy();
+  };
+  source.on('error', stop).pipe(running.stdin.on('error', () => {}));
+  const complaint = complaintIn(running.stderr);
+  signal.addEventListener('abort', stop);
+  try {
+    yield* running.stdout;
+    const [end, said] = await Promise.all([running.ended, complaint]);
+    if ('signal' in end) throw new SkeinError('command-failed', `it was ended by ${end.signal}`);
+    if (source.errored) throw source.errored;
+    if (end.code !== 0 && said !== undefined) throw new SkeinError('command-failed', said);
+  } catch (error) {
+    signal.throwIfAborted();
+    throw source.errored ?? error;
+  } finally {
+    signal.removeEventListener('abort', stop);
+    stop();
+  }
+}
+
+/** The first line that tells of no change. Undefined if there are lines, and all of them do. */
+async function complaintIn(stderr: Readable): Promise<string | undefined> {
+  let [complaint, isExplained] = ['', false];
+  for await (const line of createInterface(stderr)) {
+    if (CHANGED.test(line)) isExplained = true;
+    else complaint ||= line.slice(-QUOTE_CHARACTERS_MAX);
+  }
+  return complaint || (isExplained ? undefined : 'a program has failed without a message');
+}
