@@ -1,11 +1,19 @@
 /** File systems in files: reserving their space, making, mounting and growing them. */
 
-import { writeFile } from 'node:fs/promises';
+import { open, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { findProgram, searchPath } from '../../../src/lib/linux/find-program.ts';
 import { readMounts } from '../../../src/lib/linux/mounts.ts';
 import type { FileSystemType } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import {
+  BLOCK_BYTES,
+  EXT4_FEATURES,
+  parseGeometry,
+  whyTooSmall,
+  whyUnusable,
+  xfsFeatureArgs,
+} from './formats.ts';
 
 export type FileSystem = {
   /** The file with its blocks. */
@@ -23,13 +31,12 @@ const MKFS = {
   xfs: {
     program: 'mkfs.xfs',
     package: 'xfsprogs',
-    // The defaults of Debian 12, where another copy may be. Its kernel calls nrext64 experimental.
-    args: '-q -f -K -s size=4096 -i nrext64=0 -m rmapbt=0',
+    args: '-q -f -K -b size=4096 -s size=4096',
   },
   ext4: {
     program: 'mkfs.ext4',
     package: 'e2fsprogs',
-    args: '-q -F -b 4096 -m 0 -E nodiscard,assume_storage_prezeroed=1',
+    args: `-q -F -b 4096 -I 256 -m 0 -O ${EXT4_FEATURES} -E nodiscard,assume_storage_prezeroed=1`,
   },
 } as const;
 
@@ -78,11 +85,20 @@ export async function allocate(image: string, sizeBytes: number): Promise<void> 
   await runScript('reserve space', script, [image, String(sizeBytes)]);
 }
 
-/** Makes a file system in a new image, durably. */
+/** Makes a file system in a new image, durably. Rejects unless every supported node can use it. */
 export async function makeFileSystem(image: string, fsType: FileSystemType): Promise<void> {
-  const args = [...MKFS[fsType].args.split(' '), image];
-  await runCommand(findProgram(MKFS[fsType]), args, { deadlineMs: DEADLINE_MS });
-  await runCommand('sync', [image], { deadlineMs: DEADLINE_MS });
+  const mkfs = MKFS[fsType];
+  const [program, options] = [findProgram(mkfs), { deadlineMs: DEADLINE_MS }];
+  const features = fsType === 'xfs' ? xfsFeatureArgs(await usageOf(program)) : [];
+  await runCommand(program, [...mkfs.args.split(' '), ...features, image], options);
+  await runCommand('sync', [image], options);
+  const [file, head] = [await open(image), Buffer.alloc(BLOCK_BYTES)];
+  await file.read(head).finally(() => file.close());
+  const why = whyUnusable(head, fsType, (await stat(image)).size);
+  if (why === undefined) return;
+  throw new Error(
+    `${program} made no usable file system: ${why}; install another version of ${mkfs.package}`,
+  );
 }
 
 /** Rejects if the kernel lacks the file system, or has no loop device to spare. */
@@ -119,8 +135,14 @@ export async function growFileSystem(fileSystem: FileSystem, sizeBytes: number):
     [ $(blockdev --getsize64 "$2") -ge $4 ] || { echo "$2 has not grown" >&2; exit 1; }
     ${fsType === 'xfs' ? 'xfs_growfs "$3"' : 'resize2fs "$2"'}
     sync -f "$3"`;
-  const args = [image, (await deviceAt(mountPoint)) ?? '', mountPoint, String(sizeBytes)];
-  await runScript('grow the file system', script, args);
+  const device = (await deviceAt(mountPoint)) ?? '';
+  await runScript('grow the file system', script, [image, device, mountPoint, String(sizeBytes)]);
+  const options = { deadlineMs: DEADLINE_MS, env: { PATH: searchPath(), LC_ALL: 'C' } };
+  const output = await (fsType === 'xfs'
+    ? runCommand('xfs_growfs', ['-n', mountPoint], options)
+    : runCommand('dumpe2fs', ['-h', device], options));
+  const why = whyTooSmall(parseGeometry(output), sizeBytes);
+  if (why !== undefined) throw new Error(`the file system has not grown: ${why}`);
 }
 
 /** Runs a shell script. It goes to standard input, so that an error quotes only the failed program. */
@@ -143,4 +165,9 @@ export function scriptOutput(
     const output = cause.message.slice(`sh -s ${args.join(' ')}: `.length);
     throw new Error(`cannot ${what}: ${output}`, { cause });
   });
+}
+
+/** What a program prints when it gets no arguments. */
+function usageOf(program: string): Promise<string> {
+  return runCommand('sh', ['-c', 'LC_ALL=C "$0" 2>&1 || true', program]);
 }
